@@ -45,6 +45,8 @@ struct Pod {
 struct Read {
     ballot: Option<Ballot>,
     seen: BTreeSet<OpId>,
+    /// The newest edit taken here by then. A later one may repeat what was seen as another pod's.
+    seq: u64,
 }
 
 impl Pod {
@@ -253,8 +255,8 @@ impl World {
             }
             Event::Passed { ticket } => {
                 let state = self.pods.get_mut(&pod).expect("a pod of the world");
-                for Read { ballot, seen } in state.reads.remove(&ticket).unwrap_or_default() {
-                    self.shown(pod, ballot, &seen);
+                for read in state.reads.remove(&ticket).unwrap_or_default() {
+                    self.shown(pod, read);
                 }
             }
             Event::Void { ticket } => {
@@ -286,10 +288,10 @@ impl World {
     }
 
     /// A reader is told what it saw.
-    fn shown(&mut self, pod: PodId, ballot: Option<Ballot>, seen: &BTreeSet<OpId>) {
+    fn shown(&mut self, pod: PodId, Read { ballot, seen, seq }: Read) {
         let state = &self.pods[&pod];
         assert!(seen.is_subset(&state.on_disk), "{pod} tells what is not on its own disk");
-        let own = state.edits.values().map(|(op, _)| *op).filter(|op| seen.contains(op));
+        let own = state.edits.range(..=seq).map(|(_, (op, _))| *op).filter(|op| seen.contains(op));
         let own: Vec<OpId> = own.collect();
         if self.replica(pod).reaches_majority() {
             for op in own {
@@ -307,7 +309,7 @@ impl World {
         let Some(replica) = &self.pods[&pod].replica else { return };
         let ballot = replica.owning();
         let seen = self.sets(pod).0.values().flat_map(|items| items.keys().copied()).collect();
-        self.reading = Some(Read { ballot, seen });
+        self.reading = Some(Read { ballot, seen, seq: replica.positions().0 });
         self.step(pod, |replica, _, _| Some(replica.barrier()));
     }
 

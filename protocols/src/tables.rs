@@ -14,6 +14,7 @@ pub use walk::Page;
 use crate::ids::Shard;
 use crate::time::ShardTime;
 use bytes::Bytes;
+use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::hash::{BuildHasherDefault, Hasher};
 use std::sync::Arc;
@@ -112,26 +113,43 @@ impl State {
 
     /// The value of a record.
     pub fn get(&mut self, key: &[u8]) -> Option<Bytes> {
+        self.read(key, Bytes::clone)
+    }
+
+    /// What `look` makes of a record's value. Cheaper than [`Self::get`], which allocates to share the value.
+    pub fn read<R>(&mut self, key: &[u8], look: impl FnOnce(&Bytes) -> R) -> Option<R> {
         if let Some(slot) = self.slots.get_mut(key) {
             slot.touched = true;
-            return slot.stored.clone();
+            return slot.stored.as_ref().map(look);
         }
         let stored = self.disk.get(self.shard, key);
+        let seen = stored.as_ref().map(look);
         let (key, fresh) = (Bytes::copy_from_slice(key), stored.is_none());
-        let slot = Slot { stored: stored.clone(), dirty: false, touched: true, fresh };
+        let slot = Slot { stored, dirty: false, touched: true, fresh };
         self.held_bytes += slot.weight_bytes(&key);
         self.slots.insert(key, slot);
-        stored
+        seen
+    }
+
+    /// Sets a record that the caller knows not to exist. If it is deleted before the next checkpoint, as most
+    /// reservations are, the tables never hear of it.
+    pub fn create(&mut self, key: Bytes, value: Bytes) {
+        debug_assert!(
+            self.slots.contains_key(&key) || self.disk.get(self.shard, &key).is_none(),
+            "a record that is created is not in the tables"
+        );
+        self.change(key, Some(value), true);
     }
 
     pub fn set(&mut self, key: Bytes, value: Bytes) {
-        self.change(key, Some(value));
+        self.change(key, Some(value), false);
     }
     pub fn delete(&mut self, key: Bytes) {
-        self.change(key, None);
+        self.change(key, None, false);
     }
 
-    fn change(&mut self, key: Bytes, stored: Option<Bytes>) {
+    /// `fresh`: the tables do not have the record, unless memory knows better.
+    fn change(&mut self, key: Bytes, stored: Option<Bytes>, fresh: bool) {
         if self.watched.is_some() && self.watched == key.first().copied() {
             self.changed.push(key.clone());
         }
@@ -139,10 +157,19 @@ impl State {
             walk.note(&key);
         }
         let key_bytes = key.len();
-        let slot = self.slots.entry(key).or_insert_with(|| {
-            self.held_bytes += SLOT_BYTES + key_bytes;
-            Slot { stored: None, dirty: false, touched: true, fresh: false }
-        });
+        let slot = match self.slots.entry(key) {
+            Entry::Occupied(known) if stored.is_none() && known.get().fresh => {
+                let (key, slot) = known.remove_entry();
+                self.held_bytes -= slot.weight_bytes(&key);
+                self.dirty -= usize::from(slot.dirty);
+                return;
+            }
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(place) => {
+                self.held_bytes += SLOT_BYTES + key_bytes;
+                place.insert(Slot { stored: None, dirty: false, touched: true, fresh })
+            }
+        };
         self.held_bytes += stored.as_ref().map_or(0, Bytes::len);
         self.held_bytes -= slot.stored.as_ref().map_or(0, Bytes::len);
         slot.stored = stored;
@@ -155,7 +182,7 @@ impl State {
 
     /// A record received from another replica, as stored there. It need not stay in memory.
     pub fn install(&mut self, key: Bytes, stored: Option<Bytes>) {
-        self.change(key.clone(), stored);
+        self.change(key.clone(), stored, false);
         if let Some(slot) = self.slots.get_mut(&key) {
             slot.touched = false;
         }
@@ -180,24 +207,17 @@ impl State {
     }
 
     /// What a checkpoint must write, so that the tables hold exactly this state. Records not touched since the last
-    /// checkpoint leave memory.
+    /// checkpoint leave memory. So do new ones: most are of orders, which are not needed again once they are paid.
     pub fn checkpoint(&mut self) -> Vec<Change> {
         let mut changes = Vec::with_capacity(self.dirty);
         let mut write = |key: &Bytes, slot: &mut Slot| {
-            let keep = std::mem::replace(&mut slot.touched, false);
+            let keep = std::mem::replace(&mut slot.touched, false) && !slot.fresh;
             if !slot.dirty {
                 return keep;
             }
             slot.dirty = false;
-            if slot.stored.is_none() {
-                if !slot.fresh {
-                    changes.push((key.clone(), None));
-                }
-                return false;
-            }
-            slot.fresh = false;
-            changes.push((key.clone(), slot.stored.clone()));
-            keep
+            changes.push((key.clone(), if keep { slot.stored.clone() } else { slot.stored.take() }));
+            slot.stored.is_some()
         };
         let mut held_bytes = 0;
         self.slots.retain(|key, slot| {
@@ -260,6 +280,25 @@ mod tests {
     use super::testing::Tables;
     use super::*;
     use crate::ids::{Module, ShardNo};
+
+    #[test]
+    fn a_deletion_is_written_only_if_the_tables_have_the_record() {
+        let tables = Tables::default();
+        let mut state = State::new(Shard::new(Module::Stock, 0), None, tables.disk());
+        let (key, value) = (|| Bytes::from("key"), || Bytes::from("value"));
+        state.create(key(), value());
+        state.delete(key());
+        assert_eq!((state.held(), state.held_bytes(), state.dirty()), (0, 0, 0));
+        assert_eq!(state.checkpoint(), []);
+
+        state.create(key(), value());
+        tables.write(state.checkpoint());
+        state.delete(key());
+        state.create(key(), value());
+        state.delete(key());
+        assert_eq!(state.get(b"key"), None);
+        assert_eq!(state.checkpoint(), [(key(), None)]);
+    }
 
     #[test]
     fn what_records_take_is_known_whatever_becomes_of_them() {

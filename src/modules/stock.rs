@@ -122,7 +122,7 @@ pub fn load(own: Option<Item>, batch: Option<&BatchRecord>) -> Option<Item> {
 impl Stock {
     /// The item as this shard knows it: its own record unless a newer batch covers the id.
     pub fn item(&self, view: &mut State, item: &ItemId) -> Option<Item> {
-        let own: Option<Item> = view.get(&item_key(item)).map(|stored| decode(&stored));
+        let own: Option<Item> = view.read(&item_key(item), |stored| decode(stored));
         let batch = item.index().and_then(|index| newest_covering(&self.batches, index));
         load(own, batch)
     }
@@ -249,7 +249,7 @@ impl Stock {
             })
             .collect();
         let reservation = Reservation { sold: false, lines: reserved.clone() };
-        view.set(txn_key(RESERVATIONS, txn), encode(&reservation));
+        view.create(txn_key(RESERVATIONS, txn), encode(&reservation));
         self.open.insert(txn, reservation);
         Outcome::Granted(reserved)
     }

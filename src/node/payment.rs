@@ -315,9 +315,10 @@ impl PaymentShard {
     /// Receipts follow the money: what payment has committed is written to the order, on every replica.
     fn derive_receipts(&mut self) {
         for key in self.group.state.take_changed() {
-            let Some(stored) = self.group.state.get(&key) else { continue };
+            let Some(payments) = self.group.state.read(&key, |it| payment::order_payments(it)) else {
+                continue;
+            };
             let Some((_, order)) = payment::order_of_key(&key) else { continue };
-            let payments = payment::order_payments(&stored);
             if breaks::is("receipt-on-leader-only") && !self.group.is_leading() {
                 continue;
             }

@@ -166,7 +166,7 @@ mod tests {
                 match step {
                     Step::Set(n, value) => {
                         let value = value.map(|value| Bytes::from(vec![value]));
-                        state.change(key(n), value.clone());
+                        state.change(key(n), value.clone(), false);
                         match value {
                             Some(value) => now.insert(key(n), value),
                             None => now.remove(&key(n)),

@@ -95,7 +95,7 @@ impl Payments {
     ) -> Outcome {
         let shards = stock_shards(&receipt);
         if !shards.is_empty() {
-            view.set(txn_key(UNFINISHED, receipt.txn), encode(&shards));
+            view.create(txn_key(UNFINISHED, receipt.txn), encode(&shards));
             self.unfinished.insert(receipt.txn, shards);
         }
         if let Some(mut payments) = payments {

@@ -132,7 +132,7 @@ pub struct Payments {
 impl Payments {
     /// The user as this shard knows it: its own record unless a newer batch covers the id.
     pub fn user(&self, view: &mut State, user: &UserId) -> Option<User> {
-        let own: Option<User> = view.get(&user_key(user)).map(|stored| decode(&stored));
+        let own: Option<User> = view.read(&user_key(user), |stored| decode(stored));
         let batch = user.index().and_then(|index| newest_covering(&self.users, index));
         match (own, batch) {
             (Some(own), Some(batch)) if own.incarnation >= batch.incarnation => Some(own),
@@ -155,7 +155,7 @@ impl Payments {
         if self.order_batch(&order.order).is_some_and(|batch| batch.incarnation > order.incarnation) {
             return Err(Outcome::Overwritten);
         }
-        let own: Option<OrderPayments> = view.get(&order_key(order)).map(|stored| decode(&stored));
+        let own: Option<OrderPayments> = view.read(&order_key(order), |stored| decode(stored));
         match own {
             Some(own) if own.incarnation > order.incarnation => Err(Outcome::Overwritten),
             Some(own) if own.incarnation == order.incarnation => Ok(own),

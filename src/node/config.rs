@@ -114,7 +114,7 @@ pub struct Timing {
 pub struct Limits {
     /// Client requests that one pod holds at a time: past it, 429.
     pub requests_max: usize,
-    /// Log bytes beyond which the shard that needs the oldest record is checkpointed.
+    /// Log bytes at the most. From half of it on, the shard that needs the oldest record is checkpointed.
     pub log_bytes_max: usize,
     /// Records of a shard in memory beyond which it is checkpointed.
     pub dirty_max: usize,
@@ -131,6 +131,8 @@ pub struct Limits {
     pub journal_entries_max: usize,
     /// Orders that a replica asks another one for at a time, where all replicas of a pod ask at once.
     pub orders_asked_min: usize,
+    /// An order shard with orders in so many buckets probes before it lists them.
+    pub orders_large_buckets: usize,
     /// Record bytes of a copy that this pod takes in, all shards together: beyond it the copy is given up.
     pub copies_bytes_max: usize,
     /// Record bytes in one part of a shard's copy, about.
@@ -169,6 +171,7 @@ impl Default for Limits {
             history_bytes_max: paxos::HISTORY_BYTES_MAX,
             journal_entries_max: eventual::JOURNAL_ENTRIES_MAX,
             orders_asked_min: eventual::ASKED_MIN,
+            orders_large_buckets: eventual::LARGE_BUCKETS,
             copies_bytes_max: 1 << 30,
             // Together 2 MiB: far below what a link may have queued, and nothing beside it waits for
             // more than 20 ms on a link of 1 Gbit/s; enough to keep one busy over a round trip.

@@ -121,6 +121,7 @@ impl OrderShard {
             timing,
             journal_entries_max: config.limits.journal_entries_max,
             asked_min: config.limits.orders_asked_min,
+            large_buckets: config.limits.orders_large_buckets,
             answer_bytes_max: config.limits.copy_part_bytes,
         };
         Self {

@@ -1,14 +1,18 @@
 //! Comparing sets with a peer's by digests, and fetching what it has more of. A new owner does so with
 //! a majority. A replica that lacks most of what the peer lists is sent all, page by page.
+//!
+//! Under load some buckets always differ, because an edit or a receipt is on its way. Listing them costs time in
+//! proportion to the store. So a replica of a large store *probes* first: it asks only which buckets differ, and asks
+//! again for those. A bucket that was equal once since the comparison began is done. Only the rest is listed.
 
-use super::types::{BUCKETS, Compared, Event, Message, Record, Sets, bucket_of};
+use super::types::{BUCKETS, Compare, Compared, Event, Message, Record, Sets, bucket_of};
 use super::{Owner, Replica};
 use crate::breaks;
 use crate::ids::{Ballot, Member, PodId};
 use crate::members::Members;
 use crate::time::{Span, Time};
 use bytes::Bytes;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Entities listed in one answer, beyond the bucket that reaches it: some 25 KiB, and a millisecond of work, since a
 /// replica that joins asks so in all of its shards at once.
@@ -23,6 +27,12 @@ const ENTITY_BYTES: usize = 512;
 /// A question is repeated after at most as many times the usual wait. Each repeat doubles it: a peer that takes longer
 /// to answer than one wait would otherwise be asked faster than it answers, for ever.
 const WAITS_MAX: u64 = 4;
+/// A store is large if so many of its buckets hold entities. A small one is listed faster than it is probed.
+pub const LARGE_BUCKETS: usize = BUCKETS as usize / 2;
+/// Probes of a comparison. The pause after each doubles, to 2.5 s in all: time for a lagging replica to catch up.
+const PROBES: u32 = 7;
+/// Probes of an owner. Requests wait for it, so it does not pause.
+const OWNER_PROBES: u32 = 3;
 
 /// A comparison under way, as the replica sees it that asks.
 #[derive(Debug)]
@@ -41,6 +51,8 @@ pub(super) struct Comparison {
     waits: bool,
     /// Buckets of which the peer has not listed what differs. They are asked for while nothing is wanted.
     open: Vec<u8>,
+    /// How many more probes may be sent before they are listed.
+    probes: u32,
     /// How long the last question may take, and when it is repeated.
     wait: Span,
     pub again_at: Time,
@@ -55,15 +67,27 @@ impl Replica {
         self.round
     }
 
+    /// How often a comparison that begins now probes.
+    fn probes(&self, ballot: Option<Ballot>) -> u32 {
+        let filled = self.digests.iter().filter(|digest| **digest != 0).count();
+        match ballot {
+            _ if filled < self.config.large_buckets => 0,
+            Some(_) => OWNER_PROBES,
+            None => PROBES,
+        }
+    }
+
     fn begin(&mut self, now: Time, pod: PodId, ballot: Option<Ballot>) {
         let round = self.next_round();
         let wait = self.config.timing.resend;
+        let probes = self.probes(ballot);
         let Some(peer) = self.peers.get_mut(&pod) else { return };
         let (wanted, open) = (VecDeque::new(), (0..BUCKETS).collect());
         let again_at = now + wait;
         let held = peer.acked;
         let (first, page, waits) = (None, None, false);
-        let comparison = Comparison { round, ballot, held, first, wanted, page, waits, open, wait, again_at };
+        let comparison =
+            Comparison { round, ballot, held, first, wanted, page, waits, open, probes, wait, again_at };
         peer.comparison = Some(comparison);
         self.ask(pod);
     }
@@ -75,7 +99,8 @@ impl Replica {
         let message = if let Some((bucket, after)) = comparison.page.clone() {
             Message::Page { round, bucket, after, count: self.asked_max }
         } else if comparison.wanted.is_empty() {
-            Message::Compare { round, ballot, buckets: self.buckets(comparison.open.iter().copied()) }
+            let buckets = self.buckets(comparison.open.iter().copied());
+            Message::Compare(Compare { round, ballot, is_probe: comparison.probes > 0, buckets })
         } else {
             let entities = comparison.wanted.iter().take(self.asked_max).cloned().collect();
             Message::Want { round, entities }
@@ -186,17 +211,24 @@ impl Replica {
 
     pub(super) fn on_behind(&mut self, now: Time, from: PodId, seq: u64) {
         let Some(peer) = self.peers.get(&from) else { return };
-        if peer.up && peer.received < seq && peer.comparison.is_none() {
+        if !peer.up || peer.received >= seq {
+            return;
+        }
+        if peer.comparison.is_none() {
             self.begin(now, from, None);
+        }
+        // What is missing does not come by waiting, and edits may need this member's acknowledgement.
+        if self.members.contains(self.config.me)
+            && let Some(comparison) = self.peers.get_mut(&from).and_then(|peer| peer.comparison.as_mut())
+        {
+            comparison.probes = 0;
         }
     }
 
     pub(super) fn on_compare(
         &mut self,
         from: PodId,
-        round: u64,
-        ballot: Option<Ballot>,
-        buckets: &[(u8, u64)],
+        Compare { round, ballot, is_probe, buckets }: Compare,
         sets: &mut dyn Sets,
     ) {
         if ballot.is_some_and(|ballot| ballot != self.promised) {
@@ -207,11 +239,11 @@ impl Replica {
         }
         let mut entities = Vec::new();
         let mut more = Vec::new();
-        for &(bucket, theirs) in buckets {
+        for (bucket, theirs) in buckets {
             if self.digests.get(usize::from(bucket)).is_none_or(|mine| *mine == theirs) {
                 continue;
             }
-            if entities.len() >= LISTED_ENTITIES_MAX {
+            if is_probe || entities.len() >= LISTED_ENTITIES_MAX {
                 more.push(bucket);
             } else {
                 entities.extend(sets.list(bucket));
@@ -229,14 +261,18 @@ impl Replica {
         sets: &mut dyn Sets,
     ) {
         let (asked_max, wait_max) = (self.asked_max, Span(self.config.timing.resend.0 * WAITS_MAX));
+        let next_round = self.next_round();
         // By one that answers.
         let sends_all = |comparison: &Comparison| comparison.page.is_some() && comparison.wait < wait_max;
         let is_sent_all = self.peers.values().any(|peer| peer.comparison.as_ref().is_some_and(sends_all));
         let Some(comparison) = self.comparison(from, round) else { return };
         comparison.first.get_or_insert((seq, owning));
+        if comparison.probes > 0 && entities.is_empty() && !more.is_empty() {
+            return self.probe_again(now, from, more);
+        }
+        comparison.probes = 0;
         let (listed, first) = (entities.len(), entities.first().map(|(entity, _)| bucket_of(entity)));
-        let differing = entities.into_iter().filter(|(entity, theirs)| sets.digest(entity) != *theirs);
-        comparison.wanted = differing.map(|(entity, _)| entity).collect();
+        comparison.wanted = differing(entities, sets);
         comparison.open = more;
         if comparison.wanted.len() > asked_max.max(listed / 2) {
             comparison.wanted.clear();
@@ -245,11 +281,34 @@ impl Replica {
             if comparison.ballot.is_none() && (is_sent_all || !is_first) {
                 comparison.open = (0..BUCKETS).collect();
                 (comparison.waits, comparison.again_at) = (true, now + wait_max);
+                // An older answer to the same question may call buckets equal that no longer are.
+                comparison.round = next_round;
                 return;
             }
             comparison.page = first.map(|bucket| (bucket, Bytes::new()));
         }
         self.go_on(now, from);
+    }
+
+    /// These buckets have differed in every probe so far.
+    fn probe_again(&mut self, now: Time, pod: PodId, open: Vec<u8>) {
+        let (round, pause) = (self.next_round(), self.config.timing.collect);
+        let Some(comparison) = self.peers.get_mut(&pod).and_then(|peer| peer.comparison.as_mut()) else {
+            return;
+        };
+        let pause = Span(pause.0 << (PROBES - comparison.probes));
+        comparison.probes -= 1;
+        comparison.open = open;
+        if comparison.probes == 0 && breaks::is("probed-not-listed") {
+            comparison.open.clear();
+        }
+        if comparison.ballot.is_some() {
+            self.go_on(now, pod);
+        } else {
+            // The tick that asks doubles the wait.
+            let wait = Span(self.config.timing.resend.0 / 2);
+            (comparison.round, comparison.wait, comparison.again_at) = (round, wait, now + pause);
+        }
     }
 
     /// The comparison with a peer, if `round` is that of its last question.
@@ -348,10 +407,15 @@ impl Replica {
         let (ballot, first, held) = (comparison.ballot, comparison.first, comparison.held);
         peer.comparison = None;
         peer.compare_at = now + timing.compare;
+        let probes = self.probes(None);
         for waiting in
             self.peers.values_mut().filter_map(|peer| peer.comparison.as_mut()).filter(|it| it.waits)
         {
             waiting.again_at = waiting.again_at.min(now + timing.collect);
+            // An empty replica had no reason to probe. Now it may have.
+            if waiting.page.is_none() && waiting.open.len() == usize::from(BUCKETS) && waiting.probes == 0 {
+                waiting.probes = probes;
+            }
         }
         let mut news = false;
         if let Some((seq, _)) = first
@@ -394,4 +458,12 @@ impl Replica {
             self.out.send.extend(self.peers.keys().map(|&pod| (pod, Message::Owning { asks: false })));
         }
     }
+}
+
+/// The listed entities that have another digest here. Reading a bucket in order is far cheaper than a lookup of each.
+fn differing(listed: Vec<(Bytes, u64)>, sets: &mut dyn Sets) -> VecDeque<Bytes> {
+    let buckets: BTreeSet<u8> = listed.iter().map(|(entity, _)| bucket_of(entity)).collect();
+    let own: BTreeMap<Bytes, u64> = buckets.into_iter().flat_map(|bucket| sets.list(bucket)).collect();
+    let differs = |(entity, theirs): &(Bytes, u64)| own.get(entity).copied().unwrap_or_default() != *theirs;
+    listed.into_iter().filter(differs).map(|(entity, _)| entity).collect()
 }

@@ -42,12 +42,12 @@ mod members;
 mod stream;
 mod types;
 
-pub use compare::ASKED_MIN;
+pub use compare::{ASKED_MIN, LARGE_BUCKETS};
 pub use journal::JOURNAL_ENTRIES_MAX;
 pub use stream::{EDITS_PENDING_MAX, WINDOW_ENTRIES};
 pub use types::{
-    BUCKETS, Compared, Cursor, Durable, Event, Item, Merged, Message, Record, Sets, bucket_of, entity_seed,
-    item_digest,
+    BUCKETS, Compare, Compared, Cursor, Durable, Event, Item, Merged, Message, Record, Sets, bucket_of,
+    entity_seed, item_digest,
 };
 
 use crate::effects;
@@ -95,6 +95,8 @@ pub struct Config {
     pub journal_entries_max: usize,
     /// Entities asked for at a time, where all replicas of a pod ask at once.
     pub asked_min: usize,
+    /// Comparisons probe before they list if so many buckets hold entities: [`LARGE_BUCKETS`].
+    pub large_buckets: usize,
     /// Item bytes in one answer, beyond the entity that reaches them.
     pub answer_bytes_max: usize,
 }
@@ -280,9 +282,7 @@ impl Replica {
             }
             Message::Ack { seq, under, has } => self.on_ack(now, from, (seq, under, has), sets),
             Message::Behind { seq } => self.on_behind(now, from, seq),
-            Message::Compare { round, ballot, buckets } => {
-                self.on_compare(from, round, ballot, &buckets, sets);
-            }
+            Message::Compare(compare) => self.on_compare(from, compare, sets),
             Message::Compared(compared) => self.on_compared(now, from, compared, sets),
             Message::Owning { asks } => self.on_owning(now, from, asks),
             Message::NotUnder { round, promised: theirs } => self.on_not_under(now, from, round, theirs),

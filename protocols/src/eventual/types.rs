@@ -31,8 +31,6 @@ pub trait Sets {
     fn items(&mut self, entity: &[u8]) -> Vec<Item>;
     /// The entity's set as one value, which costs the least to send and to take in; nothing for an empty set.
     fn whole(&mut self, entity: &[u8]) -> Option<Bytes>;
-    /// The entity's digest; 0 for an empty set.
-    fn digest(&mut self, entity: &[u8]) -> u64;
     /// The entities of a bucket (see [`bucket_of`]) and their digests, in order of entity.
     fn list(&mut self, bucket: u8) -> Vec<(Bytes, u64)>;
     /// The next entities with their whole sets, of this bucket behind `after` and of later ones, in order of bucket and
@@ -85,13 +83,24 @@ pub enum Message {
     Ack { seq: u64, under: Ballot, has: Ballot },
     Behind { seq: u64 },
     Stored { seq: u64, merged: u64 },
-    Compare { round: u64, ballot: Option<Ballot>, buckets: Vec<(u8, u64)> },
+    Compare(Compare),
     Compared(Compared),
     NotUnder { round: u64, promised: Ballot },
     Owning { asks: bool },
     Want { round: u64, entities: Vec<Bytes> },
     Page { round: u64, bucket: u8, after: Bytes, count: usize },
     Contents { round: u64, sets: Vec<(Bytes, Bytes)> },
+}
+
+/// The requester's digests of some buckets.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Compare {
+    pub round: u64,
+    /// Of an owner: the peer answers only if this is its newest promise.
+    pub ballot: Option<Ballot>,
+    /// The peer only names the buckets that differ, and lists none.
+    pub is_probe: bool,
+    pub buckets: Vec<(u8, u64)>,
 }
 
 /// What a peer has in the buckets that differ.

@@ -3,7 +3,8 @@
 use crate::union::Union;
 use bytes::Bytes;
 use kassa_protocols::eventual::{
-    ASKED_MIN, Compared, Config, Durable, JOURNAL_ENTRIES_MAX, Message, Replica, Timing,
+    ASKED_MIN, Compare, Compared, Config, Durable, JOURNAL_ENTRIES_MAX, LARGE_BUCKETS, Message, Replica,
+    Timing,
 };
 use kassa_protocols::ids::{Ballot, Module, PodId, Shard};
 use kassa_protocols::members::Members;
@@ -23,6 +24,7 @@ fn replica(sets: &mut Union) -> Replica {
         timing,
         journal_entries_max: JOURNAL_ENTRIES_MAX,
         asked_min: ASKED_MIN,
+        large_buckets: LARGE_BUCKETS,
         answer_bytes_max: usize::MAX,
     };
     let mut replica = Replica::new(config, Durable::default());
@@ -48,7 +50,7 @@ fn a_member_whose_disk_is_heard_of_late_is_talked_to() {
     replica.handle(NOW, OTHER, Message::Owning { asks: true }, &mut sets);
     replica.out.send.clear();
     replica.tick(NOW, &mut sets);
-    assert!(matches!(said(&mut replica), Some(Message::Compare { .. })), "it is to catch up");
+    assert!(matches!(said(&mut replica), Some(Message::Compare(_))), "it is to catch up");
 }
 
 /// Or it would never end where an answer takes longer than the owner waits before it asks again.
@@ -61,7 +63,7 @@ fn a_comparison_goes_on_though_the_owner_asks_again() {
         replica.handle(NOW, OTHER, Message::Owning { asks: true }, &mut sets);
         replica.out.send.clear();
         replica.tick(NOW, &mut sets);
-        matches!(said(&mut replica), Some(Message::Compare { .. }))
+        matches!(said(&mut replica), Some(Message::Compare(_)))
     });
     assert_eq!(compares, [true, false]);
 }
@@ -70,7 +72,7 @@ fn a_comparison_goes_on_though_the_owner_asks_again() {
 fn told_of(replica: &mut Replica, sets: &mut Union, entities: u64) {
     replica.out.send.clear();
     replica.tick(NOW + Span::from_millis(60_000), sets);
-    let Some(Message::Compare { round, .. }) = said(replica) else { panic!("it compares") };
+    let Some(Message::Compare(Compare { round, .. })) = said(replica) else { panic!("it compares") };
     let entities = (0..entities).map(|no| (Bytes::copy_from_slice(&no.to_be_bytes()), 1)).collect();
     let owning = Some(Ballot { round: 1, by: OTHER.into() });
     let compared = Compared { round, seq: 0, owning, entities, more: Vec::new() };
@@ -89,7 +91,7 @@ fn only_the_owner_sends_everything() {
     replica.tick(now, &mut sets);
     let owner = Some(Ballot { round: 1, by: THIRD.into() });
     for (peer, message) in std::mem::take(&mut replica.out.send) {
-        let Message::Compare { round, .. } = message else { panic!("it compares") };
+        let Message::Compare(Compare { round, .. }) = message else { panic!("it compares") };
         let owning = owner.filter(|_| peer == THIRD);
         let entities = (0..100_u64).map(|no| (Bytes::copy_from_slice(&no.to_be_bytes()), 1)).collect();
         let compared = Compared { round, seq: 0, owning, entities, more: Vec::new() };
@@ -101,7 +103,7 @@ fn only_the_owner_sends_everything() {
     replica.out.send.clear();
     replica.tick(now + Span::from_millis(200), &mut sets);
     let asked = std::mem::take(&mut replica.out.send);
-    assert!(matches!(asked[..], [(OTHER, Message::Compare { .. })]), "what it has besides: {asked:?}");
+    assert!(matches!(asked[..], [(OTHER, Message::Compare(_))]), "what it has besides: {asked:?}");
 }
 
 #[test]
@@ -117,4 +119,19 @@ fn a_replica_that_fetches_alone_asks_for_more_at_a_time() {
         count
     });
     assert_eq!(asked, [32, 768, 768, 192]);
+}
+
+/// The older answer would have it begin behind a bucket that has changed since, and claim the newer edit.
+#[test]
+fn a_replica_that_waits_for_the_owner_ignores_an_overtaken_answer() {
+    let mut sets = Union::default();
+    let mut replica = replica(&mut sets);
+    replica.tick(NOW + Span::from_millis(60_000), &mut sets);
+    let Some(Message::Compare(Compare { round, .. })) = said(&mut replica) else { panic!("it compares") };
+    for seq in [2, 1] {
+        let entities = (0..100_u64).map(|no| (Bytes::copy_from_slice(&no.to_be_bytes()), 1)).collect();
+        let compared = Compared { round, seq, owning: None, entities, more: Vec::new() };
+        replica.handle(NOW, OTHER, Message::Compared(compared), &mut sets);
+        assert_eq!(said(&mut replica), None);
+    }
 }

@@ -2,7 +2,7 @@
 
 use crate::union::items_of;
 use bytes::Bytes;
-use kassa_protocols::eventual::{Compared, Item, Message};
+use kassa_protocols::eventual::{Compare, Compared, Item, Message};
 use kassa_protocols::ids::Ballot;
 
 /// A number without the start that it counts from.
@@ -33,9 +33,9 @@ pub fn shown(message: &Message) -> String {
         }
         Message::Behind { seq } => format!("Behind {}", short(*seq)),
         Message::Stored { seq, .. } => format!("Stored {}", short(*seq)),
-        Message::Compare { ballot, buckets, .. } => {
+        Message::Compare(Compare { ballot, is_probe, buckets, .. }) => {
             let under = ballot.map_or_else(String::new, |ballot| format!(" under {ballot}"));
-            format!("Compare {} buckets{under}", buckets.len())
+            format!("{} {} buckets{under}", if *is_probe { "Probe" } else { "Compare" }, buckets.len())
         }
         Message::Compared(Compared { seq, owning, entities, more, .. }) => {
             let names: Vec<String> = entities.iter().map(|(entity, _)| name(entity)).collect();

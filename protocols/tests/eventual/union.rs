@@ -57,9 +57,6 @@ impl Sets for Union {
         let items = self.0.get(entity).into_iter().flatten();
         items.map(|(id, body)| Item { id: *id, body: body.clone() }).collect()
     }
-    fn digest(&mut self, entity: &[u8]) -> u64 {
-        self.digest_of(entity)
-    }
     fn list(&mut self, bucket: u8) -> Vec<(Bytes, u64)> {
         let entities = self.0.keys().filter(|entity| bucket_of(entity) == bucket);
         entities.map(|entity| (entity.clone(), self.digest_of(entity))).collect()

@@ -56,8 +56,7 @@ impl OrderStore<'_> {
     /// The order as this shard knows it: its own record unless a newer batch covers the id, on top of what
     /// its batch says. `None` if neither knows it.
     pub fn load(&mut self, order: &OrderId) -> Option<OrderSet> {
-        let own =
-            self.records.get(&record_key(order.0.as_bytes())).map(|record| OrderSet::from_record(&record));
+        let own = self.records.read(&record_key(order.0.as_bytes()), |record| OrderSet::from_record(record));
         let index = order.index();
         let Some((i, batch)) = index.and_then(|i| Some((i, newest_covering(self.batches, i)?))) else {
             return own;
@@ -140,10 +139,6 @@ impl Sets for OrderStore<'_> {
         let Some(record) = self.whole(entity) else { return Vec::new() };
         let set = OrderSet::from_record(&record);
         set.operations().map(|(id, operation)| item_of(set.incarnation, id, &operation)).collect()
-    }
-
-    fn digest(&mut self, entity: &[u8]) -> u64 {
-        self.records.get(&record_key(entity)).as_deref().map_or(0, OrderSet::record_digest)
     }
 
     fn list(&mut self, bucket: u8) -> Vec<(Bytes, u64)> {

@@ -269,7 +269,11 @@ fn a_batch_order_is_what_its_batch_says_until_it_is_changed() {
     let (operation, after) = remove_item(&set, &five, op(1), &first, 1).unwrap();
     let body = item_of(set.incarnation, op(1), &operation.expect("new"));
     let merged = store.merge(b"5", std::slice::from_ref(&body));
-    assert!(merged.changed && merged.before == 0 && merged.after == store.digest(b"5"));
+    assert!(
+        merged.changed
+            && merged.before == 0
+            && merged.after == OrderSet::record_digest(&store.whole(b"5").unwrap())
+    );
     assert_eq!(view(&store.load(&five).unwrap(), &five), Ok(after), "on top of the batch");
     assert!(!store.merge(b"5", std::slice::from_ref(&body)).changed);
     assert_eq!(store.items(b"5"), std::slice::from_ref(&body), "what the batch says is not sent");

@@ -87,6 +87,7 @@ impl World {
             timing: Timing::default(),
             journal_entries_max: kassa_protocols::eventual::JOURNAL_ENTRIES_MAX,
             asked_min: 1,
+            large_buckets: 8,
             answer_bytes_max: 1_024,
         };
         let state = self.pods.get_mut(&pod).expect("a pod of the world");

@@ -104,10 +104,13 @@ impl Replica {
         let time = leader.clock.stamp(now);
         let index = leader.last + 1;
         leader.last = index;
+        let changes_members = matches!(body, Body::Members(_));
         let entry = Entry { time, body };
         self.log.append(entry.clone());
         self.out.persist.push(Record::Accepted { ballot, index, applied: self.log.applied(), entry });
-        self.follow_members(now);
+        if changes_members {
+            self.follow_members(now);
+        }
         self.send_proposals(now);
         index
     }
@@ -263,6 +266,8 @@ impl Replica {
             assert_eq!(self.lead, ballot, "a leader's own Lead is the highest of the log");
         }
         leader.serving = true;
+        // Followers apply the adopted log as soon as they hear that it is chosen. The new owner of orders waits for that.
+        leader.heartbeat_at = now;
         leader.clock = ShardClock::start(self.time, now);
         self.out.events.push(Event::Leading { ballot });
     }

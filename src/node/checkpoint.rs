@@ -30,7 +30,9 @@ impl Node {
         let mut due = std::mem::take(&mut self.due);
         let orders = self.payment.values().map(|payment| &payment.orders);
         due.extend(orders.filter(|orders| orders.is_due).map(OrderShard::shard));
-        due.extend(worth_a_checkpoint(&self.config.limits, self.log.bytes(), &self.needed()));
+        let is_log_long =
+            self.log.take_turn(self.config.limits.log_bytes_max, 1 + self.stock.len() + self.payment.len());
+        due.extend(worth_a_checkpoint(&self.config.limits, is_log_long, self.needed()));
         // Receipts are derived from payment's log: what a payment checkpoint covers, the order shard has.
         let paid = due.iter().filter(|shard| shard.module == Module::Payment);
         let orders: Vec<Shard> = paid.map(|shard| Shard { module: Module::Order, no: shard.no }).collect();
@@ -95,11 +97,11 @@ impl Node {
     }
 
     /// All shards with the oldest log position that each needs, and its records in memory.
-    fn needed(&self) -> Vec<(Shard, Option<u64>, Held)> {
+    fn needed(&self) -> impl Iterator<Item = (Shard, Option<u64>, Held)> {
         let orders = self.payment.values().map(|payment| &payment.orders);
         let orders = orders.map(|orders| (orders.shard(), orders.oldest_needed, orders.held()));
         let groups = self.groups().map(|g| (g.shard(), g.oldest_needed(), Held::of(g.state())));
-        orders.chain(groups).collect()
+        orders.chain(groups)
     }
 
     fn needs(&mut self, shard: Shard, position: u64) {
@@ -112,7 +114,7 @@ impl Node {
 
     /// What every shard has covered, but for the record of this very round.
     fn cut(&mut self, position: u64) -> Option<u64> {
-        let needed = self.needed().into_iter().filter_map(|(_, needed, _)| needed).min();
+        let needed = self.needed().filter_map(|(_, needed, _)| needed).min();
         self.log.cut(needed.map_or(position, |needed| needed.min(position)))
     }
 
@@ -161,19 +163,23 @@ impl Node {
 /// if all together have too many, and the one that needs the oldest log record if the log is too long.
 fn worth_a_checkpoint(
     limits: &Limits,
-    log_bytes: usize,
-    shards: &[(Shard, Option<u64>, Held)],
+    is_log_long: bool,
+    shards: impl Iterator<Item = (Shard, Option<u64>, Held)>,
 ) -> Vec<Shard> {
-    let crowded = shards.iter().filter(|(_, _, held)| held.records > limits.dirty_max);
-    let mut due: Vec<Shard> = crowded.map(|(shard, _, _)| *shard).collect();
-    let bytes: usize = shards.iter().map(|(_, _, held)| held.bytes).sum();
-    if bytes > limits.records_bytes_max {
-        due.extend(shards.iter().max_by_key(|(_, _, held)| held.bytes).map(|(shard, _, _)| *shard));
+    let mut due = Vec::new();
+    let (mut bytes, mut largest, mut oldest) = (0, None, None);
+    for (shard, needed, held) in shards {
+        if held.records > limits.dirty_max {
+            due.push(shard);
+        }
+        bytes += held.bytes;
+        largest = largest.max(Some((held.bytes, shard)));
+        if is_log_long {
+            oldest = oldest.into_iter().chain(needed.zip(Some(shard))).min();
+        }
     }
-    if log_bytes > limits.log_bytes_max {
-        let oldest = shards.iter().filter_map(|(shard, needed, _)| Some((needed.as_ref()?, *shard))).min();
-        due.extend(oldest.map(|(_, shard)| shard));
-    }
+    due.extend(largest.filter(|_| bytes > limits.records_bytes_max).map(|(_, shard)| shard));
+    due.extend(oldest.map(|(_, shard)| shard));
     due
 }
 
@@ -184,18 +190,17 @@ mod tests {
 
     #[test]
     fn what_is_checkpointed_is_what_takes_the_most() {
-        let limits =
-            Limits { dirty_max: 10, records_bytes_max: 1_000, log_bytes_max: 100, ..Limits::default() };
-        let due = |log_bytes, shards: [(Option<u64>, usize, usize); 3]| {
+        let limits = Limits { dirty_max: 10, records_bytes_max: 1_000, ..Limits::default() };
+        let due = |is_log_long, shards: [(Option<u64>, usize, usize); 3]| {
             let shards = (0..).map(ShardNo).zip(shards).map(|(no, (needed, records, bytes))| {
                 (Shard { module: Module::Stock, no }, needed, Held { records, bytes })
             });
-            let due = worth_a_checkpoint(&limits, log_bytes, &shards.collect::<Vec<_>>());
+            let due = worth_a_checkpoint(&limits, is_log_long, shards);
             due.into_iter().map(|shard| shard.no.0).collect::<Vec<_>>()
         };
-        assert_eq!(due(100, [(Some(7), 10, 300), (Some(5), 1, 400), (None, 1, 300)]), [0; 0]);
-        assert_eq!(due(100, [(Some(7), 11, 300), (Some(5), 1, 300), (None, 12, 300)]), [0, 2], "too many");
-        assert_eq!(due(100, [(Some(7), 1, 300), (Some(5), 1, 300), (None, 1, 500)]), [2], "few large ones");
-        assert_eq!(due(101, [(Some(7), 1, 300), (Some(5), 1, 300), (None, 1, 300)]), [1], "a long log");
+        assert_eq!(due(false, [(Some(7), 10, 300), (Some(5), 1, 400), (None, 1, 300)]), [0; 0]);
+        assert_eq!(due(false, [(Some(7), 11, 300), (Some(5), 1, 300), (None, 12, 300)]), [0, 2], "too many");
+        assert_eq!(due(false, [(Some(7), 1, 300), (Some(5), 1, 300), (None, 1, 500)]), [2], "few large ones");
+        assert_eq!(due(true, [(Some(7), 1, 300), (Some(5), 1, 300), (None, 1, 300)]), [1], "a long log");
     }
 }

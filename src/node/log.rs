@@ -99,6 +99,8 @@ pub struct Log {
     /// Positions still on disk with their sizes.
     kept: VecDeque<(u64, usize)>,
     bytes: usize,
+    /// Bytes logged since a shard was last checkpointed to shorten the log.
+    grown_bytes: usize,
     pub written: Written,
     /// Tables that are on the disk cover the records below it: they go with the next record.
     pub covered: Option<u64>,
@@ -109,13 +111,14 @@ impl Log {
     #[must_use]
     pub fn new(written: Written) -> Self {
         let newest = written.into_iter().max().unwrap_or_default();
-        Self { next: newest + 1, kept: VecDeque::new(), bytes: 0, written, covered: None }
+        Self { next: newest + 1, kept: VecDeque::new(), bytes: 0, grown_bytes: 0, written, covered: None }
     }
     /// A record that was found on disk, or is about to be written.
     pub fn keep(&mut self, position: u64, size: usize) {
         self.next = self.next.max(position + 1);
         self.kept.push_back((position, size));
         self.bytes += size;
+        self.grown_bytes += size;
     }
     /// The position of the newest record; 0 without any.
     #[must_use]
@@ -125,6 +128,17 @@ impl Log {
     #[must_use]
     pub const fn bytes(&self) -> usize {
         self.bytes
+    }
+    /// Whether the shard that needs the oldest record is to be checkpointed now. Under load all `shards` need records
+    /// of about the same age. They take turns while the log grows from half of `bytes_max` to all of it, since all
+    /// checkpoints in a row would stall the pod.
+    pub fn take_turn(&mut self, bytes_max: usize, shards: usize) -> bool {
+        let half = bytes_max / 2;
+        let is_due = self.bytes > bytes_max || self.bytes > half && self.grown_bytes > half / shards;
+        if is_due {
+            self.grown_bytes = 0;
+        }
+        is_due
     }
     /// Everything below `position` is covered: it may be cut. `None` if nothing is below.
     pub fn cut(&mut self, position: u64) -> Option<u64> {
@@ -155,6 +169,16 @@ mod tests {
             let refused = LogError::Version { position: 7, found };
             assert_eq!(Logged::unpack(7, &encode_as(found, &logged)), Err(refused));
         }
+    }
+
+    #[test]
+    fn checkpoints_take_turns_until_the_log_is_full() {
+        let mut log = Log::new(Written::default());
+        let turns = (1..=23).filter(|&position| {
+            log.keep(position, 10);
+            log.take_turn(200, 4)
+        });
+        assert_eq!(turns.collect::<Vec<u64>>(), [11, 14, 17, 20, 21, 22, 23]);
     }
 
     #[test]

@@ -184,18 +184,22 @@ impl<M: Machine, T> Group<M, T> {
     }
 
     pub(super) fn drain(&mut self) {
+        if self.replica.out.is_empty() {
+            return;
+        }
         let (shard, replica) = (self.shard, self.replica.member().disk);
-        let fx = std::mem::take(&mut self.replica.out);
-        for record in fx.persist {
+        // Drained and not taken: the replica fills the same buffers again.
+        let fx = &mut self.replica.out;
+        for record in fx.persist.drain(..) {
             self.out.log(shard, Record::Paxos(record));
         }
-        for (to, message) in fx.send_early {
+        for (to, message) in fx.send_early.drain(..) {
             self.out.send_early(to, Message::Paxos { shard, replica, message });
         }
-        for (to, message) in fx.send {
+        for (to, message) in fx.send.drain(..) {
             self.out.send(to, Message::Paxos { shard, replica, message });
         }
-        for event in fx.events {
+        for event in std::mem::take(&mut fx.events) {
             self.follow(event);
         }
     }

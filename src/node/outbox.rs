@@ -133,8 +133,14 @@ impl Outbox {
         let retained = std::mem::take(&mut self.retained);
         (Logged { records, retained, ..Logged::default() }, std::mem::take(&mut self.urgent))
     }
-    /// Takes what a shard has gathered.
+    /// Takes what a shard has gathered. All shards are asked several times a round, and most have nothing.
+    #[inline]
     pub fn take(&mut self, effects: &mut Effects) {
+        if !effects.gathered.is_empty() {
+            self.route(effects);
+        }
+    }
+    fn route(&mut self, effects: &mut Effects) {
         for effect in effects.gathered.drain(..) {
             match effect {
                 Effect::Post(to, message) => self.post(to, message),

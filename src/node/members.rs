@@ -157,11 +157,15 @@ impl Node {
         }
     }
 
-    /// Deletes from a store some of what earlier replicas have left there.
+    /// Deletes from a store some of what earlier replicas have left there. Shards that this pod is to hold again go first.
     pub(super) fn clear(&mut self, store: Module) -> Vec<(Shard, Change)> {
         let mut changes = Vec::new();
         let mut clear = Vec::new();
-        for (&shard, after) in self.clearing.iter_mut().filter(|(shard, _)| store_of(shard.module) == store) {
+        let awaited: Vec<Shard> = self.clearing.keys().copied().filter(|it| self.is_to_hold(*it)).collect();
+        let is_next = |shard: &Shard| {
+            store_of(shard.module) == store && (awaited.is_empty() || awaited.contains(shard))
+        };
+        for (&shard, after) in self.clearing.iter_mut().filter(|(shard, _)| is_next(shard)) {
             // From the beginning it would read all that it has deleted.
             let page = self.tables.scan(shard, &[], after.as_deref(), CLEARED_MAX);
             match page.last() {

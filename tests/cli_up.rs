@@ -265,6 +265,32 @@ fn a_cluster_that_has_grown_starts_with_all_its_pods() {
     assert!((0..5).all(|pod| up.pod(pod).is_some_and(is_alive)));
 }
 
+/// Pods 0 and 1 are lost. The sixth pod has no vote in the cluster group.
+#[test]
+fn a_cluster_that_has_grown_is_recovered_with_all_its_pods() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (data, new) = (dir.path().join("data"), dir.path().join("new"));
+    let mut up = Up::start(&data, ports(28));
+    let done = |up: &Up, method, path: &str| {
+        let (status, body) = ask(up.shop(), method, path).expect("an answer");
+        assert_eq!(status, 200, "{path}: {body}");
+        body
+    };
+    done(&up, "POST", "/payment/batch_init/100/5");
+    (0..100).for_each(|user| drop(done(&up, "POST", &format!("/payment/add_funds/{user}/2"))));
+    scale(&data, 6);
+    up.signal(Signal::TERM);
+    assert!(up.wait().success());
+    let left = (2..6).map(|pod| data.join(format!("pod-{pod}")));
+    let recover = kassa().arg("recover").args(left).arg("--into").arg(&new).output().expect("it runs");
+    assert!(recover.status.success(), "{}", String::from_utf8_lossy(&recover.stderr));
+    assert!((0..6).all(|pod| new.join(format!("pod-{pod}")).is_dir()));
+    let up = Up::start(&new, ports(28));
+    for user in 0..100 {
+        assert!(done(&up, "GET", &format!("/payment/find_user/{user}")).contains(r#""credit":7"#));
+    }
+}
+
 /// Clients keep their connections and repeat nothing, while three pods come and go. The three that stay can restart by themselves.
 #[test]
 fn pods_come_and_go_while_customers_buy() {

@@ -23,6 +23,7 @@ use kassa_contract::print;
 use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard};
 use kassa_protocols::timeline::{Conflict, Speaker};
 use kassa_storage::{CommitError, Log, OpenError, Options, Store};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -77,6 +78,8 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<Exit> {
     for pod in &mut left {
         pod.node.force(clock.now());
     }
+    // The first directory has the plan that counts. Others may be from before a change of size.
+    left.sort_by_key(|pod| Reverse(pod.node.newest(Shard::CLUSTER)));
     let sources = sources(&left)?;
     merge_orders(&mut left, &sources);
     let replaced = new_disks(&left);
@@ -85,16 +88,17 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<Exit> {
     if unfinished.exists() {
         std::fs::remove_dir_all(&unfinished).with_context(|| unfinished.display().to_string())?;
     }
-    for (&pod, disk) in &replaced {
+    let pods = &left[0].node.placement()[&Shard::CLUSTER];
+    for &pod in pods {
         let dir = unfinished.join(format!("pod-{}", pod.0));
-        write(&dir, pod, disk.disk, &left, &sources, &replaced)?;
+        write(&dir, pod, &left, &sources, &replaced)?;
     }
     let layout = left[0].dir.parent().map(|parent| parent.join(LAYOUT)).filter(|layout| layout.is_file());
     if let Some(layout) = &layout {
         std::fs::copy(layout, unfinished.join(LAYOUT)).with_context(|| layout.display().to_string())?;
     }
     std::fs::rename(&unfinished, &args.into).with_context(|| args.into.display().to_string())?;
-    print::line(&told(&left, &sources, &replaced));
+    print::line(&told(&left, &sources, pods));
     let into = args.into.display();
     print::line(&match layout {
         Some(_) => format!("\nNext: `kassa up --data {into}`"),
@@ -186,12 +190,13 @@ fn merge_orders(left: &mut [Left], sources: &BTreeMap<Shard, usize>) {
     }
 }
 
-/// Every pod gets a new disk, whether its old one is good or not.
+/// Every pod that the cluster ever had gets a new disk, whether its old one is good or not.
 fn new_disks(left: &[Left]) -> BTreeMap<PodId, Replacement> {
     let known = |pod: PodId| {
         left.iter().filter_map(move |left| left.node.replaced_disks().get(&pod)).map(|known| known.count)
     };
-    let pods = left[0].config.peers.keys();
+    let came = left.iter().flat_map(|left| left.node.replaced_disks().keys());
+    let pods = left[0].config.peers.keys().chain(came);
     let new = |&pod: &PodId| {
         let count = known(pod).max().unwrap_or_default() + 1;
         (pod, Replacement { disk: DiskId(rand::random()), count })
@@ -202,7 +207,6 @@ fn new_disks(left: &[Left]) -> BTreeMap<PodId, Replacement> {
 fn write(
     dir: &Path,
     pod: PodId,
-    disk: DiskId,
     left: &[Left],
     sources: &BTreeMap<Shard, usize>,
     replaced: &BTreeMap<PodId, Replacement>,
@@ -220,8 +224,8 @@ fn write(
         let store = inspect(module.name())?.open().map_err(|error| opening(&error))?;
         let here =
             placement.iter().filter(|(shard, pods)| store_of(shard.module) == module && pods.contains(&pod));
-        for (shard, _) in here {
-            let records = left[sources[shard]].node.anew(*shard, replaced);
+        for (shard, pods) in here {
+            let records = left[sources[shard]].node.anew(*shard, pods, replaced);
             for batch in batches(&records) {
                 let tables = batch.iter().map(|(key, value)| (number(*shard), &key[..], Some(&value[..])));
                 store.commit(tables, true).map_err(failed)?;
@@ -233,7 +237,7 @@ fn write(
     let identity = &left[0].identity;
     let formed =
         identity.formed.as_ref().map(|formed| Formed { replaced: replaced.clone(), ..formed.clone() });
-    let identity = Identity { pod, disk, fixed: identity.fixed.clone(), formed };
+    let identity = Identity { pod, disk: replaced[&pod].disk, fixed: identity.fixed.clone(), formed };
     Ok(identity.persist(dir).map_err(|error| fail::disk(error.to_string(), false))?)
 }
 
@@ -250,7 +254,7 @@ fn batches(records: &[(Bytes, Bytes)]) -> impl Iterator<Item = &[(Bytes, Bytes)]
 }
 
 /// Where what came from, and what nobody has any more.
-fn told(left: &[Left], sources: &BTreeMap<Shard, usize>, replaced: &BTreeMap<PodId, Replacement>) -> String {
+fn told(left: &[Left], sources: &BTreeMap<Shard, usize>, pods: &[PodId]) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     table.set_header(["directory", "pod", "payment and order shards", "stock shards"]);
@@ -266,7 +270,7 @@ fn told(left: &[Left], sources: &BTreeMap<Shard, usize>, replaced: &BTreeMap<Pod
             stock.to_string(),
         ]);
     }
-    let missing = replaced.keys().filter(|pod| left.iter().all(|left| left.identity.pod != **pod));
+    let missing = pods.iter().filter(|pod| left.iter().all(|left| left.identity.pod != **pod));
     let missing: Vec<String> = missing.map(PodId::to_string).collect();
     let lost = if missing.is_empty() {
         "Nothing is missing but what none of the directories holds.".to_owned()

@@ -43,15 +43,15 @@ impl Node {
         }
     }
 
-    /// Every shard of the cluster, and the pods that should hold it.
+    /// Every shard of the cluster, and the pods that should hold it. All pods hold the cluster group.
     #[must_use]
-    pub fn placement(&self) -> Vec<(Shard, Vec<PodId>)> {
-        let shards = self.cluster.group.machine.plan.shards().iter();
-        let mut placement = vec![(Shard::CLUSTER, self.cluster.group.holding.wanted.clone())];
-        for (&shard, holding) in shards {
-            placement.push((shard, holding.wanted.clone()));
+    pub fn placement(&self) -> BTreeMap<Shard, Vec<PodId>> {
+        let plan = &self.cluster.group.machine.plan;
+        let mut placement = BTreeMap::from([(Shard::CLUSTER, plan.pods())]);
+        for (&shard, holding) in plan.shards() {
+            placement.insert(shard, holding.wanted.clone());
             if shard.module == Module::Payment {
-                placement.push((Shard { module: Module::Order, no: shard.no }, holding.wanted.clone()));
+                placement.insert(Shard { module: Module::Order, no: shard.no }, holding.wanted.clone());
             }
         }
         placement
@@ -62,12 +62,19 @@ impl Node {
     pub fn newest(&self, shard: Shard) -> Option<(Ballot, u64)> {
         let module = if shard.module == Module::Order { Module::Payment } else { shard.module };
         let replica = self.group(Shard { module, ..shard }).map(Replicated::replica);
-        replica.filter(|replica| replica.is_member()).map(Replica::newest)
+        // Pods beyond the first five only learn the cluster group. Its copies are installed whole.
+        let is_whole = |it: &&Replica| it.is_member() || shard == Shard::CLUSTER && it.applied() > 0;
+        replica.filter(is_whole).map(Replica::newest)
     }
 
-    /// The records of a shard for a cluster whose disks were all `replaced`: the same for each of its replicas.
+    /// The records of a shard for a cluster whose disks were all `replaced`: the same for each of the `pods` that get it.
     #[must_use]
-    pub fn anew(&self, shard: Shard, replaced: &BTreeMap<PodId, Replacement>) -> Vec<(Bytes, Bytes)> {
+    pub fn anew(
+        &self,
+        shard: Shard,
+        pods: &[PodId],
+        replaced: &BTreeMap<PodId, Replacement>,
+    ) -> Vec<(Bytes, Bytes)> {
         let replica = replica_anew(replaced);
         if shard.module == Module::Order {
             let orders = self.payment.get(&shard.no).map(|payment| payment.orders.anew(replica));
@@ -75,7 +82,7 @@ impl Node {
         }
         let Some(group) = self.group(shard) else { return Vec::new() };
         if shard.module != Module::Cluster {
-            let members = group.holding().wanted.iter().map(|&pod| Member { pod, disk: replica });
+            let members = pods.iter().map(|&pod| Member { pod, disk: replica });
             return group_anew(group, replica, Members::of(members));
         }
         let members = group.holding().wanted.iter().map(|&pod| member(replaced, pod));

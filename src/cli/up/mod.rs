@@ -109,14 +109,15 @@ async fn run_cluster(args: &UpArgs) -> anyhow::Result<()> {
 
     let mut gave_up = None;
     let mut welcomed = false;
+    let mut start = Start { began: Instant::now(), said_why: false };
     let mut look = tokio::time::interval(FOLLOW_EVERY);
     while gave_up.is_none() {
         tokio::select! {
-            () = welcome(&cluster, replicas), if !welcomed => welcomed = true,
+            () = welcome(&cluster, replicas, &mut start), if !welcomed => welcomed = true,
             _ = interrupt.recv() => break,
             _ = terminate.recv() => break,
             _ = hang_up.recv() => break,
-            _ = look.tick(), if welcomed => {
+            _ = look.tick() => {
                 let operators: Vec<Target> = cluster.operator_ports.iter().copied().map(Target::local).collect();
                 if let Some(plan) = status::plan(&operators).await
                     && running.follow(&plan, &all_pods)
@@ -330,10 +331,14 @@ fn front_spec(nginx: &Nginx, front: &Front, this: &Path) -> Spec {
     }
 }
 
+/// A cluster that is not ready yet. The wait for it is interrupted whenever pods may have to come or go.
+struct Start {
+    began: Instant,
+    said_why: bool,
+}
+
 /// Waits until every pod answers, through nginx too, and says where and how to go on.
-async fn welcome(cluster: &Prepared, replicas: usize) {
-    let started = Instant::now();
-    let mut said_why = false;
+async fn welcome(cluster: &Prepared, replicas: usize, start: &mut Start) {
     let nginx = cluster.front.as_ref().map(|front| front.port);
     for port in cluster.http_ports.iter().copied().chain(nginx) {
         let target = Target::local(port);
@@ -345,8 +350,8 @@ async fn welcome(cluster: &Prepared, replicas: usize) {
                 Ok(answer) => answer.body,
                 Err(broken) => broken.to_string(),
             };
-            if !said_why && started.elapsed() > SAY_WHY_AFTER {
-                said_why = true;
+            if !start.said_why && start.began.elapsed() > SAY_WHY_AFTER {
+                start.said_why = true;
                 say(&format!("{} is not ready yet: {}", target.url(), why.trim()));
             }
             tokio::time::sleep(POLL).await;
@@ -355,7 +360,7 @@ async fn welcome(cluster: &Prepared, replicas: usize) {
     let (shop, pods, operators) = write_place(cluster);
     print::line(&format!(
         "kassa is ready after {:.1} s: {} {}, data in {}",
-        started.elapsed().as_secs_f64(),
+        start.began.elapsed().as_secs_f64(),
         pods.len(),
         if pods.len() == 1 { "pod" } else { "pods" },
         cluster.data.display()

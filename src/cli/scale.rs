@@ -8,7 +8,7 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
-use kassa_contract::status::PlanStatus;
+use kassa_contract::status::{PlanStatus, Status};
 use kassa_lab::http::Target;
 use std::time::{Duration, Instant};
 
@@ -84,7 +84,7 @@ pub fn run(args: &ScaleArgs) -> anyhow::Result<Exit> {
 async fn watch(args: &ScaleArgs, targets: &[Target], began: Instant) -> anyhow::Result<()> {
     let bar = ProgressBar::new(0).with_prefix(format!("{} pods", args.pods));
     if let Ok(style) =
-        ProgressStyle::with_template("{prefix} {bar:24} {pos}/{len} shards in place {elapsed} {msg}")
+        ProgressStyle::with_template("{prefix} {bar:24} {pos}/{len} moves, {elapsed}, {eta} left  {wide_msg}")
     {
         bar.set_style(style);
     }
@@ -94,7 +94,7 @@ async fn watch(args: &ScaleArgs, targets: &[Target], began: Instant) -> anyhow::
         for target in targets {
             let Some(status) = operate::status(target).await else { continue };
             let is_known = args.is_known(&status.plan);
-            let PlanStatus { pods, held, left_to_move: Some(left), .. } = status.plan else { continue };
+            let PlanStatus { pods, left_to_move: Some(left), .. } = status.plan else { continue };
             is_heard |= is_known;
             if !is_heard {
                 continue;
@@ -107,11 +107,11 @@ async fn watch(args: &ScaleArgs, targets: &[Target], began: Instant) -> anyhow::
                 bar.finish_and_clear();
                 return Ok(());
             }
-            let all: u16 = held.values().sum();
-            bar.set_length(u64::from(all));
-            bar.set_position(u64::from(all.saturating_sub(left)));
-            let held: Vec<String> = held.iter().map(|(pod, held)| format!("pod {pod}: {held}")).collect();
-            bar.set_message(held.join(", "));
+            // More moves become known when a pod joins.
+            let all = bar.length().unwrap_or_default().max(bar.position() + u64::from(left));
+            bar.set_length(all);
+            bar.set_position(all - u64::from(left));
+            bar.set_message(progress(&status, bar.per_sec()));
         }
         tokio::time::sleep(LOOK_EVERY).await;
     }
@@ -119,4 +119,34 @@ async fn watch(args: &ScaleArgs, targets: &[Target], began: Instant) -> anyhow::
     let why =
         format!("not all is in place after {} s; the data moves on\nlook at `kassa status`", args.seconds);
     Err(fail::impossible(why).into())
+}
+
+/// The pods that are waited for, or else the speed; and how many shards each pod holds.
+fn progress(status: &Status, moves_per_second: f64) -> String {
+    let is_up = |pod: u8| pod == status.pod || status.peers.iter().any(|peer| peer.pod == pod && peer.up);
+    let missing: Vec<String> =
+        (0..status.plan.pods).filter(|pod| !is_up(*pod)).map(|pod| format!("pod {pod}")).collect();
+    let pace = if missing.is_empty() {
+        format!("{moves_per_second:.1} a second")
+    } else {
+        format!("waiting for {}", missing.join(" and "))
+    };
+    let held: Vec<String> = status.plan.held.values().map(u16::to_string).collect();
+    format!("{pace}; shards by pod: {}", held.join(" "))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kassa_contract::status::PeerStatus;
+
+    #[test]
+    fn progress_names_the_pods_that_are_waited_for() {
+        let plan = PlanStatus { pods: 4, held: [(0, 48), (1, 47), (2, 48)].into(), ..PlanStatus::default() };
+        let peers = vec![PeerStatus { pod: 1, up: true }, PeerStatus { pod: 2, up: false }];
+        let mut status = Status { plan, peers, ..Status::default() };
+        assert_eq!(progress(&status, 0.0), "waiting for pod 2 and pod 3; shards by pod: 48 47 48");
+        status.plan.pods = 2;
+        assert_eq!(progress(&status, 1.5), "1.5 a second; shards by pod: 48 47 48");
+    }
 }

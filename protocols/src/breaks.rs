@@ -36,3 +36,10 @@ pub use switch::{is, met};
 pub const fn is(_name: &str) -> bool {
     false
 }
+
+/// Whether the site that is broken was ever passed: a release build has none.
+#[cfg(not(debug_assertions))]
+#[must_use]
+pub const fn met() -> bool {
+    false
+}

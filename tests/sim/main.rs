@@ -46,3 +46,7 @@ mod stopped;
 mod torn;
 mod wide;
 mod world;
+
+/// The allocator of the product. Seeds spend much of their time allocating.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -111,7 +111,8 @@ pub struct Pod {
     pub stage_at_us: Option<u64>,
     /// Rounds since the first start.
     pub rounds: u64,
-    pub cpu: std::time::Duration,
+    /// Counted only if a test sets it: the clock costs a quarter of a seed's time.
+    pub cpu: Option<std::time::Duration>,
     node: Option<Node>,
     inbox: VecDeque<Input>,
     /// Frames to oneself: the first inputs of the next round, in the order in which they were sent.
@@ -152,7 +153,7 @@ impl Pod {
             wake_at_us: None,
             stage_at_us: None,
             rounds: 0,
-            cpu: std::time::Duration::ZERO,
+            cpu: None,
             node: None,
             inbox: VecDeque::new(),
             own: VecDeque::new(),
@@ -282,7 +283,7 @@ impl Pod {
         self.wake_at_us = None;
         self.rounds += 1;
         let now = self.clock.read(now_us);
-        let began = cpu_time();
+        let began = self.cpu.map(|_| cpu_time());
         let mut busy_us = ROUND_US;
         while let Some(input) = self.own.pop_front().or_else(|| self.inbox.pop_front()) {
             busy_us += INPUT_US;
@@ -294,7 +295,7 @@ impl Pod {
         }
         node.tick(now);
         let round = node.flush(now);
-        self.cpu += cpu_time() - began;
+        self.cpu = self.cpu.zip(began).map(|(cpu, began)| cpu + (cpu_time() - began));
         self.round = Some(Round {
             stage: Stage::Computed,
             early: round.early,

@@ -137,10 +137,9 @@ fn measure(pods: usize) -> Cost {
     };
     run(&mut shop, SPAN_US / 2);
     shop.world.traffic = Some(Traffic::default());
-    let cpu = |shop: &Shop| shop.world.pods.iter().map(|pod| pod.cpu).sum::<Duration>();
-    let before = cpu(&shop);
+    shop.world.pods.iter_mut().for_each(|pod| pod.cpu = Some(Duration::ZERO));
     let sold = run(&mut shop, SPAN_US) as f64;
-    let cpu = cpu(&shop) - before;
+    let cpu: Duration = shop.world.pods.iter().filter_map(|pod| pod.cpu).sum();
     let traffic = shop.world.traffic.take().expect("it was measured");
     let cost = Cost {
         pods: pods as f64,

@@ -322,7 +322,7 @@ impl Start {
         let hello =
             Hello { formed: Some(Formed { replaced, ..formed }), timelines: recovered.timelines(), ..hello };
         let heard = self.call_the_roll(&hello, &recovered.peers()).await?;
-        let timelines = recovered.take_part(&heard.timelines);
+        let timelines = recovered.take_part(self.handle.clock().now(), &heard.timelines);
         let hello = Hello { formed: heard.formed, timelines, takes_part: true, ..hello };
 
         let Self { config, handle, inbox, fabric, network, faults, .. } = self;

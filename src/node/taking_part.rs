@@ -1,7 +1,9 @@
 //! Whether a pod may take part, by what it and others remember of its disk: see [`kassa_protocols::timeline`].
 
 use super::pod::Node;
+use kassa_protocols::breaks;
 use kassa_protocols::ids::PodId;
+use kassa_protocols::time::Time;
 use kassa_protocols::timeline::{Conflict, Speaker, Timelines};
 
 impl Node {
@@ -33,7 +35,11 @@ impl Node {
 
     /// The others have nothing against this disk, and know that of others: a new run begins. To be called once, before
     /// the first round.
-    pub fn take_part(&mut self, heard: &Timelines) {
+    pub fn take_part(&mut self, now: Time, heard: &Timelines) {
+        // A pod may be stopped before its first round.
+        if !breaks::is("standstill-before-first-round") {
+            self.ingress.standstill.runs(now);
+        }
         self.learn_timelines(heard);
         let id = self.config.seed;
         self.timelines.own().begin(id);

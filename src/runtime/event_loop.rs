@@ -126,8 +126,8 @@ impl Recovered {
     }
 
     /// The others have nothing against this disk, and know that of all. What this pod says of them from now on.
-    pub fn take_part(&mut self, heard: &Timelines) -> Timelines {
-        self.node.take_part(heard);
+    pub fn take_part(&mut self, now: Time, heard: &Timelines) -> Timelines {
+        self.node.take_part(now, heard);
         self.node.timelines().clone()
     }
 

@@ -42,7 +42,7 @@ pub fn start(
     now: Time,
 ) -> Node {
     let mut node = recover(pod, replaced, scenario, disk, now);
-    node.take_part(&Timelines::default());
+    node.take_part(now, &Timelines::default());
     node
 }
 

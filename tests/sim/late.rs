@@ -136,6 +136,17 @@ fn a_refused_pay_is_not_made_by_a_pod_that_stood_still_twice() {
     refused.reads_it_late();
 }
 
+#[test]
+fn a_refused_pay_is_not_made_by_a_pod_that_stood_still_from_its_start() {
+    let mut refused = Refused::begin();
+    refused.steps.restart(refused.still);
+    refused.steps.paused[refused.still] = 3_000;
+    refused.steps.run(2_000);
+    refused.refuse();
+    refused.goes_on();
+    refused.reads_it_late();
+}
+
 /// A pod that is cut off keeps a removal that the order's owner has refused. Then the item is added.
 #[test]
 fn a_refused_removal_is_not_taken_by_another_replica() {

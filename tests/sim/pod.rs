@@ -193,7 +193,7 @@ impl Pod {
             return;
         }
         let heard = Timelines::default();
-        node.take_part(&heard);
+        node.take_part(self.clock.read(now_us), &heard);
         self.restored = false;
         self.state = State::Up;
         self.node = Some(node);

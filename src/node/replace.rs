@@ -18,6 +18,7 @@ use crate::modules::cluster::Command;
 use bytes::Bytes;
 use kassa_contract::request::{NotReplaced, Op};
 use kassa_contract::status::{DiskStatus, Refill};
+use kassa_protocols::breaks;
 use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard};
 use kassa_protocols::time::{Span, Time};
 use kassa_protocols::{eventual, paxos};
@@ -106,7 +107,11 @@ impl Node {
         let count = |module| {
             let of_module = self.groups().filter(|group| group.shard().module == module);
             of_module.fold((0, 0), |(whole, shards), group| {
-                let is_whole = !is_learning(group) && group.replica().lacks().is_some();
+                // A shard that is to move away instead lacks a member until the other pod has come.
+                let is_complete = group.replica().is_member()
+                    || group.holding().is_placed
+                    || breaks::is("whole-while-moving");
+                let is_whole = is_complete && !is_learning(group) && group.replica().lacks().is_some();
                 (whole + u16::from(is_whole), shards + 1)
             })
         };

@@ -8,7 +8,8 @@ use kassa::modules::disks::Disks;
 use kassa::modules::plan::{Holding, Plan};
 use kassa::node::CallId;
 use kassa_contract::request::Op;
-use kassa_protocols::ids::{DiskId, Member, Module, PodId, Replacement, Shard};
+use kassa_protocols::ids::{Ballot, DiskId, Member, Module, PodId, Replacement, Shard};
+use kassa_protocols::paxos;
 use kassa_protocols::tables::State;
 use kassa_protocols::time::Time;
 use std::collections::BTreeMap;
@@ -86,6 +87,31 @@ fn a_new_disk_is_no_member_in_the_place_of_a_lost_one() {
     };
     assert!(!holds(false), "it would vote, and has forgotten what the lost disk promised");
     assert!(holds(true));
+}
+
+/// The plan gives a shard to another pod before the new disk is its member. Until then the shard has two members.
+#[test]
+fn a_new_disk_is_not_whole_while_its_shard_lacks_a_member() {
+    let new = DiskId(40);
+    let whole_shards = |has_moved: bool| {
+        let replaced = BTreeMap::from([(pod_id(2), Replacement { disk: new, count: 1 })]);
+        let mut node = start(2, replaced, |plan, view| {
+            Disks::default().replace(view, plan, pod_id(2), DiskId(3), new).expect("the others hold it");
+            plan.lost(view, pod_id(2));
+            plan.place(view, STOCK, pods([0, 1, 3]));
+            if has_moved {
+                let members = plan.shards()[&STOCK].members();
+                plan.placed(view, STOCK, &members);
+            }
+        });
+        let ballot = Ballot { round: 1, by: pod_id(0).into() };
+        let message = paxos::Message::Heartbeat { ballot, committed: 0 };
+        let messages = vec![Message::Paxos { shard: STOCK, replica: 0, message }];
+        node.step(NOW, Input::Frame { from: pod_id(0), messages });
+        node.status().disks[0].refill.expect("it is refilled").stock
+    };
+    assert_eq!(whole_shards(false), (0, 1), "another lost disk would leave one member");
+    assert_eq!(whole_shards(true), (1, 1));
 }
 
 /// It came back to a shard that it had left, and is another member than before.

@@ -73,6 +73,8 @@ impl Replica {
         match ballot {
             _ if filled < self.config.large_buckets => 0,
             Some(_) => OWNER_PROBES,
+            // What a new replica lacks is not on its way, and its shard may be short of a member.
+            None if !self.caught_up && !self.members.contains(self.config.me) => 0,
             None => PROBES,
         }
     }
@@ -407,16 +409,6 @@ impl Replica {
         let (ballot, first, held) = (comparison.ballot, comparison.first, comparison.held);
         peer.comparison = None;
         peer.compare_at = now + timing.compare;
-        let probes = self.probes(None);
-        for waiting in
-            self.peers.values_mut().filter_map(|peer| peer.comparison.as_mut()).filter(|it| it.waits)
-        {
-            waiting.again_at = waiting.again_at.min(now + timing.collect);
-            // An empty replica had no reason to probe. Now it may have.
-            if waiting.page.is_none() && waiting.open.len() == usize::from(BUCKETS) && waiting.probes == 0 {
-                waiting.probes = probes;
-            }
-        }
         let mut news = false;
         if let Some((seq, _)) = first
             && self.advance(from, seq)
@@ -429,6 +421,7 @@ impl Replica {
             news |= owning > self.has;
             self.has = self.has.max(owning);
         }
+        self.end_waits(now);
         if news {
             self.acknowledge(from);
         }
@@ -440,6 +433,20 @@ impl Replica {
         {
             self.peers.get_mut(&from).expect("it has just answered").collected = true;
             self.settle_takeover();
+        }
+    }
+
+    /// A comparison has ended: those that waited for it go on.
+    fn end_waits(&mut self, now: Time) {
+        let probes = self.probes(None);
+        for waiting in
+            self.peers.values_mut().filter_map(|peer| peer.comparison.as_mut()).filter(|it| it.waits)
+        {
+            waiting.again_at = waiting.again_at.min(now + self.config.timing.collect);
+            // A new replica had no reason to probe. Now it may have.
+            if waiting.page.is_none() && waiting.open.len() == usize::from(BUCKETS) && waiting.probes == 0 {
+                waiting.probes = probes;
+            }
         }
     }
 

@@ -58,9 +58,10 @@ impl World {
         }
     }
 
-    /// Whether any pod says that this one has a part in the cluster.
+    /// Whether any pod says that this one has a part in the cluster, or none can tell: all may be down.
     fn is_needed(&self, pod: u8) -> bool {
-        self.pods.iter().filter_map(|it| it.status()).any(|status| status.plan.is_needed(pod))
+        let statuses: Vec<Status> = self.pods.iter().filter_map(|it| it.status()).collect();
+        !statuses.iter().any(knows_plan) || statuses.iter().any(|status| status.plan.is_needed(pod))
     }
 
     /// An operator asks some pod for the size that is wanted.

@@ -164,7 +164,7 @@ fn wrong_use_is_told_with_how_to_mend_it() {
         (&["--skew", "zipf:0"], "no number above 0"),
         (&["--skew", "normal"], "none of uniform, zipf:EXPONENT, one"),
         (&["--skew", "uniform", "--hot"], "--hot"),
-        (&["--skew", "zipf:1", "--orders", "batch"], "leave out `--orders batch`"),
+        (&["--skew", "zipf:1", "--orders", "batch"], "leave out `--orders`"),
         (&["--mix", "checkout=8,buy=1"], "none of checkout, edit, read"),
         (&["--mix", "read=x"], "the weight in `read=x`"),
         (&["--hdr", &nowhere], "name a file in a directory that exists"),

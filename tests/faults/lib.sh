@@ -8,6 +8,7 @@ work=$(mktemp -d)
 data=$work/cluster
 shop=http://127.0.0.1:$port
 up=
+clients=
 
 fail() {
   printf '%s: %s\n' "$0" "$*" >&2
@@ -35,6 +36,44 @@ start() {
   for pod in 0 1 2; do eventually ready "$pod"; done
 }
 
+start_behind_nginx() {
+  shop=http://127.0.0.1:$((port - 100))
+  PATH=$PATH:/usr/sbin "$kassa" up --data "$data" --http-port "$port" --nginx $((port - 100)) >"$work/up" 2>&1 &
+  up=$!
+  eventually grep 'is ready' "$work/up"
+}
+
+# What those of the first $1 pods that answer say of themselves, as one JSON array.
+statuses() { { curl -fs --max-time 2 "http://127.0.0.1:[$((port + 100))-$((port + 99 + $1))]/status" || true; } | jq -s .; }
+
+# Whether $1 pods hold three replicas of each shard and no more, and differ by at most one replica and one leader a module.
+is_even() {
+  statuses "$1" | jq -e --argjson pods "$1" '
+    length == $pods and ([("payment", "stock") as $name
+      | map(.pod as $pod | [.shards[] | select(.module == $name) | .leader == $pod])
+      | map(length) as $held | map(map(select(.)) | length) as $led
+      | ($held, $led | max - min <= 1), ($held | add) == 3 * ($led | add)] | all)' >/dev/null
+}
+
+# Starts `kassa bench` with these flags, and waits until its clients buy.
+clients_begin() {
+  "$kassa" bench --json --url "$shop" --seconds 1800 "$@" >"$work/report" 2>"$work/clients" &
+  clients=$!
+  until grep -qs 'the load runs' "$work/clients"; do
+    kill -0 "$clients" || fail "$(cat "$work/clients")"
+    sleep 0.1
+  done
+}
+
+# Ends the load. Fails if a request did, or if the books disagree.
+clients_end() {
+  kill "$clients" || fail 'the clients ended early'
+  wait "$clients" || fail "$(cat "$work/clients"; jq -c .books "$work/report")"
+  clients=
+  jq -r '"\(.committed) checkouts, \(.errors_total) failed, the longest took \(.longest_request_ms | round) ms; the books agree"' "$work/report"
+  jq -e '.errors_total == 0' "$work/report" >/dev/null || fail "$(jq -c .errors "$work/report")"
+}
+
 stop() {
   kill "$up"
   wait "$up" || fail "up ended with $?"
@@ -51,6 +90,7 @@ whole() {
 }
 
 clean_up() {
+  if [ -n "$clients" ]; then kill -9 "$clients" 2>/dev/null || true; fi
   if [ -n "$up" ]; then kill "$up" && wait "$up" || true; fi
   if mountpoint -q "$data/pod-1"; then umount "$data/pod-1"; fi
   rm -rf "$work"

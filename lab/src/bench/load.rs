@@ -30,6 +30,8 @@ const BATCH_MAX: u64 = 1_000_000;
 pub enum Source {
     /// One `batch_init`; it overwrites the ids 0, 1, 2, … of all three kinds
     Batch,
+    /// A batch, and then a third unit added to each order, so that all orders are records on the disks
+    Changed,
     /// Made one by one, as a shop's customers do; touches nothing that is there
     Http,
 }
@@ -125,7 +127,7 @@ impl Load {
             // By chance more come than the rate says.
             (Some(rate), _) => u64::from(rate) * 5 / 4 + 10,
             (None, Source::Batch) => BATCH_ORDERS_PER_SECOND,
-            (None, Source::Http) => HTTP_ORDERS_PER_SECOND,
+            (None, Source::Changed | Source::Http) => HTTP_ORDERS_PER_SECOND,
         };
         let to_sell = per_second * (self.whole().as_secs() + 1);
         let enough = if self.has_checkouts() { to_sell } else { ORDERS_TO_READ };

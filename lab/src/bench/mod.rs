@@ -103,9 +103,9 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Exit> {
         (load.items, load.skew) = (1, 0.0);
     }
     // Whatever can be found wrong before the load is.
-    if load.skew > 0.0 && load.source() == Source::Batch {
+    if load.skew > 0.0 && load.source() != Source::Http {
         return Err(fail::usage(
-            "--skew zipf: the orders of a batch want all items alike; leave out `--orders batch`, and they are made one by one",
+            "--skew zipf: the orders of a batch want all items alike; leave out `--orders`, and they are made one by one",
         )
         .into());
     }
@@ -134,7 +134,7 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Exit> {
 /// Loads a shop, has it bought from, and reads it back.
 async fn measure(targets: &[Target], load: &Load, overwrite: bool) -> anyhow::Result<Report> {
     crowd::reach(targets).await?;
-    if load.source() == Source::Batch && !overwrite {
+    if load.source() != Source::Http && !overwrite {
         shop::refuse_to_replace(&targets[0]).await?;
     }
     let shop = Rc::new(Shop::load(targets, load).await?);

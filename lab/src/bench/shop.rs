@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::time::{Duration, Instant};
 
-/// Every order holds this many units at a price of 1.
+/// Every order is made with this many units at a price of 1.
 pub const UNITS: u64 = 2;
 /// Loading and reading are done by so many at once: more are not faster, and may be refused.
 const LOADERS: usize = 64;
@@ -34,6 +34,8 @@ pub struct Shop {
     pub orders: Vec<String>,
     /// What every item had in stock, and every user in credit: enough for all orders.
     pub began_with: u64,
+    /// Units that were added to each order afterwards.
+    pub added_units: u64,
 }
 
 /// What the stores hold when all is over, against what clients were told.
@@ -68,7 +70,8 @@ impl Shop {
     /// Where the cluster does not answer, or not as it should.
     pub async fn load(targets: &[Target], load: &Load) -> anyhow::Result<Self> {
         let (orders, items, users) = (load.order_count(), load.items, load.users);
-        let began_with = orders * UNITS;
+        let added_units = u64::from(load.source() == Source::Changed);
+        let began_with = orders * (UNITS + added_units);
         let ids = |count: u64| (0..count).map(|id| id.to_string()).collect();
         let mut shop = Self {
             targets: targets.to_vec(),
@@ -76,6 +79,7 @@ impl Shop {
             users: ids(users),
             orders: ids(orders),
             began_with,
+            added_units,
         };
         if load.source() == Source::Http {
             shop.make(load).await?;
@@ -87,6 +91,12 @@ impl Shop {
             format!("/orders/batch_init/{orders}/{items}/{users}/1"),
         ] {
             shop.post([path].into_iter()).await?;
+        }
+        if added_units > 0 {
+            shop.post(
+                (0..orders).map(|order| format!("/orders/addItem/{order}/{}/{added_units}", order % items)),
+            )
+            .await?;
         }
         Ok(shop)
     }
@@ -166,7 +176,7 @@ impl Shop {
             let paid = open.iter().filter(|body| field(body, "paid") == Some("true")).count();
             let paid_but_untold = u64::try_from(paid)?;
             let sold = tally.committed + tally.committed_outside + paid_but_untold;
-            let told = i64::try_from(sold * UNITS)?;
+            let told = i64::try_from(sold * (UNITS + self.added_units))?;
             let units_gone = self.gone("/stock/find", &self.items, "stock").await?;
             let credit_gone = self.gone("/payment/find_user", &self.users, "credit").await?;
             let agree = told == units_gone && told == credit_gone;

@@ -118,8 +118,9 @@ impl Members {
     /// While a member is away, nobody comes whose vote would be needed at once. This forbids: p0 and p1 add p3 while p2 is
     /// lost, p3 is told to stop before it has heard of that, and two of four can decide nothing any more.
     ///
-    /// A member that is away and not wanted goes first. One that only lags stays until the other has come. This forbids: p1
-    /// has just begun to lead and has not heard p2 yet, removes it, and p0 dies.
+    /// The exception is the successor of the member that is away, or a pod that is gone for good could never leave. The
+    /// successor comes first, also then. This forbids: p2 is cut off for a moment, p0 removes it, and p1 loses its disk.
+    /// A member that only lags is waited for.
     #[must_use]
     pub fn towards(
         &self,
@@ -152,8 +153,8 @@ impl Members {
             return (lost != me).then(|| self.without(lost));
         }
         if self.count > wanted.count {
-            let leaves = self.iter().find(|member| !wanted.contains(*member) && *member != me)?;
-            return Some(self.without(leaves));
+            let leaving = self.iter().filter(|member| !wanted.contains(*member) && *member != me);
+            return Some(self.without(leaving.min_by_key(|member| presence(*member) == Presence::KeepsUp)?));
         }
         let mut missing = wanted.iter().filter(|member| !self.contains(*member));
         let next = self.with(missing.find(|member| has_caught_up(*member))?);
@@ -163,9 +164,16 @@ impl Members {
             return Some(next);
         }
         let other = self.iter().find(|member| !keeps_up(member))?;
-        let is_away = presence(other) == Presence::Away || breaks::is("laggard-goes-first");
-        let is_needless = is_away && there + 1 == self.count && !wanted.contains(other);
-        is_needless.then(|| self.without(other))
+        if there + 1 < self.count || wanted.contains(other) {
+            return None;
+        }
+        match presence(other) {
+            Presence::Away if breaks::is("absent-goes-first") => Some(self.without(other)),
+            Presence::Away => Some(next),
+            Presence::Lags | Presence::KeepsUp => {
+                breaks::is("laggard-goes-first").then(|| self.without(other))
+            }
+        }
     }
 }
 
@@ -246,7 +254,12 @@ mod tests {
         };
         let next = |from: &[u8], wanted: &[u8], pod| next_if(from, wanted, pod, Presence::Away);
         assert_eq!(next(&[0, 1, 2], &[0, 1, 2, 3], 2), None);
-        assert_eq!(next(&[0, 1, 2], &[0, 1, 3], 2), Some(members(&[0, 1])), "it leaves anyway");
+        assert_eq!(next(&[0, 1, 2], &[0, 1, 3], 2), Some(members(&[0, 1, 2, 3])), "but a successor");
+        assert_eq!(
+            next(&[0, 1, 2, 3], &[0, 3, 4], 2),
+            Some(members(&[0, 1, 3])),
+            "the absent one goes first"
+        );
         assert_eq!(
             next_if(&[0, 1, 2], &[0, 1, 3], 2, Presence::Lags),
             None,

@@ -28,6 +28,12 @@ fn items_are_read_without_a_coordinator() {
     good(plan.http(0), "POST", &format!("/stock/add/{made}/30"));
     good(plan.http(0), "POST", "/stock/subtract/3/40");
 
+    // A status may be from before the last write.
+    for pod in 0..3 {
+        let status = || good(plan.operator(pod), "GET", "/status");
+        let old = status();
+        eventually("the pod publishes a new status", || status() != old);
+    }
     let at_one_position = || {
         let held: Vec<_> = (0..3).map(|pod| stock(plan.operator(pod))).collect();
         held.iter().all(|one| one.0.is_some() && *one == held[0])

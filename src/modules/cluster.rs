@@ -191,7 +191,8 @@ impl Machine for Cluster {
     type Outcome = Outcome;
 
     fn execute(&mut self, command: &Command, view: &mut State) -> Outcome {
-        match command {
+        let version = self.plan.version;
+        let outcome = match command {
             Command::Load { key, load } => self.load(view, *key, load),
             Command::Loaded(incarnation) => {
                 self.loaded(view, *incarnation);
@@ -232,7 +233,11 @@ impl Machine for Cluster {
                 self.plan.left(view, *shard, *member, *plan);
                 Outcome::Acknowledged
             }
+        };
+        if self.plan.version != version {
+            self.disks.end_refills(view, &self.plan);
         }
+        outcome
     }
 
     fn rebuild(&mut self, view: &State) {

@@ -4,7 +4,7 @@
 //! agree that its disk is another one: `Replace` swaps the disk that the cluster knows for a new one, and names
 //! the old one, so that of two who ask, or of one who asks again late, only the first gets it done. The
 //! new disk is another member of every shard that the pod holds (see `kassa_protocols::members`). It is
-//! *whole* once its pod says that it is a member of all of them.
+//! *whole* once its pod says that all of them have their members again.
 
 use super::machine::{decode, encode};
 use super::plan::Plan;
@@ -91,6 +91,15 @@ impl Disks {
         }
     }
 
+    /// A pod that has left needs no refill, and may stop before it says so.
+    pub fn end_refills(&mut self, view: &mut State, plan: &Plan) {
+        for (pod, disk) in self.replaced.clone() {
+            if !disk.whole && !plan.is_wanted(pod) && !plan.holds(pod) {
+                self.whole(view, pod, disk.replacement.disk);
+            }
+        }
+    }
+
     /// The records of a cluster in which each of these disks is whole.
     pub fn anew(replaced: &BTreeMap<PodId, Replacement>) -> impl Iterator<Item = (Bytes, Bytes)> {
         replaced.iter().map(|(&pod, &replacement)| (key(pod), encode(&NewDisk { replacement, whole: true })))
@@ -140,6 +149,24 @@ mod tests {
             assert_eq!(second, Ok(Replacement { disk: DiskId(22), count: 2 }));
             // The first request comes once more, late.
             assert_eq!(disks.replace(view, &plan, P2, DiskId(12), DiskId(20)), Err(NotReplaced::Raced(P2)));
+        });
+    }
+
+    #[test]
+    fn the_refill_of_a_leaving_pod_ends_when_its_successor_is_a_member() {
+        with_view(|view| {
+            let (mut disks, mut plan) = (Disks::default(), plan(&[&[0, 1, 4]]));
+            let (shard, leaving) = (Shard::new(Module::Stock, 0), PodId(4));
+            plan.scale(view, 3).expect("enough pods");
+            plan.place(view, shard, vec![PodId(0), P1, P2]);
+            disks.replace(view, &plan, leaving, DiskId(14), DiskId(20)).expect("lost");
+            plan.lost(view, leaving);
+            plan.rebuild(view);
+            disks.end_refills(view, &plan);
+            assert!(!disks.replaced()[&leaving].whole && plan.status().is_needed(4));
+            plan.placed(view, shard, &plan.shards()[&shard].members());
+            disks.end_refills(view, &plan);
+            assert!(disks.replaced()[&leaving].whole && !plan.status().is_needed(4));
         });
     }
 

@@ -25,6 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const HOLDINGS: u8 = b'h';
 const SIZE: &[u8] = b"s";
+const DEGRADED: &[u8] = b"g";
 
 /// The most pods that vote in the cluster group; the others follow its log.
 const CLUSTER_VOTERS_MAX: usize = 5;
@@ -88,6 +89,8 @@ pub struct Plan {
     /// Who held each as the cluster formed.
     formed: BTreeMap<Shard, Members>,
     size: Size,
+    /// Shards that lost a member with the disk of a pod, and have not had all their members since.
+    degraded: BTreeSet<(PodId, Shard)>,
     /// Counts changes, for those who follow them.
     pub version: u64,
 }
@@ -139,6 +142,7 @@ impl Plan {
         if let Some((_, stored)) = view.scan(SIZE).first() {
             self.size = decode(stored);
         }
+        self.degraded = view.scan(DEGRADED).first().map(|(_, stored)| decode(stored)).unwrap_or_default();
         self.version += 1;
     }
 
@@ -155,10 +159,15 @@ impl Plan {
     pub const fn is_wanted(&self, pod: PodId) -> bool {
         pod.0 < self.size.pods
     }
-    /// Whether any shard is on the pod, or about to be.
+    /// Whether any shard is on the pod, or about to be, or is yet to make up for its lost disk.
     #[must_use]
     pub fn holds(&self, pod: PodId) -> bool {
         self.shards.values().any(|holding| holding.held.contains_key(&pod))
+            || self.degraded_by(pod).next().is_some()
+    }
+    /// The shards that lack a member since the pod lost its disk.
+    pub fn degraded_by(&self, pod: PodId) -> impl Iterator<Item = Shard> {
+        self.degraded.iter().filter(move |(by, _)| *by == pod).map(|(_, shard)| *shard)
     }
     /// The pods that the cluster consists of: those that may hold data, or have some yet.
     #[must_use]
@@ -186,7 +195,10 @@ impl Plan {
     #[must_use]
     pub fn status(&self) -> PlanStatus {
         let mut held: BTreeMap<u8, u16> = self.pods.iter().map(|pod| (pod.0, 0)).collect();
-        for pod in self.shards.values().flat_map(|holding| holding.held.keys()) {
+        let lost = self.degraded.iter().filter(|(pod, shard)| !self.shards[shard].held.contains_key(pod));
+        for pod in
+            self.shards.values().flat_map(|holding| holding.held.keys()).chain(lost.map(|(pod, _)| pod))
+        {
             *held.entry(pod.0).or_default() += 1;
         }
         let moving = self.shards.values().filter(|holding| !holding.is_placed).count();
@@ -284,6 +296,8 @@ impl Plan {
         let Some(mut holding) = self.shards.get(&shard).cloned() else { return };
         if !holding.is_placed && holding.members().are(members) {
             holding.is_placed = true;
+            self.degraded.retain(|(_, degraded)| *degraded != shard);
+            self.save_degraded(view);
             self.save(view, shard, holding);
         }
     }
@@ -340,9 +354,13 @@ impl Plan {
                 holding.is_placed = false;
                 holding.plan += 1;
             }
+            if !holding.is_placed && !breaks::is("whole-while-moving") {
+                self.degraded.insert((pod, shard));
+            }
             self.save(view, shard, holding);
         }
         self.save_size(view);
+        self.save_degraded(view);
     }
 
     /// The records of a cluster in which each shard is held by replicas of this number alone.
@@ -353,13 +371,17 @@ impl Plan {
         };
         let size = Size { replicas: replica, ..self.size };
         let holdings = self.shards.iter().map(move |(&shard, it)| (key(shard), holding(&it.wanted)));
-        holdings.chain([(Bytes::from_static(SIZE), encode(&size))])
+        let degraded = encode(&Self::default().degraded);
+        holdings.chain([(Bytes::from_static(SIZE), encode(&size)), (Bytes::from_static(DEGRADED), degraded)])
     }
 
     fn save(&mut self, view: &mut State, shard: Shard, holding: Holding) {
         view.set(key(shard), encode(&holding));
         self.shards.insert(shard, holding);
         self.version += 1;
+    }
+    fn save_degraded(&self, view: &mut State) {
+        view.set(Bytes::from_static(DEGRADED), encode(&self.degraded));
     }
     fn save_size(&mut self, view: &mut State) {
         view.set(Bytes::from_static(SIZE), encode(&self.size));

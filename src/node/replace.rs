@@ -18,11 +18,10 @@ use crate::modules::cluster::Command;
 use bytes::Bytes;
 use kassa_contract::request::{NotReplaced, Op};
 use kassa_contract::status::{DiskStatus, Refill};
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard};
 use kassa_protocols::time::{Span, Time};
 use kassa_protocols::{eventual, paxos};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How often a pod that is refilled says how far it has come.
 const SAY_EVERY: Span = Span::from_millis(200);
@@ -104,16 +103,22 @@ impl Node {
         if !self.disks.has_joined() {
             return None;
         }
+        // They count even if they move to another pod instead.
+        let degraded: BTreeSet<Shard> = self.cluster.group.machine.plan.degraded_by(self.config.me).collect();
+        let is_whole = |shard: &Shard| {
+            !degraded.contains(shard)
+                && self.group(*shard).is_some_and(|group| {
+                    let replica = group.replica();
+                    // An entry that makes it a member may never be chosen.
+                    let is_certain =
+                        !replica.is_member() || replica.durable().members.contains(replica.member());
+                    is_certain && !is_learning(group) && replica.lacks().is_some()
+                })
+        };
+        let shards: BTreeSet<Shard> = self.shards().into_iter().chain(degraded.iter().copied()).collect();
         let count = |module| {
-            let of_module = self.groups().filter(|group| group.shard().module == module);
-            of_module.fold((0, 0), |(whole, shards), group| {
-                // A shard that is to move away instead lacks a member until the other pod has come.
-                let is_complete = group.replica().is_member()
-                    || group.holding().is_placed
-                    || breaks::is("whole-while-moving");
-                let is_whole = is_complete && !is_learning(group) && group.replica().lacks().is_some();
-                (whole + u16::from(is_whole), shards + 1)
-            })
+            let of_module = shards.iter().filter(|shard| shard.module == module);
+            of_module.fold((0, 0), |(whole, all), shard| (whole + u16::from(is_whole(shard)), all + 1))
         };
         Some(Refill {
             order: count(Module::Payment),

@@ -164,9 +164,24 @@ mod tests {
             plan.rebuild(view);
             disks.end_refills(view, &plan);
             assert!(!disks.replaced()[&leaving].whole && plan.status().is_needed(4));
+            assert!(plan.forget(view, leaving).is_err(), "its shard lacks a member");
             plan.placed(view, shard, &plan.shards()[&shard].members());
             disks.end_refills(view, &plan);
             assert!(disks.replaced()[&leaving].whole && !plan.status().is_needed(4));
+        });
+    }
+
+    /// Else each waits for the other, if the successor has lost its disk as well.
+    #[test]
+    fn a_refill_does_not_wait_for_a_successor_that_is_away() {
+        with_view(|view| {
+            let (mut plan, shard) = (plan(&[&[0, 1, 2]]), Shard::new(Module::Stock, 0));
+            let is_up = |pod| pod != PodId(3);
+            plan.place(view, shard, vec![PodId(0), P1, PodId(3)]);
+            assert_eq!(plan.next_move(is_up), None, "the shard has all its members");
+            plan.lost(view, P2);
+            assert_eq!(plan.next_move(|_| true), None);
+            assert_eq!(plan.next_move(is_up), Some((shard, vec![PodId(0), P1, P2])));
         });
     }
 

@@ -313,6 +313,7 @@ impl Plan {
         let held = self.shards.iter().filter(|(_, it)| it.held.contains_key(&pod));
         let held: Vec<(Shard, Holding)> = held.map(|(&shard, it)| (shard, it.clone())).collect();
         let needed = held.iter().filter(|(_, it)| it.wanted.contains(&pod) || !it.is_placed).count();
+        let needed = needed.max(self.degraded_by(pod).count());
         if needed > 0 {
             return Err(NotForgotten::IsNeeded { pod, shards: needed });
         }

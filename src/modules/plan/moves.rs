@@ -81,7 +81,16 @@ impl Plan {
     ) -> Option<Vec<PodId>> {
         let pods = here.get(&shard.module)?;
         let newest = holding.held.iter().max_by_key(|(_, replica)| **replica).map(|(&pod, _)| pod);
-        let is_gone = |pod: PodId| !pods.contains(&pod) && (Some(pod) == newest || !is_up(pod));
+        // A shard that has lost a member does not wait for an absent successor, whose own disk may have to be replaced.
+        let is_urgent =
+            |pod| !self.degraded.contains(&(pod, shard)) && self.degraded.iter().any(|it| it.1 == shard);
+        let is_gone = |pod: PodId| {
+            if pods.contains(&pod) {
+                Some(pod) == newest && !is_up(pod) && is_urgent(pod)
+            } else {
+                Some(pod) == newest || !is_up(pod)
+            }
+        };
         let gone = holding.wanted.iter().copied().find(|&pod| !holding.is_placed && is_gone(pod))?;
         let spare = holding.spare().filter(|pod| is_up(*pod)).min_by_key(|pod| (!pods.contains(pod), *pod));
         let of_module = || Loads::new(self, moving, shard.module, pods);

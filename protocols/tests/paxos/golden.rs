@@ -245,6 +245,7 @@ scripts!(
     members_away,
     members_lag,
     members_leader_dies,
+    members_newer_log,
     members_not_told,
     members_old_plan,
     never_heard,

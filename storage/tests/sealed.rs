@@ -38,7 +38,10 @@ fn a_sealed_journal_may_not_be_missing_or_hurt() {
     let store = Store::open(&running, options()).unwrap();
     let record = vec![0x5a; 1024 * 1024];
     let mut n = 0_u64;
-    while journals(&running).len() < 2 {
+    // The last batch is in the new journal, and names those before it.
+    let mut is_sealed = false;
+    while !is_sealed {
+        is_sealed = journals(&running).len() == 2;
         let key = n.to_be_bytes();
         let changes: [Change<'_>; 2] = [(1, b"key", Some(b"value")), (2, &key, Some(&record))];
         store.commit(changes, true).unwrap();

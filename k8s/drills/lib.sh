@@ -37,7 +37,7 @@ settled() {
   # Any pod that leads nothing there says null; one of them leads.
   for pod in $(seq 0 $(($1 - 1))); do
     status=$(kube get --raw "/api/v1/namespaces/kassa/pods/kassa-$pod:8100/proxy/status") || return 1
-    grep -q "\"pods\":$1,\"moving\":0" <<<"$status" || return 1
+    grep -q "\"pods\":$1,[^}]*\"moving\":0" <<<"$status" || return 1
     ! grep -q '"left_to_move":[1-9]' <<<"$status" || return 1
   done
 }

@@ -111,7 +111,9 @@ pub fn begin(path: &Path, fresh: bool, size: Size) -> anyhow::Result<()> {
 fn is_own(name: &str) -> bool {
     let is_number = |no: &str| !no.is_empty() && no.bytes().all(|digit| digit.is_ascii_digit());
     let evidence = name.strip_prefix("evidence-").and_then(|rest| rest.strip_suffix(".txt"));
-    OWN.contains(&name) || name.strip_prefix("pod-").or(evidence).is_some_and(is_number)
+    // `kassa torture` keeps the log of a pod that has left.
+    let pod = name.strip_prefix("pod-").map(|rest| rest.strip_suffix(".log").unwrap_or(rest));
+    OWN.contains(&name) || pod.or(evidence).is_some_and(is_number)
 }
 
 /// Everything but the marker, which goes last by being written anew: a run that was cut short can be
@@ -193,6 +195,7 @@ mod tests {
         std::fs::remove_file(&photo).expect("removed");
         drop(open(dir.path(), false, pods(3)).expect("now empty"));
         std::fs::create_dir_all(dir.path().join("pod-0/order")).expect("made");
+        std::fs::write(dir.path().join("pod-3.log"), "left").expect("written");
         drop(open(dir.path(), true, pods(1)).expect("its own"));
         assert!(!dir.path().join("pod-0").exists());
         // What lies among its files is not lost with them.

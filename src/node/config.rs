@@ -88,7 +88,7 @@ pub(super) struct Setup<'a> {
     pub now: Time,
 }
 
-/// Intervals; they decide when to ask, retry or suspect, never what is true.
+/// Intervals. They decide when to ask, retry or suspect. Only `stamp_within` and `given_up_after` guard a promise.
 #[derive(Clone, Copy, Debug)]
 pub struct Timing {
     pub heartbeat: Span,
@@ -99,6 +99,11 @@ pub struct Timing {
     pub read_patience: Span,
     /// How long an order's operation waits for a leader before any replica takes it.
     pub anywhere_after: Span,
+    /// How long after a change was asked for its calls may be stamped. With the time that a request may wait for its turn, it must be
+    /// shorter than the proxy's time-out.
+    pub stamp_within: Span,
+    /// When the proxy may have given this pod up, and asked another one.
+    pub given_up_after: Span,
     /// The beat on which the confirmations gathered by then are sent.
     pub confirm_after: Span,
     /// The beat on which the charges finished by then are logged.
@@ -150,6 +155,9 @@ impl Default for Timing {
             // Some round trips and fsyncs: a replica that takes longer is ill.
             read_patience: Span::from_millis(20),
             anywhere_after: Span::from_millis(1_500),
+            // nginx gives a pod up after 2 s, of which a request may wait 0.6 s for its turn.
+            stamp_within: Span::from_millis(1_300),
+            given_up_after: Span::from_millis(1_900),
             confirm_after: Span::from_millis(25),
             finish_after: Span::from_millis(50),
             watermark_every: Span::from_millis(500),

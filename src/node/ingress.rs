@@ -5,6 +5,7 @@
 //! client's deadline passes; so a failover is a slow answer, never an error.
 
 use super::ClientId;
+use super::config::Timing;
 use super::message::{Call, CallId, CallKind, Operation, Response, Shown, Stamp};
 use super::standstill::Standstill;
 use crate::modules::batch::{BatchRecord, Load};
@@ -22,12 +23,6 @@ use std::collections::BTreeMap;
 #[cfg(test)]
 mod tests;
 
-/// How long after a change was asked for its calls may be stamped. A proxy gives this pod up after 2 s, of which a request may
-/// wait 0.6 s for its turn, and asks another one. If the change is refused there, it must not be made here later, though nobody
-/// may have told this pod.
-const STAMPED_WITHIN: Span = Span::from_millis(1_300);
-/// Another pod may have refused an edit after that: no replica but the order's owner may take it any more.
-const GIVEN_UP_AFTER: Span = Span::from_millis(1_900);
 /// Times that a call follows a hint at once.
 const REDIRECTS_MAX: u32 = 3;
 
@@ -53,8 +48,11 @@ enum Stage {
 #[derive(Debug)]
 struct Pending {
     request: Request,
-    /// When it was sent to this pod, at the earliest.
-    sent: Time,
+    /// Until when its calls may be stamped. The proxy then asks another pod. If a change is refused there, it must not be made
+    /// here later, though nobody may have told this pod.
+    stamped_until: Time,
+    /// Another pod may have refused an edit by then: no replica but the order's owner may take it any more.
+    given_up: Time,
     deadline: Time,
     stage: Stage,
     price: Option<Money>,
@@ -96,6 +94,7 @@ pub struct Ingress {
     clients: BTreeMap<ClientId, Pending>,
     pub(super) asked: BTreeMap<CallId, Asked>,
     next: u64,
+    timing: Timing,
     pub(super) standstill: Standstill,
 }
 
@@ -128,8 +127,8 @@ impl Ingress {
     /// Numbers its calls from a place of its own in each life of the pod: an answer to what an earlier
     /// life asked, late on a slow way, must not pass for one to a call of this life.
     #[must_use]
-    pub fn new(seed: u64) -> Self {
-        Self { next: (seed << 20) >> 1, ..Self::default() }
+    pub fn new(seed: u64, timing: Timing) -> Self {
+        Self { next: (seed << 20) >> 1, timing, ..Self::default() }
     }
     #[must_use]
     pub fn len(&self) -> usize {
@@ -149,9 +148,11 @@ impl Ingress {
         map: &Map<'_>,
     ) -> Vec<Action> {
         let stage = if request.op.is_load() { Stage::LogBatch } else { first_stage(&request.op, None) };
+        let sent = self.standstill.sent(now);
         let pending = Pending {
             request,
-            sent: self.standstill.sent(now),
+            stamped_until: sent + self.timing.stamp_within,
+            given_up: sent + self.timing.given_up_after,
             deadline,
             stage,
             price: None,
@@ -278,7 +279,7 @@ impl Ingress {
         };
         let op = &operation.request.op;
         let pending = self.clients.get(&asked.client);
-        let is_waited_for = pending.is_some_and(|pending| now.since(pending.sent) < GIVEN_UP_AFTER);
+        let is_waited_for = pending.is_some_and(|pending| now < pending.given_up);
         let anywhere = matches!(op, Op::CreateOrder(_) | Op::FindOrder(_))
             || op.is_edit() && (is_waited_for || breaks::is("edited-late"));
         let operation = operation.clone();
@@ -443,7 +444,7 @@ impl Ingress {
 }
 
 fn may_be_stamped(clients: &BTreeMap<ClientId, Pending>, now: Time, client: ClientId) -> bool {
-    let is_due = |pending: &Pending| pending.request.op.is_read() || now.since(pending.sent) < STAMPED_WITHIN;
+    let is_due = |pending: &Pending| pending.request.op.is_read() || now < pending.stamped_until;
     clients.get(&client).is_some_and(is_due) || breaks::is("stamped-late")
 }
 

@@ -104,7 +104,7 @@ impl Node {
             cluster: ClusterShard::new(cluster),
             stock: BTreeMap::new(),
             payment: BTreeMap::new(),
-            ingress: Ingress::new(config.seed),
+            ingress: Ingress::new(config.seed, config.timing),
             heard: BTreeMap::new(),
             copies: Copies::new(config.seed),
             pace: Pace::new(me, &pods, config.timing.heartbeat, now),

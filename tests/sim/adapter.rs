@@ -1,7 +1,7 @@
 //! The seam to the node: everything that the simulator knows of it by name.
 
 use crate::disk::Disk;
-use crate::scenario::{Replication, SHORT_LOG, Scenario};
+use crate::scenario::{NGINX_TIMEOUT_US, Replication, SHORT_LOG, Scenario};
 use kassa::node::config::{Config, Limits, Protocol, Timing};
 pub use kassa::node::{ClientId, Commit, Held, Input, Message, Node, Part, Replace, Waiting};
 pub use kassa_contract::request::{Outcome, Request};
@@ -24,6 +24,19 @@ const fn protocol(replication: Replication) -> Protocol {
     match replication {
         Replication::Paxos => Protocol::Paxos,
         Replication::Quorum => Protocol::Quorum,
+    }
+}
+
+/// The times of a real pod. Those that rest on nginx's time-out are shorter where the simulated proxy gives up sooner.
+fn timing(scenario: &Scenario) -> Timing {
+    let usual = Timing::default();
+    let fitted =
+        |span: Span| Span(span.0 * scenario.proxy_timeout_us.min(NGINX_TIMEOUT_US) / NGINX_TIMEOUT_US);
+    Timing {
+        stamp_within: fitted(usual.stamp_within),
+        given_up_after: fitted(usual.given_up_after),
+        replace_lost_after: Some(REPLACE_LOST_AFTER),
+        ..usual
     }
 }
 
@@ -70,7 +83,7 @@ pub fn recover(
         stock: protocol(scenario.stock),
         write_quorum: if scenario.write_all { replicas } else { replicas / 2 + 1 },
         commit: scenario.commit,
-        timing: Timing { replace_lost_after: Some(REPLACE_LOST_AFTER), ..Timing::default() },
+        timing: timing(scenario),
         // Small enough that checkpoints and cuts happen all the time, copies come in many parts, and orders are folded.
         limits: Limits {
             log_bytes_max: scenario.log_bytes_max,

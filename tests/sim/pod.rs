@@ -182,6 +182,9 @@ impl Pod {
             return;
         }
         let (joined, now) = (self.joined.clone(), self.clock.read(now_us));
+        // The pod knows the proxy's time-out as its own clock measures it.
+        let proxy_timeout_us = scenario.proxy_timeout_us * self.clock.per_mille / 1_000;
+        let scenario = &Scenario { proxy_timeout_us, ..scenario.clone() };
         let mut node = adapter::recover(self.id, joined, scenario, &self.disk, now);
         let (known, me) = (node.timelines(), Speaker { pod: self.id, takes_part: false });
         let conflict = others.iter().find_map(|(other, theirs)| {

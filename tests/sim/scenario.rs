@@ -15,6 +15,8 @@ const FEW_EDITS: usize = 2;
 /// Log bytes with which checkpoints and cuts happen all the time, and such with which most shards have none.
 pub const SHORT_LOG: usize = 8 << 10;
 const LONG_LOG: usize = 4 << 20;
+/// nginx gives a pod up after that.
+pub const NGINX_TIMEOUT_US: u64 = 2_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Replication {
@@ -132,7 +134,7 @@ impl Scenario {
             delay: Delay { base_us: 500, jitter_us: 500 },
             fsync_us: 500,
             write_us: 20,
-            proxy_timeout_us: 2_000_000,
+            proxy_timeout_us: NGINX_TIMEOUT_US,
             think_us: 5_000,
             faults_end_us: 12_000_000,
             log_bytes_max: SHORT_LOG,

@@ -15,6 +15,8 @@ x-pod: &pod
     KASSA_POD: hostname
     KASSA_PEERS: 0=kassa-0:8200,1=kassa-1:8200,2=kassa-2:8200
     KASSA_HTTP: 0.0.0.0:8000
+    # For trying it out. docs/security.md tells how to ask for tokens instead.
+    KASSA_API_OPEN: "true"
     KASSA_FABRIC: 0.0.0.0:8200
     KASSA_DATA: /data
     KASSA_TLS_CA: /certs/ca.crt
@@ -48,7 +50,7 @@ services:
     cap_drop: [ALL]
     tmpfs: ["/tmp:mode=1777"]
     volumes: ["./k8s/base/nginx.conf:/config/nginx.conf:ro"]
-    ports: ["7900:8080"]
+    ports: ["127.0.0.1:7900:8080"]
     # nginx.conf names the six pods that there may be on Kubernetes. Here there are three, and these addresses refuse at once.
     extra_hosts: ["kassa-3:127.0.0.1", "kassa-4:127.0.0.1", "kassa-5:127.0.0.1"]
     depends_on:

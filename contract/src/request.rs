@@ -282,7 +282,7 @@ pub enum NotScaled {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, thiserror::Error)]
 pub enum NotForgotten {
     #[error(
-        "{0} is to hold data: `kassa replace` refills it if its disk is lost, and with fewer pods          (`kassa scale`) it leaves"
+        "{0} is to hold data: `kassa replace` refills it if its disk is lost, and with fewer pods (`kassa scale`) it leaves"
     )]
     IsWanted(PodId),
     #[error("{0} is up: it gives others what it has, and ends by itself")]

@@ -158,7 +158,7 @@ pub fn request(bytes: &[u8]) {
     // A pod that takes everything and answers nothing: what waits for it was taken for an operation.
     let (handle, events) = Handle::channel(1, Clock::start());
     handle.readiness().open();
-    let shop = Arc::new(api::Shop::new(handle, &api::Limits::default()));
+    let shop = Arc::new(api::Shop::new(handle, &api::Limits::default(), api::access::Gate::OPEN));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().expect("a runtime");
     let _entered = runtime.enter();
     let front = api::Front::new(shop);

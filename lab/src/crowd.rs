@@ -144,8 +144,9 @@ pub async fn all_good(
     let told = ask_all(targets, clients, asks, progress).await;
     let good = |(told, name): (Result<Kept, String>, String)| match told {
         Ok(answer) if answer.status == 200 => Ok(answer.body),
-        Ok(Kept { status, body }) => {
-            Err(fail::impossible(format!("{name} was answered {status}: {}", body.trim())).into())
+        Ok(answer) => {
+            Err(fail::impossible(format!("{name} was answered {}: {}", answer.status, answer.detail()))
+                .into())
         }
         Err(heard) => Err(fail::impossible(format!(
             "{name} got no answer within {} s: {heard}\n`kassa status` shows whether the cluster can answer",

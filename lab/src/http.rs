@@ -6,6 +6,7 @@ use kassa_contract::fail::{self, Failure};
 use std::collections::BTreeSet;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::ops::Range;
+use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -16,6 +17,24 @@ const ANSWER_BYTES_MAX: usize = 8 * 1024 * 1024;
 const HEADERS_MAX: usize = 64;
 /// Longer than the longest deadline of the contract (60 s), so that a server can always speak first.
 pub const ANSWER_WAIT_MAX: Duration = Duration::from_secs(70);
+
+/// The header line with this process's token, if it has one.
+static AUTHORIZATION: RwLock<String> = RwLock::new(String::new());
+
+/// From now on every request of this process carries `token`.
+///
+/// # Errors
+/// If no header can hold it.
+pub fn send_token(token: &str) -> Result<(), Failure> {
+    if !token.bytes().all(|byte| byte.is_ascii_graphic()) {
+        return Err(fail::usage(
+            "KASSA_TOKEN is no token: set it to the one word that `kassa token new` printed",
+        ));
+    }
+    *AUTHORIZATION.write().unwrap_or_else(PoisonError::into_inner) =
+        format!("Authorization: Bearer {token}\r\n");
+    Ok(())
+}
 
 /// Where requests go: `http://host:port`, without a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -90,7 +109,8 @@ impl Target {
     pub fn request(&self, method: &str, path: &str, key: Option<&str>) -> Vec<u8> {
         let length = if method == "POST" { "Content-Length: 0\r\n" } else { "" };
         let key = key.map_or_else(String::new, |key| format!("Idempotency-Key: {key}\r\n"));
-        format!("{method} {path} HTTP/1.1\r\nHost: {}\r\n{length}{key}\r\n", self.host).into_bytes()
+        let token = AUTHORIZATION.read().unwrap_or_else(PoisonError::into_inner);
+        format!("{method} {path} HTTP/1.1\r\nHost: {}\r\n{token}{length}{key}\r\n", self.host).into_bytes()
     }
 
     /// Asks for one thing, on a connection of its own.
@@ -150,7 +170,8 @@ impl Kept {
     pub fn detail(&self) -> String {
         let text = serde_json::from_str::<serde_json::Value>(&self.body).ok();
         let detail = text.as_ref().and_then(|body| body.get("detail")).and_then(serde_json::Value::as_str);
-        detail.map_or_else(|| format!("it answered {}", self.status), str::to_owned)
+        let advice = if self.status == 401 { "; this command takes its token from KASSA_TOKEN" } else { "" };
+        detail.map_or_else(|| format!("it answered {}", self.status), |detail| format!("{detail}{advice}"))
     }
 }
 

@@ -1,5 +1,6 @@
 //! The contract's table: each line is a route of the server and an operation of the OpenAPI document.
 
+use super::access::Right;
 use super::answers::{
     CheckedOut, Credit, Funds, Item, ItemNamed, Loaded, Order, OrderNamed, PaymentStatus, Stock, UserNamed,
 };
@@ -14,7 +15,7 @@ use super::problem::Problem;
 use super::shop::Shop;
 use super::tally;
 use axum::Router;
-use axum::extract::State;
+use axum::extract::{Request, State};
 use axum::response::IntoResponse;
 use axum::routing::{MethodFilter, on};
 use kassa_contract::request::Op::{self, *};
@@ -151,9 +152,15 @@ impl Contract {
         op: fn(A) -> Op,
     ) -> Operation<'_> {
         let route = tally::route(path);
+        let right = if route.ends_with("/batch_init") { Right::Load } else { Right::Shop };
         type Taken<T> = Result<T, Problem>;
-        let answer = async move |State(shop): State<Arc<Shop>>, key: Taken<Key>, args: Taken<Args<A>>| {
+        let answer = async move |State(shop): State<Arc<Shop>>,
+                                 key: Taken<Key>,
+                                 args: Taken<Args<A>>,
+                                 request: Request| {
             let asked = shop.tally().begin(route);
+            let key = shop.gate.check(request.headers(), right).and(key);
+            drop(request);
             let answer = match (key, args) {
                 (Ok(key), Ok(Args(args))) => shop.ask(op(args), key).await.into_response(),
                 (Err(problem), _) | (_, Err(problem)) => problem.into_response(),

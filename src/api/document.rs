@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use utoipa::openapi::example::ExampleBuilder;
 use utoipa::openapi::path::{OperationBuilder, Parameter, ParameterBuilder, ParameterIn};
 use utoipa::openapi::schema::{Object, ObjectBuilder, Type};
+use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement, SecurityScheme};
 use utoipa::openapi::{
     Components, ContentBuilder, Header, HttpMethod, InfoBuilder, OpenApi, OpenApiBuilder, Paths, Ref,
     Required, Response, ResponseBuilder,
@@ -16,6 +17,8 @@ const ABOUT: &str = "Orders, stock and payments of a shop. All arguments are in 
     the outcome is open: repeat the request with the `Idempotency-Key` of the answer to learn it.";
 const KEY_ABOUT: &str = "Repeat a request with the same key, method and path within 10 minutes: the first outcome is \
     given again, and nothing changes. Every answer carries its key.";
+const TOKEN_ABOUT: &str =
+    "Needed unless the cluster is open. `batch_init` needs the right `load`, and all else `shop`.";
 
 /// What every operation may answer, whatever it does.
 const ALWAYS: &[Code] = &[
@@ -23,6 +26,8 @@ const ALWAYS: &[Code] = &[
     Code::BadId,
     Code::BadAmount,
     Code::BadKey,
+    Code::Unauthorized,
+    Code::Forbidden,
     Code::RequestTimeout,
     Code::BodyTooLarge,
     Code::UriTooLong,
@@ -63,10 +68,19 @@ impl Document {
     }
 
     #[must_use]
-    pub fn finish(self) -> OpenApi {
+    pub fn finish(mut self) -> OpenApi {
         let info =
             InfoBuilder::new().title("kassa").version(env!("CARGO_PKG_VERSION")).description(Some(ABOUT));
-        OpenApiBuilder::new().info(info).paths(self.paths).components(Some(self.components)).build()
+        let bearer = HttpBuilder::new().scheme(HttpAuthScheme::Bearer).description(Some(TOKEN_ABOUT));
+        self.components.add_security_scheme("token", SecurityScheme::Http(bearer.build()));
+        // The empty requirement is that of a cluster that is open.
+        let security = [SecurityRequirement::new("token", [""; 0]), SecurityRequirement::default()];
+        OpenApiBuilder::new()
+            .info(info)
+            .security(Some(security))
+            .paths(self.paths)
+            .components(Some(self.components))
+            .build()
     }
 }
 

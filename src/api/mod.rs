@@ -3,7 +3,7 @@
 //! # Layout
 //! In the order in which a request meets them: [`server`] accepts its connection; [`wire`] and [`malformed`] answer what is
 //! no HTTP request at all. The [`front`] gives each request a key and has [`request`] check what all of them have in common.
-//! [`contract`] is the table of paths, which makes an operation of the path's [`arguments`]. The [`shop`] has it
+//! [`contract`] is the table of paths, which checks [`access`] and makes an operation of the path's [`arguments`]. The [`shop`] has it
 //! carried out when the [`door`] says. [`outcome`] turns its end into one of the [`answers`] or a [`problem`], and the [`tally`] counts it for
 //! monitoring. The same table makes the OpenAPI [`document`].
 //!
@@ -12,6 +12,7 @@
 //! - Concurrency limit and load shedding: a request that waits for something has to give its place to the next (`door`).
 //! - Body limit: it would end the connection while a plain client still sends, and so lose the answer.
 
+pub mod access;
 pub mod answers;
 pub mod arguments;
 pub mod contract;

@@ -3,7 +3,7 @@
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use hyper::StatusCode;
-use hyper::header::{CONNECTION, CONTENT_TYPE, HeaderValue, RETRY_AFTER};
+use hyper::header::{CONNECTION, CONTENT_TYPE, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
 use serde::Serialize;
 use std::borrow::Cow;
 use utoipa::ToSchema;
@@ -45,6 +45,8 @@ codes! {
     BadAmount = BAD_REQUEST, "bad_amount", "Not a valid amount, quantity or count";
     BadId = BAD_REQUEST, "bad_id", "Not a valid id";
     BadKey = BAD_REQUEST, "bad_key", "Not a valid idempotency key";
+    Unauthorized = UNAUTHORIZED, "unauthorized", "No valid token";
+    Forbidden = FORBIDDEN, "forbidden", "Not allowed";
     OrderNotFound = NOT_FOUND, "order_not_found", "No such order";
     ItemNotFound = NOT_FOUND, "item_not_found", "No such item";
     UserNotFound = NOT_FOUND, "user_not_found", "No such user";
@@ -129,6 +131,9 @@ impl IntoResponse for Problem {
         headers.insert(CONTENT_TYPE, HeaderValue::from_static(PROBLEM_JSON));
         if self.code.is_passing() {
             headers.insert(RETRY_AFTER, RETRY_AFTER_S);
+        }
+        if self.code == Code::Unauthorized {
+            headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"kassa\""));
         }
         if matches!(self.code, Code::BadRequest | Code::BodyTooLarge | Code::RequestTimeout) {
             // Some of the body may not have been read: what follows it is no request.

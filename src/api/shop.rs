@@ -1,5 +1,6 @@
 //! What all requests of shops share: the way to the event loop, and who may take it.
 
+use super::access::Gate;
 use super::door::Door;
 use super::key::Key;
 use super::problem::Problem;
@@ -14,15 +15,16 @@ use kassa_contract::request::{Op, Outcome, Request};
 #[derive(Debug)]
 pub struct Shop {
     pub(super) handle: Handle,
+    pub(super) gate: Gate,
     door: Door,
     tally: Tally,
 }
 
 impl Shop {
     #[must_use]
-    pub fn new(handle: Handle, limits: &Limits) -> Self {
+    pub fn new(handle: Handle, limits: &Limits, gate: Gate) -> Self {
         let door = Door::new(limits.requests_in_flight_max, limits.served_max, limits.queue_wait);
-        Self { handle, door, tally: Tally::default() }
+        Self { handle, gate, door, tally: Tally::default() }
     }
 
     #[must_use]

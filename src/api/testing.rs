@@ -1,5 +1,6 @@
 //! The shops' routes without a server, and a test that plays the event loop.
 
+use super::access::Gate;
 use super::{Front, Limits, Shop};
 use crate::runtime::Handle;
 use crate::runtime::clock::Clock;
@@ -32,7 +33,7 @@ impl Pod {
     pub fn start() -> Self {
         let (handle, events) = Handle::channel(1, Clock::start());
         handle.readiness().open();
-        let shop = Arc::new(Shop::new(handle, &Limits::default()));
+        let shop = Arc::new(Shop::new(handle, &Limits::default(), Gate::OPEN));
         Self { front: Front::new(shop), events }
     }
 

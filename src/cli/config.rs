@@ -102,7 +102,7 @@ fn written(value: &Spanned<DeValue<'_>>, file: &str) -> String {
 }
 
 /// Variables that are no keys.
-const NOT_KEYS: [&str; 4] = ["KASSA_CONFIG", "KASSA_LOG", "KASSA_FAILPOINT", "KASSA_URLS"];
+const NOT_KEYS: [&str; 5] = ["KASSA_CONFIG", "KASSA_TOKEN", "KASSA_LOG", "KASSA_FAILPOINT", "KASSA_URLS"];
 /// Kubernetes sets variables with these in their names, for each service whose name begins with `kassa`.
 const OF_SERVICES: [&str; 3] = ["_SERVICE_HOST", "_SERVICE_PORT", "_PORT_"];
 
@@ -179,6 +179,14 @@ impl Config {
         self.peers.keys().copied().take(self.pods).collect()
     }
 
+    /// The names that the operators' port answers to.
+    #[must_use]
+    pub fn hosts(&self) -> Vec<String> {
+        let of_peers = self.peers.values().filter_map(|address| Some(address.rsplit_once(':')?.0));
+        let further = self.hosts.iter().flat_map(|names| names.split(',')).map(str::trim);
+        of_peers.chain(further).map(str::to_owned).collect()
+    }
+
     /// Gives numbers to what depends on the number of pods, and refuses what does not go together.
     fn check(&mut self, found: &BTreeMap<String, Setting>) -> Result<(), Failure> {
         let refuse = |key: &str, why: String| {
@@ -228,6 +236,11 @@ impl Config {
                 return refuse(key, why);
             }
         }
+        self.check_access(refuse)
+    }
+
+    /// Refuses ports that strangers could use.
+    fn check_access(&self, refuse: impl Fn(&str, String) -> Result<(), Failure>) -> Result<(), Failure> {
         let tls = [("tls.ca", &self.tls_ca), ("tls.cert", &self.tls_cert), ("tls.key", &self.tls_key)];
         let (set, missing): (Vec<_>, Vec<_>) = tls.into_iter().partition(|(_, file)| file.is_some());
         if let ([(set, _), ..], [(missing, _), ..]) = (&set[..], &missing[..]) {
@@ -240,6 +253,18 @@ impl Config {
                 self.fabric
             );
             return refuse("fabric", why);
+        }
+        if self.open && self.tokens.is_some() {
+            return refuse("api.open", "`api.tokens` is set too: leave one of them out".to_owned());
+        }
+        for (key, address) in [("http", self.http), ("operator", self.operator)] {
+            if !address.ip().is_loopback() && !self.open && self.tokens.is_none() {
+                let why = format!(
+                    "{address} is not on loopback, so requests need tokens: make them with `kassa token new`, and name their \
+                     directory in [api] as `tokens`. Or set [api] `open = true`, and everyone may call everything"
+                );
+                return refuse(key, why);
+            }
         }
         Ok(())
     }
@@ -272,7 +297,9 @@ pub fn print() -> String {
         let _ = writeln!(text, "# {allowed}");
         let default = key.get_default_values().first().map(|default| default.to_string_lossy());
         let _ = match default {
-            Some(number) if number.parse::<u64>().is_ok() => writeln!(text, "{name} = {number}"),
+            Some(number) if number.parse::<u64>().is_ok() || number.parse::<bool>().is_ok() => {
+                writeln!(text, "{name} = {number}")
+            }
             Some(value) => writeln!(text, "{name} = {value:?}"),
             None if key.is_required_set() => writeln!(text, "# {name} =   (must be set)"),
             None => writeln!(text, "# {name} ="),

@@ -22,13 +22,14 @@ pub mod replace;
 mod scale;
 pub mod serve;
 pub mod status;
+mod token;
 pub mod up;
 
 use anyhow::Context;
 use clap::{CommandFactory, Parser, Subcommand};
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
-use kassa_lab::{bench, compare, torture, verify};
+use kassa_lab::{bench, compare, http, torture, verify};
 
 /// A web shop's orders, stock and payment: replicated, and never blocked by a pod that dies.
 ///
@@ -77,6 +78,8 @@ enum Command {
     Check(check::CheckArgs),
     /// Make the certificates by which pods know each other
     Certs(certs::CertsArgs),
+    /// Make, list and revoke the tokens of shops and operators
+    Token(token::TokenArgs),
     /// Say whether one pod is ready, for health checks
     Health(health::HealthArgs),
     /// Print the configuration of the nginx in front of the pods
@@ -119,6 +122,9 @@ fn run_command() -> anyhow::Result<Exit> {
             return Ok(Exit::Done);
         }
     };
+    if let Some(token) = std::env::var_os("KASSA_TOKEN").filter(|token| !token.is_empty()) {
+        http::send_token(token.to_string_lossy().trim())?;
+    }
     let default = || Cli::parse_from(["kassa", "up"]).command;
     match cli.command.or_else(default) {
         Some(Command::Up(args)) => up::run(&args).map(|()| Exit::Done),
@@ -134,6 +140,7 @@ fn run_command() -> anyhow::Result<Exit> {
         Some(Command::Torture(args)) => torture::run(&args, up::prepare_new),
         Some(Command::Check(args)) => check::run(&args),
         Some(Command::Certs(args)) => certs::run(&args),
+        Some(Command::Token(args)) => token::run(&args),
         Some(Command::Health(args)) => health::run(&args),
         Some(Command::NginxConfig(args)) => nginx_config::run(&args).map(|()| Exit::Done),
         Some(Command::Openapi) => {

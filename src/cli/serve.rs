@@ -5,6 +5,8 @@
 //! other pods asked whether they know more of this disk than it holds; only then do links and shards begin. Clients are answered from the start: until the loop
 //! runs they are told that nothing was done, and health checks say why.
 
+mod access;
+mod directory;
 mod links;
 pub(super) mod memory;
 mod statefulset;
@@ -16,7 +18,7 @@ use super::{faults, loss, parent};
 use crate::fabric::formation::Forming;
 use crate::fabric::formed::Formed;
 use crate::fabric::hello::{Hello, Refusal};
-use crate::fabric::identity::{self, Identity, IdentityError};
+use crate::fabric::identity::{self, Identity};
 use crate::fabric::meeting::meet;
 use crate::fabric::roll_call::{Heard, RollCall};
 use crate::fabric::{self, Network};
@@ -26,20 +28,19 @@ use crate::runtime::clock::{Clock, span};
 use crate::runtime::event_loop::{Directory, Recovered};
 use crate::runtime::faults::Faults;
 use crate::runtime::handle::Event;
-use crate::runtime::stores::{OpenFiles, Stores, directories, lacks_room};
+use crate::runtime::stores::OpenFiles;
 use crate::{api, node, operator};
 use anyhow::Context;
 use clap::{Args, ValueEnum};
 use crossbeam_channel::Receiver;
+use directory::{Pod, identity_failure};
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::timeline::Timelines;
 use memory::Limits;
-use rustix::fs::{FlockOperation, flock};
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use statefulset::StatefulSet;
-use std::fs::File;
 use std::io::IsTerminal;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -57,8 +58,6 @@ use tracing_subscriber::EnvFilter;
 const BACKLOG: u32 = 4_096;
 /// Events that wait for the event loop. Clients may fill half of it.
 const INBOX_EVENTS_MAX: usize = 32_768;
-/// A commit to the disk that takes longer has failed: the pod stops itself.
-const COMMIT_STALL: Duration = Duration::from_secs(10);
 /// Of the storage engine only what goes wrong: it tells why a write in the background failed.
 const LOG_DEFAULT: &str = "info,fjall=error,lsm_tree=error";
 #[derive(Args, Debug)]
@@ -216,16 +215,18 @@ async fn serve(config: Config, limits: Limits, faults_from_stdin: bool) -> anyho
     let network = Network { peers, tls: links::tls(&config)?, timing: links::timing(&config, limits.links) };
     let stop_delay = config.stop_delay;
     let statefulset = statefulset(&config)?;
+    let gate = access::gate(&config)?;
     let signals = Signals::listen()?;
     let http = listen("http", config.http)?;
     let operator = listen("operator", config.operator)?;
     let fabric = listen("fabric", config.fabric)?;
     let (handle, inbox) = Handle::channel(INBOX_EVENTS_MAX, faults.clock.clone());
     let listener = operator.into_std().context("the operators' port cannot be served")?;
-    let shop = Arc::new(api::Shop::new(handle.clone(), &limits.api));
+    let shop = Arc::new(api::Shop::new(handle.clone(), &limits.api, gate.clone()));
     operator::start(
         listener,
         operator::Sources::new(handle.clone(), shop.clone(), &config.data, config.statefulset.clone()),
+        operator::Guard::new(gate, config.hosts()),
     )
     .context("the operators' port cannot be served")?;
     let (close, closed) = oneshot::channel::<()>();
@@ -374,65 +375,6 @@ fn refuse(data: &Path, why: &str) {
 fn report(handle: &Handle) -> impl Fn(String) + Send + Sync + 'static {
     let handle = handle.clone();
     move |waits_for| handle.readiness().publish(vec![waits_for])
-}
-
-/// A pod's directory, opened and found whole.
-struct Pod {
-    identity: Identity,
-    stores: Stores,
-    lock: File,
-}
-
-impl Pod {
-    fn open(config: &Config) -> anyhow::Result<Self> {
-        let data = &config.data;
-        let shown = data.display();
-        let io = |error: std::io::Error| fail::disk(format!("{shown}: {error}"), lacks_room(&error));
-        std::fs::create_dir_all(data).map_err(io)?;
-        let lock = File::open(data).map_err(io)?;
-        flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|error| {
-            if error == rustix::io::Errno::WOULDBLOCK {
-                fail::impossible(format!("{shown} is in use by another process: stop that one first"))
-            } else {
-                io(error.into())
-            }
-        })?;
-        std::fs::write(data.join("pid"), format!("{}\n", std::process::id())).map_err(io)?;
-        let identity = Identity::load(data, config.pod, &directories(data), &terms::fixed(config))
-            .map_err(identity_failure)?;
-        if let Some(formed) = &identity.formed
-            && !formed.disks.keys().eq(&config.first_pods())
-        {
-            let pods =
-                |keys: Vec<&PodId>| keys.iter().map(|pod| pod.0.to_string()).collect::<Vec<_>>().join(" ");
-            return Err(fail::usage(format!(
-                "`peers` and `cluster.pods` name the pods {}, but the cluster of {shown} formed with {}",
-                pods(config.first_pods().iter().collect()),
-                pods(formed.disks.keys().collect())
-            ))
-            .into());
-        }
-        let stores = Stores::open(data, config.pod, identity.formed.is_some(), COMMIT_STALL)
-            .map_err(|error| fail::disk(error.to_string(), error.lacks_room()))?;
-        let empty = stores.are_empty().map_err(|error| fail::refused(error.to_string()))?;
-        if identity.formed.is_none() && !empty {
-            return Err(fail::refused(format!(
-                "{shown}: the stores hold data, but the identity says that the pod never joined a cluster: \
-                 put the right identity back, or refill the pod in a new directory"
-            ))
-            .into());
-        }
-        Ok(Self { identity, stores, lock })
-    }
-}
-
-fn identity_failure(error: IdentityError) -> fail::Failure {
-    let message = error.to_string();
-    match error {
-        IdentityError::Configuration(_) => fail::usage(message),
-        IdentityError::Io { source, .. } => fail::disk(message, lacks_room(&source)),
-        IdentityError::Refused(_) => fail::refused(message),
-    }
 }
 
 fn listen(key: &str, address: SocketAddr) -> anyhow::Result<TcpListener> {

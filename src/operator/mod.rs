@@ -7,11 +7,13 @@
 //! [`routes`] has the table of paths. [`metrics`] lists what monitoring is told, [`page`] writes it, and [`process`]
 //! asks the system. The connections are served as those of shops are, by [`api::serve`].
 
+mod guard;
 mod metrics;
 mod page;
 pub mod process;
 mod routes;
 
+pub use guard::Guard;
 pub use metrics::Sources;
 
 use crate::api::{self, Limits};
@@ -25,13 +27,14 @@ const CONNECTIONS_MAX: usize = 64;
 ///
 /// # Errors
 /// If the thread cannot be started.
-pub fn start(listener: TcpListener, sources: Sources) -> io::Result<()> {
+pub fn start(listener: TcpListener, sources: Sources, guard: Guard) -> io::Result<()> {
     listener.set_nonblocking(true)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let serve = async move {
         let listener = tokio::net::TcpListener::from_std(listener)?;
         let limits = Limits { connections_max: CONNECTIONS_MAX, ..Limits::default() };
-        api::serve(listener, routes::operators(sources), limits, std::future::pending::<()>()).await;
+        api::serve(listener, guard.around(routes::operators(sources)), limits, std::future::pending::<()>())
+            .await;
         io::Result::Ok(())
     };
     let run = move || {

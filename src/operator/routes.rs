@@ -2,7 +2,6 @@
 
 use super::metrics::{self, Sources};
 use crate::api::problem::{Code, Problem};
-use crate::api::server::Service;
 use crate::api::{REQUEST_WAIT, health, outcome};
 use crate::runtime::Handle;
 use axum::extract::rejection::QueryRejection;
@@ -10,37 +9,19 @@ use axum::extract::{Path, Query, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
-use hyper::body::Incoming;
-use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
-use hyper::service::Service as _;
-use hyper_util::service::TowerToHyperService;
+use hyper::header::CONTENT_TYPE;
 use kassa_contract::request::{Op, Outcome, Request, Scale};
 use kassa_protocols::ids::{OpId, PodId};
 use serde::Deserialize;
 use std::time::Duration;
-use tower_http::set_header::SetResponseHeaderLayer;
 use tracing::info;
 
 /// An event loop that says nothing for so long hangs: it does so several times a second.
 const SILENCE_MAX: Duration = Duration::from_millis(1_500);
 
-/// The operators' port.
-#[derive(Clone)]
-pub struct Operators(TowerToHyperService<Router>);
-
-impl Service for Operators {
-    async fn answer(&self, request: hyper::Request<Incoming>, full: bool) -> Response {
-        if full && !health::PATHS.contains(&request.uri().path()) {
-            let why = "too many connections to the operators' port: close some";
-            return Problem::new(Code::Overloaded, why).into_response();
-        }
-        self.0.call(request).await.unwrap_or_else(|never| match never {})
-    }
-}
-
-pub fn operators(sources: Sources) -> Operators {
+pub fn operators(sources: Sources) -> Router {
     let (handle, statefulset) = (sources.handle.clone(), sources.statefulset.clone());
-    let router = health::routes(handle.clone())
+    health::routes(handle.clone())
         .route("/status", get(async |State(handle): State<Handle>| status(&handle)))
         .route("/replace/{pod}", post(replace))
         .route("/scale/{pods}", post(async move |State(handle), Path(pods), modules| scale(handle, pods, modules, statefulset).await))
@@ -52,13 +33,7 @@ pub fn operators(sources: Sources) -> Operators {
                 "this is the operators' port: it has /status, /metrics, /healthz, /readyz, and POST /replace/{pod}, /scale/{pods} and /forget/{pod}; shops have another",
             )
         })
-        .method_not_allowed_fallback(async || {
-            Problem::new(Code::MethodNotAllowed, "this path takes another method: see `Allow`")
-        })
-        // All of it is true for this moment only.
-        .layer(SetResponseHeaderLayer::overriding(CACHE_CONTROL, HeaderValue::from_static("no-store")))
-        .with_state(handle);
-    Operators(TowerToHyperService::new(router))
+        .with_state(handle)
 }
 
 /// What the event loop published last.

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::api::Shop;
+use crate::api::access::Gate;
 use crate::node;
 use crate::node::counts::{Counts, Histogram};
 use crate::runtime::Handle;
@@ -32,8 +33,13 @@ impl Pod {
         let address = listener.local_addr().unwrap();
         let (handle, events) = Handle::channel(inbox, Clock::start());
         handle.readiness().open();
-        let shop = Arc::new(Shop::new(handle.clone(), &Limits::default()));
-        start(listener, Sources::new(handle.clone(), shop, &std::env::temp_dir(), None)).unwrap();
+        let shop = Arc::new(Shop::new(handle.clone(), &Limits::default(), Gate::OPEN));
+        start(
+            listener,
+            Sources::new(handle.clone(), shop, &std::env::temp_dir(), None),
+            Guard::new(Gate::OPEN, Vec::new()),
+        )
+        .unwrap();
         Self { address, handle, events }
     }
 
@@ -45,7 +51,7 @@ impl Pod {
 
     /// The whole answer as text.
     fn ask(&self, method: &str, path: &str) -> String {
-        self.send(&format!("{method} {path} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"))
+        self.send(&format!("{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"))
     }
 
     fn send(&self, request: &str) -> String {

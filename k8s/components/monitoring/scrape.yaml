@@ -23,6 +23,9 @@ spec:
   endpoints:
     - port: operator
       interval: 15s
+      # A token with the right `read`: see k8s/README.md. Any text will do for a cluster that is open.
+      authorization:
+        credentials: {name: kassa-monitoring, key: token}
       relabelings:
         - {sourceLabels: [__meta_kubernetes_pod_name], targetLabel: instance}
 ---

@@ -1,4 +1,4 @@
-# One node, little memory, and certificates made by a Job.
+# One node, little memory, certificates made by a Job, and no tokens.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: kassa
@@ -11,6 +11,7 @@ patches:
   - target: {kind: StatefulSet, name: kassa}
     patch: |
       - {op: replace, path: /spec/template/spec/containers/0/resources, value: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 768Mi}}}
+      - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: KASSA_API_OPEN, value: "true"}}
       - {op: replace, path: /spec/volumeClaimTemplates/0/spec/resources/requests/storage, value: 2Gi}
   - target: {kind: Deployment, name: nginx}
     patch: |

@@ -23,6 +23,13 @@ spec:
           resources:
             requests: {cpu: "2", memory: 4Gi}
             limits: {memory: 4Gi}
+          env:
+            - {name: KASSA_API_TOKENS, value: /tokens}
+          volumeMounts:
+            - {name: tokens, mountPath: /tokens, readOnly: true}
+      volumes:
+        - name: tokens
+          secret: {secretName: kassa-tokens, defaultMode: 0440}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

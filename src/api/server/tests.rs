@@ -2,6 +2,7 @@
 
 use super::super::{Front, Shop};
 use super::*;
+use crate::api::access::Gate;
 use crate::runtime::Handle;
 use crate::runtime::clock::Clock;
 use crate::runtime::handle::Event;
@@ -30,7 +31,7 @@ async fn pod(limits: Limits) -> Pod {
     let (handle, events) = Handle::channel(64, Clock::start());
     handle.readiness().open();
     let (stop, stopped) = oneshot::channel::<()>();
-    let shop = Arc::new(Shop::new(handle.clone(), &limits));
+    let shop = Arc::new(Shop::new(handle.clone(), &limits, Gate::OPEN));
     let serving = tokio::spawn(serve(listener, Front::new(shop), limits, stopped));
     Pod { address, handle, events, stop, serving }
 }

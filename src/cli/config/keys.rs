@@ -1,8 +1,10 @@
 //! Every key of a pod's configuration: its default, what it may be, and what it means.
 
-use super::parsers::{ALL, address, choice, millis, number, number_or_all, path, peers, pod, seconds};
+use super::parsers::{
+    ALL, address, boolean, choice, millis, names, number, number_or_all, path, peers, pod, seconds,
+};
 use crate::runtime::stores::SHARDS_MAX;
-use clap::Parser;
+use clap::{ArgAction, Parser};
 use kassa_protocols::ids::PodId;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -40,6 +42,17 @@ pub struct Config {
     /// ends them
     #[arg(long = "stop_delay_s", default_value = "0", value_parser = seconds(0..=3_600))]
     pub stop_delay: Duration,
+
+    /// the directory of access tokens, which `kassa token new` fills; it is read again while the pod runs. With it, both ports ask
+    /// for a token. Without it, they may only listen on loopback
+    #[arg(long = "api.tokens", value_parser = path)]
+    pub tokens: Option<PathBuf>,
+    /// true: the pod listens beyond loopback without tokens, so everyone who reaches it may call everything
+    #[arg(long = "api.open", default_value = "false", action = ArgAction::Set, value_parser = boolean)]
+    pub open: bool,
+    /// further names of the operators' port, separated by commas; it always answers to addresses, localhost and the names in `peers`
+    #[arg(long = "api.hosts", value_parser = names)]
+    pub hosts: Option<String>,
 
     /// the CAs that sign the certificates of pods, in PEM format; with the next two, links are encrypted and for pods of the
     /// cluster alone. `kassa certs --help` tells how to make all three; new ones are found while the pod runs

@@ -51,6 +51,21 @@ pub fn choice<const N: usize>(
     }
 }
 
+pub fn boolean(text: &str) -> Result<bool, &'static str> {
+    text.parse().map_err(|_| "is not true or false")
+}
+
+pub fn names(text: &str) -> Result<String, &'static str> {
+    let is_name =
+        |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "-._".contains(c));
+    let all = text.split(',').map(str::trim).all(is_name);
+    if all {
+        Ok(text.to_owned())
+    } else {
+        Err("is not a text of host names without ports, such as \"kassa.example,ops.example\"")
+    }
+}
+
 pub fn address(text: &str) -> Result<SocketAddr, &'static str> {
     text.parse().map_err(|_| "is not an address to listen on, such as 127.0.0.1:8000")
 }

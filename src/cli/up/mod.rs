@@ -8,14 +8,16 @@ pub mod layout;
 pub mod nginx;
 mod pods;
 
-use super::{certs, loss};
+use super::config::Config;
+use super::{certs, loss, token};
+use crate::api::access::{Grant, Right};
 use anyhow::Context;
 use clap::Args;
 use follow::{Child, Ended, Running};
 use kassa_contract::exit::say;
 use kassa_contract::{fail, print};
 use kassa_lab::children::Spec;
-use kassa_lab::http::{Connection, Target};
+use kassa_lab::http::{self, Connection, Target};
 use kassa_lab::place::{self, DATA_DEFAULT};
 use kassa_lab::prepared::{self, Prepared, PreparedFront, Preparing};
 use kassa_lab::status;
@@ -93,7 +95,8 @@ async fn run_cluster(args: &UpArgs) -> anyhow::Result<()> {
     let mut terminate = signal(SignalKind::terminate()).context("cannot listen for signals")?;
     let mut hang_up = signal(SignalKind::hangup()).context("cannot listen for signals")?;
 
-    let (mut cluster, replicas) = prepare(args, PODS_MAX).await?;
+    let (mut cluster, config) = prepare(args, PODS_MAX).await?;
+    let replicas = config.replicas;
     let mut running = Running::default();
     let all_pods: Vec<Spec> = cluster.pods.iter().chain(&cluster.later).cloned().collect();
     let here = pods_here(&all_pods, cluster.pods.len(), replicas);
@@ -189,17 +192,28 @@ fn last_line(log: &Path) -> String {
     text.lines().next_back().unwrap_or("it said nothing").to_owned()
 }
 
-/// A cluster that is ready to be started, and how many copies it has of each shard.
+/// A cluster that is ready to be started, and the configuration of its first pod.
 ///
 /// Up to `room` pods may come to it later.
-async fn prepare(args: &UpArgs, room: u16) -> anyhow::Result<(Prepared, usize)> {
+async fn prepare(args: &UpArgs, room: u16) -> anyhow::Result<(Prepared, Config)> {
     // What can be refused is refused before anything is emptied.
     let size = if args.fresh { args.size } else { args.size.of_cluster_in(&args.data)? };
     let nginx = find_nginx(args)?;
     let ports = ports(args.http_port, size.pods(), nginx.as_ref().map(|(_, port)| *port))?;
-    let mut shared = Shared::read(args.config.as_deref(), size, room.max(size.pods()), args.http_port)?;
+    let (mut shared, config) =
+        Shared::read(args.config.as_deref(), size, room.max(size.pods()), args.http_port)?;
     let (data, lock) = layout::take(&args.data)?;
     wait_for(&ports).await?;
+    if let Some(dir) = &config.tokens {
+        // Only this process ever knows the token, so its hash may stay behind.
+        let (own, grant) = Grant::new(vec![Right::Load, Right::Operate]);
+        token::store(dir, &format!("kassa-up-{}", args.http_port), &grant).map_err(|error| {
+            fail::usage(format!(
+                "[api] tokens: {error:#}\n`kassa up` adds a token of its own to that directory"
+            ))
+        })?;
+        http::send_token(&own)?;
+    }
     layout::begin(&data, args.fresh, size)?;
 
     if args.tls {
@@ -227,7 +241,7 @@ async fn prepare(args: &UpArgs, room: u16) -> anyhow::Result<(Prepared, usize)> 
             None
         }
     };
-    Ok((Prepared { data, http_ports, operator_ports, pods, later, front, lock }, shared.replicas))
+    Ok((Prepared { data, http_ports, operator_ports, pods, later, front, lock }, config))
 }
 
 /// A new cluster for a command that measures or breaks one of its own: who dies there stays dead.

@@ -17,14 +17,19 @@ pub struct Shared {
     /// So many have addresses: those that the cluster begins with, and those that may come.
     room: u16,
     http_port: u16,
-    /// Copies of each shard.
-    pub replicas: usize,
 }
 
 impl Shared {
+    /// Also gives the whole configuration of the first pod.
+    ///
     /// # Errors
     /// Where the file cannot be read, no pod could start with it, or it names what `up` decides.
-    pub fn read(file: Option<&Path>, size: Size, room: u16, http_port: u16) -> anyhow::Result<Self> {
+    pub fn read(
+        file: Option<&Path>,
+        size: Size,
+        room: u16,
+        http_port: u16,
+    ) -> anyhow::Result<(Self, Config)> {
         let (mut settings, mut table) = (Vec::new(), Table::new());
         if let Some(file) = file {
             let text = config::text(file)?;
@@ -48,11 +53,10 @@ impl Shared {
         }
         settings.push(Setting::new("`kassa up`", "cluster.pods", size.pods()));
         set(&mut table, "cluster.pods", size.pods().to_string());
-        let mut shared = Self { table, room, http_port, replicas: 0 };
+        let shared = Self { table, room, http_port };
         settings
             .extend(shared.own(0, Path::new("")).map(|(key, text)| Setting::new("`kassa up`", key, text)));
-        shared.replicas = Config::read(settings)?.replicas;
-        Ok(shared)
+        Ok((shared, Config::read(settings)?))
     }
 
     /// Has the links between pods encrypted, with the certificates in a directory.

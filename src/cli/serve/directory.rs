@@ -1,0 +1,73 @@
+//! Opens a pod's directory: its lock, its identity and its stores.
+
+use super::terms;
+use crate::cli::config::Config;
+use crate::fabric::identity::{Identity, IdentityError};
+use crate::runtime::stores::{Stores, directories, lacks_room};
+use kassa_contract::fail;
+use kassa_protocols::ids::PodId;
+use rustix::fs::{FlockOperation, flock};
+use std::fs::File;
+use std::time::Duration;
+
+/// A commit to the disk that takes longer has failed: the pod stops itself.
+const COMMIT_STALL: Duration = Duration::from_secs(10);
+
+/// A pod's directory, opened and found whole.
+pub struct Pod {
+    pub identity: Identity,
+    pub stores: Stores,
+    pub lock: File,
+}
+
+impl Pod {
+    pub fn open(config: &Config) -> anyhow::Result<Self> {
+        let data = &config.data;
+        let shown = data.display();
+        let io = |error: std::io::Error| fail::disk(format!("{shown}: {error}"), lacks_room(&error));
+        std::fs::create_dir_all(data).map_err(io)?;
+        let lock = File::open(data).map_err(io)?;
+        flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|error| {
+            if error == rustix::io::Errno::WOULDBLOCK {
+                fail::impossible(format!("{shown} is in use by another process: stop that one first"))
+            } else {
+                io(error.into())
+            }
+        })?;
+        std::fs::write(data.join("pid"), format!("{}\n", std::process::id())).map_err(io)?;
+        let identity = Identity::load(data, config.pod, &directories(data), &terms::fixed(config))
+            .map_err(identity_failure)?;
+        if let Some(formed) = &identity.formed
+            && !formed.disks.keys().eq(&config.first_pods())
+        {
+            let pods =
+                |keys: Vec<&PodId>| keys.iter().map(|pod| pod.0.to_string()).collect::<Vec<_>>().join(" ");
+            return Err(fail::usage(format!(
+                "`peers` and `cluster.pods` name the pods {}, but the cluster of {shown} formed with {}",
+                pods(config.first_pods().iter().collect()),
+                pods(formed.disks.keys().collect())
+            ))
+            .into());
+        }
+        let stores = Stores::open(data, config.pod, identity.formed.is_some(), COMMIT_STALL)
+            .map_err(|error| fail::disk(error.to_string(), error.lacks_room()))?;
+        let empty = stores.are_empty().map_err(|error| fail::refused(error.to_string()))?;
+        if identity.formed.is_none() && !empty {
+            return Err(fail::refused(format!(
+                "{shown}: the stores hold data, but the identity says that the pod never joined a cluster: \
+                 put the right identity back, or refill the pod in a new directory"
+            ))
+            .into());
+        }
+        Ok(Self { identity, stores, lock })
+    }
+}
+
+pub fn identity_failure(error: IdentityError) -> fail::Failure {
+    let message = error.to_string();
+    match error {
+        IdentityError::Configuration(_) => fail::usage(message),
+        IdentityError::Io { source, .. } => fail::disk(message, lacks_room(&source)),
+        IdentityError::Refused(_) => fail::refused(message),
+    }
+}

@@ -11,6 +11,9 @@ pub struct Status {
     pub aside: bool,
     /// The pods that cannot, as this one sees it.
     pub lagging: Vec<u8>,
+    /// An operator has moved the leaders off this pod.
+    #[serde(default)]
+    pub drained: bool,
     /// Why no clients should be sent here: empty once the pod has caught up, until it is to stop.
     pub not_ready: Vec<String>,
     pub peers: Vec<PeerStatus>,
@@ -82,6 +85,20 @@ impl PlanStatus {
         let holds = self.held.get(&pod).is_some_and(|held| *held > 0);
         pod < self.pods || holds || self.deciding.contains(&pod)
     }
+}
+
+/// What a pod knows of its two links with another one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LinkStatus {
+    pub pod: u8,
+    /// Since a frame or a hello came from it.
+    pub heard_ms_ago: Option<u64>,
+    /// Why there is no link to it.
+    pub error: Option<String>,
+    /// How long it takes to answer, with one sync of its disk.
+    pub round_trip_ms: Option<u64>,
+    /// What it said when it stopped itself, until it is back.
+    pub failure: Option<String>,
 }
 
 /// A pod whose disk may not be used.

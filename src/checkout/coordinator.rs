@@ -167,13 +167,18 @@ impl<R> Coordinator<R> {
     /// The watermark for a stock shard: nothing of this payment shard below it can be charged any more.
     #[must_use]
     pub fn watermark(&self, stock: ShardNo) -> TxnId {
-        let next = TxnId { shard: self.shard, ballot: self.ballot, n: self.next };
-        self.open.get(&stock).and_then(|open| open.first()).copied().unwrap_or(next)
+        self.open.get(&stock).and_then(|open| open.first()).copied().unwrap_or_else(|| self.upcoming())
+    }
+
+    /// The id that the next transaction gets.
+    #[must_use]
+    pub const fn upcoming(&self) -> TxnId {
+        TxnId { shard: self.shard, ballot: self.ballot, n: self.next }
     }
 
     /// A new id, above all before it.
     pub fn next_txn(&mut self) -> TxnId {
-        let txn = TxnId { shard: self.shard, ballot: self.ballot, n: self.next };
+        let txn = self.upcoming();
         self.next += u64::from(!breaks::is("txn-reused"));
         txn
     }

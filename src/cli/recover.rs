@@ -12,7 +12,7 @@ use crate::node::anew::POSITION;
 use crate::node::log::{Logged, STORES};
 use crate::node::{Node, store_of};
 use crate::runtime::clock::Clock;
-use crate::runtime::event_loop::Recovered;
+use crate::runtime::recovered::Recovered;
 use crate::runtime::stores::{JOURNAL, Stores, number};
 use anyhow::Context;
 use bytes::Bytes;

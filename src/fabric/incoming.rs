@@ -46,6 +46,8 @@ pub struct Incoming {
 struct Peer {
     current: Arc<CurrentLink>,
     latest: Mutex<Option<Latest>>,
+    /// When its last good hello came, whether or not the answer reached it.
+    greeted: Mutex<Option<Instant>>,
     outgoing: Arc<Outgoing>,
 }
 
@@ -63,8 +65,9 @@ struct Latest {
 
 impl Incoming {
     pub fn new(peers: impl Iterator<Item = (Arc<Outgoing>, Arc<CurrentLink>)>) -> Self {
-        let peers = peers
-            .map(|(outgoing, current)| (outgoing.peer, Peer { current, latest: Mutex::default(), outgoing }));
+        let peers = peers.map(|(outgoing, current)| {
+            (outgoing.peer, Peer { current, latest: Mutex::default(), greeted: Mutex::default(), outgoing })
+        });
         Self { peers: peers.collect(), strangers: Quiet::default(), quiet: Quiet::default() }
     }
 
@@ -114,7 +117,12 @@ impl Incoming {
         if let Err(refusal) = ours.check(&hello).and_then(|()| self.is_alone(&hello)) {
             return self.refuse(&shared, stream, from, &hello, refusal).await;
         }
-        if timeout(within, until(&mut shared.faults.of(hello.pod), Illness::lets_talk)).await.is_err() {
+        let peer = self.peers.get(&hello.pod).expect("checked against the pods of the cluster");
+        let mut illness = shared.faults.of(hello.pod);
+        if !illness.borrow().cut_in {
+            *peer.greeted.lock() = Some(Instant::now());
+        }
+        if timeout(within, until(&mut illness, Illness::lets_talk)).await.is_err() {
             return;
         }
         let welcome = Reply::Welcome(ours);
@@ -123,7 +131,6 @@ impl Incoming {
             let _ = handshake::answer(&mut *stream, &welcome, within).await;
             return;
         }
-        let peer = self.peers.get(&hello.pod).expect("checked against the pods of the cluster");
         let superseded = {
             // Its disk may have been replaced since.
             let ours = shared.hello.lock();
@@ -195,6 +202,13 @@ impl Incoming {
             let ended = Ended { why: refusal, known: hello.timelines.clone() };
             shared.tell(Event::Refused(Box::new(ended))).await;
         }
+    }
+
+    /// When anything came from a pod for the last time.
+    pub fn heard(&self, pod: PodId) -> Option<Instant> {
+        let peer = self.peers.get(&pod)?;
+        let frame = peer.latest.lock().as_ref().map(|latest| latest.heard);
+        frame.max(*peer.greeted.lock())
     }
 
     /// Ends the link of a pod, and has nothing of it admitted any more.

@@ -36,7 +36,7 @@ use faults::Faults;
 use handshake::LinkError;
 use hello::{Hello, Refusal};
 use incoming::Incoming;
-use kassa_contract::status::Certificate;
+use kassa_contract::status::{Certificate, LinkStatus};
 use kassa_protocols::ids::{DiskId, PodId, Replacement};
 use kassa_protocols::timeline::Timelines;
 use outgoing::{CurrentLink, Outgoing};
@@ -333,6 +333,17 @@ impl Links {
     #[must_use]
     pub fn certificate(&self) -> Option<Certificate> {
         self.common.tls.as_ref().map(|tls| tls.status())
+    }
+
+    /// What the fabric knows of the links with `peer`.
+    #[must_use]
+    pub fn status(&self, peer: PodId) -> LinkStatus {
+        LinkStatus {
+            pod: peer.0,
+            heard_ms_ago: self.incoming.heard(peer).and_then(|at| at.elapsed().as_millis().try_into().ok()),
+            error: self.peers.get(&peer).and_then(|link| link.outgoing.error()),
+            ..LinkStatus::default()
+        }
     }
 
     /// Takes note of an event, and gives what the node is to hear of it: nothing if the link that it

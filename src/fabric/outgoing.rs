@@ -50,6 +50,8 @@ struct Wire {
     seen_at: Option<IpAddr>,
     backlog: BytesMut,
     cut: Option<LinkError>,
+    /// Why the last dial failed.
+    error: Option<String>,
 }
 
 #[derive(Debug)]
@@ -69,7 +71,7 @@ impl Outgoing {
         backlog_bytes_max: usize,
         illness: watch::Receiver<Illness>,
     ) -> Self {
-        let wire = Wire { up: None, seen_at: None, backlog: BytesMut::new(), cut: None };
+        let wire = Wire { up: None, seen_at: None, backlog: BytesMut::new(), cut: None, error: None };
         Self {
             peer,
             address,
@@ -133,6 +135,11 @@ impl Outgoing {
         self.seen.notify_one();
     }
 
+    /// Why there is no link.
+    pub fn error(&self) -> Option<String> {
+        self.wire.lock().error.clone()
+    }
+
     /// The peer has a part in the cluster again.
     pub fn is_wanted(&self) {
         self.seen.notify_one();
@@ -189,6 +196,7 @@ impl Outgoing {
                 Err(error) => {
                     let line = format!("no link to {} at {}: {error}", self.peer, self.address);
                     quiet.warn(&line, &line);
+                    self.wire.lock().error = Some(format!("{}: {error}", self.address));
                 }
             }
             tokio::select! {
@@ -231,7 +239,7 @@ impl Outgoing {
             let mut wire = self.wire.lock();
             let (stream, boot, since) = (stream.clone(), theirs.boot, Instant::now());
             wire.up = Some(Up { link, stream, sealer, boot, since });
-            wire.cut = None;
+            (wire.cut, wire.error) = (None, None);
         }
         // Its disk may have been replaced since it said which it is, just before this link could be cut.
         if shared.hello.lock().check(&theirs).is_err() {

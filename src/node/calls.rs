@@ -6,6 +6,7 @@ use super::message::{Call, CallId, Message, Response, Stamp};
 use super::payment::PaymentShard;
 use super::pod::Node;
 use super::stock::StockShard;
+use super::trail::Stage;
 use kassa_protocols::ids::{Module, PodId, Shard, ShardNo};
 use kassa_protocols::time::{Span, Time};
 
@@ -38,6 +39,9 @@ impl Node {
 
     pub(super) fn asked(&mut self, now: Time, from: PodId, call: Call) {
         let no = call.shard.no;
+        if from != self.config.me {
+            self.out.mark(call.trace, Stage::CalledBy(from));
+        }
         match call.shard.module {
             Module::Cluster => self.cluster.asked(from, call, |pod| self.out.is_up(pod)),
             Module::Stock => match self.stock.get_mut(&no) {
@@ -53,7 +57,11 @@ impl Node {
 
     /// A call of this pod is answered.
     pub(super) fn told(&mut self, now: Time, from: PodId, id: CallId, stamp: Stamp, response: Response) {
-        let Some(shard) = self.ingress.shard_of(id) else { return };
+        let Some(&Call { shard, trace, .. }) = self.ingress.asked.get(&id).map(|asked| &asked.call) else {
+            return;
+        };
+        let is_put_off = matches!(response, Response::AskAgain(_) | Response::Stale);
+        self.out.mark(trace, if is_put_off { Stage::PutOffBy(from) } else { Stage::AnsweredBy(from) });
         self.heard.insert(shard, (stamp, now));
         // A pod that names itself is not ready yet: that is no news, and must not be asked in a circle.
         if let Response::AskAgain(Some(leader)) = response
@@ -118,6 +126,7 @@ impl Node {
             }
             let Some(call) = self.ingress.call(now, id) else { continue };
             self.ingress.sent(now, id, to);
+            self.out.mark(call.trace, Stage::Sent(shard, to));
             let message = Message::Call(Box::new(call));
             if attempts > 1 {
                 self.out.post_again(to, message);

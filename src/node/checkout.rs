@@ -9,7 +9,9 @@ use super::message::{Fate, Message, Response};
 use super::orders::Held;
 use super::payment::PaymentShard;
 use super::routes::Routes;
+use super::trail::{Attempt, Stage};
 use super::waiter::{Requester, Waiter};
+use crate::checkout::Vote;
 use crate::checkout::coordinator::Coordinator;
 use crate::checkout::outgoing::ToStock;
 use crate::checkout::step::{Checkout, Step, Then};
@@ -73,7 +75,12 @@ impl PaymentShard {
                 let refusal = Refusal::OrderNotFound(id.clone());
                 self.refuse_after_round(checkout, refusal);
             }
-            Some(lines) => self.coordinate(now, |c| c.begin(now, checkout, lines, in_turn)),
+            Some(lines) => {
+                if let Some(txn) = self.coordinator.as_ref().map(Coordinator::upcoming) {
+                    self.group.out.mark(checkout.requester.trace, Stage::Began(Attempt::of(txn)));
+                }
+                self.coordinate(now, |c| c.begin(now, checkout, lines, in_turn));
+            }
         }
     }
 
@@ -114,8 +121,13 @@ impl PaymentShard {
         }
     }
 
+    fn mark(&mut self, txn: TxnId, stage: Stage) {
+        self.group.out.mark(Attempt::of(txn).subject(), stage);
+    }
+
     /// Proposes the charge or, in the blocking commit, asks for the last vote.
     fn propose(&mut self, charge: Charge) {
+        self.mark(charge.receipt.txn, Stage::ChargeProposed);
         let waiter = Waiter::Charge(charge.receipt.txn);
         let command = match self.commit {
             Commit::Reserve => Command::Charge(charge),
@@ -126,6 +138,7 @@ impl PaymentShard {
 
     /// The decision is made; or the last vote is in, and it is to be made.
     pub(super) fn charge_applied(&mut self, now: Time, txn: TxnId, outcome: payment::Outcome) {
+        self.mark(txn, Stage::ChargeApplied);
         if outcome == payment::Outcome::Prepared {
             return self.voted_yes(txn);
         }
@@ -189,7 +202,10 @@ impl PaymentShard {
     #[expect(clippy::wildcard_enum_match_arm, reason = "only these concern the checkouts of a payment shard")]
     pub fn heard(&mut self, now: Time, from: PodId, message: Message) {
         match message {
-            Message::Vote { shard, txn, vote } => self.coordinate(now, |c| c.voted(now, shard, txn, vote)),
+            Message::Vote { shard, txn, vote } => {
+                self.mark(txn, Stage::Voted { shard, granted: matches!(vote, Vote::Granted(_)) });
+                self.coordinate(now, |c| c.voted(now, shard, txn, vote));
+            }
             Message::Resolved { shard, txns, watermark } => self.resolved(now, shard, txns, watermark),
             Message::Decided(txn) => self.decided(now, txn),
             Message::Inquire { txns, .. } => self.inquired(from, &txns),

@@ -2,6 +2,7 @@
 
 use super::counts::Counts;
 use super::message::{Message, Record};
+use super::trail::Stage;
 use kassa_protocols::ids::{PodId, Shard};
 
 /// Gathered by one shard. Where a message goes is decided when the pod takes it.
@@ -20,6 +21,7 @@ pub(super) enum Effect {
     Send(PodId, Message),
     Log(Shard, Record),
     Retain(Shard, Record),
+    Mark(u64, Stage),
 }
 
 /// Each does what the method of the same name does of [`super::outbox::Outbox`].
@@ -38,6 +40,9 @@ impl Effects {
     }
     pub fn log(&mut self, shard: Shard, record: Record) {
         self.gathered.push(Effect::Log(shard, record));
+    }
+    pub fn mark(&mut self, subject: u64, stage: Stage) {
+        self.gathered.push(Effect::Mark(subject, stage));
     }
     pub fn retain(&mut self, shard: Shard, record: Record) {
         self.gathered.push(Effect::Retain(shard, record));

@@ -2,7 +2,7 @@
 
 use super::counts::Counts;
 use super::pod::Node;
-use kassa_protocols::ids::Module;
+use kassa_protocols::ids::{Module, PodId};
 use kassa_protocols::time::{Span, Time};
 use std::collections::BTreeMap;
 
@@ -22,6 +22,8 @@ pub struct Figures {
     pub lag: BTreeMap<Module, u64>,
     /// How long the log is that no checkpoint covers yet.
     pub log_bytes: u64,
+    /// How long each other pod takes to answer.
+    pub round_trips: BTreeMap<PodId, Span>,
 }
 
 impl Node {
@@ -42,6 +44,7 @@ impl Node {
             oldest_reservation: now.since(oldest),
             waiting,
             lag: self.lag(),
+            round_trips: self.pace.round_trips().collect(),
             log_bytes: self.log.bytes() as u64,
         }
     }

@@ -105,14 +105,14 @@ pub struct Map<'a> {
 }
 
 impl Map<'_> {
-    fn user(&self, user: &str) -> Shard {
+    pub fn user(&self, user: &str) -> Shard {
         Shard { module: Module::Payment, no: shard_of(user.as_bytes(), self.shards) }
     }
-    fn item(&self, item: &str) -> Shard {
+    pub fn item(&self, item: &str) -> Shard {
         Shard { module: Module::Stock, no: shard_of(item.as_bytes(), self.shards) }
     }
     /// The shard that an order lives in and its incarnation; `Err(index)` if no batch is known for it.
-    fn order(&self, order: &OrderId) -> Option<Result<(Shard, Incarnation), u64>> {
+    pub fn order(&self, order: &OrderId) -> Option<Result<(Shard, Incarnation), u64>> {
         if let Some(index) = order.index() {
             let Some(batch) = (self.order_batch)(index) else { return Some(Err(index)) };
             let (user, _) = batch.order(index)?;
@@ -227,7 +227,8 @@ impl Ingress {
     fn ask(&mut self, now: Time, client: ClientId, shard: Shard, kind: CallKind) -> Action {
         self.next += 1;
         let id = CallId(self.next);
-        let call = Call { id, shard, stamp: Stamp::default(), remaining_ms: 0, trace: client.0, kind };
+        let trace = self.clients.get(&client).map_or(0, |pending| pending.request.id.0);
+        let call = Call { id, shard, stamp: Stamp::default(), remaining_ms: 0, trace, kind };
         let (sent, since, attempts, gathering) = (None, now, 0, None);
         self.asked.insert(id, Asked { client, call, sent, since, attempts, gathering });
         Action::Send(id)

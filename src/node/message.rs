@@ -4,6 +4,7 @@ use crate::checkout::Vote;
 use crate::modules::batch::BatchRecord;
 use crate::modules::cluster;
 use crate::modules::payment::OrderRef;
+use bytes::Bytes;
 use kassa_contract::money::Money;
 use kassa_contract::request::{ItemId, Op, OrderId, Outcome, Request};
 use kassa_contract::status::Refill;
@@ -53,8 +54,8 @@ pub enum Message {
     /// Its answer.
     ReadAnswer { id: CallId, shown: Box<Shown> },
     /// Any pod → any pod: say something, behind the fsync of your round; with how long the sender waited for
-    /// each pod that it asked before, and whether it is to stop. `sent` is the sender's time.
-    Ping { sent: Time, waits: Vec<(PodId, Span)>, stopping: bool },
+    /// each pod that it asked before, and whether it is drained or is to stop. `sent` is the sender's time.
+    Ping { sent: Time, waits: Vec<(PodId, Span)>, duty: Duty },
     /// Its answer.
     Pong(Time),
     /// Any pod → any pod, first on a link: what the sender knows of all disks.
@@ -69,6 +70,20 @@ pub enum Message {
     Inquire { payment: ShardNo, txns: Vec<TxnId> },
     /// Its answer, of what it knows: whether they were committed.
     Outcomes { payment: ShardNo, told: Vec<(TxnId, bool)> },
+    /// Between the operators' ports of two pods, in a frame of its own. The node never gets it.
+    Operator(Bytes),
+    /// Why the sender stops itself, likewise.
+    Failed(String),
+}
+
+/// What a pod says of its own will to lead.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Duty {
+    #[default]
+    Full,
+    /// An operator has moved the leaders off it.
+    Drained,
+    Stopping,
 }
 
 /// What a replica tells of an item or a user, as of what it has applied.
@@ -100,7 +115,7 @@ pub struct Call {
     pub stamp: Stamp,
     /// How long the requester will wait yet.
     pub remaining_ms: u32,
-    /// For people who follow a request through the logs of several pods.
+    /// The id of its request: see [`super::trail`].
     pub trace: u64,
     pub kind: CallKind,
 }

@@ -33,6 +33,7 @@ mod handing_over;
 mod ingress;
 mod life;
 pub mod log;
+pub mod lookup;
 mod lost;
 mod members;
 mod message;
@@ -55,6 +56,7 @@ mod stock;
 mod tail;
 mod taking_part;
 pub mod timelines;
+pub mod trail;
 mod waiter;
 
 pub use config::Config;
@@ -92,6 +94,8 @@ pub enum Input {
     Waiting(BTreeMap<PodId, Waiting>),
     /// The process is to end soon: see [`Node::has_handed_over`].
     HandOver,
+    /// An operator wants this pod to lead nothing that another one can lead; or wants that no longer.
+    Drain(bool),
 }
 
 /// What a round has to make durable, in this order.

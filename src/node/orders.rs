@@ -217,7 +217,7 @@ impl OrderShard {
         }
     }
 
-    fn load(&mut self, id: &OrderId, batch: Option<&BatchRecord>) -> Option<OrderSet> {
+    pub fn load(&mut self, id: &OrderId, batch: Option<&BatchRecord>) -> Option<OrderSet> {
         let batches = batch.map_or(&[][..], std::slice::from_ref);
         let (_, mut store) = self.parts(batches);
         store.load(id)

@@ -3,6 +3,7 @@
 use super::effects::{Effect, Effects};
 use super::log::Logged;
 use super::message::{Message, Record};
+use super::trail::{Stage, Trail};
 use super::{ClientId, Round};
 use kassa_contract::request::Outcome;
 use kassa_protocols::breaks;
@@ -25,6 +26,7 @@ pub struct Outbox {
     retained: Vec<(Shard, Record)>,
     /// Whether anybody waits for them.
     urgent: bool,
+    pub trail: Trail,
 }
 
 /// The store that holds a module's shards: the cluster group lives with the payments.
@@ -50,6 +52,7 @@ impl Outbox {
             records: Vec::new(),
             retained: Vec::new(),
             urgent: false,
+            trail: Trail::default(),
         }
     }
     pub fn link(&mut self, peer: PodId, up: bool) {
@@ -113,6 +116,10 @@ impl Outbox {
     pub fn reply(&mut self, client: ClientId, outcome: Outcome) {
         self.replies.push((client, outcome));
     }
+    /// A request has come to a stage.
+    pub fn mark(&mut self, subject: u64, stage: Stage) {
+        self.trail.mark(subject, stage);
+    }
     /// A log record that what leaves after this round may rest on.
     pub fn log(&mut self, shard: Shard, record: Record) {
         self.urgent = true;
@@ -147,6 +154,7 @@ impl Outbox {
                 Effect::PostAgain(to, message) => self.post_again(to, message),
                 Effect::SendEarly(to, message) => self.send_early(to, message),
                 Effect::Send(to, message) => self.send(to, message),
+                Effect::Mark(subject, stage) => self.mark(subject, stage),
                 Effect::Log(shard, record) => self.log(shard, record),
                 Effect::Retain(shard, record) => self.retain(shard, record),
             }

@@ -9,10 +9,10 @@
 //!
 //! A laggard is alive, votes and acknowledges. It gives the shards that it leads to the next pod in
 //! their order of preference, and puts clients off to other pods, until it has kept up again for a while.
-//! A pod that is to stop says so with its questions, and gives away what it leads as well.
+//! A pod that is drained or is to stop says so with its questions, and gives away what it leads as well.
 //! Who lags or stops is only ever a reason to hand over, never to doubt what a pod says.
 
-use super::message::Message;
+use super::message::{Duty, Message};
 use super::outbox::Outbox;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::time::{Span, Time};
@@ -56,8 +56,8 @@ pub struct Pace {
     next_at: Time,
     peers: BTreeMap<PodId, Peer>,
     lagging: BTreeSet<PodId>,
-    /// Pods that are to stop, as they say themselves; this one perhaps among them.
-    stopping: BTreeSet<PodId>,
+    /// What pods say of themselves, this one among them.
+    duties: BTreeMap<PodId, Duty>,
     /// Whether that has changed since the last beat.
     news: bool,
     /// Pods that are other than they are taken for, and since when.
@@ -90,8 +90,8 @@ impl Peer {
 impl Pace {
     pub fn new(me: PodId, pods: &[PodId], beat: Span, now: Time) -> Self {
         let peers = pods.iter().filter(|&&pod| pod != me).map(|&pod| (pod, Peer::default())).collect();
-        let (lagging, stopping, changing) = (BTreeSet::new(), BTreeSet::new(), BTreeMap::new());
-        Self { me, beat, next_at: now, peers, lagging, stopping, news: false, changing, uneven_until: now }
+        let (lagging, duties, changing) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
+        Self { me, beat, next_at: now, peers, lagging, duties, news: false, changing, uneven_until: now }
     }
 
     /// These are the other pods now; and whether shards move between them.
@@ -114,38 +114,48 @@ impl Pace {
         &self.lagging
     }
 
-    /// This pod is to stop: the others hear of it at once, whether they owe an answer or not.
-    pub fn stop(&mut self, now: Time) {
-        self.note_stop(now, self.me, true);
+    /// This pod's duty changes: the others hear of it at once, whether they owe an answer or not. A stop is final.
+    pub fn announce(&mut self, now: Time, duty: Duty) {
+        if !self.is_stopping() {
+            self.note_duty(now, self.me, duty);
+        }
         for peer in self.peers.values_mut() {
             peer.again_at = now;
         }
     }
 
+    /// As the pod says itself.
+    pub fn duty(&self, pod: PodId) -> Duty {
+        self.duties.get(&pod).copied().unwrap_or_default()
+    }
+
     pub fn is_stopping(&self) -> bool {
-        self.stopping.contains(&self.me)
+        self.stops(self.me)
     }
 
-    /// Whether the pod is to stop, as it says itself.
     pub fn stops(&self, pod: PodId) -> bool {
-        self.stopping.contains(&pod)
+        self.duty(pod) == Duty::Stopping
     }
 
-    fn note_stop(&mut self, now: Time, pod: PodId, stopping: bool) {
-        if self.stopping.contains(&pod) != stopping {
-            if stopping {
-                self.stopping.insert(pod)
-            } else {
-                self.stopping.remove(&pod)
-            };
+    fn note_duty(&mut self, now: Time, pod: PodId, duty: Duty) {
+        if self.duties.insert(pod, duty).unwrap_or_default() != duty {
             self.news = true;
             self.next_at = now;
         }
     }
 
-    /// A pod that stops is the last that should lead, and one that lags the last but that.
+    /// The higher, the less a pod should lead.
     pub(super) fn unfitness(&self, pod: PodId) -> u8 {
-        if self.stopping.contains(&pod) { 2 } else { u8::from(self.lagging.contains(&pod)) }
+        match self.duty(pod) {
+            Duty::Full => u8::from(self.lagging.contains(&pod)),
+            Duty::Drained => 2,
+            Duty::Stopping => 3,
+        }
+    }
+
+    /// How long each of the others took to answer of late.
+    pub fn round_trips(&self) -> impl Iterator<Item = (PodId, Span)> {
+        self.peers.iter().filter_map(|(&pod, peer)| Some((pod, median(peer.answers.iter().copied())?)))
     }
 
     /// Those of `replicas`, the preferred leader first, to whom this pod gives away what it leads because it lags or
@@ -160,13 +170,13 @@ impl Pace {
             *peer = Peer::default();
         }
         // A pod that comes back says so if it is to stop again.
-        self.note_stop(now, peer, false);
+        self.note_duty(now, peer, Duty::Full);
     }
 
-    pub(super) fn asked(&mut self, now: Time, from: PodId, waits: Vec<(PodId, Span)>, stopping: bool) {
+    pub(super) fn asked(&mut self, now: Time, from: PodId, waits: Vec<(PodId, Span)>, duty: Duty) {
         if let Some(peer) = self.peers.get_mut(&from) {
             peer.told = Some((now, waits));
-            self.note_stop(now, from, stopping);
+            self.note_duty(now, from, duty);
         }
     }
 
@@ -199,7 +209,7 @@ impl Pace {
         let mut newest: Vec<(PodId, Span)> = waits.to_vec();
         newest.sort_by_key(|(pod, _)| std::cmp::Reverse(self.peers[pod].asked_at));
         newest.truncate(TOLD_MAX);
-        let stopping = self.is_stopping();
+        let (duty, stopping) = (self.duty(self.me), self.is_stopping());
         let owes = |peer: &Peer| peer.asked.is_some() && peer.again_at > now;
         let mut due: Vec<(&PodId, &mut Peer)> =
             self.peers.iter_mut().filter(|(pod, peer)| !owes(peer) && out.is_up(**pod)).collect();
@@ -207,7 +217,7 @@ impl Pace {
         for (&pod, peer) in due.into_iter().take(if stopping { usize::MAX } else { ASKED_MAX }) {
             let sent = *peer.asked.get_or_insert(now);
             (peer.asked_at, peer.again_at) = (now, now + FRESH);
-            out.send_early(pod, Message::Ping { sent, waits: newest.clone(), stopping });
+            out.send_early(pod, Message::Ping { sent, waits: newest.clone(), duty });
         }
     }
 
@@ -365,11 +375,11 @@ mod tests {
             pace.successors(&[PodId(0), PodId(1), PodId(2)]).map(|pod| pod.0).collect()
         };
         assert_eq!(successors(&pace), [0; 0]);
-        pace.stop(now);
+        pace.announce(now, Duty::Stopping);
         assert_eq!(successors(&pace), [1, 2]);
-        pace.asked(now, PodId(1), Vec::new(), true);
+        pace.asked(now, PodId(1), Vec::new(), Duty::Stopping);
         assert_eq!(successors(&pace), [2]);
-        pace.asked(now, PodId(2), Vec::new(), true);
+        pace.asked(now, PodId(2), Vec::new(), Duty::Stopping);
         assert_eq!(successors(&pace), [0; 0], "where all stop there is nobody to wait for");
         pace.link(now, PodId(1));
         assert_eq!(successors(&pace), [1], "it is back");

@@ -129,7 +129,7 @@ impl PaymentShard {
 
     /// A call of a pod, for a client of its own.
     pub fn asked(&mut self, now: Time, from: PodId, mut call: Call) {
-        let mut requester = Requester { from, id: call.id, key: None };
+        let mut requester = Requester { from, id: call.id, trace: call.trace, key: None };
         if !self.group.replica.is_member() {
             // What is not here yet must not be taken for what never was.
             return self.elsewhere(requester);

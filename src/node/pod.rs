@@ -8,7 +8,7 @@ use super::group::Group;
 use super::ingress::Ingress;
 use super::log::{Log, Logged, written};
 use super::lost::Lost;
-use super::message::{Message, Stamp};
+use super::message::{Duty, Message, Stamp};
 use super::outbox::Outbox;
 use super::pace::Pace;
 use super::payment::PaymentShard;
@@ -16,6 +16,7 @@ use super::replicated::Replicated;
 use super::routes::Routes;
 use super::stock::StockShard;
 use super::timelines::Disks as DiskTimelines;
+use super::trail::{Stage, Trail};
 use super::{Input, Round};
 use crate::modules::cluster::Cluster;
 use crate::modules::machine::Machine;
@@ -133,12 +134,18 @@ impl Node {
         node
     }
 
+    #[must_use]
+    pub const fn trail(&self) -> &Trail {
+        &self.out.trail
+    }
+
     /// Takes one input.
     pub fn step(&mut self, now: Time, input: Input) {
         if self.is_replaced() {
             return;
         }
         self.ingress.standstill.runs(now);
+        self.out.trail.now = now;
         match input {
             Input::Request { client, request: Request { op: Op::Scale(scale), .. }, .. }
                 if scale.pods > self.config.pods_max =>
@@ -151,6 +158,7 @@ impl Node {
                     self.out.reply(client, Outcome::Overloaded);
                     return;
                 }
+                self.out.mark(request.id.0, Stage::Received);
                 let actions =
                     self.with_map(|ingress, map| ingress.begin(now, client, request, deadline, map));
                 self.act(now, actions);
@@ -164,7 +172,10 @@ impl Node {
             Input::Link { peer, up } => self.link(now, peer, up),
             Input::Waiting(waiting) => self.heard_waiting(now, waiting),
             Input::HandOver if breaks::is("stop-keeps-leading") => {}
-            Input::HandOver => self.pace.stop(now),
+            Input::HandOver => self.pace.announce(now, Duty::Stopping),
+            Input::Drain(drained) => {
+                self.pace.announce(now, if drained { Duty::Drained } else { Duty::Full })
+            }
         }
         self.local(now);
     }
@@ -300,10 +311,11 @@ impl Node {
             Message::Copied { shard, copy, next } => self.copied(now, from, shard, copy, next),
             Message::Read { shard, id, op } => self.read(from, shard, id, &op),
             Message::ReadAnswer { id, shown } => self.read_answer(now, from, id, *shown),
-            Message::Ping { sent, waits, stopping } => {
-                self.pace.asked(now, from, waits, stopping);
+            Message::Ping { sent, waits, duty } => {
+                self.pace.asked(now, from, waits, duty);
                 self.out.send(from, Message::Pong(sent));
             }
+            Message::Operator(_) | Message::Failed(_) => {}
             Message::Pong(sent) => self.pace.answered(now, from, sent),
             Message::Refilling(refill) => self.heard_refill(from, *refill),
             Message::Timelines(theirs) => self.heard_timelines(from, &theirs),
@@ -375,6 +387,7 @@ impl Node {
             return;
         }
         self.ingress.standstill.runs(now);
+        self.out.trail.now = now;
         self.tick_pace(now);
         let mut woken = Vec::new();
         for group in self.groups_mut().filter(|group| group.replica().next_wakeup() <= now) {

@@ -11,6 +11,7 @@ use super::group::Group;
 use super::ingress::{Gathering, Ingress};
 use super::message::{CallId, CallKind, Message, Operation, Response, Shown};
 use super::pod::Node;
+use super::trail::Stage;
 use crate::modules::machine::Readable;
 use kassa_contract::request::Op;
 use kassa_protocols::ids::{Module, PodId, Shard};
@@ -47,6 +48,7 @@ impl Node {
         }
         let (until, asked) = (now + self.config.timing.read_patience, near.len());
         if let Some(call) = self.ingress.asked.get_mut(&id) {
+            self.out.mark(call.call.trace, Stage::SentToReplicas(shard));
             call.gathering = Some(Gathering { until, asked, answers: BTreeMap::new() });
         }
         for pod in near {
@@ -79,6 +81,7 @@ impl Node {
                 let Some(shown) = gathering.answers.values().nth(answer) else { return };
                 let response = Response::Outcome(shown.outcome.clone());
                 self.reads_settled += 1;
+                self.out.mark(asked.call.trace, Stage::AnsweredBy(from));
                 let actions = self.with_map(|ingress, map| ingress.told(now, id, response, map));
                 self.act(now, actions);
             }

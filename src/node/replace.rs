@@ -168,6 +168,8 @@ impl Node {
             | Message::Read { .. }
             | Message::ReadAnswer { .. }
             | Message::Ping { .. }
+            | Message::Operator(_)
+            | Message::Failed(_)
             | Message::Pong(_)
             | Message::Refilling(_)
             | Message::Timelines(_)

@@ -1,6 +1,7 @@
 //! What a pod knows of itself, for people and health checks.
 
 use super::Held;
+use super::message::Duty;
 use super::pod::Node;
 use super::replicated::{META, Replicated};
 use crate::modules::{keys, payment};
@@ -35,6 +36,7 @@ impl Node {
             pod: self.config.me.0,
             aside: self.pace.lagging().contains(&self.config.me),
             lagging: self.pace.lagging().iter().map(|pod| pod.0).collect(),
+            drained: self.pace.duty(self.config.me) == Duty::Drained,
             not_ready: self.not_ready(),
             peers: peers.map(|pod| PeerStatus { pod: pod.0, up: self.out.is_up(pod) }).collect(),
             shards,

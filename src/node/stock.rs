@@ -5,6 +5,7 @@ use super::config::Commit;
 use super::group::{Group, Output};
 use super::message::{Call, CallId, CallKind, Fate, Message, Response, Stamp};
 use super::routes::Routes;
+use super::trail::{Attempt, Stage};
 use crate::checkout::Vote;
 use crate::checkout::participant::{Cover, Participant};
 use crate::modules::order::mint_id;
@@ -177,6 +178,7 @@ impl StockShard {
         wait: bool,
         watermark: TxnId,
     ) {
+        self.group.out.mark(Attempt::of(txn).subject(), Stage::Reserving(self.no));
         if !self.group.is_leading() {
             return self.not_coordinator(from, txn.shard);
         }

@@ -13,6 +13,8 @@ use kassa_protocols::time::Time;
 pub struct Requester {
     pub from: PodId,
     pub id: CallId,
+    /// See [`super::trail`].
+    pub trace: u64,
     /// Of a mutation: a refusal is remembered under it.
     pub key: Option<OpId>,
 }

@@ -7,22 +7,20 @@
 use super::clock::{Clock, span};
 use super::faults::SlowDisk;
 use super::figures::{Board, Figures};
-use super::handle::{Event, Handle};
+use super::handle::{Event, Handle, Inspection};
 use super::news::News;
 use super::persist::Writer;
-use super::stores::Stores;
-use crate::fabric::{Admitted, Links, hello as refusal};
+use super::recovered::Recovered;
+use crate::fabric::{self, Admitted, Links, hello as refusal};
 use crate::failpoint::{self, hit};
-use crate::node::{self, ClientId, Commit, Input, Message, Node, Replace, Round, Waiting};
+use crate::node::{ClientId, Commit, Input, Message, Node, Replace, Round, Waiting};
 use crossbeam_channel::{Receiver, RecvTimeoutError};
 use kassa_contract::exit;
 use kassa_contract::request::{Answer, Outcome, Refusal, Request};
-use kassa_contract::status::{Cost, RefusedStatus, Status};
-use kassa_protocols::ids::{OpId, PodId, Replacement};
-use kassa_protocols::tables::Disk;
+use kassa_contract::status::{Cost, LinkStatus, RefusedStatus, Status};
+use kassa_protocols::ids::{OpId, PodId};
 use kassa_protocols::time::{Span, Time};
 use kassa_protocols::timeline::Timelines;
-use kassa_storage::ReadError;
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::fs::File;
 use std::io;
@@ -40,20 +38,8 @@ const LOOK_EVERY: Span = Span::from_millis(50);
 /// After a round that nothing came into, the loop rests for at least this long, even if the node
 /// wants to be woken at once again: it must not keep a core busy.
 const REST_MIN: Span = Span(200);
-
-/// Why a pod's logs could not be read back.
-#[derive(Debug, thiserror::Error)]
-pub enum RecoverError {
-    #[error("{0}")]
-    Read(#[from] ReadError),
-    #[error("{0}")]
-    Log(String),
-    #[error(
-        "the pod's stores are of different moments, as if they had been copied while it ran: put all of them back from \
-         one moment, or refill the pod in a new directory"
-    )]
-    Mixed,
-}
+/// The link to a pod that has failed is down by then.
+const FAILURE_KEPT_MIN: Duration = Duration::from_secs(3);
 
 /// The pod's own, besides its stores.
 pub struct Directory {
@@ -67,70 +53,7 @@ pub struct Directory {
 
 type Refuse = Box<dyn Fn(&str) + Send>;
 
-/// A node that has read back what its stores hold.
-pub struct Recovered {
-    node: Node,
-    me: PodId,
-    stores: Stores,
-}
-
 impl Recovered {
-    /// Makes the node of `config` from what `stores` hold.
-    ///
-    /// # Errors
-    /// If a log cannot be read or does not decode. The pod must not vote then.
-    pub fn read(config: node::Config, stores: Stores, clock: &Clock) -> Result<Self, RecoverError> {
-        let me = config.me;
-        let tables: Arc<dyn Disk> = Arc::new(stores.clone());
-        let mut node = Node::new(config, &tables, clock.now());
-        // A log that was copied at another moment than the tables may lack what they need.
-        if let Some((position, newest)) = stores.log().records().last().transpose()? {
-            let is_whole = node.goes_with(position, &newest);
-            if !is_whole.map_err(|error| RecoverError::Log(error.to_string()))? {
-                return Err(RecoverError::Mixed);
-            }
-        }
-        for record in stores.log().records() {
-            let (position, record) = record?;
-            node.recover(position, &record).map_err(|error| RecoverError::Log(error.to_string()))?;
-        }
-        node.recovered(clock.now());
-        if !node.is_of_one_moment() {
-            return Err(RecoverError::Mixed);
-        }
-        Ok(Self { node, me, stores })
-    }
-
-    /// The disks that were replaced, as far as this pod knows; and whether its own was.
-    #[must_use]
-    pub fn replaced(&self) -> (BTreeMap<PodId, Replacement>, bool) {
-        (self.node.replaced_disks().clone(), self.node.is_replaced())
-    }
-
-    /// For whoever only looks at what the stores hold.
-    #[must_use]
-    pub fn into_node(self) -> Node {
-        self.node
-    }
-
-    /// What the disk holds of all disks' pasts.
-    #[must_use]
-    pub fn timelines(&self) -> Timelines {
-        self.node.timelines().clone()
-    }
-
-    /// The other pods, as far as the disk knows.
-    #[must_use]
-    pub fn peers(&self) -> Vec<PodId> {
-        self.node.peers()
-    }
-
-    /// The others have nothing against this disk, and know that of all. What this pod says of them from now on.
-    pub fn take_part(&mut self, now: Time, heard: &Timelines) -> Timelines {
-        self.node.take_part(now, heard);
-        self.node.timelines().clone()
-    }
-
     /// Starts the loop over `inbox`, which `handle` fills, on a thread of its own. Replies are handed
     /// to the clients that wait on the current tokio runtime.
     ///
@@ -163,6 +86,7 @@ impl Recovered {
             forced: Forced::default(),
             leaving: None,
             busy: Duration::ZERO,
+            failures: BTreeMap::new(),
         };
         std::thread::Builder::new().name("kassa-loop".to_owned()).spawn(move || {
             event_loop.run();
@@ -208,6 +132,8 @@ struct EventLoop {
     /// Who waits until this pod has handed over what it leads.
     leaving: Option<oneshot::Sender<()>>,
     busy: Duration,
+    /// When and why other pods have stopped themselves.
+    failures: BTreeMap<PodId, (Instant, String)>,
 }
 
 /// What was made durable since the pod started.
@@ -300,19 +226,8 @@ impl EventLoop {
                     self.clients.insert(client, reply);
                     Input::Request { client, request, deadline }
                 }
-                Event::Fabric(event) => match self.links.admit(event) {
-                    Some(Admitted::Frame { from, messages }) => Input::Frame { from, messages },
-                    Some(Admitted::Link { peer, up }) => {
-                        if up {
-                            hit("link.up");
-                        } else {
-                            // It may come back, and be asked whether it has all that it told.
-                            self.links.remember(self.node.timelines().clone());
-                        }
-                        Input::Link { peer, up }
-                    }
-                    // What this pod might still say would be taken for what that disk says.
-                    Some(Admitted::Refused(ended)) => self.end(&ended.why, ended.known),
+                Event::Fabric(event) => match self.admit(event) {
+                    Some(input) => input,
                     None => continue,
                 },
                 Event::Replace { pod, client, deadline, reply } => {
@@ -338,11 +253,45 @@ impl EventLoop {
                     self.leaving = Some(done);
                     Input::HandOver
                 }
+                Event::Drain(drained) => Input::Drain(drained),
+                Event::Inspect(Inspection(inspect)) => {
+                    inspect(&mut self.node, now);
+                    continue;
+                }
+                Event::Mail { to, body } => {
+                    self.links.send(to, &[Message::Operator(body)]);
+                    continue;
+                }
                 Event::Stop => return false,
             };
             self.step(now, input);
         }
         true
+    }
+
+    /// What the node is to hear of an event of the links.
+    fn admit(&mut self, event: fabric::Event<Message>) -> Option<Input> {
+        match self.links.admit(event)? {
+            Admitted::Frame { from, messages } => {
+                match &messages[..] {
+                    [Message::Operator(body)] => self.handle.board().deliver_mail(from, body.clone()),
+                    [Message::Failed(why)] => drop(self.failures.insert(from, (Instant::now(), why.clone()))),
+                    _ => return Some(Input::Frame { from, messages }),
+                }
+                None
+            }
+            Admitted::Link { peer, up } => {
+                if up {
+                    hit("link.up");
+                } else {
+                    // It may come back, and be asked whether it has all that it told.
+                    self.links.remember(self.node.timelines().clone());
+                }
+                Some(Input::Link { peer, up })
+            }
+            // What this pod might still say would be taken for what that disk says.
+            Admitted::Refused(ended) => self.end(&ended.why, ended.known),
+        }
     }
 
     fn step(&mut self, now: Time, input: Input) {
@@ -380,6 +329,14 @@ impl EventLoop {
         exit::refused(&text)
     }
 
+    /// Ends the process, since its disk has failed. The others are told why: its own log may be on that disk.
+    fn fail(&mut self, why: &str) -> ! {
+        for peer in self.node.peers() {
+            self.links.send(peer, &[Message::Failed(why.to_owned())]);
+        }
+        exit::fail_stop(why)
+    }
+
     /// **Persist before send**: the one place where what a round says leaves the pod.
     ///
     /// Early frames promise nothing about this pod's disk, and replies rest on what earlier rounds made
@@ -398,7 +355,9 @@ impl EventLoop {
         hit_if(copied, "copy.before-switch");
         if let Some(commit) = commit {
             self.forced.count(&commit);
-            self.writer.persist(&commit);
+            if let Err(error) = self.writer.persist(&commit) {
+                self.fail(&error.to_string());
+            }
         }
         hit_if(copied, "copy.after-switch");
         hit_if(leaves_late, "late.before");
@@ -465,7 +424,16 @@ impl EventLoop {
             self.handle.readiness().publish(status.not_ready.clone());
         }
         let (node, syncs) = (self.node.figures(now), self.writer.syncs.clone());
-        let figures = Figures { node, status, syncs, busy: self.busy };
+        // A pod that answers well after its failure has been started again, and its disk works.
+        self.failures
+            .retain(|peer, (at, _)| at.elapsed() < FAILURE_KEPT_MIN || !node.round_trips.contains_key(peer));
+        let link = |peer| LinkStatus {
+            round_trip_ms: node.round_trips.get(&peer).map(|wait| wait.as_millis()),
+            failure: self.failures.get(&peer).map(|(_, why)| why.clone()),
+            ..self.links.status(peer)
+        };
+        let links = self.node.peers().into_iter().map(link).collect();
+        let figures = Figures { node, status, links, syncs, busy: self.busy };
         self.handle.board().publish(figures);
     }
 }

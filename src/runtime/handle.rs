@@ -7,12 +7,14 @@
 use super::clock::{Clock, span};
 use super::figures::Board;
 use crate::fabric;
-use crate::node::{ClientId, Message};
+use crate::node::{ClientId, Message, Node};
+use bytes::Bytes;
 use crossbeam_channel::{Receiver, Sender, TrySendError, bounded};
 use kassa_contract::request::{Outcome, Request};
 use kassa_protocols::ids::PodId;
 use kassa_protocols::time::Time;
 use parking_lot::Mutex;
+use std::fmt;
 use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -40,8 +42,25 @@ pub enum Event {
     HandOver {
         done: oneshot::Sender<()>,
     },
+    Drain(bool),
+    Inspect(Inspection),
+    /// For the operators' port of another pod.
+    Mail {
+        to: PodId,
+        body: Bytes,
+    },
     /// Ends the loop after the round in hand.
     Stop,
+}
+
+/// A look at the node between two of its steps.
+pub struct Inspection(pub(super) Box<Inspect>);
+type Inspect = dyn FnOnce(&mut Node, Time) + Send + Sync;
+
+impl fmt::Debug for Inspection {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Inspection")
+    }
 }
 
 /// Asks the pod from any task. Cheap to clone.
@@ -103,6 +122,21 @@ impl Handle {
         let asked =
             self.submit(wait, |client, deadline, reply| Event::Replace { pod, client, deadline, reply });
         outcome(asked)
+    }
+
+    /// Hands over an event that has no answer. Whether the loop runs, and had room for it.
+    pub fn tell(&self, event: Event) -> bool {
+        self.readiness.open.load(Ordering::Acquire) && self.inbox.try_send(event).is_ok()
+    }
+
+    /// What `look` finds in the node. Customers wait while it runs.
+    pub async fn inspect<R: Send + 'static>(
+        &self,
+        look: impl FnOnce(&mut Node, Time) -> R + Send + Sync + 'static,
+    ) -> Option<R> {
+        let (reply, found) = oneshot::channel();
+        self.tell(Event::Inspect(Inspection(Box::new(|node, now| drop(reply.send(look(node, now)))))));
+        found.await.ok()
     }
 
     fn submit(

@@ -1,7 +1,7 @@
 //! The event loop around [`crate::node`]: the only part that touches storage and fabric.
 //!
 //! # Layout
-//! [`handle`] is how tasks reach the loop, [`event_loop`] the loop, [`persist`] its way to the disk,
+//! [`handle`] is how tasks reach the loop, [`event_loop`] the loop, [`recovered`] what it starts with, [`persist`] its way to the disk,
 //! [`stores`] what lies there; [`faults`] is what may be made ill on purpose; [`clock`] reads the time, `news` tells the log what changed, [`figures`] tells monitoring how it goes.
 
 pub mod clock;
@@ -11,6 +11,7 @@ pub mod figures;
 pub mod handle;
 mod news;
 pub mod persist;
+pub mod recovered;
 pub mod stores;
 
 pub use handle::Handle;

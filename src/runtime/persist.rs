@@ -8,7 +8,6 @@ use super::stores::{JOURNAL, Stores, number};
 use crate::failpoint::{hit, hit_in};
 use crate::node::Commit;
 use crate::node::counts::Histogram;
-use kassa_contract::exit::fail_stop;
 use kassa_storage::CommitError;
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -27,19 +26,23 @@ impl Writer {
         Self { stores, disk, syncs: BTreeMap::new() }
     }
 
-    /// Returns once the commit is on the disk, unless nothing waits for it. Stops the process if it fails.
-    pub fn persist(&mut self, commit: &Commit) {
+    /// Returns once the commit is on the disk, unless nothing waits for it.
+    ///
+    /// # Errors
+    /// If the disk fails. The caller stops the process at once.
+    pub fn persist(&mut self, commit: &Commit) -> Result<(), CommitError> {
         let Commit { position, record, sync, tables, cut_below } = commit;
         hit("log.before");
-        self.write(JOURNAL, *sync, |stores| stores.log().append(*position, record, *cut_below, *sync));
+        self.write(JOURNAL, *sync, |stores| stores.log().append(*position, record, *cut_below, *sync))?;
         hit("log.after");
         for (module, changes) in tables {
             hit_in(module, "before-checkpoint");
             let changes =
                 changes.iter().map(|(shard, (key, value))| (number(*shard), &key[..], value.as_deref()));
-            self.write(module.name(), true, |stores| stores.of(*module).commit(changes, true));
+            self.write(module.name(), true, |stores| stores.of(*module).commit(changes, true))?;
             hit_in(module, "after-checkpoint");
         }
+        Ok(())
     }
 
     fn write(
@@ -47,17 +50,16 @@ impl Writer {
         store: &'static str,
         sync: bool,
         write: impl FnOnce(&Stores) -> Result<(), CommitError>,
-    ) {
+    ) -> Result<(), CommitError> {
         let began = Instant::now();
         if sync {
             self.disk.delay();
         }
-        if let Err(error) = write(&self.stores) {
-            fail_stop(&error.to_string());
-        }
+        write(&self.stores)?;
         if sync {
             self.syncs.entry(store).or_default().record(span(began.elapsed()));
         }
+        Ok(())
     }
 }
 
@@ -85,11 +87,11 @@ mod tests {
             let record = Bytes::from(format!("record {position}"));
             Commit { position, record, sync: position % 2 == 0, tables, cut_below }
         };
-        writer.persist(&commit(1, Vec::new(), None));
-        writer.persist(&commit(2, vec![(Module::Order, orders), (Module::Payment, payments)], None));
+        writer.persist(&commit(1, Vec::new(), None)).unwrap();
+        writer.persist(&commit(2, vec![(Module::Order, orders), (Module::Payment, payments)], None)).unwrap();
         let log = || stores.log().records().map(|record| record.unwrap().0).collect::<Vec<_>>();
         assert_eq!(log(), [1, 2]);
-        writer.persist(&commit(3, Vec::new(), Some(2)));
+        writer.persist(&commit(3, Vec::new(), Some(2))).unwrap();
         assert_eq!(log(), [2, 3]);
         let read = |shard: Shard| stores.get(shard, b"key").unwrap();
         assert_eq!(read(Shard::new(Module::Payment, 3)), "payment");

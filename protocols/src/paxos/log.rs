@@ -87,6 +87,9 @@ impl Log {
     pub const fn tail(&self) -> &VecDeque<Entry> {
         &self.tail
     }
+    pub const fn chosen(&self) -> &VecDeque<Entry> {
+        &self.chosen
+    }
     pub fn append(&mut self, entry: Entry) {
         if let Body::Members(members) = &entry.body {
             self.change = Some((self.last() + 1, *members));

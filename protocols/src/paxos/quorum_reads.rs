@@ -43,6 +43,12 @@ impl Replica {
         ReadState { members: *self.log.members(), log: self.newest(), applied, needs }
     }
 
+    /// The latest applied entries, in order, as far as they are still in memory.
+    #[must_use]
+    pub const fn history(&self) -> &VecDeque<Entry> {
+        self.log.chosen()
+    }
+
     /// What is accepted behind the applied entries, in order.
     #[must_use]
     pub const fn tail(&self) -> &VecDeque<Entry> {

@@ -128,7 +128,7 @@ impl Limits {
 
     /// What all parts take if each reaches its limit.
     fn takes(&mut self, size: Size, permille: u64) -> u64 {
-        let fixed = PROCESS_BYTES + STORES * STORE_BYTES;
+        let fixed = PROCESS_BYTES + node::trail::BYTES_MAX as u64 + STORES * STORE_BYTES;
         self.parts(size).iter().fold(fixed, |sum, part| sum.saturating_add(part.at(permille).1))
     }
 

@@ -71,6 +71,21 @@ pub struct PlanStatus {
 }
 
 impl Status {
+    /// What the pod does, in a word or two, by the newest `plan`.
+    #[must_use]
+    pub fn state(&self, plan: &PlanStatus) -> &'static str {
+        let share = plan.held.values().sum::<u16>().checked_div(u16::from(plan.pods));
+        let here = plan.held.get(&self.pod).copied().unwrap_or_default();
+        match share {
+            _ if !self.not_ready.is_empty() => "not ready",
+            Some(_) if self.pod >= plan.pods => "leaving",
+            Some(share) if plan.left_to_move.is_some_and(|left| left > 0) && here + 2 < share => "joining",
+            _ if self.drained => "drained",
+            _ if self.aside => "slow",
+            _ => "ready",
+        }
+    }
+
     /// Whether this pod leads the cluster group, so that it knows the newest plan.
     #[must_use]
     pub fn leads_cluster(&self) -> bool {

@@ -8,12 +8,15 @@ use crate::place::write_whole;
 use anyhow::Context;
 use kassa_contract::exit::{BROKEN, say};
 use rustix::process::{Pid, Signal, kill_process_group};
+use std::fmt::Display;
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
 use std::process::{ExitStatus, Stdio};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tokio::process::{Child, Command};
-use tokio::sync::watch;
+use tokio::io::AsyncWriteExt;
+use tokio::process::{Child, ChildStdin, Command};
+use tokio::sync::{Mutex, watch};
 
 /// A child that ended is started again after this.
 const RESTART_AFTER: Duration = Duration::from_secs(1);
@@ -51,11 +54,54 @@ pub struct Spec {
     pub hears: bool,
 }
 
+impl Spec {
+    /// The same pod, which takes faults on its standard input.
+    #[must_use]
+    pub fn with_faults(mut self) -> Self {
+        self.arguments.push("--faults-from-stdin".to_owned());
+        Self { hears: true, ..self }
+    }
+}
+
+/// How others reach a child that is kept running. Clones reach the same one.
+#[derive(Clone, Debug, Default)]
+pub struct Remote {
+    process: Arc<Mutex<(Option<Pid>, Option<ChildStdin>)>>,
+    /// While it is true, the child is not started again.
+    held: watch::Sender<bool>,
+}
+
+impl Remote {
+    pub async fn is_running(&self) -> bool {
+        self.process.lock().await.0.is_some()
+    }
+
+    pub async fn signal(&self, which: Signal) {
+        signal(self.process.lock().await.0, which);
+    }
+
+    /// Writes a line to its standard input.
+    pub async fn tell(&self, line: impl Display) {
+        if let (_, Some(stdin)) = &mut *self.process.lock().await {
+            // An error means that it has just ended.
+            let _ = stdin.write_all(format!("{line}\n").as_bytes()).await;
+        }
+    }
+
+    pub fn hold(&self, held: bool) {
+        self.held.send_replace(held);
+    }
+}
+
 /// Runs the child until it ends for good or `stop` becomes true; the status of its last end.
 ///
 /// # Errors
 /// Where it cannot be started the first time, or its log cannot be written.
-pub async fn keep(spec: Spec, mut stop: watch::Receiver<bool>) -> anyhow::Result<Option<ExitStatus>> {
+pub async fn keep(
+    spec: Spec,
+    remote: Remote,
+    mut stop: watch::Receiver<bool>,
+) -> anyhow::Result<Option<ExitStatus>> {
     let mut wait = RESTART_AFTER;
     // In a row, and how the last of them ended.
     let (mut failed_starts, mut last) = (0, None);
@@ -64,12 +110,16 @@ pub async fn keep(spec: Spec, mut stop: watch::Receiver<bool>) -> anyhow::Result
     loop {
         let began = Instant::now();
         let group = pid(&child);
+        *remote.process.lock().await = (group, child.stdin.take());
         let ended = tokio::select! {
             status = child.wait() => Some(status.with_context(|| format!("cannot wait for {}", spec.name))?),
             _ = stop.wait_for(|&stop| stop) => None,
         };
+        *remote.process.lock().await = (None, None);
         if ended.is_none() {
             signal(group, Signal::TERM);
+            // It may be paused.
+            signal(group, Signal::CONT);
             let ends = async {
                 if tokio::time::timeout(TOLD_AGAIN_AFTER, child.wait()).await.is_err() {
                     signal(group, Signal::TERM);
@@ -104,8 +154,13 @@ pub async fn keep(spec: Spec, mut stop: watch::Receiver<bool>) -> anyhow::Result
         last = failed_to_start.then_some(status);
         wait = if failed_starts > 1 { (wait * 2).min(RESTART_AFTER_MAX) } else { RESTART_AFTER };
         child = loop {
+            let pause = async {
+                tokio::time::sleep(wait).await;
+                // It cannot fail: the remote lives.
+                let _ = remote.held.subscribe().wait_for(|held| !held).await;
+            };
             tokio::select! {
-                () = tokio::time::sleep(wait) => {}
+                () = pause => {}
                 _ = stop.wait_for(|&stop| stop) => return Ok(None),
             }
             match spawn(&spec) {

@@ -4,7 +4,7 @@
 //!
 //! # Layout
 //! [`bench`] measures, [`verify`] compares the books, [`torture`] breaks a cluster of its own, and [`compare`] measures
-//! some of its own. The command line tells them how a cluster is [`prepared`]; its processes are [`children`]. They ask
+//! some of its own. A [`trial`] is what a visitor of the console does to one. The command line tells them how a cluster is [`prepared`]; its processes are [`children`]. They ask
 //! with the lean client of [`http`], many at a time as a [`crowd`]; [`wire`] is the contract as HTTP. What was answered
 //! is judged by the [`histories`], also for the simulator. Reports are drawn with [`page`].
 
@@ -21,5 +21,6 @@ pub mod place;
 pub mod prepared;
 pub mod status;
 pub mod torture;
+pub mod trial;
 pub mod verify;
 pub mod wire;

@@ -1,6 +1,7 @@
 //! The shops' port: the contract's routes, and what holds for every request.
 
 use super::contract::contract;
+use super::noted::Begun;
 use super::problem::{Code, Problem};
 use super::server::Service;
 use super::shop::Shop;
@@ -54,6 +55,8 @@ impl Front {
     where
         B: HttpBody<Data: Buf, Error: std::error::Error> + Unpin,
     {
+        let begun = Begun::new(request.method(), request.uri(), request.headers());
+        let id = key::identify(request.headers_mut());
         let key = key::of_headers(request.headers());
         if !request.headers().contains_key(key::HEADER) {
             request.headers_mut().insert(key::HEADER, key.clone());
@@ -75,7 +78,9 @@ impl Front {
             }
             Err(problem) => self.shop.refuse(problem),
         };
+        self.shop.notes.answered(begun, &id, response.status());
         response.headers_mut().insert(key::HEADER, key);
+        response.headers_mut().insert(key::ID_HEADER, id);
         if self.shop.handle.is_stopping() {
             // The next request goes to another pod, or at least on a connection that is not about to close.
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));

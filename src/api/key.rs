@@ -11,8 +11,9 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 /// The header, of requests and of every answer.
 pub const HEADER: HeaderName = HeaderName::from_static("idempotency-key");
-/// What nginx calls a request. It stays the same when nginx asks another pod, and is the key of a request without one.
-const NGINX_HEADER: HeaderName = HeaderName::from_static("kassa-request-id");
+/// What nginx calls a request, or else the pod. It stays the same when nginx asks another pod, and is the key of a request without
+/// one. Every answer has it, for `kassa trace`.
+pub const ID_HEADER: HeaderName = HeaderName::from_static("kassa-request-id");
 
 /// The longest key in bytes.
 const KEY_BYTES_MAX: usize = 255;
@@ -52,12 +53,27 @@ pub fn fresh() -> HeaderValue {
 /// The key that an answer carries: the client's if it is a good one, else nginx's, else a new one.
 #[must_use]
 pub fn of_headers(headers: &HeaderMap) -> HeaderValue {
-    let key = headers.get(&HEADER).or_else(|| headers.get(&NGINX_HEADER));
+    let key = headers.get(&HEADER).or_else(|| headers.get(&ID_HEADER));
     key.filter(|key| is_good(key)).cloned().unwrap_or_else(fresh)
 }
 
+/// The id of a request. One that has none is given one.
+pub fn identify(headers: &mut HeaderMap) -> HeaderValue {
+    let id = headers.entry(ID_HEADER).or_insert_with(fresh);
+    if !is_good(id) {
+        *id = fresh();
+    }
+    id.clone()
+}
+
+/// The id as the node knows it.
+#[must_use]
+pub fn hash_id(id: &[u8]) -> RequestId {
+    RequestId(xxh3_64(id))
+}
+
 fn request_id(headers: &HeaderMap) -> RequestId {
-    RequestId(headers.get(&NGINX_HEADER).map_or_else(rand::random, |id| xxh3_64(id.as_bytes())))
+    headers.get(&ID_HEADER).map_or_else(|| RequestId(rand::random()), |id| hash_id(id.as_bytes()))
 }
 
 /// The identity under which a request takes effect once: a hash of key, method and path.
@@ -110,7 +126,7 @@ mod tests {
     #[test]
     fn a_request_without_a_key_gets_that_of_nginx_or_a_new_one() {
         let key = |value: &str| {
-            let headers = [(NGINX_HEADER, value.parse().unwrap())];
+            let headers = [(ID_HEADER, value.parse().unwrap())];
             of_headers(&headers.into_iter().collect())
         };
         assert_eq!(key("r-1"), "r-1");

@@ -5,7 +5,7 @@
 //! no HTTP request at all. The [`front`] gives each request a key and has [`request`] check what all of them have in common.
 //! [`contract`] is the table of paths, which checks [`access`] and makes an operation of the path's [`arguments`]. The [`shop`] has it
 //! carried out when the [`door`] says. [`outcome`] turns its end into one of the [`answers`] or a [`problem`], and the [`tally`] counts it for
-//! monitoring. The same table makes the OpenAPI [`document`].
+//! monitoring. A slow one is [`noted`] for `kassa trace`. The same table makes the OpenAPI [`document`].
 //!
 //! # Why not from tower
 //! - Time-outs: only the event loop knows whether a request that ends in time had an effect (503) or not (504).
@@ -22,6 +22,7 @@ pub mod front;
 pub mod health;
 pub mod key;
 pub mod malformed;
+pub mod noted;
 pub mod outcome;
 pub mod problem;
 pub mod request;

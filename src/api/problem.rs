@@ -60,6 +60,7 @@ codes! {
     PaymentMismatch = CONFLICT, "payment_mismatch", "Paid with another amount";
     OrderFull = CONFLICT, "order_full", "Order full";
     PodNotFound = NOT_FOUND, "pod_not_found", "No such pod";
+    TraceNotFound = NOT_FOUND, "trace_not_found", "No such trace";
     NotReplaced = CONFLICT, "not_replaced", "Disk not replaced";
     NotScaled = CONFLICT, "not_scaled", "Number of pods not changed";
     NotForgotten = CONFLICT, "not_forgotten", "Pod not given up";

@@ -3,6 +3,7 @@
 use super::access::Gate;
 use super::door::Door;
 use super::key::Key;
+use super::noted::Notes;
 use super::problem::Problem;
 use super::tally::{OTHER, Rejected, Tally};
 use super::{BATCH_WAIT, Limits, REQUEST_WAIT, outcome};
@@ -15,7 +16,8 @@ use kassa_contract::request::{Op, Outcome, Request};
 #[derive(Debug)]
 pub struct Shop {
     pub(super) handle: Handle,
-    pub(super) gate: Gate,
+    pub gate: Gate,
+    pub notes: Notes,
     door: Door,
     tally: Tally,
 }
@@ -24,7 +26,7 @@ impl Shop {
     #[must_use]
     pub fn new(handle: Handle, limits: &Limits, gate: Gate) -> Self {
         let door = Door::new(limits.requests_in_flight_max, limits.served_max, limits.queue_wait);
-        Self { handle, gate, door, tally: Tally::default() }
+        Self { handle, gate, notes: Notes::default(), door, tally: Tally::default() }
     }
 
     #[must_use]

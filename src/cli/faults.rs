@@ -9,7 +9,7 @@ use kassa_lab::fault::PodFault;
 use kassa_protocols::ids::PodId;
 use std::net::SocketAddr;
 use std::time::Duration;
-use tracing::{info, warn};
+use tracing::info;
 
 /// Does from now on what each line on standard input says; its end changes nothing.
 ///
@@ -27,7 +27,7 @@ pub fn obey_stdin(faults: Faults, config: &Config) -> anyhow::Result<()> {
         )
         .into());
     }
-    warn!("this pod is made ill by whoever started it: it is of no use to customers");
+    info!("this pod takes faults from the process that started it");
     let obey = move || {
         for line in std::io::stdin().lines() {
             let Ok(line) = line else { return };

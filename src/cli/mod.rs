@@ -9,6 +9,8 @@
 pub mod certs;
 pub mod check;
 pub mod config;
+mod doctor;
+mod drain;
 mod faults;
 mod forget;
 pub mod health;
@@ -23,6 +25,7 @@ mod scale;
 pub mod serve;
 pub mod status;
 mod token;
+mod trace;
 pub mod up;
 
 use anyhow::Context;
@@ -58,6 +61,12 @@ enum Command {
     Serve(serve::ServeArgs),
     /// Show pods, shards, leaders, lag and what is in flight
     Status(status::StatusArgs),
+    /// Find what is wrong with disks, links, clocks, certificates and settings, and say what to do
+    Doctor(doctor::DoctorArgs),
+    /// Show where the time of a slow or failed request went
+    Trace(trace::TraceArgs),
+    /// Move the leaders off a pod
+    Drain(drain::DrainArgs),
     /// Have a pod whose disk is lost refilled from the others
     Replace(replace::ReplaceArgs),
     /// Choose how many pods hold data, while customers buy
@@ -130,6 +139,9 @@ fn run_command() -> anyhow::Result<Exit> {
         Some(Command::Up(args)) => up::run(&args).map(|()| Exit::Done),
         Some(Command::Serve(args)) => serve::run(&args),
         Some(Command::Status(args)) => status::run(&args),
+        Some(Command::Doctor(args)) => doctor::run(&args),
+        Some(Command::Trace(args)) => trace::run(&args),
+        Some(Command::Drain(args)) => drain::run(&args),
         Some(Command::Replace(args)) => replace::run(&args),
         Some(Command::Scale(args)) => scale::run(&args),
         Some(Command::Forget(args)) => forget::run(&args),

@@ -6,11 +6,14 @@ use kassa_contract::fail;
 use kassa_contract::status::Status;
 use kassa_lab::http::{Broken, Connection, Kept, Target, field};
 use kassa_lab::place;
-use std::path::PathBuf;
+use serde::de::DeserializeOwned;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// A pod that does not say how it is for this long is passed over.
 const STATUS_WAIT: Duration = Duration::from_secs(2);
+/// A pod may have to ask the others, up to three times.
+const GET_WAIT: Duration = Duration::from_secs(5);
 /// A command may take as long as any request: the cluster has to agree on it.
 const COMMAND_WAIT: Duration = Duration::from_secs(15);
 /// How often, and for how long, a cluster that cannot decide just now is asked again.
@@ -38,6 +41,11 @@ impl Cluster {
     /// A URL that is none, or no cluster in the data directory.
     pub fn pods(&self) -> anyhow::Result<Vec<Target>> {
         place::operators(&self.url, self.data.as_deref())
+    }
+
+    /// Where its pods have their directories, if it runs on this machine.
+    pub fn data(&self) -> Option<&Path> {
+        self.url.is_empty().then(|| self.data.as_deref().unwrap_or(Path::new(place::DATA_DEFAULT)))
     }
 }
 
@@ -76,6 +84,18 @@ pub async fn tell(pods: &[Target], command: &str) -> anyhow::Result<String> {
         }
         tokio::time::sleep(AGAIN_AFTER).await;
     }
+}
+
+/// What a pod has at `path`; `None` if it does not answer.
+///
+/// # Errors
+/// If it answers with anything else.
+pub async fn get<T: DeserializeOwned>(pod: &Target, path: &str) -> anyhow::Result<Option<T>> {
+    let Ok(answer) = pod.get(path, GET_WAIT).await else { return Ok(None) };
+    if answer.status != 200 {
+        return Err(fail::impossible(format!("{}: {}", pod.url(), answer.detail())).into());
+    }
+    serde_json::from_str(&answer.body).with_context(|| format!("{}{path} is not understood", pod.url()))
 }
 
 /// What a pod says of itself, if it answers.

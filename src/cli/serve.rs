@@ -5,7 +5,7 @@
 //! other pods asked whether they know more of this disk than it holds; only then do links and shards begin. Clients are answered from the start: until the loop
 //! runs they are told that nothing was done, and health checks say why.
 
-mod access;
+pub(super) mod access;
 mod directory;
 mod links;
 pub(super) mod memory;
@@ -103,7 +103,7 @@ pub struct ServeArgs {
     /// The process whose end is this one's end
     #[arg(long, hide = true)]
     with_parent: Option<u32>,
-    /// Be made ill as the lines on standard input say, for `kassa torture`
+    /// Be made ill as the lines on standard input say, for `kassa torture` and the console of `kassa up`
     #[arg(long, hide = true)]
     faults_from_stdin: bool,
 }
@@ -223,11 +223,18 @@ async fn serve(config: Config, limits: Limits, faults_from_stdin: bool) -> anyho
     let fabric = listen("fabric", config.fabric)?;
     let (handle, inbox) = Handle::channel(INBOX_EVENTS_MAX, faults.clock.clone());
     let listener = operator.into_std().context("the operators' port cannot be served")?;
-    let shop = Arc::new(api::Shop::new(handle.clone(), &limits.api, gate.clone()));
+    let shop = Arc::new(api::Shop::new(handle.clone(), &limits.api, gate));
+    let setup = operator::Setup {
+        pod: config.pod,
+        hosts: config.hosts(),
+        settings: terms::advised(&config),
+        collector: config.otlp.clone(),
+        slow_disk: faults.disk.clone(),
+    };
     operator::start(
         listener,
         operator::Sources::new(handle.clone(), shop.clone(), &config.data, config.statefulset.clone()),
-        operator::Guard::new(gate, config.hosts()),
+        setup,
     )
     .context("the operators' port cannot be served")?;
     let (close, closed) = oneshot::channel::<()>();

@@ -8,6 +8,7 @@ mod verdict;
 
 use super::loss;
 use super::operate::Cluster;
+use crate::runtime::clock::wall_us;
 use anyhow::Context;
 use clap::Args;
 use kassa_contract::fail::{self, Exit};
@@ -17,7 +18,7 @@ use kassa_lab::http::Target;
 use kassa_lab::status;
 use serde::Serialize;
 use std::collections::BTreeMap;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 const WATCH_EVERY: Duration = Duration::from_secs(1);
 /// Empties a terminal, and begins at its top.
@@ -86,7 +87,7 @@ pub fn run(args: &StatusArgs) -> anyhow::Result<Exit> {
     let runtime = super::runtime()?;
     loop {
         let seen = runtime.block_on(all(&targets))?;
-        let problems = verdict::problems(&seen, &newest(&seen), SystemTime::now());
+        let problems = verdict::problems(&seen, wall_us() / 1_000_000);
         if args.watch {
             print::line(&format!("{CLEAR}{}", text(&seen, &problems, args.shards)));
             if print::is_closed() {

@@ -3,6 +3,7 @@
 use kassa_contract::request::{Outcome, Refusal};
 use kassa_protocols::ids::Module;
 use kassa_protocols::time::Span;
+use serde::{Deserialize, Serialize};
 
 /// The upper bounds of the buckets of every histogram, in microseconds: from less than an fsync takes to the
 /// longest that a request may.
@@ -12,7 +13,7 @@ pub const BOUNDS_US: [u64; 16] = [
 ];
 
 /// How long something took, many times over.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Histogram {
     /// By bucket; the last is for whatever took longer than all bounds.
     pub counts: [u64; BOUNDS_US.len() + 1],
@@ -25,7 +26,29 @@ impl Histogram {
         self.sum_us += took.0;
     }
 
-    fn add(&mut self, other: &Self) {
+    /// What was recorded since it was as `earlier`.
+    #[must_use]
+    pub fn since(&self, earlier: &Self) -> Self {
+        Self {
+            counts: std::array::from_fn(|at| self.counts[at] - earlier.counts[at]),
+            sum_us: self.sum_us - earlier.sum_us,
+        }
+    }
+
+    /// What so many percent took at the most, in microseconds. Times count as evenly spread within a bucket.
+    #[must_use]
+    pub fn percentile(&self, percent: u64) -> Option<u64> {
+        let (mut left, mut lower) = (self.count() * percent, 0);
+        for (count, upper) in self.counts.iter().map(|count| 100 * count).zip(BOUNDS_US) {
+            if count > 0 && left <= count {
+                return Some(lower + (upper - lower) * left / count);
+            }
+            (left, lower) = (left - count, upper);
+        }
+        (self.count() > 0).then_some(lower)
+    }
+
+    pub fn add(&mut self, other: &Self) {
         self.counts.iter_mut().zip(other.counts).for_each(|(sum, count)| *sum += count);
         self.sum_us += other.sum_us;
     }
@@ -125,5 +148,10 @@ mod tests {
         let counts = &histogram.counts;
         assert_eq!((counts[0], counts[1], counts[15], counts[16]), (2, 1, 1, 1));
         assert_eq!(histogram.sum_us, 20_000_202);
+        assert_eq!(
+            [20, 50, 99].map(|percent| histogram.percentile(percent)),
+            [50, 175, 10_000_000].map(Some)
+        );
+        assert_eq!(histogram.since(&histogram).percentile(50), None);
     }
 }

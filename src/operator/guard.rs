@@ -3,6 +3,7 @@
 //! A browser sends requests for any page, also to addresses that only its user can reach. It names the page in `Origin`. A page
 //! can avoid that if it has its own name resolve to this port (DNS rebinding). Then `Host` has that name.
 
+use super::console::FILES;
 use crate::api::access::{Gate, Right};
 use crate::api::health;
 use crate::api::problem::{Code, Problem};
@@ -61,6 +62,9 @@ impl Guard {
             ));
         }
         self.check_sender(headers).map_err(|why| Problem::new(Code::Forbidden, why))?;
+        if FILES.iter().any(|(file, ..)| *file == path) {
+            return Ok(());
+        }
         self.gate.check(headers, if request.method().is_safe() { Right::Read } else { Right::Operate })
     }
 

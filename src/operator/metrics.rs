@@ -24,9 +24,9 @@ pub use prometheus_text::CONTENT_TYPE;
 #[derive(Clone, Debug)]
 pub struct Sources {
     pub(super) handle: Handle,
-    shop: Arc<Shop>,
+    pub(super) shop: Arc<Shop>,
     /// The pod's directory.
-    data: Arc<Path>,
+    pub(super) data: Arc<Path>,
     /// The StatefulSet that says how many pods there are, if one does.
     pub(super) statefulset: Option<String>,
     started: SystemTime,

@@ -1,39 +1,74 @@
-//! The operators' port: how this pod is, and the one thing that an operator may ask of it.
+//! The operators' port: how the cluster is, and what an operator may ask of it.
 //!
 //! It has a thread of its own, so that it answers while the threads that serve shops have more to do than they
 //! can. Shops never reach it: it listens on an address of its own, and the nginx in front does not know it.
 //!
 //! # Layout
-//! [`routes`] has the table of paths. [`metrics`] lists what monitoring is told, [`page`] writes it, and [`process`]
-//! asks the system. The connections are served as those of shops are, by [`api::serve`].
+//! A request passes the `guard` and comes to the table of `routes`. The connections are served as those of shops are, by
+//! [`api::serve`].
+//!
+//! - Monitoring: `metrics` lists what it is told, `page` writes it, and [`process`] asks the system.
+//! - The [`console`] shows an `overview` of all pods' [`report`]s, which each makes of its [`vitals`]. [`findings`] says what is wrong.
+//! - `cluster` gathers reports, lookups and [`trace`]s from the `peers`. `otlp` exports traces.
 
+mod cluster;
+pub mod console;
+pub mod findings;
 mod guard;
 mod metrics;
+mod otlp;
+mod overview;
 mod page;
+mod peers;
 pub mod process;
+pub mod report;
 mod routes;
+pub mod trace;
+pub mod vitals;
 
 pub use guard::Guard;
 pub use metrics::Sources;
 
 use crate::api::{self, Limits};
+use crate::runtime::faults::SlowDisk;
+use cluster::Cluster;
+use kassa_protocols::ids::PodId;
+use std::collections::BTreeMap;
 use std::io;
 use std::net::TcpListener;
+use std::sync::Arc;
+use vitals::Vitals;
 
 /// Monitoring, health checks and a few people. Beyond these only health checks are answered.
 const CONNECTIONS_MAX: usize = 64;
+
+/// What the port takes from the pod's configuration.
+pub struct Setup {
+    pub pod: PodId,
+    /// The names of the port.
+    pub hosts: Vec<String>,
+    /// What should be the same on all pods.
+    pub settings: BTreeMap<String, String>,
+    /// Where traces are exported to.
+    pub collector: Option<hyper::Uri>,
+    pub slow_disk: SlowDisk,
+}
 
 /// Serves operators on `listener` for as long as the process lives.
 ///
 /// # Errors
 /// If the thread cannot be started.
-pub fn start(listener: TcpListener, sources: Sources, guard: Guard) -> io::Result<()> {
+pub fn start(listener: TcpListener, sources: Sources, setup: Setup) -> io::Result<()> {
     listener.set_nonblocking(true)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let serve = async move {
         let listener = tokio::net::TcpListener::from_std(listener)?;
         let limits = Limits { connections_max: CONNECTIONS_MAX, ..Limits::default() };
-        api::serve(listener, guard.around(routes::operators(sources)), limits, std::future::pending::<()>())
+        let guard = Guard::new(sources.shop.gate.clone(), setup.hosts);
+        let vitals = Vitals::new(sources.clone(), setup.settings, setup.slow_disk);
+        let cluster = Arc::new(Cluster::new(setup.pod, sources, vitals));
+        tokio::spawn(cluster.clone().run(setup.collector));
+        api::serve(listener, guard.around(routes::operators(cluster)), limits, std::future::pending::<()>())
             .await;
         io::Result::Ok(())
     };

@@ -1,25 +1,36 @@
 //! What operators may ask: the table of paths, and an answer for each.
 
+use super::cluster::Cluster;
+use super::console;
 use super::metrics::{self, Sources};
+use super::report::Report;
+use crate::api::arguments::Args;
 use crate::api::problem::{Code, Problem};
 use crate::api::{REQUEST_WAIT, health, outcome};
+use crate::node::lookup::Entity;
 use crate::runtime::Handle;
+use crate::runtime::figures::Figures;
 use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use hyper::header::CONTENT_TYPE;
-use kassa_contract::request::{Op, Outcome, Request, Scale};
+use kassa_contract::request::{Answer, Op, Outcome, Request, Scale};
 use kassa_protocols::ids::{OpId, PodId};
 use serde::Deserialize;
+use serde_json::json;
+use std::sync::Arc;
 use std::time::Duration;
 use tracing::info;
 
 /// An event loop that says nothing for so long hangs: it does so several times a second.
 const SILENCE_MAX: Duration = Duration::from_millis(1_500);
+/// An operator wants to know where a record is, above all when it cannot be read.
+const LOOKUP_WAIT: Duration = Duration::from_secs(3);
 
-pub fn operators(sources: Sources) -> Router {
+pub fn operators(cluster: Arc<Cluster>) -> Router {
+    let sources = cluster.sources.clone();
     let (handle, statefulset) = (sources.handle.clone(), sources.statefulset.clone());
     health::routes(handle.clone())
         .route("/status", get(async |State(handle): State<Handle>| status(&handle)))
@@ -27,24 +38,121 @@ pub fn operators(sources: Sources) -> Router {
         .route("/scale/{pods}", post(async move |State(handle), Path(pods), modules| scale(handle, pods, modules, statefulset).await))
         .route("/metrics", get(async move || metrics(sources.clone()).await))
         .route("/forget/{pod}", post(forget))
+        .merge(of_cluster(cluster))
         .fallback(async || {
             Problem::new(
                 Code::NoSuchPath,
-                "this is the operators' port: it has /status, /metrics, /healthz, /readyz, and POST /replace/{pod}, /scale/{pods} and /forget/{pod}; shops have another",
+                "this is the operators' port: it has the console at /, /status, /metrics, and what docs/operating.md lists; shops have another",
             )
         })
         .with_state(handle)
 }
 
-/// What the event loop published last.
+/// What this pod needs the others for.
+fn of_cluster(cluster: Arc<Cluster>) -> Router<Handle> {
+    type All = State<Arc<Cluster>>;
+    console::routes(cluster.clone())
+        .route("/report/{seconds}", get(report))
+        .route("/reports", get(async |State(all): All| Json(all.reports(0).await)))
+        .route(
+            "/lookup/order/{order_id}",
+            get(async |State(all): All, Args(id)| look_up(&all, Entity::Order(id)).await),
+        )
+        .route(
+            "/lookup/user/{user_id}",
+            get(async |State(all): All, Args(id)| look_up(&all, Entity::User(id)).await),
+        )
+        .route(
+            "/lookup/item/{item_id}",
+            get(async |State(all): All, Args(id)| look_up(&all, Entity::Item(id)).await),
+        )
+        .route("/traces", get(async |State(all): All| Json(all.traced().await)))
+        .route("/traces/{id}", get(trace))
+        .route("/drain/{pod}", post(async |State(all): All, Path(pod)| drain(&all, pod, true).await))
+        .route("/undrain/{pod}", post(async |State(all): All, Path(pod)| drain(&all, pod, false).await))
+        .with_state(cluster)
+}
+
+impl console::Source for Cluster {
+    async fn reports(&self, seconds: u64) -> Vec<Report> {
+        Self::reports(self, seconds).await
+    }
+}
+
+/// This pod's own.
+async fn report(State(all): State<Arc<Cluster>>, Path(seconds): Path<String>) -> Result<Response, Problem> {
+    let seconds =
+        seconds.parse().map_err(|_| Problem::new(Code::BadAmount, "the seconds are no whole number"))?;
+    figures(&all.sources.handle)?;
+    Ok(Json(all.vitals.report(seconds)).into_response())
+}
+
+/// Its state as a shop would read it, where it is, and its history.
+async fn look_up(all: &Cluster, entity: Entity) -> Response {
+    let op = match entity.clone() {
+        Entity::Order(id) => Op::FindOrder(id),
+        Entity::User(id) => Op::FindUser(id),
+        Entity::Item(id) => Op::FindItem(id),
+    };
+    let read = all.sources.handle.ask(Request::new(op, OpId(rand::random())), LOOKUP_WAIT).await;
+    // Amounts are texts here, since JavaScript would round them.
+    let (state, problem) = if let Outcome::Done(Answer::Order(it)) = read {
+        let items: Vec<String> = it.items.iter().map(|(item, units)| format!("{units} × {item}")).collect();
+        let paid = if it.paid { "yes" } else { "no" };
+        (
+            json!({"user": it.user, "paid": paid, "items": items.join(", "), "total": it.total_cost.to_string()}),
+            None,
+        )
+    } else if let Outcome::Done(Answer::User { credit, .. }) = read {
+        (json!({"credit": credit.to_string()}), None)
+    } else if let Outcome::Done(Answer::Item { stock, price, .. }) = read {
+        (json!({"stock": stock.to_string(), "price": price.to_string()}), None)
+    } else {
+        (json!({}), outcome::tell(read).err().map(|problem| problem.detail))
+    };
+    Json(json!({"state": state, "problem": problem, "located": all.locate(entity).await})).into_response()
+}
+
+async fn trace(State(all): State<Arc<Cluster>>, Path(id): Path<String>) -> Result<Response, Problem> {
+    let why = "no pod remembers this request. Pods keep the latest slow and failed requests, and others only until newer ones \
+               take their place";
+    let trace = all.trace(id).await.ok_or_else(|| Problem::new(Code::TraceNotFound, why))?;
+    Ok(Json(trace).into_response())
+}
+
+/// Moves the leaders off a pod, or lets them come back.
+async fn drain(all: &Cluster, pod: String, drained: bool) -> Result<Response, Problem> {
+    let pod = pod_of(&pod)?;
+    figures(&all.sources.handle)?;
+    if !all.pods(false).contains(&PodId(pod)) {
+        return Err(Problem::new(
+            Code::PodNotFound,
+            format!("pod {pod} is not among the pods of this cluster"),
+        ));
+    }
+    if !all.drain(PodId(pod), drained).await {
+        return Err(Problem::new(
+            Code::OutcomeUnknown,
+            format!("pod {pod} does not answer: ask again when it runs"),
+        ));
+    }
+    info!(pod, drained, "an operator changed whether a pod leads");
+    Ok(Json(json!({"pod": pod, "drained": drained})).into_response())
+}
+
 fn status(handle: &Handle) -> Result<Response, Problem> {
+    Ok(Json(&figures(handle)?.status).into_response())
+}
+
+/// What the event loop published last.
+fn figures(handle: &Handle) -> Result<Arc<Figures>, Problem> {
     let unavailable = |why| Err(Problem::new(Code::Unavailable, why));
     match handle.board().newest() {
         None => unavailable("this pod is not running yet: /readyz says what it waits for"),
         Some((published, _)) if published.elapsed() > SILENCE_MAX => {
             unavailable("this pod's event loop hangs: its disk may not answer")
         }
-        Some((_, figures)) => Ok(Json(&figures.status).into_response()),
+        Some((_, figures)) => Ok(figures),
     }
 }
 

@@ -34,12 +34,9 @@ impl Pod {
         let (handle, events) = Handle::channel(inbox, Clock::start());
         handle.readiness().open();
         let shop = Arc::new(Shop::new(handle.clone(), &Limits::default(), Gate::OPEN));
-        start(
-            listener,
-            Sources::new(handle.clone(), shop, &std::env::temp_dir(), None),
-            Guard::new(Gate::OPEN, Vec::new()),
-        )
-        .unwrap();
+        let (hosts, settings, slow_disk) = Default::default();
+        let setup = Setup { pod: PodId(0), hosts, settings, collector: None, slow_disk };
+        start(listener, Sources::new(handle.clone(), shop, &std::env::temp_dir(), None), setup).unwrap();
         Self { address, handle, events }
     }
 
@@ -117,7 +114,7 @@ fn errors_are_problems() {
     is(&refused, 405, "\"code\":\"method_not_allowed\"");
     is(&refused, 405, "\r\nallow: POST\r\n");
     is(&pod.ask("GET", "/orders/find/1"), 404, "this is the operators' port");
-    for answer in [refused, pod.ask("GET", "/"), pod.send("nonsense\r\n\r\n")] {
+    for answer in [refused, pod.ask("GET", "/nothing"), pod.send("nonsense\r\n\r\n")] {
         assert!(answer.contains("content-type: application/problem+json"), "{answer}");
     }
 }

@@ -2,7 +2,7 @@
 
 use kassa_protocols::time::{Span, Time};
 use std::sync::{Arc, PoisonError, RwLock};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 /// Turns readings of the monotonic clock into [`Time`]; clones agree with each other.
 ///
@@ -85,6 +85,12 @@ impl Bend {
 fn scaled(duration: Duration, times: u64, over: u64) -> Duration {
     let micros = duration.as_micros() * u128::from(times) / u128::from(over);
     Duration::from_micros(u64::try_from(micros).unwrap_or(u64::MAX)).min(FAR)
+}
+
+/// Microseconds since 1970, for people. No protocol reads it.
+#[must_use]
+pub fn wall_us() -> u64 {
+    span(UNIX_EPOCH.elapsed().unwrap_or_default()).0
 }
 
 /// A duration as the pure code counts it, rounded down to microseconds.

@@ -74,7 +74,7 @@ impl Replica {
         self.node.tick(now);
         let round = self.node.flush(now);
         if let Some(commit) = &round.commit {
-            self.writer.persist(commit);
+            self.writer.persist(commit).unwrap();
         }
         round.early.into_iter().chain(round.late).collect()
     }

@@ -191,16 +191,11 @@ impl Cluster {
         let targets: Vec<Target> = http_ports.into_iter().map(Target::local).collect();
         let fronts = front.as_ref().map_or_else(|| targets.clone(), |front| vec![Target::local(front.port)]);
         let ends = Ends::default();
-        let hears = |mut spec: Spec| {
-            spec.hears = true;
-            spec.arguments.push("--faults-from-stdin".to_owned());
-            spec
-        };
         let size = u16::try_from(pods.len()).unwrap_or(u16::MAX);
         let now = pods.into_iter().map(|spec| (spec, Wanted::Up));
         let all = now.chain(later.into_iter().map(|spec| (spec, Wanted::Down)));
         let processes: Vec<Rc<Process>> =
-            all.map(|(spec, wanted)| Process::begin(hears(spec), wanted, &ends)).collect();
+            all.map(|(spec, wanted)| Process::begin(spec.with_faults(), wanted, &ends)).collect();
         let first = operator_ports.first().copied().unwrap_or_default();
         Self {
             data,

@@ -1,7 +1,7 @@
 //! Every key of a pod's configuration: its default, what it may be, and what it means.
 
 use super::parsers::{
-    ALL, address, boolean, choice, millis, names, number, number_or_all, path, peers, pod, seconds,
+    ALL, address, boolean, choice, millis, names, number, number_or_all, path, peers, pod, seconds, url,
 };
 use crate::runtime::stores::SHARDS_MAX;
 use clap::{ArgAction, Parser};
@@ -29,7 +29,7 @@ pub struct Config {
     /// where shops are served
     #[arg(long, default_value = "127.0.0.1:8000", value_parser = address)]
     pub http: SocketAddr,
-    /// where operators and monitoring are served: /status, /metrics, /replace, /healthz, /readyz; keep shops away from it
+    /// where operators and monitoring are served: the console, /status, /metrics, /replace, /healthz, /readyz; keep shops away from it
     #[arg(long, default_value = "127.0.0.1:8100", value_parser = address)]
     pub operator: SocketAddr,
     /// where the other pods connect; beyond loopback only with [tls]
@@ -108,6 +108,11 @@ pub struct Config {
     /// which locks items and users, and waits for a coordinator that is gone; fixed when the cluster forms
     #[arg(long = "checkout.commit", default_value = "reserve", value_parser = choice(["reserve", "blocking"]))]
     pub commit: String,
+
+    /// an OpenTelemetry collector that takes OTLP over HTTP. It gets the traces of slow and failed requests, and of those whose
+    /// `traceparent` is sampled
+    #[arg(long = "trace.otlp", value_parser = url)]
+    pub otlp: Option<hyper::Uri>,
 
     /// MiB that this pod may use; 0: what the machine has, or its container allows. With little of it, all limits are
     /// lowered until they fit

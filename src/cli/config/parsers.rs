@@ -70,6 +70,11 @@ pub fn address(text: &str) -> Result<SocketAddr, &'static str> {
     text.parse().map_err(|_| "is not an address to listen on, such as 127.0.0.1:8000")
 }
 
+pub fn url(text: &str) -> Result<hyper::Uri, &'static str> {
+    let url = text.parse().ok().filter(|_| text.starts_with("http://") && !text.contains(['@', '?']));
+    url.ok_or("is not a plain http URL, such as http://127.0.0.1:4318")
+}
+
 pub fn path(text: &str) -> Result<PathBuf, &'static str> {
     if text.is_empty() { Err("is not a path") } else { Ok(text.into()) }
 }

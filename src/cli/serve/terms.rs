@@ -3,6 +3,7 @@
 use crate::cli::config::Config;
 use crate::fabric::hello::Terms;
 use kassa_protocols::placement::HASH_VERSION;
+use std::collections::BTreeMap;
 
 /// The settings that cannot change once a cluster has formed.
 pub fn fixed(config: &Config) -> Terms {
@@ -28,6 +29,26 @@ pub fn of(config: &Config) -> Terms {
     let fixed = fixed(config);
     let fixed = fixed.iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
     Terms::new(fixed.chain([("peers".to_owned(), pods.join(" "))]).collect())
+}
+
+/// What should be the same on all pods, though they work together if it is not. `kassa doctor` compares it.
+pub fn advised(config: &Config) -> BTreeMap<String, String> {
+    let or_unset = |value: Option<String>| value.unwrap_or_else(|| "not set".to_owned());
+    let advised = [
+        ("version", env!("CARGO_PKG_VERSION").to_owned()),
+        ("stop_delay_s", config.stop_delay.as_secs().to_string()),
+        ("api.open", config.open.to_string()),
+        ("cluster.statefulset", or_unset(config.statefulset.clone())),
+        ("cluster.replace_lost_after_s", config.replace_lost_after.as_secs().to_string()),
+        ("limits.memory_mb", config.memory_mib.to_string()),
+        ("limits.log_bytes_max", config.log_bytes_max.to_string()),
+        ("timing.election_ms", config.election.as_millis().to_string()),
+        ("timing.dial_max_ms", config.dial_max.as_millis().to_string()),
+        ("timing.handshake_ms", config.handshake.as_millis().to_string()),
+        // Each machine may have a collector of its own.
+        ("trace.otlp", or_unset(config.otlp.as_ref().map(|_| "set".to_owned()))),
+    ];
+    advised.map(|(name, value)| (name.to_owned(), value)).into()
 }
 
 #[cfg(test)]

@@ -38,7 +38,7 @@ pub fn pods(seen: &[Seen]) -> String {
         table.add_row([
             status.pod.to_string(),
             pod.url.clone(),
-            if status.not_ready.is_empty() { moves::state(seen, status.pod) } else { "not ready" }.to_owned(),
+            moves::state(seen, status).to_owned(),
             format!("{up} of {}", status.peers.len()),
             payment,
             stock,

@@ -5,7 +5,7 @@
 
 use kassa_contract::exit::say;
 use kassa_contract::status::PlanStatus;
-use kassa_lab::children::{self, Spec};
+use kassa_lab::children::{self, Remote, Spec};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::process::ExitStatus;
@@ -29,6 +29,8 @@ pub enum Child {
 #[derive(Default)]
 pub struct Running {
     children: JoinSet<Ended>,
+    /// Of the pods, by number.
+    remotes: Vec<Remote>,
     stops: BTreeMap<Child, watch::Sender<bool>>,
     /// Directories of pods that were told to stop, since they are not needed.
     leaves: BTreeMap<Child, PathBuf>,
@@ -37,10 +39,19 @@ pub struct Running {
 }
 
 impl Running {
+    pub fn new(remotes: Vec<Remote>) -> Self {
+        Self { remotes, ..Self::default() }
+    }
+
     pub fn start(&mut self, which: Child, spec: Spec) {
         let (stop, stopped) = watch::channel(false);
         self.stops.insert(which, stop);
-        self.children.spawn(async move { Ended { which, status: children::keep(spec, stopped).await } });
+        let remote = match which {
+            Child::Pod(pod) => self.remotes[usize::from(pod)].clone(),
+            Child::Nginx => Remote::default(),
+        };
+        self.children
+            .spawn(async move { Ended { which, status: children::keep(spec, remote, stopped).await } });
     }
 
     /// Waits for the next child that ends for good; nothing if none is left.

@@ -3,6 +3,7 @@
 //! Pods are child processes, each a `kassa serve` with a configuration of its own; nginx stands in front
 //! where there is one. All files are under the data directory.
 
+mod console;
 mod follow;
 pub mod layout;
 pub mod nginx;
@@ -21,6 +22,7 @@ use kassa_lab::http::{self, Connection, Target};
 use kassa_lab::place::{self, DATA_DEFAULT};
 use kassa_lab::prepared::{self, Prepared, PreparedFront, Preparing};
 use kassa_lab::status;
+use kassa_lab::trial::Trial;
 use layout::{PODS_MAX, Size};
 use nginx::{Front, Nginx};
 use pods::Shared;
@@ -51,14 +53,14 @@ Example:
   kassa up --pods 5 --payment-pods 3 --data five    payment on three of them, stock on all
   kassa up --pods 1 --data one     a single pod, to try things out: if its disk is lost, all is lost
 
-It runs until Ctrl-C and prints the URLs and a tour once it can sell. Then, in another terminal:
+It runs until Ctrl-C and prints the URLs and a tour once it can sell. Open the console in a browser. Or, in another terminal:
   kassa status                     who leads what, and what is in flight
   kassa verify                     checks out at once and compares the books
   kassa bench                      how many checkouts it commits a second")]
 pub struct UpArgs {
     #[command(flatten)]
     pub size: Size,
-    /// Pod n listens on this port + n, 100 above that for operators, and 200 above it for other pods
+    /// Pod n listens on this port + n, 100 above that for operators, and 200 above it for other pods; the console is on this port + 99
     #[arg(long, default_value_t = HTTP_PORT_DEFAULT, value_name = "PORT")]
     pub http_port: u16,
     /// Where everything is kept; a second `up` on it continues where the first ended
@@ -97,8 +99,12 @@ async fn run_cluster(args: &UpArgs) -> anyhow::Result<()> {
 
     let (mut cluster, config) = prepare(args, PODS_MAX).await?;
     let replicas = config.replicas;
-    let mut running = Running::default();
-    let all_pods: Vec<Spec> = cluster.pods.iter().chain(&cluster.later).cloned().collect();
+    let all_pods: Vec<Spec> =
+        cluster.pods.iter().chain(&cluster.later).cloned().map(Spec::with_faults).collect();
+    let shop = cluster.front.as_ref().map_or_else(|| cluster.http_ports.clone(), |front| vec![front.port]);
+    let trial = Trial::new(all_pods.len(), shop.into_iter().map(Target::local).collect());
+    let mut running = Running::new(trial.pods.clone());
+    console::start(console_port(args.http_port), &config, trial).await?;
     let here = pods_here(&all_pods, cluster.pods.len(), replicas);
     listen(&mut cluster, args.http_port, here.iter().copied());
     for number in here {
@@ -274,6 +280,11 @@ const fn operator_port(http_port: u16) -> u16 {
     http_port + 100
 }
 
+/// Just below the operators' port of the first pod.
+const fn console_port(first_http_port: u16) -> u16 {
+    operator_port(first_http_port) - 1
+}
+
 /// Where the other pods reach it.
 const fn fabric_port(http_port: u16) -> u16 {
     http_port + 200
@@ -293,6 +304,7 @@ fn ports(http_port: u16, pods: u16, nginx: Option<u16>) -> anyhow::Result<Vec<(u
         [(port, "a pod"), (operators, "a pod's operators"), (fabric, "the links between pods")]
     };
     let mut ports: Vec<_> = (http_port..http_port + pods).flat_map(of_pod).collect();
+    ports.push((console_port(http_port), "the console"));
     if let Some(nginx) = nginx {
         if let Some((_, whose)) = ports.iter().find(|(port, _)| *port == nginx) {
             let why =
@@ -382,6 +394,8 @@ async fn welcome(cluster: &Prepared, replicas: usize, start: &mut Start) {
     if let Some(warning) = loss::warning(replicas) {
         print::line(warning);
     }
+    let console = Target::local(console_port(cluster.http_ports[0])).url();
+    print::line(&format!("  console    {console}   open it in a browser: kill a pod, and see sales go on"));
     if nginx.is_some() {
         print::line(&format!("  nginx      {shop}"));
     }

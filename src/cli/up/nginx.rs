@@ -116,7 +116,9 @@ fn with_answers(template: &str) -> String {
         let code = Code::ALL.iter().find(|code| code.word() == word).expect("a code of the contract");
         let (status, body) = (code.status().as_u16(), Problem::new(*code, detail.to_owned()).body());
         let body = String::from_utf8_lossy(&body);
-        conf += &format!("add_header Idempotency-Key $key always; return {status} '{body}';{rest}");
+        conf += &format!(
+            "add_header Idempotency-Key $key always; add_header Kassa-Request-Id $request_id always; return {status} '{body}';{rest}"
+        );
     }
     conf
 }

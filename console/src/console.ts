@@ -1,0 +1,66 @@
+// The console's entry point: follows the cluster, and shows the verdict and the trial.
+
+import { advance, remember, zoomIn } from "./charts";
+import { byId, count, make, say, sentence } from "./dom";
+import "./lookup";
+import { showPods } from "./pods";
+import { follow, post } from "./server";
+import type { Overview, Trial } from "./types";
+
+/** With these, some customers cannot buy. */
+const GRAVE = ["no_cluster", "no_leader"];
+
+function showVerdict(tone: string, what: string, advice: string) {
+  byId("verdict").className = `card ${tone}`;
+  say(byId("verdict-what"), sentence(what));
+  say(byId("verdict-advice"), sentence(advice));
+  document.title = `kassa: ${what}`;
+}
+
+function showFindings({ findings: [worst, ...others], pods }: Overview) {
+  if (worst) showVerdict(GRAVE.includes(worst.kind) ? "bad" : "warn", worst.what, `${worst.means} ${worst.advice}`);
+  else showVerdict("good", "healthy", `${pods.length === 1 ? "The pod is" : `All ${pods.length} pods are`} ready, and every shard has a leader.`);
+  byId("more").hidden = !others.length;
+  say(byId("more-count"), `${others.length} more`);
+  const items = others.map(({ what, means, advice }) => make("li", "", make("b", "", `${sentence(what)}. `), sentence(`${means} ${advice}`)));
+  byId("findings").replaceChildren(...items);
+}
+
+function showTrial({ customers, checked, unchecked, wrong, first_wrong }: Trial) {
+  if (byId("try").hidden) zoomIn();
+  byId("try").hidden = false;
+  say(byId("customers"), customers ? "Stop customers" : "Start customers");
+  byId("customers").onclick = () => post(`try/customers/${customers ? "stop" : "start"}`, customers ? "No more customers come." : "Customers come.");
+  say(byId("try-next"), customers
+    ? "Now press Kill on a pod below, and watch the sales. Some items are scarce and some users poor, on purpose."
+    : "Start customers, then kill a pod below. They add their own items, users and orders to this cluster.");
+  const books = wrong
+    ? `The books disagree in ${count(wrong)} places. The first: ${first_wrong}.`
+    : checked ? `The books agree: every cent and unit of ${count(checked)} orders.` : "No books are checked yet.";
+  say(byId("books"), books + (unchecked ? ` ${count(unchecked)} orders could not be checked.` : ""));
+  byId("books").className = wrong ? "bad" : checked ? "good" : "";
+}
+
+function showConnection(isLive: boolean) {
+  byId("connection").className = `badge ${isLive ? "good" : "bad"}`;
+  say(byId("connection"), isLive ? "live" : "reconnecting");
+  document.body.classList.toggle("stale", !isLive);
+}
+
+follow(
+  (update) => {
+    remember(update.points);
+    if (!("overview" in update)) return;
+    const { overview, trial, now_s } = update;
+    showConnection(true);
+    showFindings(overview);
+    showPods(overview, trial);
+    if (trial) showTrial(trial);
+    const ill = overview.pods.find(({ state }) => ["down", "cut off", "slow"].includes(state));
+    advance(now_s, ill && `pod ${ill.pod} ${ill.state}`);
+  },
+  () => {
+    showConnection(false);
+    showVerdict("warn", "this page has lost its connection", "What it shows is old. It tries again every second. Each pod has its own console.");
+  },
+);

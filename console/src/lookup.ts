@@ -1,0 +1,35 @@
+// One order, user, item or request.
+
+import { byId, count, make, onSubmit, sentence, terms } from "./dom";
+import { request } from "./server";
+import type { Found, Trace } from "./types";
+
+const list = (lines: string[]) => make("ol", "", ...lines.map((line) => make("li", "", line)));
+
+function entity(kind: string, { state, problem, located }: Found) {
+  const facts = Object.entries(state).map(([name, value]): [string, string] => [sentence(name), value || "none"]);
+  if (located) {
+    const pods = located.replicas.toSorted((a, b) => a - b).map((pod) => `pod ${pod}${pod === located.leader ? " (leads)" : ""}`);
+    facts.push(["Shard", located.shard], ["Replicas", pods.join(", ")]);
+  }
+  const parts: HTMLElement[] = [make("p", "", sentence(problem ?? "")), make("dl", "", ...terms(facts))];
+  if (!located?.history.length) return parts;
+  const note = kind === "order"
+    ? "The last checkout stands for all edits before it."
+    : "The latest commands that its shard still has in memory. Those that were refused or repeated are among them.";
+  return [...parts, make("h3", "", "History"), make("p", "muted", note), list(located.history)];
+}
+
+function trace({ request, steps }: Trace) {
+  const began = steps[0]?.at_us ?? 0;
+  const lines = steps.map(({ at_us, pod, what }) => `${count((at_us - began) / 1000)} ms: pod ${pod} ${what}`);
+  return [make("p", "", request ? `${request.method} ${request.path}: ${request.status}` : ""), list(lines)];
+}
+
+onSubmit("lookup", async () => {
+  const [kind, id] = [byId<HTMLSelectElement>("lookup-kind").value, byId<HTMLInputElement>("lookup-id").value.trim()];
+  const parts = await request(`${kind === "request" ? "traces" : `lookup/${kind}`}/${encodeURIComponent(id)}`)
+    .then(async (answer) => (kind === "request" ? trace(await answer.json()) : entity(kind, await answer.json())))
+    .catch((error: Error) => [make("p", "", error.message)]);
+  byId("found").replaceChildren(make("h3", "", `${sentence(kind)} ${id}`), ...parts);
+});

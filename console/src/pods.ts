@@ -1,0 +1,89 @@
+// A card for each pod, and the number of pods. Cards are changed in place, so that the keyboard's focus stays.
+
+import { byId, bytes, count, make, onSubmit, say, terms } from "./dom";
+import { confirmAndPost, post } from "./server";
+import type { Figures, Overview, Pod, Trial } from "./types";
+
+const FAULTS = [
+  ["kill", "Kill", "is killed. It starts again in 10 s."],
+  ["pause", "Pause", "is paused for 10 s."],
+  ["cut", "Cut off", "is cut off from the other pods for 10 s."],
+  ["slow", "Slow down", "has a slow disk for 10 s."],
+] as const;
+const TONES: Record<string, string> = { ready: "good", down: "bad", "cut off": "bad", "empty disk": "bad" };
+
+function button(label: string, pod: number, act: () => void) {
+  const element = make("button", "", label, make("span", "unseen", ` pod ${pod}`));
+  element.addEventListener("click", () => element.ariaDisabled !== "true" && act());
+  return element;
+}
+
+function facts(figures: Figures | null): [string, string][] {
+  const show = (value: number | null | undefined, as: (value: number) => string) => (value == null ? "–" : as(value));
+  const leads = figures?.shards.filter(([, role]) => role === "leads").length;
+  return [
+    ["Leads", show(leads, (led) => `${led} of ${figures?.shards.length}`)],
+    ["Lag", show(figures?.lag, (lag) => `${count(lag)} ${lag === 1 ? "entry" : "entries"}`)],
+    ["Memory", show(figures?.memory_bytes, bytes)],
+    ["Data", show(figures?.disk.data_bytes || null, bytes)],
+    ["Disk free", show(figures?.disk.free_bytes, bytes)],
+    ["Sync", show(figures?.disk.sync_us, (us) => `${count(us / 1000)} ms`)],
+  ];
+}
+
+function card(pod: number) {
+  const action = (label: string, question: string, consequence: string, path: string, done: string) =>
+    button(label, pod, () => confirmAndPost(question, consequence, `${path}/${pod}`, `Pod ${pod} ${done}`));
+  const drain = action("Move leaders off", `Move the leaders off pod ${pod}?`,
+    "It keeps its data and its vote. This lasts until you undo it, or the pod starts again.", "drain", "gives its leaders away.");
+  const undrain = action("Bring leaders back", `Let pod ${pod} lead again?`,
+    "It takes its shards back within some seconds.", "undrain", "takes its leaders back.");
+  const replace = action("Replace disk", `Replace the disk of pod ${pod}?`,
+    "The other pods refill it, and its old disk is void for good. If that disk is only not mounted, mount it instead.", "replace", "is being refilled.");
+  const faults = FAULTS.map(([fault, label, done]) => button(label, pod, () => post(`try/${fault}/${pod}`, `Pod ${pod} ${done}`)));
+  const [badge, shards, list, faultRow] = [make("span"), make("div", "shards"), make("dl"), make("div", "faults", ...faults)];
+  const head = make("div", "row", make("h3", "", `Pod ${pod}`, " ", badge), drain, undrain, replace);
+  const element = make("article", "", head, shards, list, faultRow);
+  element.ariaLabel = `Pod ${pod}`;
+  shards.ariaHidden = "true";
+
+  function show({ state, figures }: Pod, trial: Trial | null) {
+    const tone = TONES[state] ?? "warn";
+    [element.className, badge.className] = [`card ${tone}`, `badge ${tone}`];
+    say(badge, state);
+    shards.replaceChildren(...(figures?.shards ?? []).map(([name, role]) => Object.assign(make("i", role), { title: `${name}: ${role}` })));
+    list.replaceChildren(...terms(facts(figures)));
+    [drain.hidden, undrain.hidden, replace.hidden] = [figures?.drained !== false, !figures?.drained, state !== "empty disk"];
+    faultRow.hidden = !trial;
+    for (const fault of faults) fault.ariaDisabled = String(!figures || pod in (trial?.faults ?? {}));
+  }
+  return { element, show };
+}
+
+const cards = new Map<number, ReturnType<typeof card>>();
+const wantedInput = byId<HTMLInputElement>("scale-pods");
+let [wantedBefore, mostToMove] = [0, 0];
+
+export function showPods({ pods, wanted, left_to_move }: Overview, trial: Trial | null) {
+  const place = byId("pods");
+  const elements = pods.map((pod) => {
+    const known = cards.get(pod.pod) ?? card(pod.pod);
+    cards.set(pod.pod, known);
+    known.show(pod, trial);
+    return known.element;
+  });
+  for (const { element } of cards.values()) if (!elements.includes(element)) element.remove();
+  elements.forEach((element, at) => element.isConnected || place.insertBefore(element, place.children[at] ?? null));
+
+  if (wanted !== wantedBefore) wantedInput.valueAsNumber = wantedBefore = wanted;
+  mostToMove = left_to_move && Math.max(mostToMove, left_to_move);
+  byId("moves").hidden = !left_to_move;
+  say(byId("moves-text"), `The data moves to ${wanted} pods. Replicas left to move: ${left_to_move}.`);
+  byId<HTMLProgressElement>("moves-done").value = 1 - left_to_move / (mostToMove || 1);
+}
+
+onSubmit("scale", () => {
+  const pods = wantedInput.valueAsNumber;
+  const consequence = "The data moves while customers buy. You can choose another number at any time.";
+  confirmAndPost(`Change from ${wantedBefore} to ${pods} pods?`, consequence, `scale/${pods}`, `${pods} pods are to hold the data.`);
+});

@@ -1,0 +1,42 @@
+// What the operators' port sends. The other side is src/operator/overview.rs, and lab/src/trial.rs.
+
+export interface Finding { kind: string; what: string; means: string; advice: string }
+
+export interface Figures {
+  shards: [name: string, role: string][];
+  drained: boolean;
+  lag: number;
+  disk: { data_bytes: number; free_bytes: number | null; sync_us: number | null };
+  memory_bytes: number;
+}
+
+export interface Pod { pod: number; state: string; figures: Figures | null }
+
+export interface Overview { findings: Finding[]; pods: Pod[]; wanted: number; left_to_move: number }
+
+export type Point = [second: number, outcomes: number[], percentilesUs: (number | null)[]];
+
+export interface Trial {
+  faults: Record<number, string>;
+  customers: boolean;
+  checked: number;
+  unchecked: number;
+  wrong: number;
+  first_wrong: string | null;
+}
+
+export interface Tick { points: Point[]; now_s: number; overview: Overview; trial: Trial | null }
+
+/** The first event of a stream has only the history. */
+export type Update = Tick | { points: Point[] };
+
+export interface Found {
+  state: Record<string, string>;
+  problem: string | null;
+  located: { shard: string; replicas: number[]; leader: number | null; history: string[] } | null;
+}
+
+export interface Trace {
+  request: { method: string; path: string; status: number } | null;
+  steps: { at_us: number; pod: number; what: string }[];
+}

@@ -1,0 +1,152 @@
+//! Requests whose trace is worth keeping: slow ones, failed ones, and those whose client asks for it.
+
+use super::health;
+use crate::runtime::clock::{span, wall_us};
+use hyper::header::{HeaderMap, HeaderName, HeaderValue};
+use hyper::{Method, StatusCode, Uri};
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use std::time::{Duration, Instant};
+
+const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
+const SLOW: Duration = Duration::from_millis(250);
+/// So many wait until their traces are gathered. Half of the places are for slow and failed requests alone.
+const WAITING_MAX: usize = 256;
+/// The longest path of the contract has fewer.
+const PATH_CHARS_MAX: usize = 400;
+
+/// A request that has been answered.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Noted {
+    pub id: String,
+    pub method: String,
+    pub path: String,
+    pub status: u16,
+    /// Since 1970.
+    pub began_us: u64,
+    pub took_us: u64,
+    pub parent: Option<Parent>,
+}
+
+/// The client's span (W3C Trace Context).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Parent {
+    #[serde(with = "hex")]
+    pub trace_id: [u8; 16],
+    #[serde(with = "hex")]
+    pub span_id: [u8; 8],
+    pub sampled: bool,
+}
+
+impl Parent {
+    /// A header that is wrong is ignored, as the standard says.
+    fn parse(text: &str) -> Option<Self> {
+        fn bytes<const N: usize>(part: &str) -> Option<[u8; N]> {
+            let mut bytes = [0; N];
+            hex::decode_to_slice(part, &mut bytes).ok()?;
+            (!part.bytes().any(|byte| byte.is_ascii_uppercase())).then_some(bytes)
+        }
+        let mut parts = text.split('-');
+        let ([version], trace_id, span_id) =
+            (bytes(parts.next()?)?, bytes(parts.next()?)?, bytes(parts.next()?)?);
+        let [flags] = bytes(parts.next()?)?;
+        let is_known = version != 0xff && (version > 0 || parts.next().is_none());
+        (is_known && trace_id != [0; 16] && span_id != [0; 8]).then_some(Self {
+            trace_id,
+            span_id,
+            sampled: flags & 1 == 1,
+        })
+    }
+}
+
+/// A request that is being answered.
+pub(super) struct Begun {
+    at: Instant,
+    method: Method,
+    uri: Uri,
+    parent: Option<Parent>,
+}
+
+impl Begun {
+    pub fn new(method: &Method, uri: &Uri, headers: &HeaderMap) -> Self {
+        let parent = headers.get(TRACEPARENT).and_then(|value| Parent::parse(value.to_str().ok()?));
+        Self { at: Instant::now(), method: method.clone(), uri: uri.clone(), parent }
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct Notes(Mutex<Vec<Noted>>);
+
+impl Notes {
+    pub(super) fn answered(
+        &self,
+        Begun { at, method, uri, parent }: Begun,
+        id: &HeaderValue,
+        status: StatusCode,
+    ) {
+        let took = at.elapsed();
+        let is_bad = took >= SLOW || status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
+        // Strangers must not push out the traces of customers.
+        let is_operation = || status != StatusCode::UNAUTHORIZED && !health::PATHS.contains(&uri.path());
+        if !(is_bad || parent.is_some_and(|parent| parent.sampled)) || !is_operation() {
+            return;
+        }
+        let mut waiting = self.0.lock();
+        if waiting.len() < if is_bad { WAITING_MAX } else { WAITING_MAX / 2 } {
+            let took_us = span(took).0;
+            waiting.push(Noted {
+                id: id.to_str().unwrap_or_default().to_owned(),
+                method: method.as_str().chars().take(16).collect(),
+                path: uri.path().chars().take(PATH_CHARS_MAX).collect(),
+                status: status.as_u16(),
+                began_us: wall_us().saturating_sub(took_us),
+                took_us,
+                parent,
+            });
+        }
+    }
+
+    /// Those that were noted since the last call.
+    #[must_use]
+    pub fn take(&self) -> Vec<Noted> {
+        std::mem::take(&mut self.0.lock())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_traceparent_is_read_as_the_standard_says() {
+        let (trace, span) = ("0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331");
+        let sampled = |text: String| Parent::parse(&text).map(|parent| parent.sampled);
+        assert_eq!(sampled(format!("00-{trace}-{span}-01")), Some(true));
+        assert_eq!(sampled(format!("01-{trace}-{span}-02-more")), Some(false));
+        for wrong in [
+            format!("00-{trace}-{span}"),
+            format!("00-{trace}-{span}-01-more"),
+            format!("ff-{trace}-{span}-01"),
+            format!("00-{}-{span}-01", trace.to_uppercase()),
+            format!("00-{}-{span}-01", "0".repeat(32)),
+            format!("00-{span}-{trace}-01"),
+        ] {
+            assert_eq!(sampled(wrong.clone()), None, "{wrong}");
+        }
+    }
+
+    #[test]
+    fn only_slow_and_failed_requests_are_noted_and_not_too_many() {
+        let notes = Notes::default();
+        let note = |path: &str, took, status| {
+            let begun = Begun::new(&Method::GET, &path.parse().unwrap(), &HeaderMap::new());
+            notes.answered(Begun { at: begun.at - took, ..begun }, &HeaderValue::from_static("id"), status);
+        };
+        note("/slow?secret", SLOW, StatusCode::OK);
+        note("/readyz", SLOW, StatusCode::SERVICE_UNAVAILABLE);
+        note("/stranger", SLOW, StatusCode::UNAUTHORIZED);
+        (0..2 * WAITING_MAX).for_each(|_| note("/failed", Duration::ZERO, StatusCode::GATEWAY_TIMEOUT));
+        let noted = notes.take();
+        assert_eq!((&*noted[0].path, &*noted[1].path, noted.len()), ("/slow", "/failed", WAITING_MAX));
+    }
+}

@@ -1,0 +1,134 @@
+//! `kassa doctor`: what is wrong with this machine and with the cluster, what it means, and what to do.
+
+use super::operate::{self, Cluster};
+use crate::operator::findings::{self, Finding, Kind};
+use crate::operator::report::{Report, Usage};
+use crate::operator::vitals::probe;
+use crate::runtime::faults::SlowDisk;
+use clap::Args;
+use comfy_table::{CellAlignment, Table, presets};
+use futures_util::future::join_all;
+use indicatif::{HumanBytes, ProgressBar};
+use kassa_contract::fail::{self, Exit};
+use kassa_contract::print;
+use kassa_lab::http::Target;
+use rustix::process::{Resource, getrlimit};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// Pods probe their disks when they are asked, and one probe says little. So they are asked several times.
+const LOOKS: u64 = 3;
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+#[derive(Args, Clone, Debug)]
+#[command(after_help = "\
+Example:
+  kassa doctor                                 the cluster in ./kassa-data
+  kassa doctor --url http://10.0.0.1:8100      one pod is enough: it asks the others
+  kassa doctor --machine /var/lib/kassa        before the first start: would a pod run well here?
+
+It checks the sync time and free space of each disk, file descriptors, memory, clocks, certificates, tokens, settings that
+differ between pods, and links that are cut, slow or work only one way. It takes a few seconds, and changes nothing.
+Exit codes: 0 nothing found, 1 something found, 3 the pods refuse to tell.")]
+pub struct DoctorArgs {
+    #[command(flatten)]
+    cluster: Cluster,
+    /// Check only this machine, with the disk that holds DIR
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["url", "data"])]
+    machine: Option<PathBuf>,
+    /// For programs
+    #[arg(long)]
+    json: bool,
+}
+
+/// # Errors
+/// If the pods refuse to tell, as they do without a token.
+pub fn run(args: &DoctorArgs) -> anyhow::Result<Exit> {
+    let (mut found, reports) = match &args.machine {
+        Some(dir) if !dir.is_dir() => {
+            return Err(fail::usage(format!("--machine {}: no such directory", dir.display())).into());
+        }
+        Some(dir) => (of_directory(dir), Vec::new()),
+        None => {
+            let pods = args.cluster.pods()?;
+            let reports = super::runtime()?.block_on(look(&pods))?;
+            let mut found = findings::of_reports(&reports);
+            for finding in found.iter_mut().filter(|finding| finding.kind == Kind::NoCluster) {
+                finding.what +=
+                    &format!(" at {}", pods.iter().map(Target::url).collect::<Vec<_>>().join(", "));
+            }
+            // A pod that is down cannot tell of its disk, which may be the reason.
+            let is_down = |pod: &u8| reports.iter().all(|report| report.status.pod != *pod);
+            let dirs = (0..u8::MAX)
+                .filter(is_down)
+                .filter_map(|pod| Some(args.cluster.data()?.join(format!("pod-{pod}"))));
+            found.extend(dirs.filter(|dir| dir.is_dir()).flat_map(|dir| of_directory(&dir)));
+            (found, reports)
+        }
+    };
+    found.sort();
+    print::line(&if args.json {
+        format!("{:#}", json!({"findings": found, "pods": reports}))
+    } else {
+        text(&found, &reports)
+    });
+    Ok(if found.is_empty() { Exit::Done } else { Exit::Wrong })
+}
+
+fn of_directory(dir: &Path) -> Vec<Finding> {
+    let disk = (0..LOOKS).map(|_| probe(dir, &SlowDisk::default())).min_by_key(|disk| disk.sync_us);
+    let files = Usage { used: 0, limit: getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX) };
+    findings::of_machine(&dir.display().to_string(), &disk.unwrap_or_default(), files)
+}
+
+/// The reports of all pods that any of `pods` reaches.
+async fn look(pods: &[Target]) -> anyhow::Result<Vec<Report>> {
+    let (bar, mut every) = (ProgressBar::new(LOOKS), tokio::time::interval(LOOK_EVERY));
+    let mut answers = Vec::new();
+    for _ in bar.wrap_iter(0..LOOKS) {
+        every.tick().await;
+        answers = join_all(pods.iter().map(|pod| operate::get::<Vec<Report>>(pod, "/reports"))).await;
+    }
+    bar.finish_and_clear();
+    let reports = answers.iter().flatten().flatten().flatten();
+    let reports: BTreeMap<u8, Report> = reports.map(|report| (report.status.pod, report.clone())).collect();
+    match answers.into_iter().find_map(Result::err) {
+        Some(refusal) if reports.is_empty() => Err(refusal),
+        _ => Ok(reports.into_values().collect()),
+    }
+}
+
+fn text(found: &[Finding], reports: &[Report]) -> String {
+    let verdict = match found.len() {
+        0 => "nothing is wrong".to_owned(),
+        1 => "1 finding".to_owned(),
+        count => format!("{count} findings, the worst first"),
+    };
+    let told = found.iter().map(|it| format!("{}\n  means  {}\n  do     {}", it.what, it.means, it.advice));
+    let measured = (!reports.is_empty()).then(|| table(reports));
+    [verdict].into_iter().chain(told).chain(measured).collect::<Vec<_>>().join("\n\n")
+}
+
+fn table(reports: &[Report]) -> String {
+    let mut table = Table::new();
+    table.load_style(presets::NOTHING);
+    table.set_header(["pod", "sync", "data", "free", "memory", "open files", "slowest link", "certificate"]);
+    for Report { status, disk, memory, files, links, now_s, .. } in reports {
+        let days = status.certificate.as_ref().map(|it| it.expires_at_s.saturating_sub(*now_s) / 86_400);
+        let cells = [
+            Some(status.pod.to_string()),
+            disk.sync_us.map(|us| format!("{}.{} ms", us / 1_000, us % 1_000 / 100)),
+            Some(HumanBytes(disk.data_bytes).to_string()),
+            disk.free_bytes.map(|free| HumanBytes(free).to_string()),
+            Some(HumanBytes(memory.used).to_string()),
+            Some(format!("{} of {}", files.used, files.limit)),
+            links.iter().filter_map(|link| link.round_trip_ms).max().map(|ms| format!("{ms} ms")),
+            days.map(|days| format!("{days} days")),
+        ];
+        table.add_row(cells.map(|cell| cell.unwrap_or_else(|| "-".to_owned())));
+    }
+    table.column_iter_mut().for_each(|column| column.set_cell_alignment(CellAlignment::Right));
+    table.trim_fmt()
+}

@@ -1,0 +1,116 @@
+//! The console as `kassa up` serves it: the same page as on each pod, and the buttons that break pods.
+//!
+//! It stays when any pod dies. It asks each pod for its own report, so it also sees one that is cut off from the others. All other
+//! requests are passed on to a pod.
+
+use crate::api::problem::{Code, PROBLEM_JSON, Problem};
+use crate::api::{self, Limits};
+use crate::cli::config::Config;
+use crate::cli::serve::access;
+use crate::operator::report::Report;
+use crate::operator::{Guard, console};
+use anyhow::Context;
+use axum::extract::rejection::PathRejection;
+use axum::extract::{Path, State};
+use axum::response::{IntoResponse, Response};
+use axum::routing::post;
+use futures_util::future::join_all;
+use hyper::header::CONTENT_TYPE;
+use hyper::{Method, StatusCode, Uri};
+use kassa_lab::http::{Connection, Target};
+use kassa_lab::trial::{Fault, Trial};
+use serde_json::{Value, json};
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::net::TcpListener;
+
+/// A pod that takes longer for its own report counts as down.
+const REPORT_WAIT: Duration = Duration::from_millis(800);
+
+struct Local {
+    /// The operators' port of pod 0.
+    first_port: u16,
+    trial: Arc<Trial>,
+}
+
+/// Serves the console on `port` from now on. `config` is that of pod 0.
+pub async fn start(port: u16, config: &Config, trial: Arc<Trial>) -> anyhow::Result<()> {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
+        .await
+        .with_context(|| format!("port {port}, for the console"))?;
+    let local = Arc::new(Local { first_port: config.operator.port(), trial });
+    let admit =
+        |customers| post(async move |State(local): State<Arc<Local>>| local.trial.clone().admit(customers));
+    let routes = console::routes(local.clone())
+        .route("/try/customers/start", admit(true))
+        .route("/try/customers/stop", admit(false))
+        .route("/try/{fault}/{pod}", post(cause))
+        .fallback(pass_on)
+        .with_state(local);
+    let guarded = Guard::new(access::gate(config)?, config.hosts()).around(routes);
+    let limits = Limits { connections_max: 128, ..Limits::default() };
+    tokio::spawn(api::serve(listener, guarded, limits, std::future::pending::<()>()));
+    Ok(())
+}
+
+impl Local {
+    fn operators(&self, pod: u16) -> Target {
+        Target::local(self.first_port + pod)
+    }
+}
+
+impl console::Source for Local {
+    async fn reports(&self, seconds: u64) -> Vec<Report> {
+        let path = &format!("/report/{seconds}");
+        let asked = (0..).zip(&self.trial.pods).map(|(pod, remote)| async move {
+            let target = remote.is_running().await.then(|| self.operators(pod))?;
+            serde_json::from_str(&target.get(path, REPORT_WAIT).await.ok()?.body).ok()
+        });
+        join_all(asked.collect::<Vec<_>>()).await.into_iter().flatten().collect()
+    }
+
+    fn trial(&self) -> Value {
+        json!(*self.trial.state())
+    }
+}
+
+async fn cause(
+    State(local): State<Arc<Local>>,
+    path: Result<Path<(Fault, u16)>, PathRejection>,
+) -> Result<(), Problem> {
+    let wrong = |_| {
+        Problem::new(
+            Code::NoSuchPath,
+            "the path is /try/FAULT/POD, and the faults are kill, pause, cut and slow",
+        )
+    };
+    let Path((fault, pod)) = path.map_err(wrong)?;
+    let is_caused = local.trial.clone().cause(pod, fault).await;
+    is_caused.then_some(()).ok_or_else(|| {
+        Problem::new(Code::PodNotFound, format!("pod {pod} does not run, or has a fault already"))
+    })
+}
+
+/// The guard has checked the caller's token. The pod is shown that of `kassa up`.
+async fn pass_on(State(local): State<Arc<Local>>, method: Method, uri: Uri) -> Result<Response, Problem> {
+    if method != Method::GET && method != Method::POST {
+        return Err(Problem::new(Code::MethodNotAllowed, "the console takes GET and POST"));
+    }
+    let statuses = console::Source::reports(&*local, 0).await.into_iter().map(|report| report.status);
+    let fittest = statuses
+        .max_by_key(|it| (it.peers.iter().filter(|peer| peer.up).count(), !it.aside, it.leads_cluster()));
+    let target =
+        local.operators(fittest.ok_or_else(|| Problem::new(Code::Unavailable, "no pod answers"))?.pod.into());
+    let request = target.request(method.as_str(), uri.path_and_query().map_or("/", |it| it.as_str()), None);
+    let answer = Connection::new(&target).ask(&request).await;
+    let answer =
+        answer.map_err(|broken| Problem::new(Code::OutcomeUnknown, format!("{}: {broken}", target.url())))?;
+    let status = StatusCode::from_u16(answer.status).unwrap_or(StatusCode::BAD_GATEWAY);
+    Ok((
+        status,
+        [(CONTENT_TYPE, if status.is_success() { "application/json" } else { PROBLEM_JSON })],
+        answer.body,
+    )
+        .into_response())
+}

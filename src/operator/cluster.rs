@@ -1,0 +1,198 @@
+//! The whole cluster as one pod shows it to operators: what it asks all pods, and what it answers when another one asks.
+
+use super::metrics::Sources;
+use super::otlp;
+use super::peers::{Json, Peers, json};
+use super::report::Report;
+use super::trace::{Marked, Trace, steps_of};
+use super::vitals::Vitals;
+use crate::api::key::hash_id;
+use crate::api::noted::Noted;
+use crate::node::lookup::{Entity, Located};
+use crate::runtime::clock::wall_us;
+use crate::runtime::handle::Event;
+use futures_util::future::join_all;
+use hyper::Uri;
+use kassa_protocols::ids::PodId;
+use kassa_protocols::time::Time;
+use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// For this pod's own event loop.
+const OWN_WAIT: Duration = Duration::from_millis(1_200);
+const GATHER_EVERY: Duration = Duration::from_millis(250);
+/// nginx may have asked another pod for so long before it asked this one.
+const EARLIER_US: u64 = 2_500_000;
+/// A pod keeps so many traces, and lists so many of the latest.
+const KEPT_MAX: usize = 1_024;
+const LISTED_MAX: usize = 20;
+/// A pod tells so many marks at a time, the latest ones.
+const MARKS_MAX: usize = 8_192;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+enum Question {
+    Report { seconds: u64 },
+    Locate(Entity),
+    Marks { subjects: Vec<u64>, within_us: u64 },
+    Trace(String),
+    Traced,
+    Drain(bool),
+}
+
+pub struct Cluster {
+    pub sources: Sources,
+    pub vitals: Vitals,
+    peers: Peers,
+    kept: Mutex<VecDeque<Trace>>,
+}
+
+impl Cluster {
+    pub fn new(me: PodId, sources: Sources, vitals: Vitals) -> Self {
+        Self { peers: Peers::new(me, sources.handle.clone()), sources, vitals, kept: Mutex::default() }
+    }
+
+    /// All its work in the background, for ever.
+    pub async fn run(self: Arc<Self>, collector: Option<Uri>) {
+        tokio::join!(self.answer_peers(), self.keep_traces(collector), self.vitals.follow());
+    }
+
+    async fn answer_peers(&self) {
+        let mut mail = self.sources.handle.board().open_mailbox();
+        while let Some((by, bytes)) = mail.recv().await {
+            if let Some(asked) = self.peers.receive(by, &bytes)
+                && let Some(question) = asked.question()
+                && let Some(answer) = self.answer(question).await
+            {
+                self.peers.answer(asked, answer);
+            }
+        }
+    }
+
+    async fn answer(&self, question: Question) -> Option<Json> {
+        let handle = &self.sources.handle;
+        Some(match question {
+            Question::Report { seconds } => json(&self.vitals.report(seconds)),
+            Question::Locate(entity) => json(&handle.inspect(move |node, _| node.locate(&entity)).await?),
+            Question::Marks { subjects, within_us } => {
+                let marks = handle
+                    .inspect(move |node, now| {
+                        node.trail().find(subjects, Time(now.0.saturating_sub(within_us)))
+                    })
+                    .await?;
+                let start_us = wall_us().saturating_sub(handle.clock().now().0);
+                let latest = marks.iter().skip(marks.len().saturating_sub(MARKS_MAX));
+                json(&latest.map(|&mark| Marked::new(self.peers.me, start_us, mark)).collect::<Vec<_>>())
+            }
+            Question::Trace(id) => json(&self.kept.lock().iter().rfind(|trace| trace.is(&id))),
+            Question::Traced => json(
+                &self
+                    .kept
+                    .lock()
+                    .iter()
+                    .rev()
+                    .take(LISTED_MAX)
+                    .map(|trace| &trace.request)
+                    .collect::<Vec<_>>(),
+            ),
+            Question::Drain(drained) => json(&handle.tell(Event::Drain(drained))),
+        })
+    }
+
+    /// `None` if the pod does not answer, or has nothing.
+    async fn ask<A: DeserializeOwned>(&self, pod: PodId, question: &Question) -> Option<A> {
+        let answer = if pod == self.peers.me {
+            tokio::time::timeout(OWN_WAIT, self.answer(question.clone())).await.ok()??
+        } else {
+            self.peers.ask(pod, json(question)).await?
+        };
+        serde_json::from_str(answer.get()).ok()?
+    }
+
+    /// All pods in order of number, or only those to which there is a link.
+    pub fn pods(&self, only_linked: bool) -> Vec<PodId> {
+        let others = self.peers.others().into_iter().filter(|&(_, up)| up || !only_linked);
+        let mut pods: Vec<PodId> = others.map(|(pod, _)| pod).chain([self.peers.me]).collect();
+        pods.sort_unstable();
+        pods
+    }
+
+    async fn ask_all<A: DeserializeOwned>(&self, question: Question) -> Vec<A> {
+        // Marks are overwritten while a dead pod is waited for.
+        let pods = self.pods(matches!(question, Question::Marks { .. }));
+        join_all(pods.into_iter().map(|pod| self.ask(pod, &question))).await.into_iter().flatten().collect()
+    }
+
+    pub async fn reports(&self, seconds: u64) -> Vec<Report> {
+        self.ask_all(Question::Report { seconds }).await
+    }
+
+    /// As the replica tells it that is furthest, and among those the one that remembers the most.
+    pub async fn locate(&self, entity: Entity) -> Option<Located> {
+        let told: Vec<Located> = self.ask_all(Question::Locate(entity)).await;
+        told.into_iter().max_by_key(|it| (it.applied, it.history.len()))
+    }
+
+    /// Whether the pod has taken the order.
+    pub async fn drain(&self, pod: PodId, drained: bool) -> bool {
+        self.ask(pod, &Question::Drain(drained)).await == Some(true)
+    }
+
+    /// The latest requests whose traces are kept, the newest first.
+    pub async fn traced(&self) -> Vec<Noted> {
+        let mut noted = self.ask_all::<Vec<Noted>>(Question::Traced).await.concat();
+        noted.sort_by_key(|noted| Reverse(noted.began_us));
+        noted.truncate(LISTED_MAX);
+        noted
+    }
+
+    /// The one that was kept last, which has the steps of earlier attempts too. Else what the pods' marks still show.
+    pub async fn trace(&self, id: String) -> Option<Trace> {
+        let kept: Vec<Trace> = self.ask_all(Question::Trace(id.clone())).await;
+        if let Some(trace) = kept.into_iter().max_by_key(|trace| trace.steps.last().map(|step| step.at_us)) {
+            return Some(trace);
+        }
+        let subject = hash_id(id.as_bytes()).0;
+        let steps = steps_of(subject, &self.marks(vec![subject], 0).await);
+        (!steps.is_empty()).then_some(Trace { id, request: None, steps })
+    }
+
+    /// The marks of these requests and of their attempts, in the order of each pod.
+    async fn marks(&self, mut subjects: Vec<u64>, since_us: u64) -> Vec<Marked> {
+        let question = |subjects| Question::Marks { subjects, within_us: wall_us().saturating_sub(since_us) };
+        let marks = self.ask_all::<Vec<Marked>>(question(subjects.clone())).await.concat();
+        if marks.iter().all(|mark| mark.attempt.is_none()) {
+            return marks;
+        }
+        subjects.extend(marks.iter().filter_map(|mark| mark.attempt));
+        self.ask_all::<Vec<Marked>>(question(subjects)).await.concat()
+    }
+
+    async fn keep_traces(&self, collector: Option<Uri>) {
+        let exporter = collector.map(otlp::start);
+        let subject = |noted: &Noted| hash_id(noted.id.as_bytes()).0;
+        loop {
+            tokio::time::sleep(GATHER_EVERY).await;
+            let noted = self.sources.shop.notes.take();
+            let Some(oldest) = noted.iter().map(|noted| noted.began_us).min() else { continue };
+            let marks =
+                self.marks(noted.iter().map(subject).collect(), oldest.saturating_sub(EARLIER_US)).await;
+            let trace = |noted: Noted| {
+                let steps = steps_of(subject(&noted), &marks);
+                Trace::new(self.peers.me, noted, steps)
+            };
+            let traces: Vec<Trace> = noted.into_iter().map(trace).collect();
+            if let Some(room) = exporter.as_ref().and_then(|exporter| exporter.try_reserve().ok()) {
+                room.send(traces.clone());
+            }
+            let mut kept = self.kept.lock();
+            kept.extend(traces);
+            let too_many = kept.len().saturating_sub(KEPT_MAX);
+            kept.drain(..too_many);
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! What the pods' statuses show to be wrong. `kassa status` knows only these.
+
+use super::kind::{Finding, Kind};
+use crate::operator::report::planner;
+use kassa_contract::status::{Status, WaitingStatus};
+use std::collections::BTreeMap;
+
+/// A certificate that is valid for fewer days is warned of.
+const CERTIFICATE_DAYS_MIN: u64 = 14;
+const DAY_S: u64 = 24 * 60 * 60;
+
+#[must_use]
+pub fn of_statuses(statuses: &[&Status], now_s: u64) -> Vec<Finding> {
+    let not_ready = statuses.iter().filter(|status| !status.not_ready.is_empty());
+    let not_ready =
+        not_ready.map(|status| format!("pod {} is not ready: {}", status.pod, status.not_ready.join("; ")));
+    let by_kind = [
+        (Kind::NoLeader, leaderless(statuses)),
+        (Kind::DiskRefused, refused(statuses)),
+        (Kind::DiskLost, waiting(statuses)),
+        (Kind::PodSilent, gone(statuses)),
+        (Kind::Certificate, certificates(statuses, now_s)),
+        (Kind::NotReady, not_ready.chain(refills(statuses)).collect()),
+    ];
+    by_kind.into_iter().flat_map(|(kind, seen)| seen.into_iter().map(move |what| kind.found(what))).collect()
+}
+
+/// Of each shard the replica counts that is furthest.
+fn leaderless(statuses: &[&Status]) -> Vec<String> {
+    let mut shards: BTreeMap<(&str, u16), (u64, bool)> = BTreeMap::new();
+    for shard in statuses.iter().flat_map(|status| &status.shards) {
+        let known = shards.entry((&shard.module, shard.shard)).or_default();
+        *known = (shard.committed, shard.leader.is_some()).max(*known);
+    }
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    for ((module, _), _) in shards.into_iter().filter(|(_, (_, is_led))| !is_led) {
+        *counts.entry(module).or_default() += 1;
+    }
+    let line = |(module, count)| {
+        format!("{module} shards without a leader: {count}; nobody can buy what needs them")
+    };
+    counts.into_iter().map(line).collect()
+}
+
+/// Pods that were to leave and died before that.
+fn gone(statuses: &[&Status]) -> Vec<String> {
+    let Some(Status { plan, peers, .. }) = planner(statuses) else { return Vec::new() };
+    let has_data = |pod| plan.held.get(&pod).is_some_and(|held| *held > 0);
+    let gone = peers.iter().filter(|peer| !peer.up && peer.pod >= plan.pods && has_data(peer.pod));
+    let advice = "start it again, or give it up with `kassa forget --pod";
+    gone.map(|peer| format!("pod {0} was to leave, and died before that: {advice} {0}`", peer.pod)).collect()
+}
+
+/// What there is to do about the pods' certificates.
+fn certificates(statuses: &[&Status], now_s: u64) -> Vec<String> {
+    let mut lines = Vec::new();
+    for status in statuses {
+        let Some(certificate) = &status.certificate else { continue };
+        let days = certificate.expires_at_s.saturating_sub(now_s) / DAY_S;
+        if certificate.expires_at_s <= now_s {
+            lines.push(format!("pod {}: its certificate has expired; other pods refuse it", status.pod));
+        } else if days < CERTIFICATE_DAYS_MIN {
+            lines.push(format!("pod {}: its certificate expires in {days} days", status.pod));
+        }
+        let problem = certificate.problem.iter();
+        lines.extend(problem.map(|why| format!("pod {}: new certificates are not used: {why}", status.pod)));
+    }
+    lines
+}
+
+/// Pods that are being refilled. Of each, the answer counts that reports the most progress.
+fn refills(statuses: &[&Status]) -> Vec<String> {
+    let mut refills: BTreeMap<(u8, u32), (u16, u16)> = BTreeMap::new();
+    let mut whole: BTreeMap<(u8, u32), bool> = BTreeMap::new();
+    for disk in statuses.iter().flat_map(|status| &status.disks) {
+        let shards = disk.refill.map_or((0, 0), |refill| refill.shards());
+        let most = refills.entry((disk.pod, disk.replaced)).or_default();
+        *most = shards.max(*most);
+        *whole.entry((disk.pod, disk.replaced)).or_default() |= disk.whole;
+    }
+    let refilled = refills.iter().filter(|(disk, _)| !whole[disk]);
+    let line = |(&(pod, _), (whole, all)): (&(u8, u32), &(u16, u16))| {
+        format!("pod {pod} is being refilled: {whole} of {all} shards are whole")
+    };
+    refilled.map(line).collect()
+}
+
+/// Pods whose disks may not be used.
+fn refused(statuses: &[&Status]) -> Vec<String> {
+    let refused = statuses.iter().flat_map(|status| &status.refused);
+    let refused: BTreeMap<u8, &str> = refused.map(|refused| (refused.pod, refused.why.as_str())).collect();
+    refused.iter().map(|(pod, why)| format!("pod {pod} is refused: {why}")).collect()
+}
+
+/// Empty pods that wait, as the pod says that is to have them refilled, else as any does.
+fn waiting(statuses: &[&Status]) -> Vec<String> {
+    let mut waiting: BTreeMap<u8, &WaitingStatus> = BTreeMap::new();
+    for told in statuses.iter().flat_map(|status| &status.waiting) {
+        let known = waiting.entry(told.pod).or_insert(told);
+        if told.refilled_in_s.is_some() {
+            *known = told;
+        }
+    }
+    waiting.values().map(ToString::to_string).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kassa_contract::status::{Certificate, PeerStatus, PlanStatus};
+
+    #[test]
+    fn of_a_pod_that_waits_the_one_that_counts_is_believed() {
+        let statuses = [None, Some(48), None].map(|refilled_in_s| {
+            let waiting = vec![WaitingStatus { pod: 2, waited_s: 12, refilled_in_s, held_up: None }];
+            Status { waiting, ..Status::default() }
+        });
+        assert!(waiting(&statuses.each_ref())[0].contains("refilled in 48 s"));
+    }
+
+    #[test]
+    fn a_pod_that_died_while_it_left_is_named() {
+        let plan = PlanStatus { pods: 4, held: [(3, 2), (4, 6)].into(), ..PlanStatus::default() };
+        let peers = [3, 4, 5].map(|pod| PeerStatus { pod, up: false }).into();
+        let gone = gone(&[&Status { plan, peers, ..Status::default() }]);
+        assert!(matches!(&gone[..], [one] if one.starts_with("pod 4 was to leave, and died")), "{gone:?}");
+    }
+
+    #[test]
+    fn certificates_that_need_somebody_are_shown() {
+        let day = |day: u64| Certificate { expires_at_s: day * DAY_S, problem: None };
+        let unread = Certificate { problem: Some("tls.key: gone".into()), ..day(100) };
+        let of = |certificate| certificates(&[&Status { certificate, ..Status::default() }], 50 * DAY_S);
+        assert_eq!(of(None).len() + of(Some(day(64))).len(), 0);
+        assert_eq!(of(Some(day(63))), ["pod 0: its certificate expires in 13 days"]);
+        assert_eq!(of(Some(day(50))), ["pod 0: its certificate has expired; other pods refuse it"]);
+        assert_eq!(of(Some(unread)), ["pod 0: new certificates are not used: tls.key: gone"]);
+    }
+}

@@ -1,0 +1,70 @@
+//! Every kind of finding, with what it means and what to do.
+
+use serde::Serialize;
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct Finding {
+    pub kind: Kind,
+    /// What was seen, and where.
+    pub what: String,
+    pub means: &'static str,
+    pub advice: &'static str,
+}
+
+macro_rules! kinds {
+    ($($name:ident: $means:literal, $advice:literal;)*) => {
+        /// The worst first.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+        #[serde(rename_all = "snake_case")]
+        pub enum Kind { $($name),* }
+
+        impl Kind {
+            #[must_use]
+            pub fn found(self, what: String) -> Finding {
+                let (means, advice) = match self { $(Self::$name => ($means, $advice)),* };
+                Finding { kind: self, what, means, advice }
+            }
+        }
+    };
+}
+
+kinds! {
+    NoCluster: "Nothing is known of the cluster. Nobody may be able to buy.",
+        "Start the pods, or read the end of their logs.";
+    NoLeader: "These shards lack a majority of their replicas, or are electing a leader just now.",
+        "If it stays, start the pods that are down, or repair their links.";
+    DiskFailed: "A pod stops itself when it cannot write. The others sell on while they are a majority.",
+        "Make room on the disk or repair it, and start the pod. If its data is lost, use `kassa replace`.";
+    DiskRefused: "The other pods do not let this one take part.",
+        "Do what the message says. Do not stop another pod meanwhile.";
+    DiskLost: "The pod's shards have one copy fewer.",
+        "Give the pod its disk back, or replace the disk. Do not stop another pod meanwhile.";
+    PodSilent: "It is down, paused or cut off. The others sell on while they are a majority.",
+        "Start it, or read the end of its log. Do not stop another pod meanwhile.";
+    DiskFull: "A pod stops itself when it cannot write.",
+        "Make room on the disk, or enlarge the volume. Never delete files of a pod's stores.";
+    LinkOneWay: "Their messages take a detour through a third pod. Sales stop if that one fails.",
+        "Check firewalls and network policies in this direction, and the address in `peers`.";
+    LinkCut: "Their messages take a detour through a third pod. A pod that reaches nobody cannot sell.",
+        "Check the network between them, the addresses in `peers`, and their certificates.";
+    DiskSlow: "A checkout waits for two syncs, one after the other. A pod that is much slower than the rest gives its leaders away.",
+        "Find out what else uses the disk, or move the pod to a faster one.";
+    LinkSlow: "Checkouts that need this link wait for it several times.",
+        "Check the network between them, and whether their machines are overloaded.";
+    Certificate: "Pods refuse a pod whose certificate has expired.",
+        "Make a new one with `kassa certs leaf DIR --replace`, and copy it to the pod. No restart is needed.";
+    Configuration: "The pods behave differently, so what a client sees depends on which one answers.",
+        "Give all pods the same setting. During a rolling update, wait for its end.";
+    Tokens: "Clients with such a token may be told 401.",
+        "Repair the file, or make the token anew with `kassa token new`.";
+    Files: "A pod that runs out of file descriptors turns clients away.",
+        "Raise the limit: `ulimit -n`, or `LimitNOFILE` with systemd.";
+    Memory: "The system kills a pod that passes its limit.",
+        "Allow the pod more memory, or set `limits.memory_mb` lower.";
+    Clock: "No money is at risk. But certificates may seem invalid, and charts and traces show wrong times.",
+        "Let NTP keep the time of all machines, in small steps. A jump is reported for 15 minutes.";
+    Lagging: "It has given its leaders away, and sends clients to other pods.",
+        "Check the processor, disk and network of its machine.";
+    NotReady: "Its shards have one copy fewer that is up to date.",
+        "Wait, unless the message says otherwise. Do not stop another pod meanwhile.";
+}

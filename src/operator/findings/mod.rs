@@ -1,0 +1,245 @@
+//! What is wrong with a cluster, judged from the reports of its pods. The console and `kassa doctor` both show this.
+
+mod cluster;
+mod kind;
+
+pub use cluster::of_statuses;
+pub use kind::{Finding, Kind};
+
+use super::report::{Disk, Report, Usage, silent};
+use kassa_contract::status::{LinkStatus, Status};
+use std::collections::{BTreeMap, BTreeSet};
+
+const MIB: u64 = 1 << 20;
+/// Disks in data centres take 0.1 to 5 ms, and those that spin 10 to 20.
+const SYNC_MAX_US: u64 = 40_000;
+/// A store needs that much to begin a journal and to merge tables. A large one needs a tenth of its size.
+const FREE_MIN_BYTES: u64 = 256 * MIB;
+/// A pod sends something several times a second. One whose link is down dials again within 2.5 s.
+const HEARD_WITHIN_MS: u64 = 3_500;
+const ROUND_TRIP_MAX_MS: u64 = 100;
+/// Reports are made within 2 s of each other.
+const CLOCKS_APART_MAX_S: u64 = 5;
+/// With fewer, a pod holds fewer than 512 connections.
+const FILES_MIN: u64 = 1_024;
+const USED_MAX_PERCENT: u64 = 90;
+
+/// The worst first; nothing if all is well.
+#[must_use]
+pub fn of_reports(reports: &[Report]) -> Vec<Finding> {
+    let mut times: Vec<u64> = reports.iter().map(|report| report.now_s).collect();
+    times.sort_unstable();
+    let Some(&now_s) = times.get(times.len() / 2) else {
+        return vec![Kind::NoCluster.found("no pod answers".to_owned())];
+    };
+    let statuses: Vec<&Status> = reports.iter().map(|report| &report.status).collect();
+    let mut found = of_statuses(&statuses, now_s);
+    found.extend(silent(&statuses).into_iter().map(|pod| of_silent(reports, pod)));
+    for (at, report) in reports.iter().enumerate() {
+        found.extend(of_pod(report, now_s));
+        found.extend(reports[at + 1..].iter().filter_map(|other| of_pair(report, other)));
+    }
+    found.extend(of_settings(reports));
+    found.sort();
+    found
+}
+
+fn link(from: &Report, to: u8) -> Option<&LinkStatus> {
+    from.links.iter().find(|link| link.pod == to)
+}
+
+/// The others may know why a pod does not answer.
+fn of_silent(reports: &[Report], pod: u8) -> Finding {
+    let links = || reports.iter().filter_map(|report| link(report, pod));
+    if let Some(why) = links().find_map(|link| link.failure.as_ref()) {
+        return Kind::DiskFailed.found(format!("pod {pod} has stopped itself: {why}"));
+    }
+    let why =
+        links().find_map(|link| link.error.as_ref()).map_or_else(String::new, |why| format!(" at {why}"));
+    Kind::PodSilent.found(format!("pod {pod} does not answer{why}"))
+}
+
+fn of_pod(report: &Report, now_s: u64) -> Vec<Finding> {
+    let pod = format!("pod {}", report.status.pod);
+    let mut found = of_machine(&pod, &report.disk, report.files);
+    let mut add = |kind: Kind, what: String| found.push(kind.found(format!("{pod}: {what}")));
+    if is_nearly_used(report.memory) {
+        add(
+            Kind::Memory,
+            format!("it uses {} of {} MiB of memory", report.memory.used / MIB, report.memory.limit / MIB),
+        );
+    }
+    if let Some(ms) = report.clock_jump_ms {
+        add(Kind::Clock, format!("its clock has jumped by {ms} ms"));
+    }
+    if report.now_s.abs_diff(now_s) > CLOCKS_APART_MAX_S {
+        add(Kind::Clock, format!("its clock differs from the others by {} s", report.now_s.abs_diff(now_s)));
+    }
+    if let Some(why) = &report.token_problem {
+        add(Kind::Tokens, format!("tokens cannot be read: {why}"));
+    }
+    if report.status.aside && !is_slow(&report.disk) {
+        add(Kind::Lagging, "it is much slower than the other pods".to_owned());
+    }
+    found
+}
+
+/// What is wrong with the disk and the file descriptors that `who` has.
+#[must_use]
+pub fn of_machine(who: &str, disk: &Disk, files: Usage) -> Vec<Finding> {
+    let mut found = Vec::new();
+    let mut add = |kind: Kind, what: String| found.push(kind.found(format!("{who}: {what}")));
+    if let Some(free) = disk.free_bytes.filter(|free| *free < FREE_MIN_BYTES.max(disk.data_bytes / 10)) {
+        let how = if free < MIB { "full" } else { "nearly full" };
+        add(Kind::DiskFull, format!("its disk is {how}, {} MiB are free", free / MIB));
+    } else if let Some(error) = &disk.error {
+        add(Kind::DiskFailed, format!("its disk cannot be written: {error}"));
+    }
+    if let Some(us) = disk.sync_us.filter(|_| is_slow(disk)) {
+        add(Kind::DiskSlow, format!("its disk is slow, a sync takes {} ms", us / 1_000));
+    }
+    if is_nearly_used(files) || files.limit < FILES_MIN {
+        add(Kind::Files, format!("only {} files may be open, and {} are", files.limit, files.used));
+    }
+    found
+}
+
+fn is_slow(disk: &Disk) -> bool {
+    disk.sync_us > Some(SYNC_MAX_US)
+}
+
+const fn is_nearly_used(Usage { used, limit }: Usage) -> bool {
+    used.saturating_mul(100) > limit.saturating_mul(USED_MAX_PERCENT)
+}
+
+/// What is wrong between two pods that both answer.
+fn of_pair(one: &Report, other: &Report) -> Option<Finding> {
+    let (a, b) = (one.status.pod, other.status.pod);
+    let (at_a, at_b) = (link(one, b)?, link(other, a)?);
+    // A pod that has just started has heard nothing, and nobody has failed to reach it.
+    let arrives = |sender: &LinkStatus, receiver: &LinkStatus| {
+        receiver.heard_ms_ago.map_or(sender.error.is_none(), |ago| ago < HEARD_WITHIN_MS)
+    };
+    let why = |link: &LinkStatus| link.error.as_ref().map_or_else(String::new, |why| format!(" ({why})"));
+    let one_way = |from, to, link| {
+        Kind::LinkOneWay.found(format!(
+            "nothing from pod {from} reaches pod {to}, though the other way works{}",
+            why(link)
+        ))
+    };
+    match (arrives(at_a, at_b), arrives(at_b, at_a)) {
+        (false, false) => {
+            Some(Kind::LinkCut.found(format!("pods {a} and {b} do not reach each other{}", why(at_a))))
+        }
+        (false, true) => Some(one_way(a, b, at_a)),
+        (true, false) => Some(one_way(b, a, at_b)),
+        (true, true) => {
+            // A round trip has a sync in it.
+            let is_network =
+                |ms: &u64| *ms > ROUND_TRIP_MAX_MS && !is_slow(&one.disk) && !is_slow(&other.disk);
+            let ms = at_a.round_trip_ms.min(at_b.round_trip_ms).filter(is_network)?;
+            Some(
+                Kind::LinkSlow
+                    .found(format!("the link between pods {a} and {b} is slow, a round trip takes {ms} ms")),
+            )
+        }
+    }
+}
+
+fn of_settings(reports: &[Report]) -> Vec<Finding> {
+    let mut keys: BTreeMap<&str, BTreeMap<&str, BTreeSet<u8>>> = BTreeMap::new();
+    for report in reports {
+        for (key, value) in &report.settings {
+            keys.entry(key).or_default().entry(value).or_default().insert(report.status.pod);
+        }
+    }
+    let told = |(value, pods): (&str, BTreeSet<u8>)| {
+        let names: Vec<String> = pods.iter().map(u8::to_string).collect();
+        format!("{value} on {} {}", if pods.len() == 1 { "pod" } else { "pods" }, names.join(", "))
+    };
+    let differing = keys.into_iter().filter(|(_, values)| values.len() > 1).map(|(key, values)| {
+        let values: Vec<String> = values.into_iter().map(told).collect();
+        Kind::Configuration.found(format!("the configuration differs: `{key}` is {}", values.join(", but ")))
+    });
+    differing.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use expect_test::expect;
+    use kassa_contract::status::PlanStatus;
+
+    fn healthy() -> Vec<Report> {
+        let link =
+            |pod| LinkStatus { pod, heard_ms_ago: Some(5), round_trip_ms: Some(1), ..LinkStatus::default() };
+        let report = |pod| Report {
+            status: Status {
+                pod,
+                plan: PlanStatus { pods: 3, ..PlanStatus::default() },
+                ..Status::default()
+            },
+            links: (0..3).map(link).collect(),
+            settings: [("version".to_owned(), "1".to_owned())].into(),
+            files: Usage { used: 50, limit: 4_096 },
+            ..Report::default()
+        };
+        (0..3).map(report).collect()
+    }
+
+    fn slow_link(pods: &mut [Report]) {
+        (pods[0].links[1].round_trip_ms, pods[1].links[0].round_trip_ms) = (Some(300), Some(200));
+    }
+
+    #[test]
+    fn each_fault_gives_one_finding() {
+        assert_eq!(of_reports(&healthy()), []);
+        let faults: [fn(&mut Vec<Report>); 16] = [
+            Vec::clear,
+            |pods| drop(pods.pop()),
+            |pods| pods[1].links[2].failure = pods.pop().map(|_| "no room".to_owned()),
+            |pods| pods[1].disk.free_bytes = Some(100 * MIB),
+            |pods| pods[1].disk.error = Some("read-only".to_owned()),
+            |pods| pods[0].links[2].heard_ms_ago = Some(9_000),
+            |pods| {
+                (pods[0].links[2].heard_ms_ago, pods[2].links[0].heard_ms_ago) = (Some(9_000), Some(9_000))
+            },
+            |pods| slow_link(pods),
+            |pods| {
+                slow_link(pods);
+                (pods[1].disk.sync_us, pods[1].status.aside) = (Some(200_000), true);
+            },
+            |pods| pods[1].status.aside = true,
+            |pods| drop(pods[2].settings.insert("version".to_owned(), "2".to_owned())),
+            |pods| pods[2].token_problem = Some("a.token".to_owned()),
+            |pods| pods[0].files.used = 4_000,
+            |pods| pods[0].memory = Usage { used: 250 * MIB, limit: 256 * MIB },
+            |pods| pods[0].clock_jump_ms = Some(700),
+            |pods| pods[0].now_s = 60,
+        ];
+        let lines = faults.map(|fault| {
+            let mut pods = healthy();
+            fault(&mut pods);
+            let [Finding { kind, what, .. }] = of_reports(&pods).try_into().unwrap();
+            format!("{kind:?}: {what}")
+        });
+        expect![[r#"
+            NoCluster: no pod answers
+            PodSilent: pod 2 does not answer
+            DiskFailed: pod 2 has stopped itself: no room
+            DiskFull: pod 1: its disk is nearly full, 100 MiB are free
+            DiskFailed: pod 1: its disk cannot be written: read-only
+            LinkOneWay: nothing from pod 2 reaches pod 0, though the other way works
+            LinkCut: pods 0 and 2 do not reach each other
+            LinkSlow: the link between pods 0 and 1 is slow, a round trip takes 200 ms
+            DiskSlow: pod 1: its disk is slow, a sync takes 200 ms
+            Lagging: pod 1: it is much slower than the other pods
+            Configuration: the configuration differs: `version` is 1 on pods 0, 1, but 2 on pod 2
+            Tokens: pod 2: tokens cannot be read: a.token
+            Files: pod 0: only 4096 files may be open, and 4000 are
+            Memory: pod 0: it uses 250 of 256 MiB of memory
+            Clock: pod 0: its clock has jumped by 700 ms
+            Clock: pod 0: its clock differs from the others by 60 s"#]]
+        .assert_eq(&lines.join("\n"));
+    }
+}

@@ -1,0 +1,124 @@
+//! What the console shows of a cluster, made of its pods' reports. `console/src/types.ts` has the same types.
+
+use super::findings::{self, Finding};
+use super::report::{Disk, HISTORY_S, Report, Sales, planner, silent};
+use kassa_contract::status::Status;
+use serde::Serialize;
+use std::collections::BTreeMap;
+
+#[derive(Debug, Serialize)]
+pub struct Overview {
+    findings: Vec<Finding>,
+    pods: Vec<Pod>,
+    /// So many pods are to hold data, and so many replicas have yet to move for that.
+    wanted: u8,
+    left_to_move: u16,
+}
+
+#[derive(Debug, Serialize)]
+struct Pod {
+    pod: u8,
+    state: &'static str,
+    /// Of a pod that answers.
+    figures: Option<Figures>,
+}
+
+#[derive(Debug, Serialize)]
+struct Figures {
+    /// The name of each shard, and what the replica here does.
+    shards: Vec<(String, &'static str)>,
+    drained: bool,
+    lag: u64,
+    disk: Disk,
+    memory_bytes: u64,
+}
+
+impl Overview {
+    pub fn new(reports: &[Report]) -> Self {
+        let statuses: Vec<&Status> = reports.iter().map(|report| &report.status).collect();
+        let plan = planner(&statuses).map(|status| status.plan.clone()).unwrap_or_default();
+        let answering = reports.iter().map(|report @ Report { status, .. }| {
+            let is_alone = !status.peers.is_empty() && status.peers.iter().all(|peer| !peer.up);
+            let state = if is_alone { "cut off" } else { status.state(&plan) };
+            Pod { pod: status.pod, state, figures: Some(Figures::new(report)) }
+        });
+        let silent = silent(&statuses).into_iter().map(|pod| {
+            let is_empty =
+                statuses.iter().flat_map(|status| &status.waiting).any(|waiting| waiting.pod == pod);
+            Pod { pod, state: if is_empty { "empty disk" } else { "down" }, figures: None }
+        });
+        let mut pods: Vec<Pod> = answering.chain(silent).collect();
+        pods.sort_by_key(|it| it.pod);
+        let left_to_move = plan.left_to_move.unwrap_or(plan.moving);
+        Self { findings: findings::of_reports(reports), pods, wanted: plan.pods, left_to_move }
+    }
+}
+
+impl Figures {
+    fn new(Report { status, lag, disk, memory, .. }: &Report) -> Self {
+        let shards = status.shards.iter().filter(|shard| shard.module != "cluster").map(|shard| {
+            let role = match shard.leader {
+                Some(leader) if leader == status.pod => "leads",
+                _ if !shard.replicas.contains(&status.pod) => "moves",
+                Some(_) if !shard.behind => "follows",
+                _ => "lags",
+            };
+            (format!("{}/{}", shard.module, shard.shard), role)
+        });
+        Self {
+            shards: shards.collect(),
+            drained: status.drained,
+            lag: *lag,
+            disk: disk.clone(),
+            memory_bytes: memory.used,
+        }
+    }
+}
+
+/// One second of the charts: its time, its checkouts by outcome, and their p50 and p99 in microseconds.
+pub type Point = (u64, [u64; 4], [Option<u64>; 2]);
+
+/// The sales of each second and pod. They stay when their pod dies.
+#[derive(Debug, Default)]
+pub struct History(BTreeMap<(u64, u8), Sales>);
+
+impl History {
+    pub fn add(&mut self, now_s: u64, reports: &[Report]) {
+        for report in reports {
+            self.0.extend(report.sales.iter().map(|(&second, &sales)| ((second, report.status.pod), sales)));
+        }
+        self.0 = self.0.split_off(&(now_s.saturating_sub(HISTORY_S), 0));
+    }
+
+    /// The seconds from `since_s` on in which something was checked out.
+    pub fn points(&self, since_s: u64) -> Vec<Point> {
+        let mut sums: BTreeMap<u64, Sales> = BTreeMap::new();
+        for (&(second, _), sales) in self.0.range((since_s, 0)..) {
+            let sum = sums.entry(second).or_default();
+            sum.outcomes = std::array::from_fn(|at| sum.outcomes[at] + sales.outcomes[at]);
+            sum.took.add(&sales.took);
+        }
+        sums.into_iter()
+            .map(|(second, it)| (second, it.outcomes, [50, 99].map(|p| it.took.percentile(p))))
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_second_counts_once_for_each_pod_until_it_is_too_old() {
+        let report = |pod, sold| {
+            let sales = [(10, Sales { outcomes: [sold, 0, 0, 0], ..Sales::default() })].into();
+            Report { status: Status { pod, ..Status::default() }, sales, ..Report::default() }
+        };
+        let mut history = History::default();
+        history.add(10, &[report(0, 5), report(1, 7)]);
+        history.add(11, &[report(0, 5)]);
+        assert_eq!(history.points(0), [(10, [12, 0, 0, 0], [None, None])]);
+        history.add(11 + HISTORY_S, &[]);
+        assert_eq!(history.points(0), []);
+    }
+}

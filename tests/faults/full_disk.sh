@@ -29,6 +29,10 @@ sells 0
 if grep -q 'not started again' "$work/up"; then fail 'it was given up'; fi
 [ "$(grep -c 'pod 1 ended' "$work/up")" = 1 ] || fail 'it is told more than once'
 tried=$(starts)
+if "$kassa" doctor --data "$data" >"$work/doctor"; then fail 'the doctor finds nothing'; fi
+grep -q 'pod.1: its disk is full' "$work/doctor" || fail "$(cat "$work/doctor")"
+curl -sN --max-time 3 "http://127.0.0.1:$((port + 99))/events" >"$work/console" || true
+grep -qE 'pod 1 has stopped itself[^"]*No space left|pod 1: its disk is full' "$work/console" || fail "$(cat "$work/console")"
 
 rm "$data/pod-1/ballast"
 eventually ready 1

@@ -3,7 +3,9 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking, and these files are nothing else")]
 
+mod access;
 mod disk_full;
+mod doctor;
 mod log;
 mod peers;
 mod pods;
@@ -15,6 +17,7 @@ mod sizes;
 mod slow;
 mod stop;
 mod tls;
+mod traces;
 mod uneven;
 mod versions;
 #[path = "../wait/mod.rs"]

@@ -10,7 +10,7 @@ use std::sync::{Arc, Condvar, Mutex, OnceLock, RwLock};
 
 use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, prlimit};
 
-pub use crate::wait::{PATIENCE, eventually};
+pub use crate::wait::{PATIENCE, eventually, eventually_some};
 
 /// Ports for one cluster of `kassa serve`: those for shops, of the fabric, and for operators.
 const PORTS_EACH: u16 = 16;
@@ -99,6 +99,13 @@ impl Plan {
         command
     }
 
+    /// A command of an operator, who asks this pod.
+    pub fn operate(&self, pod: u16, arguments: &[&str]) -> Command {
+        let mut command = kassa();
+        command.args(arguments).args(["--url", &format!("127.0.0.1:{}", self.operator(pod))]);
+        command
+    }
+
     pub fn start(&self, pod: u16) -> Pod {
         Pod::start(self.command(pod), self.http(pod))
     }
@@ -130,6 +137,12 @@ pub fn kassa() -> Command {
 pub fn told(command: &mut Command) -> (Option<i32>, String) {
     let output = output(command);
     (output.status.code(), String::from_utf8(output.stderr).unwrap())
+}
+
+/// Exit code and standard output.
+pub fn printed(command: &mut Command) -> (Option<i32>, String) {
+    let output = output(command);
+    (output.status.code(), String::from_utf8(output.stdout).unwrap())
 }
 
 /// Held while a process starts, and shared while a test has a store open itself. A new process has the open
@@ -244,16 +257,25 @@ pub fn limit_files(pid: i32, bytes: Option<u64>) {
 
 /// Status and body; `None` if nobody answers.
 pub fn ask(port: u16, method: &str, path: &str) -> Option<(u16, String)> {
+    let (status, _, mut rest) = send(port, &format!("{method} {path}"), "")?;
+    let mut body = String::new();
+    rest.read_to_string(&mut body).ok()?;
+    Some((status, body))
+}
+
+/// Sends a request with more header lines. Gives the status, the head in lower case, and the body to read.
+pub fn send(port: u16, request: &str, headers: &str) -> Option<(u16, String, BufReader<TcpStream>)> {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
     let request = format!(
-        "{method} {path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
+        "{request} HTTP/1.1\r\nHost: localhost\r\n{headers}Content-Length: 0\r\nConnection: close\r\n\r\n"
     );
     stream.write_all(request.as_bytes()).ok()?;
-    let mut text = String::new();
-    stream.read_to_string(&mut text).ok()?;
-    let status = text.get(9..12)?.parse().ok()?;
-    Some((status, text.split_once("\r\n\r\n")?.1.to_owned()))
+    let (mut answer, mut head) = (BufReader::new(stream), String::new());
+    while !head.ends_with("\r\n\r\n") {
+        answer.read_line(&mut head).ok().filter(|read| *read > 0)?;
+    }
+    Some((head.get(9..12)?.parse().ok()?, head.to_lowercase(), answer))
 }
 
 /// The body of an answer that must be 200.

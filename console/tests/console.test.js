@@ -1,0 +1,134 @@
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { after, before, test } from "node:test";
+import { looksRight, openShop, podIs, press, shows } from "./shop.js";
+
+const PORT = 9300;
+let shop, page;
+
+before(async () => {
+  shop = await openShop(PORT);
+  page = await shop.visit();
+});
+after(() => shop.close());
+
+const healthy = () => shows(page, "#verdict-what", "Healthy");
+
+async function lookUp(kind, id) {
+  await page.getByLabel("Kind").selectOption(kind);
+  await page.getByLabel("Id", { exact: true }).fill(id);
+  await press(page, "Look up");
+  await shows(page, "#found h3", id);
+  return page.locator("#found").innerText();
+}
+
+test("a pod is killed by its button, sales go on, it returns, and the books agree", async () => {
+  await healthy();
+  await press(page, "Start customers");
+  await shows(page, "#books", "The books agree");
+  await press(page, "Kill pod 0");
+  await podIs(page, 0, "down");
+  await shows(page, "#verdict-what", "Pod 0 does not answer");
+  const books = await page.locator("#books").innerText();
+  await page.waitForFunction((before) => {
+    const text = (selector) => document.querySelector(selector).textContent;
+    return text("#pods .badge") === "down" && text("#sold") !== "0" && text("#books") !== before;
+  }, books);
+  await looksRight(page, "killed");
+  await healthy();
+  assert.match(await page.locator("#books").innerText(), /^The books agree: [^.]*\.$/);
+});
+
+test("a pod is paused, cut off and slowed down, and each is named", async () => {
+  for (const [button, verdict] of [["Pause", "Pod 1 does not answer"], ["Cut off", "do not reach each other"], ["Slow down", "Pod 1: its disk is slow"]]) {
+    await press(page, `${button} pod 1`);
+    await shows(page, "#verdict-what", verdict);
+    await healthy();
+  }
+  await press(page, "Stop customers");
+  assert.match(await page.locator("#books").innerText(), /^The books agree: [^.]*\.$/);
+});
+
+test("a pod's own console has no faults, and reconnects when its stream breaks or hangs", async () => {
+  const own = await shop.visit(`http://127.0.0.1:${PORT + 102}`);
+  await podIs(own, 1, "ready");
+  assert.equal(await own.getByRole("button", { name: /Kill|customers/ }).count(), 0);
+  for (const fault of ["Kill", "Pause"]) {
+    await press(page, `${fault} pod 2`);
+    await shows(own, "#connection", "reconnecting");
+    await shows(own, "#verdict-what", "Healthy");
+  }
+  await own.close();
+});
+
+test("ids are shown as text, and amounts with all their digits", async () => {
+  const send = (path) => fetch(`http://127.0.0.1:${PORT}/${path}`, { method: "POST" });
+  const post = async (path) => (await send(path)).json();
+  const hostile = "<script>throw 1<script><img src=x onerror=alert(1)>";
+  const { order_id: odd } = await post(`orders/create/${encodeURIComponent(hostile)}`);
+  assert.ok((await lookUp("order", odd)).includes(`created for user ${hostile}`));
+  assert.ok((await lookUp("user", hostile)).includes(`There is no user "${hostile}"`));
+  assert.equal(await page.locator("main script, main img").count(), 0);
+
+  const [{ user_id }, { item_id }] = [await post("payment/create_user"), await post("stock/item/create/2.000000000000000001")];
+  const { order_id } = await post(`orders/create/${user_id}`);
+  for (const path of [`payment/add_funds/${user_id}/10`, `stock/add/${item_id}/5`, `orders/addItem/${order_id}/${item_id}/2`]) await post(path);
+  const request = (await send(`orders/checkout/${order_id}`)).headers.get("kassa-request-id");
+  assert.match(await lookUp("request", request), /proposes the charge/);
+  assert.match(await lookUp("user", user_id), /5\.999999999999999998.*payment\/\d+.*create\nadd 10\ncharge 4\.000000000000000002/s);
+  assert.match(await lookUp("item", item_id), /Stock\n3.*stock\/\d+.*add 5\nreserve 2/s);
+  assert.match(await lookUp("order", order_id), /Paid\nyes.*\(leads\).*checked out for 4\.000000000000000002/s);
+});
+
+test("it is accessible in light and dark, narrow and wide", async () => {
+  for (const colorScheme of ["dark", "light"]) {
+    for (const width of [390, 1920, 1280]) {
+      await page.emulateMedia({ colorScheme });
+      await page.setViewportSize({ width, height: 900 });
+      await looksRight(page, `${colorScheme}-${width}`);
+    }
+  }
+});
+
+test("leaders move off a pod by the keyboard alone, after one confirmation", async () => {
+  const posts = [];
+  page.on("request", (request) => request.method() === "POST" && posts.push(request.url()));
+  await page.reload();
+  await healthy();
+  for (let tabs = 0; (await page.evaluate(() => document.activeElement.textContent)) !== "Move leaders off pod 0"; tabs++) {
+    assert.ok(tabs < 30, "Tab reaches the button");
+    await page.keyboard.press("Tab");
+  }
+  await page.keyboard.press("Enter");
+  await looksRight(page, "confirm");
+  await page.keyboard.press("Escape");
+  await page.evaluate(() => new Promise(requestAnimationFrame));
+  for (const key of ["Enter", "Tab", "Enter"]) await page.keyboard.press(key);
+  await podIs(page, 0, "drained");
+  await shows(page, '[aria-label="Pod 0"] dd', /^0 of 48$/);
+  assert.deepEqual(posts, [`${shop.url}/drain/0`]);
+  await press(page, "Bring leaders back pod 0");
+  await press(page, "Confirm");
+  await podIs(page, 0, "ready");
+});
+
+test("a lost disk is replaced", async () => {
+  await press(page, "Kill pod 1");
+  await podIs(page, 1, "down");
+  rmSync(`${shop.data}/pod-1`, { recursive: true });
+  await press(page, "Replace disk pod 1");
+  await press(page, "Confirm");
+  await healthy();
+});
+
+test("the cluster grows, and a size that is impossible is refused with the reason", async () => {
+  for (const [pods, selector, text] of [["2", "#notice", "2 pods are too few"], ["5", "#moves", "The data moves to 5 pods"]]) {
+    await page.getByLabel("Number of pods").fill(pods);
+    await press(page, "Change");
+    await press(page, "Confirm");
+    await shows(page, selector, text);
+  }
+  await looksRight(page, "growing");
+  await page.locator("#moves").waitFor({ state: "hidden" });
+  await podIs(page, 4, "ready");
+});

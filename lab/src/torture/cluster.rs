@@ -370,7 +370,7 @@ impl Cluster {
             return disk::forget_copy(&directory);
         }
         // One that has not taken part since its data was copied has forgotten nothing.
-        let has_gone_on = finds_old && is_ready(&self.pods[usize::from(pod)]).await.is_ok();
+        let has_gone_on = finds_old && disk::goes_on(&self.operators[usize::from(pod)]).await;
         self.note(process.end(Signal::KILL).await);
         if has_gone_on {
             self.note(disk::find_old(&directory, &process.spec).await);

@@ -2,8 +2,10 @@
 
 use crate::children::{self, Spec};
 use crate::http::Target;
+use crate::status;
 use anyhow::Context;
 use kassa_contract::exit::REFUSED;
+use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -19,6 +21,10 @@ const AGAIN_AFTER: Duration = Duration::from_millis(300);
 pub const REFILLED_WITHIN: Duration = Duration::from_secs(180);
 /// The others may have just started themselves.
 const REFUSED_WITHIN: Duration = Duration::from_secs(20);
+const GOES_ON_WITHIN: Duration = Duration::from_secs(2);
+const LOOK_EVERY: Duration = Duration::from_millis(20);
+/// Different counts of syncs. The first may be old, so only the step from the second to the third proves a new sync.
+const COUNTS_SEEN: usize = 3;
 
 /// Gives a pod that is down another directory, or an empty one. What it said stays.
 fn exchange(directory: &Path, other: Option<&Path>) -> std::io::Result<()> {
@@ -75,6 +81,17 @@ pub fn back_up(directory: &Path) -> Result<(), String> {
     // A file may be gone before it is copied.
     let _ = copy.arg("-r").args([directory, &aside]).stderr(Stdio::null()).status();
     if aside.is_dir() { Ok(()) } else { Err(format!("{} cannot be copied", directory.display())) }
+}
+
+/// Whether a pod is ready, and is seen to sync from now on. Else a copy of its data may have all that it ever acknowledged: no
+/// client sends while the copy is made.
+pub async fn goes_on(operators: &Target) -> bool {
+    let (until, mut counts) = (Instant::now() + GOES_ON_WITHIN, BTreeSet::new());
+    while counts.len() < COUNTS_SEEN && Instant::now() < until && is_ready(operators).await.is_ok() {
+        counts.extend(status::of(operators).await.map(|status| status.cost.fsyncs));
+        tokio::time::sleep(LOOK_EVERY).await;
+    }
+    counts.len() == COUNTS_SEEN
 }
 
 /// Starts a pod on the copy of its data. It has to refuse that.

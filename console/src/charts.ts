@@ -56,18 +56,21 @@ function shadeTroubles(plot: uPlot) {
   ctx.restore();
 }
 
-const outcomes = chart("outcomes", [["sold", "green"], ["out of stock", "amber"], ["no credit", "violet"], ["other", "grey"]], {
+const outcomes = chart("outcomes", [["sold", "green"], ["out of stock", "amber"], ["no credit", "violet"], ["other refusal", "grey"], ["429 or 5xx", "red"]], {
   range: (_, __, most) => [0, Math.max(most ?? 0, 8) * 1.25],
 });
 // Logarithmic, or one stalled request would flatten all else.
 const times = chart("times", [["p50", "blue"], ["p99", "violet"]], { distr: 3, range: () => [0.5, 10_000] });
+
+/** An outcome that never came has no line. */
+const unlessZero = (counts: number[]) => (counts.some(Boolean) ? counts : counts.map(() => null));
 
 function draw() {
   const length = Number(range.value);
   const seconds = Array.from({ length }, (_, at) => now - length + 1 + at);
   const outcome = (kind: number) => seconds.map((second) => points.get(second)?.[1][kind] ?? 0);
   const time = (kind: number) => seconds.map((second) => (points.get(second)?.[2][kind] ?? 0) / 1000 || null);
-  outcomes.setData([seconds, ...[0, 1, 2, 3].map(outcome)]);
+  outcomes.setData([seconds, ...[0, 1, 2, 3, 4].map(outcome).map(unlessZero)]);
   times.setData([seconds, time(0), time(1)]);
   for (const [id, values] of [["sold", outcome(0)], ["p50", time(0)], ["p99", time(1)]] as const) {
     const last = values.at(-1);

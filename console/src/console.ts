@@ -8,13 +8,12 @@ import { follow, post } from "./server";
 import type { Overview, Trial } from "./types";
 
 /** With these, some customers cannot buy. */
-const GRAVE = ["no_cluster", "no_leader"];
+const GRAVE = ["no_cluster", "minority", "no_leader"];
 
 function showVerdict(tone: string, what: string, advice: string) {
   byId("verdict").className = `card ${tone}`;
   say(byId("verdict-what"), sentence(what));
   say(byId("verdict-advice"), sentence(advice));
-  document.title = `kassa: ${what}`;
 }
 
 function showFindings({ findings: [worst, ...others], pods }: Overview) {
@@ -57,7 +56,8 @@ follow(
     showPods(overview, trial);
     if (trial) showTrial(trial);
     const ill = overview.pods.find(({ state }) => ["down", "cut off", "slow"].includes(state));
-    advance(now_s, ill && `pod ${ill.pod} ${ill.state}`);
+    // A pod whose clock is behind has not told the last second yet.
+    advance(now_s - 1, ill && `pod ${ill.pod} ${ill.state}`);
   },
   () => {
     showConnection(false);

@@ -47,8 +47,10 @@ export async function confirmAndPost(question: string, consequence: string, path
 /** Follows the server-sent events for ever. EventSource cannot send a token, so this reads them itself. */
 export async function follow(onUpdate: (update: Update) => void, onBroken: () => void) {
   for (;;) {
+    // A browser opens only six connections to one port. So a hidden tab gives its own back.
+    while (document.hidden) await new Promise((resolve) => document.addEventListener("visibilitychange", resolve, { once: true }));
     // The server ends each stream after a minute. One that ends at once is broken.
-    if ((await readStream(onUpdate).catch(() => 0)) > 2) continue;
+    if ((await readStream(onUpdate).catch(() => 0)) > 2 || document.hidden) continue;
     onBroken();
     await new Promise((resolve) => setTimeout(resolve, RECONNECT_MS));
   }
@@ -61,7 +63,7 @@ async function readStream(onUpdate: (update: Update) => void) {
   let [watchdog, rest, events] = [watch(), "", 0];
   const { body } = await request("events", { signal: stream.signal });
   const reader = body!.pipeThrough(new TextDecoderStream()).getReader();
-  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+  for (let chunk = await reader.read(); !chunk.done && !document.hidden; chunk = await reader.read()) {
     clearTimeout(watchdog);
     watchdog = watch();
     const parts = (rest + chunk.value).split("\n\n");
@@ -69,5 +71,6 @@ async function readStream(onUpdate: (update: Update) => void) {
     parts.forEach((part) => onUpdate(JSON.parse(part.slice("data:".length))));
     events += parts.length;
   }
+  stream.abort();
   return events;
 }

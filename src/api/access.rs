@@ -76,6 +76,8 @@ pub struct Grants {
     pub by_name: BTreeMap<String, Grant>,
     /// Why a file does not count.
     pub problem: Option<String>,
+    /// Names whose files are there, and could not be read.
+    unread: Vec<String>,
 }
 
 impl Grants {
@@ -96,7 +98,12 @@ impl Grants {
                 Ok(Err(_)) => {
                     "it must have `rights` and `sha256`, as `kassa token new` writes them".to_owned()
                 }
-                Err(error) => error.to_string(),
+                // It was revoked just now.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                Err(error) => {
+                    grants.unread.push(name.to_string_lossy().into_owned());
+                    error.to_string()
+                }
             };
             grants.problem = Some(format!("{}: {why}", file.display()));
         }
@@ -178,17 +185,21 @@ impl Gate {
 }
 
 impl Lock {
-    /// A directory that is gone revokes all tokens. One that cannot be listed just now revokes none.
+    /// A directory that is gone revokes all tokens. What cannot be read just now stays as it was.
     fn read_again(&self) {
         let old = self.grants.read().clone();
-        let new = Grants::read(&self.dir).unwrap_or_else(|error| Grants {
+        let mut new = Grants::read(&self.dir).unwrap_or_else(|error| Grants {
             by_name: if error.kind() == io::ErrorKind::NotFound {
                 BTreeMap::new()
             } else {
                 old.by_name.clone()
             },
             problem: Some(format!("{}: {error}", self.dir.display())),
+            unread: Vec::new(),
         });
+        new.by_name.extend(
+            new.unread.iter().filter_map(|name| Some((name.clone(), old.by_name.get(name)?.clone()))),
+        );
         if new != old {
             info!(names = ?new.by_name.keys(), "the tokens have changed");
             new.problem.iter().for_each(|problem| warn!("tokens cannot be read: {problem}"));
@@ -247,6 +258,9 @@ mod tests {
         assert_eq!(after_reading(), (false, true));
         let problem = Gate::locked(dir.path()).unwrap_err();
         assert!(problem.contains("a.token") && !problem.contains("kassa_"), "{problem}");
+        fs::remove_file(dir.path().join("b.token")).unwrap();
+        fs::create_dir(dir.path().join("b.token")).unwrap();
+        assert_eq!(after_reading(), (false, true), "an error of reading revokes nothing");
         drop(dir);
         assert_eq!(after_reading(), (false, false));
         assert!(!admits(&gate, &[]));

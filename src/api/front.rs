@@ -1,5 +1,6 @@
 //! The shops' port: the contract's routes, and what holds for every request.
 
+use super::access::Right;
 use super::contract::contract;
 use super::noted::Begun;
 use super::problem::{Code, Problem};
@@ -55,7 +56,9 @@ impl Front {
     where
         B: HttpBody<Data: Buf, Error: std::error::Error> + Unpin,
     {
-        let begun = Begun::new(request.method(), request.uri(), request.headers());
+        // Strangers must not push out the traces of customers.
+        let is_known = self.shop.gate.check(request.headers(), Right::Shop).is_ok();
+        let begun = is_known.then(|| Begun::new(request.method(), request.uri(), request.headers()));
         let id = key::identify(request.headers_mut());
         let key = key::of_headers(request.headers());
         if !request.headers().contains_key(key::HEADER) {
@@ -78,7 +81,9 @@ impl Front {
             }
             Err(problem) => self.shop.refuse(problem),
         };
-        self.shop.notes.answered(begun, &id, response.status());
+        if let Some(begun) = begun {
+            self.shop.notes.answered(begun, &id, response.status());
+        }
         response.headers_mut().insert(key::HEADER, key);
         response.headers_mut().insert(key::ID_HEADER, id);
         if self.shop.handle.is_stopping() {

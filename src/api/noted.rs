@@ -28,6 +28,24 @@ pub struct Noted {
     pub parent: Option<Parent>,
 }
 
+impl Noted {
+    /// Whether it was slow, or has failed.
+    #[must_use]
+    pub fn is_bad(&self) -> bool {
+        is_bad(Duration::from_micros(self.took_us), self.status)
+    }
+}
+
+fn is_bad(took: Duration, status: u16) -> bool {
+    took >= SLOW || is_failure(status)
+}
+
+/// Whether an answer says that kassa could not do what was asked.
+#[must_use]
+pub const fn is_failure(status: u16) -> bool {
+    matches!(status, 429 | 500..)
+}
+
 /// The client's span (W3C Trace Context).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parent {
@@ -85,10 +103,8 @@ impl Notes {
         status: StatusCode,
     ) {
         let took = at.elapsed();
-        let is_bad = took >= SLOW || status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS;
-        // Strangers must not push out the traces of customers.
-        let is_operation = || status != StatusCode::UNAUTHORIZED && !health::PATHS.contains(&uri.path());
-        if !(is_bad || parent.is_some_and(|parent| parent.sampled)) || !is_operation() {
+        let is_bad = is_bad(took, status.as_u16());
+        if !(is_bad || parent.is_some_and(|parent| parent.sampled)) || health::PATHS.contains(&uri.path()) {
             return;
         }
         let mut waiting = self.0.lock();
@@ -144,7 +160,6 @@ mod tests {
         };
         note("/slow?secret", SLOW, StatusCode::OK);
         note("/readyz", SLOW, StatusCode::SERVICE_UNAVAILABLE);
-        note("/stranger", SLOW, StatusCode::UNAUTHORIZED);
         (0..2 * WAITING_MAX).for_each(|_| note("/failed", Duration::ZERO, StatusCode::GATEWAY_TIMEOUT));
         let noted = notes.take();
         assert_eq!((&*noted[0].path, &*noted[1].path, noted.len()), ("/slow", "/failed", WAITING_MAX));

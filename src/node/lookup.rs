@@ -13,8 +13,8 @@ use kassa_protocols::ids::TxnId;
 use kassa_protocols::paxos::Body;
 use serde::{Deserialize, Serialize};
 
-/// So many entries are decoded, while customers wait.
-const ENTRIES_MAX: usize = 2_000;
+/// So much of the log is decoded, while customers wait.
+const LOG_BYTES_MAX: usize = 128 << 10;
 /// So many of the latest events are told.
 const EVENTS_MAX: usize = 50;
 
@@ -75,7 +75,12 @@ impl<M: Machine, T> Group<M, T> {
     /// What `tell` says of the latest commands.
     fn latest(&self, tell: impl FnMut(M::Command) -> Option<String>) -> Vec<String> {
         let entries = self.replica.history();
-        let commands = entries.range(entries.len().saturating_sub(ENTRIES_MAX)..).flat_map(|entry| {
+        let mut bytes = 0;
+        let too_old = entries.iter().rposition(|entry| {
+            bytes += entry.weight_bytes();
+            bytes > LOG_BYTES_MAX
+        });
+        let commands = entries.range(too_old.map_or(0, |at| at + 1)..).flat_map(|entry| {
             let Body::Commands(commands) = &entry.body else { return Vec::new() };
             decode(commands)
         });

@@ -228,11 +228,13 @@ impl Node {
 
     /// This pod holds the shard no more, or is to hold it anew.
     fn drop_shard(&mut self, now: Time, shard: Shard) {
-        match shard.module {
-            Module::Stock => drop(self.stock.remove(&shard.no)),
-            Module::Payment | Module::Order => drop(self.payment.remove(&shard.no)),
-            Module::Cluster => {}
-        }
+        let counts = match shard.module {
+            Module::Stock => self.stock.remove(&shard.no).map(|it| it.group.out.counts),
+            Module::Payment | Module::Order => self.payment.remove(&shard.no).map(|it| it.group.out.counts),
+            Module::Cluster => None,
+        };
+        // The pod's counters never fall, and the cluster group always stays.
+        self.cluster.group.out.counts.add(&counts.unwrap_or_default());
         self.out.forget_logs(shard);
         self.copies.arriving.remove(&shard);
         self.behind.remove(&shard);

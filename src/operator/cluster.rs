@@ -8,6 +8,7 @@ use super::trace::{Marked, Trace, steps_of};
 use super::vitals::Vitals;
 use crate::api::key::hash_id;
 use crate::api::noted::Noted;
+use crate::node::Node;
 use crate::node::lookup::{Entity, Located};
 use crate::runtime::clock::wall_us;
 use crate::runtime::handle::Event;
@@ -25,10 +26,11 @@ use std::time::Duration;
 
 /// For this pod's own event loop.
 const OWN_WAIT: Duration = Duration::from_millis(1_200);
+const INSPECT_PAUSE: Duration = Duration::from_millis(10);
 const GATHER_EVERY: Duration = Duration::from_millis(250);
 /// nginx may have asked another pod for so long before it asked this one.
 const EARLIER_US: u64 = 2_500_000;
-/// A pod keeps so many traces, and lists so many of the latest.
+/// A pod keeps so many traces of either kind, and lists so many of the latest.
 const KEPT_MAX: usize = 1_024;
 const LISTED_MAX: usize = 20;
 /// A pod tells so many marks at a time, the latest ones.
@@ -48,12 +50,20 @@ pub struct Cluster {
     pub sources: Sources,
     pub vitals: Vitals,
     peers: Peers,
-    kept: Mutex<VecDeque<Trace>>,
+    /// Those that clients asked for, and those of slow or failed requests: the first must not push out the second.
+    kept: Mutex<[VecDeque<Trace>; 2]>,
+    inspecting: tokio::sync::Mutex<()>,
 }
 
 impl Cluster {
     pub fn new(me: PodId, sources: Sources, vitals: Vitals) -> Self {
-        Self { peers: Peers::new(me, sources.handle.clone()), sources, vitals, kept: Mutex::default() }
+        Self {
+            peers: Peers::new(me, sources.handle.clone()),
+            sources,
+            vitals,
+            kept: Mutex::default(),
+            inspecting: tokio::sync::Mutex::default(),
+        }
     }
 
     /// All its work in the background, for ever.
@@ -73,13 +83,23 @@ impl Cluster {
         }
     }
 
+    /// One at a time and with a pause, so that no number of operators keeps the event loop from customers.
+    async fn inspect<R: Send + 'static>(
+        &self,
+        look: impl FnOnce(&mut Node, Time) -> R + Send + Sync + 'static,
+    ) -> Option<R> {
+        let _turn = self.inspecting.lock().await;
+        tokio::time::sleep(INSPECT_PAUSE).await;
+        self.sources.handle.inspect(look).await
+    }
+
     async fn answer(&self, question: Question) -> Option<Json> {
         let handle = &self.sources.handle;
         Some(match question {
             Question::Report { seconds } => json(&self.vitals.report(seconds)),
-            Question::Locate(entity) => json(&handle.inspect(move |node, _| node.locate(&entity)).await?),
+            Question::Locate(entity) => json(&self.inspect(move |node, _| node.locate(&entity)).await?),
             Question::Marks { subjects, within_us } => {
-                let marks = handle
+                let marks = self
                     .inspect(move |node, now| {
                         node.trail().find(subjects, Time(now.0.saturating_sub(within_us)))
                     })
@@ -88,17 +108,11 @@ impl Cluster {
                 let latest = marks.iter().skip(marks.len().saturating_sub(MARKS_MAX));
                 json(&latest.map(|&mark| Marked::new(self.peers.me, start_us, mark)).collect::<Vec<_>>())
             }
-            Question::Trace(id) => json(&self.kept.lock().iter().rfind(|trace| trace.is(&id))),
-            Question::Traced => json(
-                &self
-                    .kept
-                    .lock()
-                    .iter()
-                    .rev()
-                    .take(LISTED_MAX)
-                    .map(|trace| &trace.request)
-                    .collect::<Vec<_>>(),
-            ),
+            Question::Trace(id) => json(&self.kept.lock().iter().flatten().rfind(|trace| trace.is(&id))),
+            Question::Traced => {
+                let [_, bad] = &*self.kept.lock();
+                json(&bad.iter().rev().take(LISTED_MAX).map(|trace| &trace.request).collect::<Vec<_>>())
+            }
             Question::Drain(drained) => json(&handle.tell(Event::Drain(drained))),
         })
     }
@@ -190,9 +204,13 @@ impl Cluster {
                 room.send(traces.clone());
             }
             let mut kept = self.kept.lock();
-            kept.extend(traces);
-            let too_many = kept.len().saturating_sub(KEPT_MAX);
-            kept.drain(..too_many);
+            for trace in traces {
+                let ring = &mut kept[usize::from(trace.request.as_ref().is_some_and(Noted::is_bad))];
+                if ring.len() == KEPT_MAX {
+                    ring.pop_front();
+                }
+                ring.push_back(trace);
+            }
         }
     }
 }

@@ -14,6 +14,7 @@ use futures_util::stream;
 use hyper::header::CONTENT_TYPE;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::future::Future;
 use std::sync::Arc;
@@ -71,6 +72,8 @@ fn event(data: &Value) -> Bytes {
 
 impl Feed {
     async fn run(self: Arc<Self>, source: Arc<impl Source>) {
+        // By pod: when its whole history was last known.
+        let mut known: BTreeMap<u8, u64> = BTreeMap::new();
         let mut known_until = 0;
         loop {
             while self.events.is_closed() {
@@ -86,6 +89,13 @@ impl Feed {
                 &json!({"now_s": now_s, "overview": overview, "trial": trial, "points": points}),
             ));
             known_until = now_s;
+            for report in &reports {
+                let until = known.entry(report.status.pod).or_default();
+                if seconds == HISTORY_S || *until + seconds >= now_s {
+                    *until = now_s;
+                }
+                known_until = known_until.min(*until);
+            }
             sleep(Duration::from_micros(1_000_000 + ASK_AT_US - wall_us() % 1_000_000)).await;
         }
     }

@@ -65,6 +65,13 @@ impl Guard {
         if FILES.iter().any(|(file, ..)| *file == path) {
             return Ok(());
         }
+        // A picture on a foreign page is fetched without `Origin`.
+        if headers.get("sec-fetch-site").is_some_and(|site| site == "cross-site" || site == "same-site") {
+            return Err(Problem::new(
+                Code::Forbidden,
+                "another site has led here: type the address into the browser",
+            ));
+        }
         self.gate.check(headers, if request.method().is_safe() { Right::Read } else { Right::Operate })
     }
 

@@ -76,7 +76,7 @@ impl Figures {
 }
 
 /// One second of the charts: its time, its checkouts by outcome, and their p50 and p99 in microseconds.
-pub type Point = (u64, [u64; 4], [Option<u64>; 2]);
+pub type Point = (u64, [u64; 5], [Option<u64>; 2]);
 
 /// The sales of each second and pod. They stay when their pod dies.
 #[derive(Debug, Default)]
@@ -111,13 +111,13 @@ mod tests {
     #[test]
     fn a_second_counts_once_for_each_pod_until_it_is_too_old() {
         let report = |pod, sold| {
-            let sales = [(10, Sales { outcomes: [sold, 0, 0, 0], ..Sales::default() })].into();
+            let sales = [(10, Sales { outcomes: [sold, 0, 0, 0, 0], ..Sales::default() })].into();
             Report { status: Status { pod, ..Status::default() }, sales, ..Report::default() }
         };
         let mut history = History::default();
         history.add(10, &[report(0, 5), report(1, 7)]);
         history.add(11, &[report(0, 5)]);
-        assert_eq!(history.points(0), [(10, [12, 0, 0, 0], [None, None])]);
+        assert_eq!(history.points(0), [(10, [12, 0, 0, 0, 0], [None, None])]);
         history.add(11 + HISTORY_S, &[]);
         assert_eq!(history.points(0), []);
     }

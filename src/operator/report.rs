@@ -47,8 +47,9 @@ pub struct Disk {
 /// The checkouts of one second.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sales {
-    /// Sold, out of stock, too little credit, and all else.
-    pub outcomes: [u64; 4],
+    /// Sold, out of stock, too little credit, and refused for another reason, as their coordinators count them. Then
+    /// answers of 429 and 5xx, of which nginx may have repeated some at another pod.
+    pub outcomes: [u64; 5],
     pub took: Histogram,
 }
 

@@ -3,6 +3,7 @@
 use super::metrics::Sources;
 use super::process;
 use super::report::{Disk, HISTORY_S, Report, Sales, Usage};
+use crate::api::noted::is_failure;
 use crate::runtime::clock::{span, wall_us};
 use crate::runtime::faults::SlowDisk;
 use parking_lot::Mutex;
@@ -13,6 +14,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use xxhash_rust::xxh3::xxh3_64;
 
+const CHECKOUT: &str = "/orders/checkout";
 const SECOND_US: u64 = 1_000_000;
 /// Two clocks that part by so much within a second: one has jumped.
 const JUMP_MIN_US: u64 = 500_000;
@@ -85,12 +87,12 @@ impl Vitals {
     fn total(&self) -> Sales {
         let figures = self.sources.handle.board().newest();
         let it = figures.map(|(_, figures)| figures.node.counts.checkouts).unwrap_or_default();
-        let took =
-            self.sources.shop.tally().read().durations.get("/orders/checkout").copied().unwrap_or_default();
-        Sales {
-            outcomes: [it.committed, it.out_of_stock, it.insufficient_credit, it.refused + it.given_up],
-            took,
-        }
+        let http = self.sources.shop.tally().read();
+        let failed =
+            http.requests.iter().filter(|((route, status), _)| *route == CHECKOUT && is_failure(*status));
+        let failed = failed.map(|(_, count)| count).sum();
+        let took = http.durations.get(CHECKOUT).copied().unwrap_or_default();
+        Sales { outcomes: [it.committed, it.out_of_stock, it.insufficient_credit, it.refused, failed], took }
     }
 
     /// With the sales of the last `seconds`. `None` before the event loop runs.

@@ -106,6 +106,8 @@ fn every_route_asks_for_its_right() {
         ACTS.iter().for_each(|path| check(port, &format!("POST {path}"), &tokens, &["operate"]));
         let foreign = bearer(&tokens["operate"]) + "Origin: http://evil.example\r\n";
         assert_eq!(status(port, "POST /scale/1", &foreign), Some(403));
+        let picture = bearer(&tokens["read"]) + "Sec-Fetch-Site: cross-site\r\n";
+        assert_eq!(status(port, "GET /status", &picture), Some(403));
     }
     for request in ["POST /try/kill/9", "POST /try/customers/start", "POST /try/customers/stop"] {
         check(console, request, &tokens, &["operate"]);

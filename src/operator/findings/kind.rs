@@ -31,6 +31,8 @@ macro_rules! kinds {
 kinds! {
     NoCluster: "Nothing is known of the cluster. Nobody may be able to buy.",
         "Start the pods, or read the end of their logs.";
+    Minority: "Either the others are down, and sales stand still. Or the pod that was asked is cut off or hangs, and cannot see them.",
+        "Ask another pod before you believe the other findings. Start the pods that are down.";
     NoLeader: "These shards lack a majority of their replicas, or are electing a leader just now.",
         "If it stays, start the pods that are down, or repair their links.";
     DiskFailed: "A pod stops itself when it cannot write. The others sell on while they are a majority.",

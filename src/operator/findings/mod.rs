@@ -34,7 +34,15 @@ pub fn of_reports(reports: &[Report]) -> Vec<Finding> {
     };
     let statuses: Vec<&Status> = reports.iter().map(|report| &report.status).collect();
     let mut found = of_statuses(&statuses, now_s);
-    found.extend(silent(&statuses).into_iter().map(|pod| of_silent(reports, pod)));
+    let silent = silent(&statuses);
+    if silent.len() >= reports.len() {
+        found.push(Kind::Minority.found(format!(
+            "{} of {} pods do not answer",
+            silent.len(),
+            silent.len() + reports.len()
+        )));
+    }
+    found.extend(silent.into_iter().map(|pod| of_silent(reports, pod)));
     for (at, report) in reports.iter().enumerate() {
         found.extend(of_pod(report, now_s));
         found.extend(reports[at + 1..].iter().filter_map(|other| of_pair(report, other)));
@@ -194,6 +202,7 @@ mod tests {
     #[test]
     fn each_fault_gives_one_finding() {
         assert_eq!(of_reports(&healthy()), []);
+        assert_eq!(of_reports(&healthy()[..1])[0].what, "2 of 3 pods do not answer");
         let faults: [fn(&mut Vec<Report>); 16] = [
             Vec::clear,
             |pods| drop(pods.pop()),

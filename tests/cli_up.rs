@@ -185,6 +185,15 @@ fn a_cluster_sells_and_goes_down_whole() {
             [0, 1, 2].map(Some)
         );
         assert!(up.lines.iter().any(|line| line.contains(pods[2]["url"].as_str().expect("a URL"))));
+        let bench = kassa()
+            .args(["bench", "--json", "--overwrite", "--seconds=1", "--clients=4", "--data", data])
+            .output();
+        let report: serde_json::Value =
+            serde_json::from_slice(&bench.expect("it runs").stdout).expect("JSON");
+        for part in ["/cost/cpu_us/pod 0 event loop", "/cost/counts/fsyncs", "/cost/counts/filtered_lookups"]
+        {
+            assert!(report.pointer(part).and_then(serde_json::Value::as_f64) > Some(0.0), "{part}");
+        }
         // Operators' paths are on no port of shops.
         for port in [up.shop().port(), up.http_port] {
             for (method, path) in [("GET", "/status"), ("POST", "/replace/1"), ("GET", "/metrics")] {

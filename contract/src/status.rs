@@ -147,6 +147,7 @@ pub struct Locks {
 
 /// What a pod has sent and written since it started; what it says to itself is not in it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Cost {
     /// Frames to other pods, each of one round's messages to one of them.
     pub frames: u64,
@@ -156,6 +157,15 @@ pub struct Cost {
     pub fsyncs: u64,
     /// What was handed to the stores, log records and tables, keys included; the stores add their own to it.
     pub written_bytes: u64,
+    /// Turns of the event loop.
+    pub rounds: u64,
+    /// Records that checkpoints wrote or deleted.
+    pub table_writes: u64,
+    /// Records that were not in memory: those that a store's filter knew to be absent; those that were looked up in its tables;
+    /// and how many of these were not there.
+    pub filtered_lookups: u64,
+    pub table_lookups: u64,
+    pub empty_table_lookups: u64,
 }
 
 /// A pod whose disk took the place of a lost one.

@@ -13,7 +13,7 @@ use super::persist::Writer;
 use super::recovered::Recovered;
 use crate::fabric::{self, Admitted, Links, hello as refusal};
 use crate::failpoint::{self, hit};
-use crate::node::{ClientId, Commit, Input, Message, Node, Replace, Round, Waiting};
+use crate::node::{ClientId, Input, Message, Node, Replace, Round, Waiting};
 use crossbeam_channel::{Receiver, RecvTimeoutError};
 use kassa_contract::exit;
 use kassa_contract::request::{Answer, Outcome, Refusal, Request};
@@ -83,7 +83,7 @@ impl Recovered {
             own_frames: VecDeque::new(),
             news,
             look_at: Time(0),
-            forced: Forced::default(),
+            rounds: 0,
             leaving: None,
             busy: Duration::ZERO,
             failures: BTreeMap::new(),
@@ -128,28 +128,12 @@ struct EventLoop {
     own_frames: VecDeque<Vec<Message>>,
     news: News,
     look_at: Time,
-    forced: Forced,
+    rounds: u64,
     /// Who waits until this pod has handed over what it leads.
     leaving: Option<oneshot::Sender<()>>,
     busy: Duration,
     /// When and why other pods have stopped themselves.
     failures: BTreeMap<PodId, (Instant, String)>,
-}
-
-/// What was made durable since the pod started.
-#[derive(Clone, Copy, Debug, Default)]
-struct Forced {
-    fsyncs: u64,
-    bytes: u64,
-}
-
-impl Forced {
-    fn count(&mut self, commit: &Commit) {
-        self.fsyncs += u64::from(commit.sync) + commit.tables.len() as u64;
-        let changes = commit.tables.iter().flat_map(|(_, changes)| changes);
-        let bytes = changes.map(|(_, (key, value))| key.len() + value.as_ref().map_or(0, |v| v.len()));
-        self.bytes += (commit.record.len() + bytes.sum::<usize>()) as u64;
-    }
 }
 
 impl EventLoop {
@@ -181,6 +165,7 @@ impl EventLoop {
                 let _ = self.leaving.take().map(|done| done.send(()));
             }
             self.look(now);
+            self.rounds += 1;
             self.busy += began.elapsed();
         }
         self.handle.readiness().close("this pod is stopping");
@@ -353,11 +338,10 @@ impl EventLoop {
         hit_if(answers, "replies.after");
         let copied = failpoint::ENABLED && late.iter().flat_map(|(_, messages)| messages).any(ends_a_part);
         hit_if(copied, "copy.before-switch");
-        if let Some(commit) = commit {
-            self.forced.count(&commit);
-            if let Err(error) = self.writer.persist(&commit) {
-                self.fail(&error.to_string());
-            }
+        if let Some(commit) = commit
+            && let Err(error) = self.writer.persist(&commit)
+        {
+            self.fail(&error.to_string());
         }
         hit_if(copied, "copy.after-switch");
         hit_if(leaves_late, "late.before");
@@ -367,13 +351,13 @@ impl EventLoop {
 
     /// What the node says of itself, and what its rounds have cost.
     fn status(&self) -> Status {
-        let (sent, forced) = (self.links.sent(), self.forced);
+        let sent = self.links.sent();
         let cost = Cost {
             frames: sent.frames,
             messages: sent.messages,
             sent_bytes: sent.bytes,
-            fsyncs: forced.fsyncs,
-            written_bytes: forced.bytes,
+            rounds: self.rounds,
+            ..self.writer.cost()
         };
         let certificate = self.links.certificate();
         let refused = self.links.refused().into_iter().map(|(pod, why)| RefusedStatus { pod: pod.0, why });

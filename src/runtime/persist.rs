@@ -8,22 +8,26 @@ use super::stores::{JOURNAL, Stores, number};
 use crate::failpoint::{hit, hit_in};
 use crate::node::Commit;
 use crate::node::counts::Histogram;
+use crate::node::log::STORES;
+use kassa_contract::status::Cost;
 use kassa_storage::CommitError;
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Instant;
 
 /// Writes on the thread of the event loop, which waits for the disk and for nothing else.
 pub struct Writer {
     stores: Stores,
     disk: SlowDisk,
+    written: Cost,
     /// How long what was synced took, by store.
     pub syncs: BTreeMap<&'static str, Histogram>,
 }
 
 impl Writer {
     #[must_use]
-    pub const fn new(stores: Stores, disk: SlowDisk) -> Self {
-        Self { stores, disk, syncs: BTreeMap::new() }
+    pub fn new(stores: Stores, disk: SlowDisk) -> Self {
+        Self { stores, disk, written: Cost::default(), syncs: BTreeMap::new() }
     }
 
     /// Returns once the commit is on the disk, unless nothing waits for it.
@@ -32,6 +36,7 @@ impl Writer {
     /// If the disk fails. The caller stops the process at once.
     pub fn persist(&mut self, commit: &Commit) -> Result<(), CommitError> {
         let Commit { position, record, sync, tables, cut_below } = commit;
+        self.count(commit);
         hit("log.before");
         self.write(JOURNAL, *sync, |stores| stores.log().append(*position, record, *cut_below, *sync))?;
         hit("log.after");
@@ -43,6 +48,27 @@ impl Writer {
             hit_in(module, "after-checkpoint");
         }
         Ok(())
+    }
+
+    fn count(&mut self, commit: &Commit) {
+        self.written.fsyncs += u64::from(commit.sync) + commit.tables.len() as u64;
+        self.written.written_bytes += commit.record.len() as u64;
+        for (_, (key, value)) in commit.tables.iter().flat_map(|(_, changes)| changes) {
+            self.written.table_writes += 1;
+            self.written.written_bytes += (key.len() + value.as_ref().map_or(0, |value| value.len())) as u64;
+        }
+    }
+
+    /// What the stores have written and read since the pod started.
+    #[must_use]
+    pub fn cost(&self) -> Cost {
+        let mut cost = self.written;
+        for lookups in STORES.map(|module| &self.stores.of(module).lookups) {
+            cost.filtered_lookups += lookups.filtered.load(Relaxed);
+            cost.table_lookups += lookups.found.load(Relaxed) + lookups.not_found.load(Relaxed);
+            cost.empty_table_lookups += lookups.not_found.load(Relaxed);
+        }
+        cost
     }
 
     fn write(

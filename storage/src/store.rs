@@ -16,7 +16,7 @@ use std::fs::{self, File};
 use std::io::Read;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
@@ -84,9 +84,18 @@ pub struct Store {
     pub(crate) records: Keyspace,
     /// Hashes of all keys that may be there. Most lookups are for keys that are not.
     pub(crate) keys: AtomicBloomFilter,
+    pub lookups: Lookups,
     pub(crate) db: Database,
     /// Held until all else is closed.
     _lock: File,
+}
+
+/// How lookups have ended since the store was opened.
+#[derive(Debug, Default)]
+pub struct Lookups {
+    pub filtered: AtomicU64,
+    pub found: AtomicU64,
+    pub not_found: AtomicU64,
 }
 
 /// What a commit needs to know of those before it.
@@ -154,7 +163,7 @@ impl Inspected {
         let watchdog = Watchdog::start(watched.clone(), options.on_fault).map_err(OpenError::io(dir))?;
         let state = State { commit: header.commit, previous_seqno: inventory.seqno, failed: false };
         let (watchdog, state) = (Some(watchdog), Mutex::new(state));
-        Ok(Store { watchdog, watched, state, records, keys, db, _lock: lock })
+        Ok(Store { watchdog, watched, state, records, keys, lookups: Lookups::default(), db, _lock: lock })
     }
 }
 
@@ -182,9 +191,12 @@ impl Store {
         let hash = xxh3_64(&key);
         let may_be_there = self.keys.contains_hash(hash);
         if !may_be_there && !hash.is_multiple_of(CHECK_ONE_IN) {
+            self.lookups.filtered.fetch_add(1, Ordering::Relaxed);
             return Ok(None);
         }
         let value = self.records.get(key)?;
+        let count = if value.is_some() { &self.lookups.found } else { &self.lookups.not_found };
+        count.fetch_add(1, Ordering::Relaxed);
         if value.is_some() && !may_be_there {
             return Err(ReadError::Forgotten);
         }

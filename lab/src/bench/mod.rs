@@ -13,6 +13,7 @@
 mod chance;
 mod client;
 pub mod comparison;
+pub mod cost;
 pub mod engine;
 mod hgrm;
 pub mod load;
@@ -27,6 +28,7 @@ use crate::page::number::{grouped, short};
 use crate::{crowd, place};
 use anyhow::Context;
 use clap::Args;
+use cost::Meter;
 use indicatif::{ProgressBar, ProgressStyle};
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit, Failure};
@@ -87,7 +89,7 @@ pub struct BenchArgs {
     /// Exit code 1 if anything compared is slower than before
     #[arg(long, requires = "compare")]
     pub fail_if_slower: bool,
-    /// For programs
+    /// For programs. Without --url it has the cost of a checkout: CPU by pod and thread, messages, syncs, lookups
     #[arg(long)]
     pub json: bool,
 }
@@ -116,7 +118,7 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Exit> {
         .enable_all()
         .build()
         .context("cannot start a runtime")?;
-    let mut report = runtime.block_on(measure(&targets, &load, args.overwrite))?;
+    let mut report = runtime.block_on(measure(&targets, &meter(args), &load, args.overwrite))?;
     if let (Some(path), Some(before)) = (&args.compare, &before) {
         report.compare(path.display().to_string(), before);
     }
@@ -131,8 +133,15 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Exit> {
     Ok(if good { Exit::Done } else { Exit::Wrong })
 }
 
+/// The cost is known only of a cluster that `kassa up` runs.
+fn meter(args: &BenchArgs) -> Meter {
+    let data = args.data.clone().unwrap_or_else(|| place::DATA_DEFAULT.into());
+    let operators = place::operators(&[], Some(&data)).ok().filter(|_| args.url.is_empty());
+    Meter { operators: operators.unwrap_or_default(), data: Some(data) }
+}
+
 /// Loads a shop, has it bought from, and reads it back.
-async fn measure(targets: &[Target], load: &Load, overwrite: bool) -> anyhow::Result<Report> {
+async fn measure(targets: &[Target], meter: &Meter, load: &Load, overwrite: bool) -> anyhow::Result<Report> {
     crowd::reach(targets).await?;
     if load.source() != Source::Http && !overwrite {
         shop::refuse_to_replace(&targets[0]).await?;
@@ -153,11 +162,13 @@ async fn measure(targets: &[Target], load: &Load, overwrite: bool) -> anyhow::Re
         bar.set_message(format!("{rate}/s  p50 {p50} ms  p99 {p99} ms  {errors} errors"));
         bar.set_position(load.warm_up + tally.from.elapsed().as_secs());
     };
+    let before = meter.read().await;
     let tally = engine::run(&shop, load, watch).await;
     bar.finish_and_clear();
     let tally = tally?;
+    let cost = meter.read().await.since(&before, tally.committed + tally.committed_outside);
     let books = shop.read_back(&tally).await?;
-    Ok(Report::new(&shop, load, tally, books))
+    Ok(Report { cost, ..Report::new(&shop, load, tally, books) })
 }
 
 /// Reads the report of an earlier run.

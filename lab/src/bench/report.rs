@@ -1,6 +1,7 @@
 //! What `bench` says in the end, to people and to programs.
 
 use super::comparison::{Measure, Verdict, measures};
+use super::cost::Cost;
 use super::engine::NEVER_SENT;
 use super::hgrm;
 use super::load::Load;
@@ -42,6 +43,7 @@ pub struct Report {
     pub longest_request_ms: f64,
     pub orders_ran_out: bool,
     pub books: Books,
+    pub cost: Option<Cost>,
     #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<Comparison>,
     pub machine: Machine,
@@ -121,6 +123,7 @@ impl Report {
             longest_request_ms: ms(tally.longest),
             orders_ran_out: tally.ran_out,
             books,
+            cost: None,
             comparison: None,
             machine: Machine::this(),
             distribution: steps.collect(),
@@ -212,6 +215,9 @@ impl Report {
         }
         let errors = self.errors.iter().map(|(code, count)| format!("{code} {count}")).collect::<Vec<_>>();
         row("errors", if errors.is_empty() { "none".to_owned() } else { errors.join(", ") });
+        if let Some(cost) = &self.cost {
+            row("cost", cost.line());
+        }
         row("longest silence", format!("{:.0} ms", self.longest_silence_ms));
         row("books", self.books.to_string());
         if self.orders_ran_out {

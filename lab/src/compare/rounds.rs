@@ -3,14 +3,12 @@
 use super::CompareArgs;
 use super::death::{self, Death, VICTIM};
 use super::plan::Configuration;
+use crate::bench::cost::Meter;
 use crate::bench::engine;
 use crate::bench::load::Load;
 use crate::bench::report::Report;
 use crate::bench::shop::Shop;
-use crate::http::Target;
-use crate::page::number::float;
 use crate::prepared::{Prepare, Wanted};
-use crate::status;
 use crate::torture::cluster::Cluster;
 use crate::verify::{self, VerifyArgs};
 use anyhow::Context;
@@ -126,7 +124,8 @@ async fn one(cluster: &Cluster, load: &Load, away: Option<Duration>) -> anyhow::
     let mut shop = Shop::load(targets, load).await?;
     let tried = if away.is_some() { death::prepare(&mut shop).await? } else { Vec::new() };
     let shop = Rc::new(shop);
-    let before = costs(&cluster.operators).await;
+    let meter = Meter { operators: cluster.operators.clone(), data: None };
+    let before = meter.read().await;
     let breaking = async {
         match away {
             Some(away) => Some(death::death(cluster, &shop, &tried, away).await),
@@ -134,31 +133,16 @@ async fn one(cluster: &Cluster, load: &Load, away: Option<Duration>) -> anyhow::
         }
     };
     let (tally, death) = tokio::join!(engine::run(&shop, load, |_| {}), breaking);
-    let after = costs(&cluster.operators).await;
+    let after = meter.read().await;
     let mut tally = tally?;
     // As many orders of items were tried, and may be paid.
     tally.open.extend(shop.orders.len() - tried.len()..shop.orders.len());
     let books = shop.read_back(&tally).await?;
     cluster.ready(READY_WITHIN).await.map_err(fail::impossible)?;
     let sold = tally.committed + tally.committed_outside;
-    let [messages, fsyncs] = [0, 1].map(|at| {
-        // A pod that was started anew counts from 0.
-        let spent = after[at].checked_sub(before[at]).filter(|_| sold > 0 && death.is_none());
-        Some(float(spent?) / float(sold))
-    });
+    let cost = after.since(&before, sold).filter(|_| death.is_none());
+    let [messages, fsyncs] = ["messages", "fsyncs"].map(|name| cost.as_ref()?.counts.get(name).copied());
     Ok(Run { report: Report::new(&shop, load, tally, books), messages, fsyncs, death })
-}
-
-/// Messages and fsyncs so far, over all pods that answer.
-async fn costs(operators: &[Target]) -> [u64; 2] {
-    let mut sum = [0, 0];
-    for pod in operators {
-        if let Ok(status) = status::of(pod).await {
-            sum[0] += status.cost.messages;
-            sum[1] += status.cost.fsyncs;
-        }
-    }
-    sum
 }
 
 /// What `kassa verify` finds.

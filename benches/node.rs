@@ -222,6 +222,7 @@ fn ways(criterion: &mut Criterion, by: &str, commit: config::Commit) {
             stock,
             write_quorum,
             commit,
+            gathered: false,
             timing: Timing::default(),
             limits: Limits::default(),
             seed: u64::from(me.0),

@@ -411,6 +411,7 @@ pub(super) fn node_config(config: &Config, formed: &Formed, limits: node::config
         stock: protocol(&config.stock_protocol),
         write_quorum: config.write_quorum,
         commit: node::config::Commit::named(&config.commit).expect("read as one of them"),
+        gathered: config.gathered,
         timing: node::config::Timing {
             election: span(config.election),
             replace_lost_after: replace_lost_after(config).map(span),

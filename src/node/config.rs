@@ -74,6 +74,8 @@ pub struct Config {
     /// Replicas that must accept a write where a module is on [`Protocol::Quorum`].
     pub write_quorum: usize,
     pub commit: Commit,
+    /// Whether the lowest pod that is fit leads all shards that it holds. Else leaders are spread as the plan says.
+    pub gathered: bool,
     pub timing: Timing,
     pub limits: Limits,
     /// Makes the pod's own choices (jitter, keys of internal requests) differ between pods and runs.

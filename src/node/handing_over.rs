@@ -28,7 +28,7 @@ impl Node {
 }
 
 impl<M: Machine, T> Group<M, T> {
-    /// The first of the shard's pods that is fit is to lead it, once it has been well for a while. A pod that is
+    /// The first of the shard's pods that is fit is to lead it, or the lowest where leaders gather, once it has been well for a while. A pod that is
     /// itself less fit than others, or should not hold the shard, gives it to any of them at once.
     fn prefer_by(&mut self, pace: &Pace) {
         let replicas = &self.holding.wanted;
@@ -36,8 +36,8 @@ impl<M: Machine, T> Group<M, T> {
         let mut pods: Vec<PodId> =
             if leaves { replicas.to_vec() } else { pace.successors(replicas).collect() };
         let urgent = !pods.is_empty();
-        if !urgent {
-            pods.extend(replicas.iter().copied().min_by_key(|&pod| pace.unfitness(pod)));
+        if !urgent || pace.gathered && !leaves {
+            pods = pace.preferred(replicas);
         }
         self.replica.prefer(pods, urgent);
     }

@@ -316,10 +316,12 @@ impl Ingress {
 
     fn end(&mut self, client: ClientId, outcome: Outcome) -> Vec<Action> {
         self.asked.retain(|_, asked| asked.client != client);
-        match self.clients.remove(&client) {
-            Some(_) => vec![Action::Reply(client, outcome)],
-            None => Vec::new(),
-        }
+        self.reply(client, outcome)
+    }
+
+    /// Ends a request that has no call left.
+    fn reply(&mut self, client: ClientId, outcome: Outcome) -> Vec<Action> {
+        self.clients.remove(&client).map(|_| Action::Reply(client, outcome)).into_iter().collect()
     }
 
     /// An answer has come. Late or repeated ones find nothing and do nothing.
@@ -430,6 +432,7 @@ impl Ingress {
                 let n = *n;
                 self.end(client, Outcome::Done(Answer::Loaded(n)))
             }
+            (Stage::Main, Response::Outcome(outcome)) => self.reply(client, outcome),
             (_, Response::Outcome(outcome)) => self.end(client, outcome),
             (_, _) => self.end(client, Outcome::Unknown),
         }

@@ -35,8 +35,8 @@ const LAGS_TIMES: u64 = 4;
 /// ... and keeps up again if it is less than so many times. Not much less than the above: pods measure by clocks
 /// of their own, and where one goes at half the pace of the others, all but it look twice as fast.
 const WELL_TIMES: u64 = 3;
-/// While shards move, a pod that does most of the work is compared with some that have just come. It lags if it is so many times
-/// as slow again.
+/// While shards move, a pod that does most of the work is compared with some that have just come. So is the pod on which leaders
+/// gather with its followers. It lags if it is so many times as slow again.
 const UNEVEN_TIMES: u64 = 4;
 /// How long after a move that holds.
 const UNEVEN_FOR: Span = Span::from_millis(3_000);
@@ -53,6 +53,7 @@ const WELL_AFTER: Span = Span::from_millis(2_000);
 pub struct Pace {
     me: PodId,
     beat: Span,
+    pub gathered: bool,
     next_at: Time,
     peers: BTreeMap<PodId, Peer>,
     lagging: BTreeSet<PodId>,
@@ -88,10 +89,21 @@ impl Peer {
 }
 
 impl Pace {
-    pub fn new(me: PodId, pods: &[PodId], beat: Span, now: Time) -> Self {
+    pub fn new(me: PodId, pods: &[PodId], beat: Span, gathered: bool, now: Time) -> Self {
         let peers = pods.iter().filter(|&&pod| pod != me).map(|&pod| (pod, Peer::default())).collect();
         let (lagging, duties, changing) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
-        Self { me, beat, next_at: now, peers, lagging, duties, news: false, changing, uneven_until: now }
+        Self {
+            me,
+            beat,
+            gathered,
+            next_at: now,
+            peers,
+            lagging,
+            duties,
+            news: false,
+            changing,
+            uneven_until: now,
+        }
     }
 
     /// These are the other pods now; and whether shards move between them.
@@ -165,6 +177,19 @@ impl Pace {
         replicas.iter().copied().filter(move |&pod| self.unfitness(pod) < own)
     }
 
+    /// Those of `replicas` that should rather lead than this pod, the best first; or this pod itself.
+    pub fn preferred(&self, replicas: &[PodId]) -> Vec<PodId> {
+        if !self.gathered {
+            return replicas.iter().copied().min_by_key(|&pod| self.unfitness(pod)).into_iter().collect();
+        }
+        // More than one, since the best may be down.
+        let rank = |pod: &PodId| (self.unfitness(*pod), *pod);
+        let mut better: Vec<PodId> =
+            replicas.iter().copied().filter(|pod| rank(pod) <= rank(&self.me)).collect();
+        better.sort_by_key(rank);
+        better
+    }
+
     pub(super) fn link(&mut self, now: Time, peer: PodId) {
         if let Some(peer) = self.peers.get_mut(&peer) {
             *peer = Peer::default();
@@ -229,11 +254,13 @@ impl Pace {
 
     fn judge(&mut self, now: Time, mine: Vec<(PodId, Span)>) -> bool {
         let waits = self.waits(now, mine);
-        let lags_times = if now < self.uneven_until { UNEVEN_TIMES * LAGS_TIMES } else { LAGS_TIMES };
+        let busiest = waits.keys().copied().min_by_key(|&pod| self.unfitness(pod)).filter(|_| self.gathered);
         let mut changed = false;
         for pod in self.peers.keys().copied().chain([self.me]).collect::<Vec<_>>() {
             let others = waits.iter().filter(|(other, _)| **other != pod).map(|(_, wait)| *wait);
             let others = if others.clone().count() < OTHERS_MIN { None } else { median(others) };
+            let is_uneven = now < self.uneven_until || busiest == Some(pod);
+            let lags_times = if is_uneven { UNEVEN_TIMES * LAGS_TIMES } else { LAGS_TIMES };
             let lags = self.lagging.contains(&pod);
             let (contrary, after) = match (waits.get(&pod), others) {
                 (Some(wait), Some(others)) if lags => {
@@ -327,7 +354,7 @@ mod tests {
 
     fn of(pods: u8) -> (Pace, Time) {
         let pods: Vec<PodId> = (0..pods).map(PodId).collect();
-        (Pace::new(PodId(0), &pods, BEAT, Time(1)), Time(1))
+        (Pace::new(PodId(0), &pods, BEAT, false, Time(1)), Time(1))
     }
 
     #[test]

@@ -108,7 +108,7 @@ impl Node {
             ingress: Ingress::new(config.seed, config.timing),
             heard: BTreeMap::new(),
             copies: Copies::new(config.seed),
-            pace: Pace::new(me, &pods, config.timing.heartbeat, now),
+            pace: Pace::new(me, &pods, config.timing.heartbeat, config.gathered, now),
             disks,
             lost: Lost::default(),
             timelines,

@@ -48,6 +48,7 @@ impl Replica {
             payment: config::Protocol::Paxos,
             stock: config::Protocol::Quorum,
             write_quorum: 2,
+            gathered: false,
             commit: kassa::node::config::Commit::Reserve,
             timing: config::Timing::default(),
             limits: config::Limits::default(),

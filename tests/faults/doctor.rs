@@ -1,9 +1,7 @@
 //! Faults are hidden in a running cluster. `kassa doctor` and the console, which each ask only one pod, name them.
 
-use crate::pods::{
-    Plan, Pod, eventually, eventually_some, good, kassa, limit_files, printed, scratch, send, told,
-};
-use kassa_contract::status::Status;
+use crate::pods::{Plan, Pod, good, kassa, limit_files, printed, send, told};
+use crate::wait::eventually_some;
 use serde_json::Value;
 use std::io::BufRead;
 
@@ -85,22 +83,4 @@ fn hidden_faults_are_named() {
     pods[1] = start(1, "good", "stop_delay_s=0");
     pods[0].make_ill("clock-jump 5000");
     finds(&plan, &[lasting[0], lasting[1], ("clock", "pod 0: its clock has jumped by")]);
-}
-
-#[test]
-fn a_drained_pod_leads_nothing_until_it_is_told_otherwise() {
-    let dir = scratch();
-    let plan = Plan::new(dir.path(), 3, &[]);
-    let _pods = plan.start_all();
-    let leads = || {
-        let status: Status = serde_json::from_str(&good(plan.operator(1), "GET", "/status")).unwrap();
-        (status.drained, status.shards.iter().any(|shard| shard.leader == Some(1)))
-    };
-    eventually("it leads", || leads() == (false, true));
-    assert_eq!(told(&mut plan.operate(0, &["drain", "--pod", "1"])).0, Some(0));
-    eventually("it leads nothing", || leads() == (true, false));
-    good(plan.http(1), "POST", "/payment/create_user");
-    assert_eq!(told(&mut plan.operate(2, &["drain", "--pod", "1", "--undo"])).0, Some(0));
-    eventually("it leads again", || leads() == (false, true));
-    assert_eq!(told(&mut plan.operate(0, &["drain", "--pod", "7"])).0, Some(2));
 }

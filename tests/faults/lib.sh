@@ -9,6 +9,8 @@ data=$work/cluster
 shop=http://127.0.0.1:$port
 up=
 clients=
+# Every pod leads something, as on several machines.
+export KASSA_CLUSTER_LEADERS=${KASSA_CLUSTER_LEADERS:-spread}
 
 fail() {
   printf '%s: %s\n' "$0" "$*" >&2

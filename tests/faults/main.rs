@@ -6,6 +6,7 @@
 mod access;
 mod disk_full;
 mod doctor;
+mod leaders;
 mod log;
 mod peers;
 mod pods;

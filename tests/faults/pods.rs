@@ -10,7 +10,7 @@ use std::sync::{Arc, Condvar, Mutex, OnceLock, RwLock};
 
 use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, prlimit};
 
-pub use crate::wait::{PATIENCE, eventually, eventually_some};
+pub use crate::wait::{PATIENCE, eventually};
 
 /// Ports for one cluster of `kassa serve`: those for shops, of the fabric, and for operators.
 const PORTS_EACH: u16 = 16;

@@ -1,6 +1,7 @@
 //! A request is explained by its id, and its trace reaches a collector.
 
-use crate::pods::{Plan, Pod, eventually, eventually_some, good, printed, scratch, send, told};
+use crate::pods::{Plan, Pod, eventually, good, printed, scratch, send, told};
+use crate::wait::eventually_some;
 use axum::Json;
 use axum::routing::post;
 use kassa::operator::trace::Trace;

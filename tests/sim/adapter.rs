@@ -83,6 +83,7 @@ pub fn recover(
         stock: protocol(scenario.stock),
         write_quorum: if scenario.write_all { replicas } else { replicas / 2 + 1 },
         commit: scenario.commit,
+        gathered: scenario.gathered,
         timing: timing(scenario),
         // Small enough that checkpoints and cuts happen all the time, copies come in many parts, and orders are folded.
         limits: Limits {

@@ -47,6 +47,8 @@ pub struct Scenario {
     pub payment: Replication,
     pub stock: Replication,
     pub commit: Commit,
+    /// Whether leaders gather on one pod.
+    pub gathered: bool,
     /// Whether all replicas must accept a write, where a module runs on read and write quorums.
     pub write_all: bool,
     /// Edits of an order after which only its owner takes more, and folds them.
@@ -124,6 +126,7 @@ impl Scenario {
             order_edits_max: FEW_EDITS,
             trouble: Trouble::None,
             bursts: false,
+            gathered: false,
             clients: 6,
             operations: 100,
             users: 10,
@@ -179,6 +182,7 @@ impl Scenario {
                 _ => Trouble::Much,
             },
             bursts: false,
+            gathered: false,
             clients: rng.random_range(3..9),
             operations: rng.random_range(150..400),
             users: rng.random_range(1..6),

@@ -8,7 +8,7 @@ use std::fmt;
 
 /// Every way in which the modules can be replicated, clusters whose modules have fewer pods than there are, and
 /// such as bear no loss.
-pub const MATRIX: [&str; 20] = [
+pub const MATRIX: [&str; 22] = [
     "payment=paxos,stock=quorum",
     "payment=paxos,stock=paxos",
     "payment=paxos,stock=write-all",
@@ -29,6 +29,8 @@ pub const MATRIX: [&str; 20] = [
     "commit=blocking,payment=quorum,stock=write-all",
     "commit=blocking,pods=5,payment-pods=3,stock-pods=3",
     "commit=blocking,pods=1",
+    "leaders=gathered",
+    "leaders=gathered,pods=5,formed=3",
 ];
 
 /// The seeds of every configuration, one after the other.
@@ -56,6 +58,7 @@ pub struct Setting {
     stock: Option<Replication>,
     write_all: Option<bool>,
     commit: Option<Commit>,
+    gathered: bool,
     pods: Option<usize>,
     formed: Option<usize>,
     payment_pods: Option<usize>,
@@ -84,6 +87,7 @@ impl Setting {
                 }
                 ("commit", "reserve") => setting.commit = Some(Commit::Reserve),
                 ("commit", "blocking") => setting.commit = Some(Commit::Blocking),
+                ("leaders", "gathered") => setting.gathered = true,
                 ("pods", _) => setting.pods = Some(number()),
                 ("formed", _) => setting.formed = Some(number()),
                 ("payment-pods", _) => setting.payment_pods = Some(number()),
@@ -99,6 +103,7 @@ impl Setting {
         scenario.stock = self.stock.unwrap_or(scenario.stock);
         scenario.write_all = self.write_all.unwrap_or(scenario.write_all);
         scenario.commit = self.commit.unwrap_or(scenario.commit);
+        scenario.gathered |= self.gathered;
         if let Some(pods) = self.pods {
             (scenario.pods, scenario.formed) = (pods, self.formed.unwrap_or(pods));
             (scenario.payment_pods, scenario.stock_pods) = (scenario.formed, scenario.formed);

@@ -4,6 +4,7 @@ use super::parsers::{
     ALL, address, boolean, choice, millis, names, number, number_or_all, path, peers, pod, seconds, url,
 };
 use crate::runtime::stores::SHARDS_MAX;
+use clap::builder::TypedValueParser;
 use clap::{ArgAction, Parser};
 use kassa_protocols::ids::PodId;
 use std::collections::BTreeMap;
@@ -72,6 +73,11 @@ pub struct Config {
     /// the cluster forms
     #[arg(long = "cluster.pods", default_value = ALL, value_parser = number_or_all)]
     pub pods: usize,
+    /// spread: each pod leads its share of the shards. gathered: the lowest pod that is well leads all that it holds, which takes
+    /// less processor time in all; for pods that share a machine. `kassa up` chooses that
+    #[arg(long = "cluster.leaders", default_value = "spread", action = ArgAction::Set,
+          value_parser = choice(["spread", "gathered"]).map(|word: String| word == "gathered"))]
+    pub gathered: bool,
     /// on Kubernetes, the StatefulSet of the pods: its `replicas` say how many are to hold data, instead of `kassa scale`; each
     /// pod's service account must be allowed to get it
     #[arg(long = "cluster.statefulset")]

@@ -38,6 +38,7 @@ pub fn advised(config: &Config) -> BTreeMap<String, String> {
         ("version", env!("CARGO_PKG_VERSION").to_owned()),
         ("stop_delay_s", config.stop_delay.as_secs().to_string()),
         ("api.open", config.open.to_string()),
+        ("cluster.leaders", if config.gathered { "gathered" } else { "spread" }.to_owned()),
         ("cluster.statefulset", or_unset(config.statefulset.clone())),
         ("cluster.replace_lost_after_s", config.replace_lost_after.as_secs().to_string()),
         ("limits.memory_mb", config.memory_mib.to_string()),

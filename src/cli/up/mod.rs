@@ -97,7 +97,7 @@ async fn run_cluster(args: &UpArgs) -> anyhow::Result<()> {
     let mut terminate = signal(SignalKind::terminate()).context("cannot listen for signals")?;
     let mut hang_up = signal(SignalKind::hangup()).context("cannot listen for signals")?;
 
-    let (mut cluster, config) = prepare(args, PODS_MAX).await?;
+    let (mut cluster, config) = prepare(args, PODS_MAX, "gathered").await?;
     let replicas = config.replicas;
     let all_pods: Vec<Spec> =
         cluster.pods.iter().chain(&cluster.later).cloned().map(Spec::with_faults).collect();
@@ -201,13 +201,13 @@ fn last_line(log: &Path) -> String {
 /// A cluster that is ready to be started, and the configuration of its first pod.
 ///
 /// Up to `room` pods may come to it later.
-async fn prepare(args: &UpArgs, room: u16) -> anyhow::Result<(Prepared, Config)> {
+async fn prepare(args: &UpArgs, room: u16, leaders: &str) -> anyhow::Result<(Prepared, Config)> {
     // What can be refused is refused before anything is emptied.
     let size = if args.fresh { args.size } else { args.size.of_cluster_in(&args.data)? };
     let nginx = find_nginx(args)?;
     let ports = ports(args.http_port, size.pods(), nginx.as_ref().map(|(_, port)| *port))?;
     let (mut shared, config) =
-        Shared::read(args.config.as_deref(), size, room.max(size.pods()), args.http_port)?;
+        Shared::read(args.config.as_deref(), size, room.max(size.pods()), args.http_port, leaders)?;
     let (data, lock) = layout::take(&args.data)?;
     wait_for(&ports).await?;
     if let Some(dir) = &config.tokens {
@@ -235,7 +235,7 @@ async fn prepare(args: &UpArgs, room: u16) -> anyhow::Result<(Prepared, Config)>
         Some((nginx, port)) => {
             // nginx never reloads it. It passes over pods that do not run yet.
             let all: Vec<u16> = (args.http_port..).take(pods.len() + later.len()).collect();
-            let front = front(&data, port, &all);
+            let front = Front { ordered: config.gathered, ..front(&data, port, &all) };
             front.write()?;
             Some(PreparedFront { port, spec: front_spec(&nginx, &front, &pods[0].program) })
         }
@@ -250,14 +250,15 @@ async fn prepare(args: &UpArgs, room: u16) -> anyhow::Result<(Prepared, Config)>
     Ok((Prepared { data, http_ports, operator_ports, pods, later, front, lock }, config))
 }
 
-/// A new cluster for a command that measures or breaks one of its own: who dies there stays dead.
+/// A new cluster for a command that measures or breaks one of its own: who dies there stays dead. Every pod leads
+/// something, as on several machines.
 #[must_use]
 pub fn prepare_new(wanted: prepared::Wanted) -> Preparing {
     Box::pin(async move {
         let prepared::Wanted { pods, room, http_port, nginx, data, config, tls } = wanted;
         let size = Size { pods: Some(pods), ..Size::default() };
         let args = UpArgs { size, http_port, data, nginx, fresh: true, config, tls, no_restart: true };
-        Ok(prepare(&args, room).await?.0)
+        Ok(prepare(&args, room, "spread").await?.0)
     })
 }
 
@@ -338,7 +339,7 @@ async fn wait_for(ports: &[(u16, &str)]) -> anyhow::Result<()> {
 pub fn front(data: &Path, port: u16, http_ports: &[u16]) -> Front {
     let local = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     let pods: Vec<SocketAddr> = http_ports.iter().map(|&port| local(port)).collect();
-    Front::local(data.join("nginx"), local(port), &pods)
+    Front { ordered: true, ..Front::local(data.join("nginx"), local(port), &pods) }
 }
 
 fn front_spec(nginx: &Nginx, front: &Front, this: &Path) -> Spec {

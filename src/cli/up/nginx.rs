@@ -19,6 +19,8 @@ use std::process::Command;
 const TEMPLATE: &str = include_str!("nginx.conf");
 /// Connections a worker may hold: clients' and pods' together.
 const CONNECTIONS: u64 = 8192;
+/// Of the first pods, where they are asked in order. With `least_conn`, each later one still holds one request at a time.
+const WEIGHTS: [&str; 2] = ["weight=1000000 ", "weight=1000 "];
 /// Where nginx listens in a container, and where the pods do.
 const CONTAINER_PORT: u16 = 8080;
 const CONTAINER_POD_PORT: u16 = 8000;
@@ -33,6 +35,8 @@ pub struct Front {
     pub listen: SocketAddr,
     /// `host:port` of each pod. nginx looks a name up once, when it starts.
     pub pods: Vec<String>,
+    /// Whether the first pod that answers gets nearly all requests, since leaders gather there.
+    pub ordered: bool,
     /// The account of the worker, where nginx is started by root.
     pub worker_user: Option<String>,
     pub open_files_max: u64,
@@ -48,6 +52,7 @@ impl Front {
             dir,
             listen,
             pods: pods.iter().map(SocketAddr::to_string).collect(),
+            ordered: false,
             worker_user: worker_user(),
             open_files_max: open_files.unwrap_or(u64::MAX).min(2 * CONNECTIONS),
         }
@@ -61,6 +66,7 @@ impl Front {
             error_log: "stderr".into(),
             listen: SocketAddr::from((Ipv4Addr::UNSPECIFIED, CONTAINER_PORT)),
             pods: (0..pods).map(|pod| format!("kassa-{pod}:{CONTAINER_POD_PORT}")).collect(),
+            ordered: false,
             worker_user: None,
             open_files_max: 2 * CONNECTIONS,
         }
@@ -83,7 +89,12 @@ impl Front {
         // For between double quotes.
         let escaped = |text: &str| text.replace('\\', r"\\").replace('"', "\\\"");
         let servers = |way: &str| {
-            let lines = self.pods.iter().map(|pod| format!("        server {pod} {way};\n"));
+            let weights = WEIGHTS.into_iter().filter(|_| self.ordered).chain(std::iter::repeat(""));
+            let lines = self
+                .pods
+                .iter()
+                .zip(weights)
+                .map(|(pod, weight)| format!("        server {pod} {weight}{way};\n"));
             lines.collect::<String>()
         };
         // Two rounds over the pods, and one more attempt where an answer of 400 is asked for again.

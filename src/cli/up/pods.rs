@@ -20,7 +20,7 @@ pub struct Shared {
 }
 
 impl Shared {
-    /// Also gives the whole configuration of the first pod.
+    /// `leaders` counts unless the file or the environment has that key. Also gives the whole configuration of the first pod.
     ///
     /// # Errors
     /// Where the file cannot be read, no pod could start with it, or it names what `up` decides.
@@ -29,6 +29,7 @@ impl Shared {
         size: Size,
         room: u16,
         http_port: u16,
+        leaders: &str,
     ) -> anyhow::Result<(Self, Config)> {
         let (mut settings, mut table) = (Vec::new(), Table::new());
         if let Some(file) = file {
@@ -43,6 +44,10 @@ impl Shared {
             .into());
         }
         settings.extend(config::in_environment(|key| !OWN_KEYS.contains(&key))?);
+        if settings.iter().all(|setting| setting.key() != "cluster.leaders") {
+            settings.push(Setting::new("`kassa up`", "cluster.leaders", leaders));
+            set(&mut table, "cluster.leaders", leaders.to_owned());
+        }
         let flags = [
             ("--payment-pods", "payment.pods", size.payment_pods),
             ("--stock-pods", "stock.pods", size.stock_pods),

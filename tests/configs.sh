@@ -5,6 +5,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 kassa=${1:-target/release/kassa}
 port=${2:-18000}
+# Every pod leads something, as on several machines.
+export KASSA_CLUSTER_LEADERS=spread
 work=$(mktemp -d)
 up=
 trap '[ -z "$up" ] || kill "$up" 2>/dev/null || true; wait || true; rm -rf "$work"' EXIT

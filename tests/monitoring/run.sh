@@ -7,6 +7,8 @@ cd "$(dirname "$0")/../.."
 faults=; [ "${1:-}" != --faults ] || { faults=yes; shift; }
 kassa=$(realpath "${1:-target/release/kassa}")
 port=${2:-18000}
+# Every pod leads something, as on several machines.
+export KASSA_CLUSTER_LEADERS=spread
 here=k8s/components/monitoring
 work=$(mktemp -d)
 data=$work/cluster

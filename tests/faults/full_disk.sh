@@ -17,6 +17,8 @@ cp -a --sparse=always "$work/aside/pod-1/." "$data/pod-1/"
 start
 sells 1
 
+# The pod's log lies on the same disk, and this test reads it.
+fallocate --keep-size --length 1m "$data/pod-1/log"
 dd if=/dev/zero of="$data/pod-1/ballast" bs=4k status=none 2>/dev/null || true
 sells 0
 eventually grep -q 'pod 1 ended (exit code 70' "$work/up"

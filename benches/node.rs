@@ -175,6 +175,7 @@ impl Cluster {
         pod.node.tick(now);
         let round = pod.node.flush(now);
         if let Some(commit) = round.commit {
+            pod.node.step(now, Input::Written(commit.position));
             pod.disk.apply(commit);
         }
         self.answers.extend(round.replies.into_iter().map(|(_, outcome)| outcome));

@@ -3,7 +3,7 @@
 //! The directory is in cargo's build directory: `/tmp` is often in memory, where an fsync is free.
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
-use kassa_storage::{Inspected, Log, Options, Store};
+use kassa_storage::{Log, Options, Store};
 use std::iter;
 use std::time::Duration;
 use tempfile::TempDir;
@@ -18,15 +18,14 @@ const KEYS: u64 = 20_000;
 /// Log records kept behind the newest, as by checkpoints that keep up.
 const LOG_KEPT: u64 = 1_000;
 
-fn store() -> (TempDir, Inspected) {
-    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("cargo has made the directory");
-    let store = Store::inspect(dir.path(), Options::default()).expect("an empty directory makes a store");
-    (dir, store)
+fn directory() -> TempDir {
+    tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("cargo has made the directory")
 }
 
 fn group_commit(criterion: &mut Criterion) {
-    let (_dir, store) = store();
-    let log = Log::open(store).expect("an empty one");
+    let dir = directory();
+    let (mut log, _) =
+        Log::inspect(dir.path(), Options::default()).and_then(|log| log.open()).expect("a new log");
     let record = vec![0xa5; LOG_RECORD_BYTES];
     let mut position = 0;
     let mut group = criterion.benchmark_group("storage");
@@ -41,8 +40,8 @@ fn group_commit(criterion: &mut Criterion) {
 }
 
 fn tables(criterion: &mut Criterion) {
-    let (_dir, store) = store();
-    let store = store.open().expect("an empty one");
+    let dir = directory();
+    let store = Store::open(dir.path(), Options::default()).expect("a new store");
     let value = [0x5a; VALUE_BYTES];
     let mut next = 0_u64;
     let mut group = criterion.benchmark_group("storage");

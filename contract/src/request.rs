@@ -3,13 +3,14 @@
 use crate::money::Money;
 use kassa_protocols::ids::{DiskId, OpId, PodId, Replacement};
 use serde::{Deserialize, Serialize};
+use smol_str::SmolStr;
 use std::fmt;
 
 macro_rules! id {
     ($(#[$doc:meta])* $name:ident) => {
         $(#[$doc])*
         #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-        pub struct $name(pub Box<str>);
+        pub struct $name(pub SmolStr);
         impl $name {
             #[must_use]
             pub fn as_str(&self) -> &str {

@@ -159,6 +159,9 @@ pub struct Cost {
     pub written_bytes: u64,
     /// Turns of the event loop.
     pub rounds: u64,
+    /// Records that commands read and wrote, in the shards that the pod holds now.
+    pub record_reads: u64,
+    pub record_writes: u64,
     /// Records that checkpoints wrote or deleted.
     pub table_writes: u64,
     /// Records that were not in memory: those that a store's filter knew to be absent; those that were looked up in its tables;

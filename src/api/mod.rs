@@ -80,7 +80,7 @@ impl Default for Limits {
         Self {
             connections_max: 4_096,
             requests_in_flight_max: 8_192,
-            served_max: 192,
+            served_max: 256,
             queue_wait: Duration::from_millis(600),
             idle_wait: Duration::from_secs(75),
             drain_wait: Duration::from_secs(3),

@@ -52,7 +52,7 @@ fn refuse(refusal: Refusal) -> Problem {
         Refusal::OutOfStock(item) => Problem {
             code: Code::OutOfStock,
             detail: format!("there are not enough units of item \"{item}\"").into(),
-            item: Some(item.0),
+            item: Some(item.as_str().into()),
         },
         Refusal::InsufficientCredit => {
             Problem::new(Code::InsufficientCredit, "the user's credit does not cover the amount")

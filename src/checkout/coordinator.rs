@@ -71,7 +71,7 @@ pub struct Coordinator<R> {
     ballot: Ballot,
     stock_shards: u16,
     next: u64,
-    txns: BTreeMap<TxnId, Txn<R>>,
+    txns: BTreeMap<TxnId, Box<Txn<R>>>,
     /// The attempt that each order's checkout is at: one checkout of an order at a time.
     orders: BTreeMap<OrderId, TxnId>,
     /// Per stock shard the transactions in flight or unfinished that involve it.
@@ -113,7 +113,7 @@ impl<R> Coordinator<R> {
             self.open.entry(shard).or_default().insert(txn);
         }
         let legs = shards.iter().map(|&shard| (shard, leg())).collect();
-        self.txns.insert(txn, Txn { phase, legs, checkout: None });
+        self.txns.insert(txn, Box::new(Txn { phase, legs, checkout: None }));
     }
 
     #[must_use]
@@ -211,7 +211,7 @@ impl<R> Coordinator<R> {
         }
         self.orders.insert(order, id);
         let phase = Phase::Reserving { lines, in_turn };
-        self.txns.insert(id, Txn { phase, legs, checkout: Some(checkout) });
+        self.txns.insert(id, Box::new(Txn { phase, legs, checkout: Some(checkout) }));
         steps
     }
 

@@ -3,7 +3,7 @@
 use crate::fabric::identity::Identity;
 use crate::node::log::{POSITION, STORES, Written, position_of};
 use crate::node::timelines;
-use crate::runtime::stores::{NAMES, number};
+use crate::runtime::stores::{JOURNAL, NAMES, number};
 use clap::Args;
 use comfy_table::{Table, presets};
 use kassa_contract::exit::say;
@@ -11,7 +11,7 @@ use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::timeline::{Conflict, Speaker, Timelines};
-use kassa_storage::{OpenError, Report};
+use kassa_storage::{Log, OpenError, Report};
 use std::path::{Path, PathBuf};
 
 #[derive(Args, Clone, Debug)]
@@ -55,7 +55,12 @@ pub fn run(args: &CheckArgs) -> anyhow::Result<Exit> {
         let mut reports = Vec::new();
         for name in NAMES {
             let dir = pod.join(name);
-            match kassa_storage::check_and_read(&dir, number(timelines::SHARD), &[POSITION, timelines::KEY]) {
+            let checked = if name == JOURNAL {
+                Log::check(&dir)
+            } else {
+                kassa_storage::check_and_read(&dir, number(timelines::SHARD), &[POSITION, timelines::KEY])
+            };
+            match checked {
                 Ok(report) => {
                     table.add_row(row(&dir, &report));
                     reports.push((name, report));
@@ -94,7 +99,7 @@ fn past(identity: &Identity, reports: Vec<(&str, Report)>) -> Result<Timelines, 
     let (mut stored, mut newest, mut written) = (None, None, Written::default());
     for (name, Report { last, wanted, .. }) in reports {
         let Some(place) = STORES.iter().position(|store| store.name() == name) else {
-            newest = last.map(|(position, record)| (position_of(Some(position)), record));
+            newest = last;
             continue;
         };
         let [position, timelines] = wanted.try_into().expect("as many as were asked for");

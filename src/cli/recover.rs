@@ -216,12 +216,9 @@ fn write(
     let placement = left[0].node.placement();
     let opening = |error: &OpenError| fail::disk(error.to_string(), error.lacks_room());
     let failed = |error: CommitError| fail::disk(error.to_string(), false);
-    let inspect = |name: &str| {
-        let options = Options { pod: pod.0, stall_max: STALL_MAX, ..Options::default() };
-        Store::inspect(&dir.join(name), options).map_err(|error| opening(&error))
-    };
+    let options = || Options { pod: pod.0, stall_max: STALL_MAX, ..Options::default() };
     for module in STORES {
-        let store = inspect(module.name())?.open().map_err(|error| opening(&error))?;
+        let store = Store::open(&dir.join(module.name()), options()).map_err(|error| opening(&error))?;
         let here =
             placement.iter().filter(|(shard, pods)| store_of(shard.module) == module && pods.contains(&pod));
         for (shard, pods) in here {
@@ -232,7 +229,8 @@ fn write(
             }
         }
     }
-    let log = Log::open(inspect(JOURNAL)?).map_err(|error| opening(&error))?;
+    let log = Log::inspect(&dir.join(JOURNAL), options()).and_then(|log| log.open());
+    let (mut log, _) = log.map_err(|error| opening(&error))?;
     log.append(POSITION, &Logged::default().pack(), None, true).map_err(failed)?;
     let identity = &left[0].identity;
     let formed =

@@ -4,8 +4,7 @@
 //! [`KEPT`] and at most twice that. A key names the incarnation of the entity that it acted on, so
 //! that a batch over the id voids it.
 
-use super::machine::{decode, encode};
-use bytes::{BufMut, Bytes, BytesMut};
+use super::machine::{Key, decode, key_in, save};
 use kassa_contract::request::Answer;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, OpId};
@@ -32,12 +31,8 @@ pub const fn kept_since(time: ShardTime) -> ShardTime {
     ShardTime((time.0 / KEPT.0).saturating_sub(1) * KEPT.0)
 }
 
-fn record_key(bucket: u64, op: OpId) -> Bytes {
-    let mut key = BytesMut::with_capacity(25);
-    key.put_u8(TABLE);
-    key.put_u64(bucket);
-    key.put_u128(op.0);
-    key.freeze()
+fn record_key(bucket: u64, op: OpId) -> Key {
+    key_in(TABLE, &[&bucket.to_be_bytes(), &op.0.to_be_bytes()])
 }
 
 /// Whether the record under this key belongs to a bucket that is due to be dropped at `time`.
@@ -72,6 +67,6 @@ pub fn remember_since(
     answer: &Answer,
 ) {
     if !breaks::is("key-not-stored") {
-        view.set(record_key(bucket(time), op), encode(&(incarnation, answer)));
+        save(view, &record_key(bucket(time), op), &(incarnation, answer));
     }
 }

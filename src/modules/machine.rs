@@ -4,6 +4,7 @@ use bytes::Bytes;
 use kassa_contract::request::{self, Op};
 use kassa_protocols::tables::State;
 use serde::{Serialize, de::DeserializeOwned};
+use smallvec::SmallVec;
 use std::cell::RefCell;
 
 /// One module's transition function: pure and deterministic in its arguments and the records.
@@ -53,6 +54,29 @@ thread_local! {
     static SCRATCH: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
+/// The key of a record. Those of the usual ids take no allocation.
+pub type Key = SmallVec<[u8; 72]>;
+
+/// The key in `table` that consists of these parts.
+#[must_use]
+#[inline]
+pub fn key_in(table: u8, parts: &[&[u8]]) -> Key {
+    let mut key = Key::new();
+    key.push(table);
+    parts.iter().for_each(|part| key.extend(part.iter().copied()));
+    key
+}
+
+/// Sets a record to what [`encode`] gives, without an allocation.
+pub fn save<T: Serialize>(view: &mut State, key: &[u8], record: &T) {
+    with_encoded(RECORD_VERSION, record, |value| view.set(key, value));
+}
+
+/// The same for a record that does not exist: see [`State::create`].
+pub fn create<T: Serialize>(view: &mut State, key: &[u8], record: &T) {
+    with_encoded(RECORD_VERSION, record, |value| view.create(key, value));
+}
+
 /// A record as stored: its version, then postcard.
 ///
 /// # Panics
@@ -69,16 +93,20 @@ pub fn encode<T: Serialize + ?Sized>(record: &T) -> Bytes {
 /// Never: postcard serializes every type used here into a growing buffer.
 #[must_use]
 pub fn encode_as<T: Serialize + ?Sized>(version: u8, record: &T) -> Bytes {
+    with_encoded(version, record, Bytes::copy_from_slice)
+}
+
+fn with_encoded<T: Serialize + ?Sized, R>(version: u8, record: &T, take: impl FnOnce(&[u8]) -> R) -> R {
     SCRATCH.with_borrow_mut(|scratch| {
         let mut buffer = std::mem::take(scratch);
         buffer.clear();
         buffer.push(version);
         let buffer = postcard::to_extend(record, buffer).expect("records serialize");
-        let bytes = Bytes::copy_from_slice(&buffer);
+        let taken = take(&buffer);
         if buffer.capacity() <= SCRATCH_BYTES_MAX {
             *scratch = buffer;
         }
-        bytes
+        taken
     })
 }
 

@@ -13,14 +13,15 @@ pub use commands::{Command, Outcome};
 
 use super::batch::{BatchRecord, Load, newest_covering};
 use super::keys;
-use super::machine::{Machine, decode, encode};
-use bytes::{BufMut, Bytes, BytesMut};
+use super::machine::{Key, Machine, create, decode, key_in, save};
+use bytes::BufMut;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, ItemId, Refusal, UNITS_MAX};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, Incarnation, Member, OpId, PodId, ShardNo, TxnId};
 use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -61,7 +62,7 @@ struct Reservation {
     /// Sold: confirmed, and remembered until the watermark passes it, so that a late duplicate of its
     /// `Reserve` never takes units twice.
     sold: bool,
-    lines: Vec<ReservedLine>,
+    lines: SmallVec<[ReservedLine; 1]>,
 }
 
 /// The transition function of a stock shard.
@@ -74,32 +75,26 @@ pub struct Stock {
 
 /// Where an item's own record is.
 #[must_use]
-pub fn item_key(item: &ItemId) -> Bytes {
-    let mut key = BytesMut::with_capacity(1 + item.0.len());
-    key.put_u8(ITEMS);
-    key.put_slice(item.0.as_bytes());
-    key.freeze()
+pub fn item_key(item: &ItemId) -> Key {
+    key_in(ITEMS, &[item.0.as_bytes()])
 }
 
 /// A transaction id as the bytes of a key: ordered as the ids are.
-pub(super) fn txn_key(table: u8, txn: TxnId) -> Bytes {
-    let mut key = BytesMut::with_capacity(24);
-    key.put_u8(table);
-    key.put_u16(txn.shard.0);
-    key.put_u64(txn.ballot.round);
-    key.put_u8(txn.ballot.by.pod.0);
-    key.put_u32(txn.ballot.by.disk);
-    key.put_u64(txn.n);
-    key.freeze()
+pub(super) fn txn_key(table: u8, txn: TxnId) -> [u8; 24] {
+    let mut key = [table; 24];
+    let mut rest = &mut key[1..];
+    rest.put_u16(txn.shard.0);
+    rest.put_u64(txn.ballot.round);
+    rest.put_u8(txn.ballot.by.pod.0);
+    rest.put_u32(txn.ballot.by.disk);
+    rest.put_u64(txn.n);
+    key
 }
 
 /// Where the record of a batch is.
 #[must_use]
-pub fn batch_key(incarnation: Incarnation) -> Bytes {
-    let mut key = BytesMut::with_capacity(9);
-    key.put_u8(BATCHES);
-    key.put_u64(incarnation.0);
-    key.freeze()
+pub fn batch_key(incarnation: Incarnation) -> Key {
+    key_in(BATCHES, &[&incarnation.0.to_be_bytes()])
 }
 
 /// An item of whose id `batch` is the newest that covers it: its own record unless that is older.
@@ -122,7 +117,7 @@ pub fn load(own: Option<Item>, batch: Option<&BatchRecord>) -> Option<Item> {
 impl Stock {
     /// The item as this shard knows it: its own record unless a newer batch covers the id.
     pub fn item(&self, view: &mut State, item: &ItemId) -> Option<Item> {
-        let own: Option<Item> = view.read(&item_key(item), |stored| decode(stored));
+        let own: Option<Item> = view.read(&item_key(item), decode);
         let batch = item.index().and_then(|index| newest_covering(&self.batches, index));
         load(own, batch)
     }
@@ -161,7 +156,7 @@ impl Stock {
 
     fn save(view: &mut State, id: &ItemId, item: &Item) {
         assert!(item.available + item.reserved <= UNITS_MAX, "the bound of stock holds");
-        view.set(item_key(id), encode(item));
+        save(view, &item_key(id), item);
     }
 
     fn create(&self, view: &mut State, item: &ItemId, price: Money) -> Outcome {
@@ -205,20 +200,20 @@ impl Stock {
             for covered in super::batch::insert_and_prune(&mut self.batches, batch.clone()) {
                 view.delete(batch_key(covered));
             }
-            view.set(batch_key(batch.incarnation), encode(batch));
+            save(view, &batch_key(batch.incarnation), batch);
         }
         Outcome::Acknowledged
     }
 
     fn reserve(&mut self, view: &mut State, txn: TxnId, lines: &[(ItemId, u64)], exclusive: bool) -> Outcome {
         if let Some(reservation) = self.open.get(&txn) {
-            return Outcome::Granted(reservation.lines.clone());
+            return Outcome::Granted(reservation.lines.to_vec());
         }
         let fenced = self.watermarks.get(&txn.shard).is_some_and(|watermark| txn < *watermark);
         if fenced && !breaks::is("reserve-below-watermark") {
             return Outcome::Fenced;
         }
-        let mut items = Vec::with_capacity(lines.len());
+        let mut items = SmallVec::<[Item; 2]>::new();
         let mut busy = false;
         for (id, units) in lines {
             let Some(item) = self.item(view, id) else {
@@ -248,8 +243,8 @@ impl Stock {
                 ReservedLine { item: id.clone(), incarnation: item.incarnation, units: *units }
             })
             .collect();
-        let reservation = Reservation { sold: false, lines: reserved.clone() };
-        view.create(txn_key(RESERVATIONS, txn), encode(&reservation));
+        let reservation = Reservation { sold: false, lines: reserved[..].into() };
+        create(view, &txn_key(RESERVATIONS, txn), &reservation);
         self.open.insert(txn, reservation);
         Outcome::Granted(reserved)
     }
@@ -272,13 +267,13 @@ impl Stock {
 
     fn confirm(&mut self, view: &mut State, txns: &[TxnId]) {
         for txn in txns {
-            let Some(mut reservation) = self.open.remove(txn) else { continue };
+            let Some(reservation) = self.open.get_mut(txn) else { continue };
             if !reservation.sold || breaks::is("confirmed-twice") {
                 reservation.sold = true;
-                self.resolve(view, &reservation.lines, false);
-                view.set(txn_key(RESERVATIONS, *txn), encode(&reservation));
+                save(view, &txn_key(RESERVATIONS, *txn), reservation);
+                let lines = reservation.lines.clone();
+                self.resolve(view, &lines, false);
             }
-            self.open.insert(*txn, reservation);
         }
     }
 
@@ -298,7 +293,7 @@ impl Stock {
             return;
         }
         let lowest = TxnId { ballot: kassa_protocols::ids::Ballot::ZERO, n: 0, ..watermark };
-        let passed: Vec<TxnId> = self.open.range(lowest..watermark).map(|(txn, _)| *txn).collect();
+        let passed: SmallVec<[TxnId; 4]> = self.open.range(lowest..watermark).map(|(txn, _)| *txn).collect();
         if passed.is_empty() {
             // What is not stored must not be remembered: replicas would judge differently after a restart.
             return;
@@ -311,11 +306,8 @@ impl Stock {
             }
             view.delete(txn_key(RESERVATIONS, txn));
         }
-        let mut key = BytesMut::with_capacity(3);
-        key.put_u8(WATERMARKS);
-        key.put_u16(watermark.shard.0);
         if !breaks::is("watermark-volatile") {
-            view.set(key.freeze(), encode(&watermark));
+            save(view, &key_in(WATERMARKS, &[&watermark.shard.0.to_be_bytes()]), &watermark);
         }
     }
 }

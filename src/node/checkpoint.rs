@@ -2,17 +2,17 @@
 //!
 //! Log first, tables later: a record that changes a thousand times between two checkpoints of its shard is
 //! written to the tables once. Once the log is long enough, one shard is checkpointed in a round, the one that
-//! needs the oldest log record; so the work is spread.
+//! needs the oldest log record; so the work is spread. Such a checkpoint is written in the background.
 
-use super::Commit;
 use super::config::Limits;
-use super::log::{Logged, POSITION, STORES, beside};
+use super::log::{Logged, POSITION, STORES, Writing, beside};
 use super::message::{Message, Part};
 use super::orders::OrderShard;
 use super::outbox::store_of;
 use super::pod::Node;
 use super::replicated::Held;
 use super::timelines;
+use super::{Commit, Tables};
 use bytes::Bytes;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, Shard};
@@ -30,9 +30,11 @@ impl Node {
         let mut due = std::mem::take(&mut self.due);
         let orders = self.payment.values().map(|payment| &payment.orders);
         due.extend(orders.filter(|orders| orders.is_due).map(OrderShard::shard));
-        let is_log_long =
-            self.log.take_turn(self.config.limits.log_bytes_max, 1 + self.stock.len() + self.payment.len());
-        due.extend(worth_a_checkpoint(&self.config.limits, is_log_long, self.needed()));
+        let clears = self.is_time_to_clear(now);
+        // What a copy brings is not in the log, and is acknowledged with this round.
+        let in_background =
+            due.is_empty() && !clears && !self.timelines.news || breaks::is("copy-in-background");
+        due.extend(self.to_make_room());
         // Receipts are derived from payment's log: what a payment checkpoint covers, the order shard has.
         let paid = due.iter().filter(|shard| shard.module == Module::Payment);
         let orders: Vec<Shard> = paid.map(|shard| Shard { module: Module::Order, no: shard.no }).collect();
@@ -41,11 +43,64 @@ impl Node {
         }
         due.sort_unstable();
         due.dedup();
+        if !in_background || breaks::is("background-not-logged") {
+            due.iter().for_each(|shard| self.out.forget_logs(*shard));
+        }
         let position = self.log.next;
-        let mut cut_below = self.log.covered.take();
-        let (mut tables, mut written) = (Vec::new(), self.log.written);
-        let clears = self.is_time_to_clear(now);
-        for (store, written) in STORES.into_iter().zip(&mut written) {
+        let tables = self.checkpoints(&due, position, clears);
+        let (logged, urgent) = self.out.take_logged();
+        if logged.records.is_empty() && tables.is_empty() && !self.timelines.is_overdue(now) {
+            return None;
+        }
+        for (shard, _) in logged.records.iter().chain(&logged.retained) {
+            self.needs(*shard, position);
+        }
+        if !tables.is_empty() {
+            self.log.tables_written(position - 1);
+        }
+        let (mut written, mut cut_below) = (self.log.written, self.log.covered.take());
+        let record = Logged { reached: self.timelines.reached(), written, ..logged }.pack();
+        self.log.keep(position, record.len());
+        if !tables.is_empty() {
+            let has_tables = |store| tables.iter().any(|(module, _)| *module == store);
+            STORES
+                .into_iter()
+                .zip(&mut written)
+                .filter(|(store, _)| has_tables(*store))
+                .for_each(|(_, at)| *at = position);
+            // Only once these tables are on the disk may the log lose what they cover.
+            let covered = self.cut(position);
+            self.log.writing = Some(Writing { position, written, covered });
+            if !in_background || breaks::is("background-not-awaited") {
+                self.log.tables_written(position);
+            }
+            if breaks::is("cut-before-tables") {
+                cut_below = cut_below.max(covered);
+            }
+        }
+        // Tables are never ahead of the log.
+        let sync = urgent || !tables.is_empty();
+        Some(Commit { position, record, sync, tables, in_background, cut_below })
+    }
+
+    /// The shards whose checkpoints would shorten the log or free memory. While tables are being written, the round would
+    /// have to wait for those. It does so only at a limit, which slows a pod down to what its stores can take.
+    fn to_make_room(&mut self) -> Vec<Shard> {
+        let limits = self.config.limits;
+        let held = || self.needed().map(|(.., held)| held.bytes).sum::<usize>();
+        if self.log.writing.is_some()
+            && self.log.bytes() <= limits.log_bytes_max
+            && held() <= limits.records_bytes_max
+        {
+            return Vec::new();
+        }
+        let is_log_long = self.log.take_turn(limits.log_bytes_max, 1 + self.stock.len() + self.payment.len());
+        worth_a_checkpoint(&limits, is_log_long, self.needed())
+    }
+
+    fn checkpoints(&mut self, due: &[Shard], position: u64, clears: bool) -> Tables {
+        let mut tables = Vec::new();
+        for store in STORES {
             let mut changes: Vec<(Shard, Change)> = Vec::new();
             for &shard in due.iter().filter(|shard| store_of(shard.module) == store) {
                 changes.extend(self.checkpoint(shard, position).into_iter().map(|change| (shard, change)));
@@ -60,30 +115,9 @@ impl Node {
                 let newest = Bytes::copy_from_slice(&position.to_be_bytes());
                 changes.push((beside(store), (Bytes::from_static(POSITION), Some(newest))));
                 tables.push((store, changes));
-                *written = position;
             }
         }
-        let (logged, urgent) = self.out.take_logged();
-        if logged.records.is_empty() && tables.is_empty() && !self.timelines.is_overdue(now) {
-            self.log.covered = cut_below;
-            return None;
-        }
-        for (shard, _) in logged.records.iter().chain(&logged.retained) {
-            self.needs(*shard, position);
-        }
-        let record = Logged { reached: self.timelines.reached(), written: self.log.written, ..logged }.pack();
-        self.log.keep(position, record.len());
-        self.log.written = written;
-        // Only once these tables are on the disk may the log lose what they cover: with the next record.
-        if !tables.is_empty() {
-            self.log.covered = self.cut(position);
-        }
-        if breaks::is("cut-before-tables") {
-            cut_below = cut_below.max(self.log.covered);
-        }
-        // What a checkpoint or a copy brings is acknowledged as durable from now on.
-        let sync = urgent || !tables.is_empty();
-        Some(Commit { position, record, sync, tables, cut_below })
+        tables
     }
 
     /// While shards move there is enough to do, and a pod that leaves is about to lose its disk anyway. But a new replica may wait for it.
@@ -119,7 +153,6 @@ impl Node {
     }
 
     fn checkpoint(&mut self, shard: Shard, position: u64) -> Vec<Change> {
-        self.out.forget_logs(shard);
         let mut changes = Vec::new();
         if let Some(payment) = self.payment.get_mut(&shard.no) {
             if shard.module == Module::Order {

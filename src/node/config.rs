@@ -178,7 +178,8 @@ impl Default for Limits {
             records_bytes_max: 384 << 20,
             confirm_batch_max: 512,
             order_edits_max: order::EDITS_MAX,
-            history_bytes_max: paxos::HISTORY_BYTES_MAX,
+            // Some 100,000 checkouts of 24 shards, so that a pod which restarts needs no copy.
+            history_bytes_max: 2 * paxos::HISTORY_BYTES_MAX,
             journal_entries_max: eventual::JOURNAL_ENTRIES_MAX,
             orders_asked_min: eventual::ASKED_MIN,
             orders_large_buckets: eventual::LARGE_BUCKETS,

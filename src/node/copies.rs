@@ -1,10 +1,12 @@
 //! What a pod sends of copies of its shards, and what it holds of those that arrive: see [`super::copying`].
 
 use super::message::Part;
+use super::replicated::Replicated;
 use bytes::Bytes;
+use kassa_protocols::breaks;
 use kassa_protocols::ids::{PodId, Shard};
 use kassa_protocols::paxos::Durable;
-use kassa_protocols::tables::Change;
+use kassa_protocols::tables::{Change, Difference};
 use kassa_protocols::time::Time;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -12,7 +14,7 @@ use std::collections::{BTreeMap, VecDeque};
 pub(super) const NO_MORE: u32 = u32::MAX;
 
 /// What a pod sends of copies, and what it holds of those that arrive.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Copies {
     /// The last number given to a copy; those of an earlier life were others.
     pub(super) number: u64,
@@ -49,8 +51,9 @@ pub(super) struct Arriving {
     pub(super) copy: u64,
     pub(super) next: u32,
     pub(super) at_once: bool,
-    pub(super) bytes: usize,
-    pub(super) records: BTreeMap<Bytes, Option<Bytes>>,
+    /// How far the replica here had applied its log when the copy began, and how the copy differs from that.
+    applied: u64,
+    pub(super) difference: Difference,
 }
 
 impl Copies {
@@ -59,29 +62,32 @@ impl Copies {
     }
 
     /// Takes a part, and gives the records that are to be taken in `at_once`, if that is possible now. `Err` if what came
-    /// before it is not here.
+    /// before it is not here, or if the replica has gone on since.
     pub(super) fn take(
         &mut self,
         from: PodId,
         Part { shard, copy, no, records, .. }: Part,
-        at_once: bool,
+        group: &dyn Replicated,
         bytes_max: usize,
     ) -> Result<Option<Vec<Change>>, ()> {
+        let (at_once, applied) = (group.takes_parts(), group.replica().applied());
         if no == 0 {
             // Whatever was here of an older copy is dropped.
-            let records = BTreeMap::new();
-            self.arriving.insert(shard, Arriving { from, copy, next: 0, at_once, bytes: 0, records });
+            let difference = Difference::default();
+            self.arriving.insert(shard, Arriving { from, copy, next: 0, at_once, applied, difference });
         }
-        let expected =
-            |a: &&mut Arriving| (a.from, a.copy, a.next) == (from, copy, no) && (at_once || !a.at_once);
+        let expected = |a: &&mut Arriving| (a.from, a.copy, a.next) == (from, copy, no);
         let Some(arriving) = self.arriving.get_mut(&shard).filter(expected) else { return Err(()) };
+        if arriving.applied != applied && !breaks::is("difference-outdated") {
+            self.arriving.remove(&shard);
+            return Err(());
+        }
         arriving.next += 1;
         if arriving.at_once {
             return Ok(Some(records));
         }
-        arriving.bytes += bytes_of(&records);
-        arriving.records.extend(records);
-        if self.arriving.values().map(|arriving| arriving.bytes).sum::<usize>() > bytes_max {
+        arriving.difference.add(group.state(), records);
+        if self.arriving.values().map(|arriving| arriving.difference.bytes()).sum::<usize>() > bytes_max {
             self.arriving.remove(&shard);
             self.too_large = Some(shard);
             return Err(());

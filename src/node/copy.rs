@@ -13,10 +13,8 @@ use bytes::Bytes;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{PodId, Shard};
 use kassa_protocols::paxos;
-use kassa_protocols::tables::{Change, Page};
+use kassa_protocols::tables::{Change, Difference, Page};
 use kassa_protocols::time::Time;
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 
 /// Expired keys read at a time, and dropped with one checkpoint at the most, besides as many as that
 /// one writes: they go faster than new ones come.
@@ -105,32 +103,10 @@ impl<M: Machine, T> Copying for Group<M, T> {
         }
     }
 
-    fn install(
-        &mut self,
-        now: Time,
-        records: Option<BTreeMap<Bytes, Option<Bytes>>>,
-        position: paxos::Durable,
-    ) -> bool {
+    fn install(&mut self, now: Time, difference: Option<Difference>, position: paxos::Durable) -> bool {
         let ahead = self.replica.install(now, position);
-        if let Some(mut records) = records.filter(|_| ahead) {
-            // Only then read what is on disk: what memory had deleted of it must not come back.
-            self.state.reset();
-            for (key, old) in self.state.scan(&[]) {
-                if key == META {
-                    continue;
-                }
-                match records.entry(key) {
-                    Entry::Vacant(gone) => {
-                        gone.insert(None);
-                    }
-                    // Nothing to write.
-                    Entry::Occupied(same) if same.get().as_ref() == Some(&old) => {
-                        same.remove();
-                    }
-                    Entry::Occupied(_) => {}
-                }
-            }
-            for (key, stored) in records {
+        if let Some(difference) = difference.filter(|_| ahead) {
+            for (key, stored) in difference.finish(&self.state).filter(|(key, _)| key != META) {
                 self.state.install(key, stored);
             }
         }

@@ -14,8 +14,8 @@
 //! back over the whole transfer.)
 //!
 //! Whatever breaks a copy ends it, on both sides, and the receiver's protocol asks for the next: a link
-//! that goes down, a part without its predecessor, a source whose own state is replaced, silence. What had
-//! arrived of it counts for nothing. A replica that has a state keeps it until all is there, and installs that as one
+//! that goes down, a part without its predecessor, a receiver that goes on by the log, silence. What had
+//! arrived of it counts for nothing. A replica that has a state keeps it until all is there, and installs what differs as one
 //! batch. One that never applied anything takes in each part as it comes, so that a shard may be larger than memory,
 //! and no round lasts long.
 
@@ -23,11 +23,10 @@ use super::copies::{Current, NO_MORE, Sending, bytes_of};
 use super::message::{Message, Part};
 use super::payment::Overwritten;
 use super::pod::Node;
-use bytes::Bytes;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::paxos::Durable;
+use kassa_protocols::tables::Difference;
 use kassa_protocols::time::{Span, Time};
-use std::collections::BTreeMap;
 
 /// A copy of which nothing was acknowledged for so long is given up: taking in the whole of a large one
 /// lasts seconds, and an acknowledgement may be lost with its link while this pod's own stays.
@@ -96,7 +95,7 @@ impl Node {
                 records.push(record);
             }
             current.ended = left.is_empty();
-            let position = current.ended.then_some(*position);
+            let position = current.ended.then(|| Box::new(*position));
             self.out.send(peer, Message::Copy(Part { shard, copy, no, records, position }));
         }
     }
@@ -138,7 +137,7 @@ impl Node {
         self.drop_current(now, peer, false);
         self.copies.sending.remove(&peer);
         for (&shard, arriving) in self.copies.arriving.iter_mut().filter(|(_, a)| a.from == peer) {
-            arriving.records.clear();
+            arriving.difference = Difference::default();
             arriving.next = NO_MORE;
             if up {
                 // If the peer's own link has stayed, it waits for an acknowledgement that was lost.
@@ -170,9 +169,12 @@ impl Node {
     /// A part of a copy for this pod. The last one has all of it installed, and checkpointed with this
     /// round, so that records and position are one batch, which is on disk before the answer leaves.
     pub(super) fn part_arrived(&mut self, now: Time, from: PodId, part: Part) {
-        let Part { shard, copy, no, position, .. } = part;
-        let at_once = self.group(shard).is_some_and(|group| group.takes_parts());
-        let Ok(records) = self.copies.take(from, part, at_once, self.config.limits.copies_bytes_max) else {
+        let Part { shard, copy, no, .. } = part;
+        let position = part.position.as_deref().copied();
+        let (mut copies, bytes_max) = (std::mem::take(&mut self.copies), self.config.limits.copies_bytes_max);
+        let taken = self.group(shard).map(|group| copies.take(from, part, group, bytes_max));
+        self.copies = copies;
+        let Some(Ok(records)) = taken else {
             self.out.send(from, Message::Copied { shard, copy, next: None });
             return;
         };
@@ -188,25 +190,19 @@ impl Node {
             && let Some(whole) = self.copies.arriving.remove(&shard)
         {
             self.copies.too_large.take_if(|given_up| *given_up == shard);
-            self.install(now, shard, (!whole.at_once).then_some(whole.records), position);
+            self.install(now, shard, (!whole.at_once).then_some(whole.difference), position);
         }
         self.out.send(from, Message::Copied { shard, copy, next: Some(no + 1) });
     }
 
-    fn install(
-        &mut self,
-        now: Time,
-        shard: Shard,
-        records: Option<BTreeMap<Bytes, Option<Bytes>>>,
-        position: Durable,
-    ) {
+    fn install(&mut self, now: Time, shard: Shard, difference: Option<Difference>, position: Durable) {
         if shard.module == Module::Payment
             && let Some(payment) = self.payment.get_mut(&shard.no)
         {
             // The copy may bring back what was dropped here.
             payment.overwritten = Overwritten::default();
         }
-        let taken = self.group_mut(shard).is_some_and(|group| group.install(now, records, position));
+        let taken = self.group_mut(shard).is_some_and(|group| group.install(now, difference, position));
         self.take_effects_of(shard);
         if taken {
             self.due.push(shard);

@@ -104,6 +104,15 @@ pub struct Log {
     pub written: Written,
     /// Tables that are on the disk cover the records below it: they go with the next record.
     pub covered: Option<u64>,
+    pub writing: Option<Writing>,
+}
+
+/// Tables that are on their way to the disk: of which commit, and what holds once they are there.
+#[derive(Clone, Copy, Debug)]
+pub struct Writing {
+    pub position: u64,
+    pub written: Written,
+    pub covered: Option<u64>,
 }
 
 impl Log {
@@ -111,7 +120,21 @@ impl Log {
     #[must_use]
     pub fn new(written: Written) -> Self {
         let newest = written.into_iter().max().unwrap_or_default();
-        Self { next: newest + 1, kept: VecDeque::new(), bytes: 0, grown_bytes: 0, written, covered: None }
+        Self {
+            next: newest + 1,
+            kept: VecDeque::new(),
+            bytes: 0,
+            grown_bytes: 0,
+            written,
+            covered: None,
+            writing: None,
+        }
+    }
+    /// The tables of all commits up to `position` are on the disk.
+    pub fn tables_written(&mut self, position: u64) {
+        if let Some(writing) = self.writing.take_if(|writing| writing.position <= position) {
+            (self.written, self.covered) = (writing.written, self.covered.max(writing.covered));
+        }
     }
     /// A record that was found on disk, or is about to be written.
     pub fn keep(&mut self, position: u64, size: usize) {

@@ -74,13 +74,12 @@ impl Node {
 impl<M: Machine, T> Group<M, T> {
     /// What `tell` says of the latest commands.
     fn latest(&self, tell: impl FnMut(M::Command) -> Option<String>) -> Vec<String> {
-        let entries = self.replica.history();
         let mut bytes = 0;
-        let too_old = entries.iter().rposition(|entry| {
+        let latest = self.replica.history().take_while(|entry| {
             bytes += entry.weight_bytes();
-            bytes > LOG_BYTES_MAX
+            bytes <= LOG_BYTES_MAX
         });
-        let commands = entries.range(too_old.map_or(0, |at| at + 1)..).flat_map(|entry| {
+        let commands = latest.collect::<Vec<_>>().into_iter().rev().flat_map(|entry| {
             let Body::Commands(commands) = &entry.body else { return Vec::new() };
             decode(commands)
         });

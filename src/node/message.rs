@@ -189,7 +189,7 @@ pub struct Part {
     pub no: u32,
     pub records: Vec<Change>,
     /// With the last, the position that all parts together are of.
-    pub position: Option<paxos::Durable>,
+    pub position: Option<Box<paxos::Durable>>,
 }
 
 /// A log record of one shard, as it lies on disk.

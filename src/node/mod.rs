@@ -96,7 +96,12 @@ pub enum Input {
     HandOver,
     /// An operator wants this pod to lead nothing that another one can lead; or wants that no longer.
     Drain(bool),
+    /// The tables of the commit at this position, which were written in the background, are on the disk.
+    Written(u64),
 }
+
+/// Changes of records, by store.
+pub type Tables = Vec<(Module, Vec<(Shard, Change)>)>;
 
 /// What a round has to make durable, in this order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -107,7 +112,10 @@ pub struct Commit {
     /// Whether anything waits for the log record: if not, it may reach the disk with a later one.
     pub sync: bool,
     /// What checkpoints write, by store. Each is on the disk before the next begins.
-    pub tables: Vec<(Module, Vec<(Shard, Change)>)>,
+    /// Those of earlier commits are on the disk before anything of this commit is written.
+    pub tables: Tables,
+    /// Nothing waits for the tables. Reads see them at once, and [`Input::Written`] says when they are on the disk.
+    pub in_background: bool,
     /// Log records below this position are covered by tables that are on the disk already.
     pub cut_below: Option<u64>,
 }

@@ -315,7 +315,7 @@ impl PaymentShard {
     /// Receipts follow the money: what payment has committed is written to the order, on every replica.
     fn derive_receipts(&mut self) {
         for key in self.group.state.take_changed() {
-            let Some(payments) = self.group.state.read(&key, |it| payment::order_payments(it)) else {
+            let Some(payments) = self.group.state.read(&key, payment::order_payments) else {
                 continue;
             };
             let Some((_, order)) = payment::order_of_key(&key) else { continue };

@@ -1,13 +1,11 @@
 //! What every replicated shard can do, whichever module it is of.
 
 use crate::modules::plan::Holding;
-use bytes::Bytes;
 use kassa_protocols::ids::{PodId, Shard};
 use kassa_protocols::paxos::{self, Replica};
-use kassa_protocols::tables::{Change, Page, State};
+use kassa_protocols::tables::{Change, Difference, Page, State};
 use kassa_protocols::time::Time;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// A group of any module, as the pod sees it.
 pub(super) trait Replicated: Copying {
@@ -61,12 +59,7 @@ pub(super) trait Copying {
 
     /// Takes a whole copy, if it is ahead of what is here. Its records and its position are written as
     /// one batch by the checkpoint that the caller makes at once. `None` if the records are here, part by part.
-    fn install(
-        &mut self,
-        now: Time,
-        records: Option<BTreeMap<Bytes, Option<Bytes>>>,
-        position: paxos::Durable,
-    ) -> bool;
+    fn install(&mut self, now: Time, difference: Option<Difference>, position: paxos::Durable) -> bool;
 
     /// Whether nothing was ever applied here, so that nobody goes by the records: they are at most the beginning of a
     /// copy.

@@ -4,6 +4,7 @@ use super::pod::Node;
 use super::replicated::Replicated;
 use crate::modules::batch::Load;
 use kassa_protocols::ids::{Module, PodId, Shard, ShardNo};
+use kassa_protocols::tables::State;
 use kassa_protocols::time::Time;
 
 impl Node {
@@ -34,6 +35,11 @@ impl Node {
         let stock = self.stock.values_mut().map(|stock| &mut stock.group as &mut dyn Replicated);
         let payment = self.payment.values_mut().map(|payment| &mut payment.group as &mut dyn Replicated);
         std::iter::once(&mut self.cluster.group as &mut dyn Replicated).chain(stock).chain(payment)
+    }
+
+    /// The records of all shards here.
+    pub(super) fn states(&self) -> impl Iterator<Item = &State> {
+        self.groups().map(Replicated::state).chain(self.payment.values().map(|payment| &payment.orders.state))
     }
 
     /// Questions and messages that are of no shard of this pod go nowhere; nothing else may.

@@ -46,7 +46,11 @@ impl Node {
             committed: self.counts().checkouts.committed,
             locks: self.locks(),
             reads_settled: self.reads_settled,
-            cost: Cost::default(),
+            cost: Cost {
+                record_reads: self.states().map(|state| state.reads).sum(),
+                record_writes: self.states().map(|state| state.writes).sum(),
+                ..Cost::default()
+            },
             disks: self.disk_status(),
             waiting: self.lost.waiting.clone(),
             refused: Vec::new(),

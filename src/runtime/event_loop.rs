@@ -72,7 +72,7 @@ impl Recovered {
         let event_loop = EventLoop {
             node: self.node,
             me: self.me,
-            writer: Writer::new(self.stores, disk),
+            writer: Writer::start(self.stores, disk)?,
             links,
             refuse,
             clock: handle.clock(),
@@ -156,6 +156,11 @@ impl EventLoop {
                     waiting.map(|(pod, (disk, waited))| (pod, Waiting { disk, waited: span(waited) }));
                 self.step(now, Input::Waiting(waiting.collect()));
             }
+            match self.writer.poll() {
+                Ok(Some(position)) => self.step(now, Input::Written(position)),
+                Ok(None) => {}
+                Err(error) => self.fail(&error.to_string()),
+            }
             self.node.tick(now);
             let round = self.node.flush(now);
             self.follow_disks();
@@ -171,6 +176,7 @@ impl EventLoop {
         self.handle.readiness().close("this pod is stopping");
         // Those who asked learn that the outcome is not known, or that nothing was done.
         self.inbox.try_iter().for_each(drop);
+        self.writer.close();
     }
 
     /// Waits until there is something to do, and takes what is there, up to a bound.
@@ -339,7 +345,7 @@ impl EventLoop {
         let copied = failpoint::ENABLED && late.iter().flat_map(|(_, messages)| messages).any(ends_a_part);
         hit_if(copied, "copy.before-switch");
         if let Some(commit) = commit
-            && let Err(error) = self.writer.persist(&commit)
+            && let Err(error) = self.writer.persist(commit)
         {
             self.fail(&error.to_string());
         }
@@ -351,17 +357,19 @@ impl EventLoop {
 
     /// What the node says of itself, and what its rounds have cost.
     fn status(&self) -> Status {
-        let sent = self.links.sent();
+        let (sent, status) = (self.links.sent(), self.node.status());
         let cost = Cost {
             frames: sent.frames,
             messages: sent.messages,
             sent_bytes: sent.bytes,
             rounds: self.rounds,
+            record_reads: status.cost.record_reads,
+            record_writes: status.cost.record_writes,
             ..self.writer.cost()
         };
         let certificate = self.links.certificate();
         let refused = self.links.refused().into_iter().map(|(pod, why)| RefusedStatus { pod: pod.0, why });
-        Status { cost, certificate, refused: refused.collect(), ..self.node.status() }
+        Status { cost, certificate, refused: refused.collect(), ..status }
     }
 
     /// Whether any of these frames are for others.

@@ -7,15 +7,12 @@ use kassa_protocols::ids::{PodId, Replacement};
 use kassa_protocols::tables::Disk;
 use kassa_protocols::time::Time;
 use kassa_protocols::timeline::Timelines;
-use kassa_storage::ReadError;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Why a pod's logs could not be read back.
 #[derive(Debug, thiserror::Error)]
 pub enum RecoverError {
-    #[error("{0}")]
-    Read(#[from] ReadError),
     #[error("{0}")]
     Log(String),
     #[error(
@@ -37,19 +34,18 @@ impl Recovered {
     ///
     /// # Errors
     /// If a log cannot be read or does not decode. The pod must not vote then.
-    pub fn read(config: node::Config, stores: Stores, clock: &Clock) -> Result<Self, RecoverError> {
+    pub fn read(config: node::Config, mut stores: Stores, clock: &Clock) -> Result<Self, RecoverError> {
         let me = config.me;
-        let tables: Arc<dyn Disk> = Arc::new(stores.clone());
+        let tables: Arc<dyn Disk> = stores.tables.clone();
         let mut node = Node::new(config, &tables, clock.now());
         // A log that was copied at another moment than the tables may lack what they need.
-        if let Some((position, newest)) = stores.log().records().last().transpose()? {
-            let is_whole = node.goes_with(position, &newest);
+        if let Some((position, newest)) = stores.records.last() {
+            let is_whole = node.goes_with(*position, newest);
             if !is_whole.map_err(|error| RecoverError::Log(error.to_string()))? {
                 return Err(RecoverError::Mixed);
             }
         }
-        for record in stores.log().records() {
-            let (position, record) = record?;
+        for (position, record) in std::mem::take(&mut stores.records) {
             node.recover(position, &record).map_err(|error| RecoverError::Log(error.to_string()))?;
         }
         node.recovered(clock.now());

@@ -1,12 +1,15 @@
 //! The pod's log and the tables of its modules, and how a shard finds its place in them.
 
+use crate::node;
 use bytes::Bytes;
 use kassa_contract::exit::fail_stop;
 use kassa_protocols::ids::{Module, PodId, Shard};
-use kassa_protocols::tables::Disk;
+use kassa_protocols::tables::{Change, Disk};
 pub use kassa_storage::lacks_room;
-use kassa_storage::{Inspected, Log, OpenError, Options, ReadError, Store};
+use kassa_storage::{Inspected, Log, OpenError, Options, Store};
+use parking_lot::RwLock;
 use rustix::process::{Resource, getrlimit};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,13 +20,21 @@ const CLUSTER_SHARD_NO: u16 = u16::MAX - 1;
 /// The most shards of a module, so that none has the number of the cluster group.
 pub const SHARDS_MAX: u16 = 1024;
 
-/// The log, and one store a module for its tables; the cluster group lives in payment's.
-#[derive(Clone)]
+/// All that a pod stores.
 pub struct Stores {
-    log: Arc<Log>,
-    order: Arc<Store>,
-    stock: Arc<Store>,
-    payment: Arc<Store>,
+    pub log: Log,
+    /// What the log held at the start.
+    pub records: Vec<(u64, Bytes)>,
+    pub tables: Arc<Tables>,
+}
+
+/// One store a module; the cluster group lives in payment's.
+pub struct Tables {
+    order: Store,
+    stock: Store,
+    payment: Store,
+    /// Changes that are being written, in order of shard and key. Reads see them already.
+    pub(super) pending: RwLock<node::Tables>,
 }
 
 /// Where the log is.
@@ -73,48 +84,48 @@ impl Stores {
         formed: bool,
         stall_max: Duration,
     ) -> Result<Self, OpenError> {
-        let inspect = |name: &str| {
-            let options = Options {
-                pod: pod.0,
-                must_exist: formed,
-                stall_max,
-                open_files_max: OpenFiles::now().each_store,
-                on_fault: Box::new(|fault| fail_stop(&fault.to_string())),
-                ..Options::default()
-            };
-            Store::inspect(&pod_directory.join(name), options)
+        let options = || Options {
+            pod: pod.0,
+            must_exist: formed,
+            stall_max,
+            open_files_max: OpenFiles::now().each_store,
+            on_fault: Box::new(|fault| fail_stop(&fault.to_string())),
+            ..Options::default()
         };
-        let open = |inspected: Inspected| inspected.open().map(Arc::new);
         // All are whole before any is opened: a start that is refused changes none of them.
-        let [journal, order, stock, payment] = at_once(NAMES, inspect);
-        let journal = journal?;
-        let [order, stock, payment] = at_once([order?, stock?, payment?], open);
-        Ok(Self { log: Arc::new(Log::open(journal)?), order: order?, stock: stock?, payment: payment? })
+        let [journal, modules @ ..] = NAMES.map(|name| pod_directory.join(name));
+        let log = Log::inspect(&journal, options())?;
+        let [order, stock, payment] = at_once(modules, |dir| Store::inspect(&dir, options()));
+        let [order, stock, payment] = at_once([order?, stock?, payment?], Inspected::open);
+        let tables = Tables { order: order?, stock: stock?, payment: payment?, pending: RwLock::default() };
+        let (log, records) = log.open()?;
+        Ok(Self { log, records, tables: Arc::new(tables) })
     }
+}
 
-    /// The log of all shards.
-    #[must_use]
-    pub fn log(&self) -> &Log {
-        &self.log
-    }
-
+impl Tables {
     /// The store that holds the tables of `module`.
     #[must_use]
-    pub const fn of(&self, module: Module) -> &Arc<Store> {
+    pub const fn of(&self, module: Module) -> &Store {
         match module {
             Module::Order => &self.order,
             Module::Stock => &self.stock,
             Module::Payment | Module::Cluster => &self.payment,
         }
     }
+}
 
-    /// Whether nothing was ever logged, as in a directory whose cluster has not formed.
-    ///
-    /// # Errors
-    /// If the log cannot be read.
-    pub fn are_empty(&self) -> Result<bool, ReadError> {
-        Ok(self.log.records().next().transpose()?.is_none())
-    }
+/// The changes of `shard` from the key `from` on.
+fn changes_from<'a>(
+    pending: &'a node::Tables,
+    shard: Shard,
+    from: &[u8],
+) -> impl Iterator<Item = &'a Change> {
+    let of_store = pending.iter().filter(move |(store, _)| *store == node::store_of(shard.module));
+    of_store.flat_map(move |(_, changes)| {
+        let start = changes.partition_point(|(of, (key, _))| (*of, &key[..]) < (shard, from));
+        changes[start..].iter().take_while(move |(of, _)| *of == shard).map(|(_, change)| change)
+    })
 }
 
 /// The number under which a shard's records lie in its store.
@@ -126,9 +137,14 @@ pub fn number(shard: Shard) -> u16 {
     }
 }
 
-impl Disk for Stores {
+impl Disk for Tables {
     /// A read that fails stops the pod: it must not go on from guessed state.
     fn get(&self, shard: Shard, key: &[u8]) -> Option<Bytes> {
+        if let Some((_, value)) =
+            changes_from(&self.pending.read(), shard, key).next().filter(|(next, _)| next == key)
+        {
+            return value.clone();
+        }
         match self.of(shard.module).get(number(shard), key) {
             Ok(value) => value,
             Err(error) => fail_stop(&format!("{shard}: {error}")),
@@ -136,10 +152,21 @@ impl Disk for Stores {
     }
 
     fn scan(&self, shard: Shard, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<(Bytes, Bytes)> {
-        match self.of(shard.module).scan(number(shard), prefix, after, limit) {
-            Ok(records) => records,
-            Err(error) => fail_stop(&format!("{shard}: {error}")),
+        let mut found: BTreeMap<Bytes, Option<Bytes>> = changes_from(&self.pending.read(), shard, prefix)
+            .take_while(|(key, _)| key.starts_with(prefix))
+            .filter(|(key, _)| Some(&key[..]) > after)
+            .cloned()
+            .collect();
+        let deleted = found.values().filter(|value| value.is_none()).count();
+        let stored = self.of(shard.module).scan(number(shard), prefix, after, limit.saturating_add(deleted));
+        let stored = stored.unwrap_or_else(|error| fail_stop(&format!("{shard}: {error}")));
+        if found.is_empty() {
+            return stored;
         }
+        for (key, value) in stored {
+            found.entry(key).or_insert(Some(value));
+        }
+        found.into_iter().filter_map(|(key, value)| Some((key, value?))).take(limit).collect()
     }
 }
 

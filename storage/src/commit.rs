@@ -6,14 +6,10 @@ use crate::store::{State, Store};
 use fjall::{OwnedWriteBatch, PersistMode};
 use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A record's shard and key, and its value or `None` to delete it.
 pub type Change<'a> = (u16, &'a [u8], Option<&'a [u8]>);
-
-/// A commit that takes this long is worth a line: everything on this pod that changes anything waited for it.
-const SLOW: Duration = Duration::from_millis(500);
 
 /// fjall stores the length of a key in 16 bits.
 const KEY_BYTES_MAX: usize = u16::MAX as usize - SHARD_BYTES;
@@ -36,15 +32,9 @@ impl Store {
         }
         // Cleared at the end alone, so that an early return or a panic counts as a failure.
         state.failed = true;
-        self.watched.begin();
-        let began = Instant::now();
-        self.write(&mut state, changes.into_iter(), sync)
+        self.watched
+            .watch(|| self.write(&mut state, changes.into_iter(), sync))
             .map_err(|source| CommitError::Database { dir: self.watched.dir().to_owned(), source })?;
-        self.watched.end();
-        let took = began.elapsed();
-        if took >= SLOW {
-            tracing::warn!("a commit in {} took {} ms", self.watched.dir().display(), took.as_millis());
-        }
         state.failed = false;
         if sync {
             self.watched.synced.store(state.commit, Ordering::Release);
@@ -75,7 +65,7 @@ impl Store {
             match value {
                 Some(value) => {
                     let key = full_key(shard, key);
-                    self.keys.insert_hash(xxh3_64(&key));
+                    self.keys.insert(xxh3_64(&key));
                     writes.insert(&self.records, key, value);
                 }
                 None => writes.remove(&self.records, full_key(shard, key)),
@@ -83,6 +73,6 @@ impl Store {
         }
         writes.commit()?;
         (state.commit, state.previous_seqno) = (header.commit, header.seqno_floor);
-        Ok(())
+        Ok(self.keys.renew(&self.records)?)
     }
 }

@@ -1,7 +1,7 @@
 //! A pod's storage: a write-ahead log of rounds, and tables written lazily behind it.
 //!
 //! A [`Store`] is one fjall database with one keyspace, whose records have a shard, a key and a value. The tables of each
-//! module are one. The [`Log`] is another: one packed record for each round, under its position.
+//! module are one. The [`Log`] is one file, with a record for each round.
 //!
 //! # What a caller may rely on
 //!
@@ -18,7 +18,7 @@
 //!
 //! # Layout
 //!
-//! `log` is the log. `store` opens and reads, `commit` is the one place that writes, `watchdog` reports commits that
+//! `log` is the log. `store` opens and reads, `filter` knows absent keys, `commit` is the one place that writes, `watchdog` reports commits that
 //! hang, `record` is the form of records, `marker` the store's own small file, `preflight` the reading
 //! of journals, manifests and table files before fjall is let near them, `check` what `kassa check` says;
 //! [`failpoint`] crashes the process where a test wants it to.
@@ -27,6 +27,7 @@ mod check;
 mod commit;
 mod error;
 pub mod failpoint;
+mod filter;
 mod log;
 mod marker;
 mod preflight;
@@ -38,7 +39,7 @@ mod watchdog;
 pub use check::{check, check_and_read};
 pub use commit::Change;
 pub use error::{CommitError, Damage, OpenError, ReadError, lacks_room};
-pub use log::Log;
+pub use log::{InspectedLog, Log};
 pub use report::{Report, ShardReport};
 pub use store::{Inspected, Options, Store};
 pub use watchdog::Fault;

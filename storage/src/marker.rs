@@ -12,15 +12,15 @@ use std::path::Path;
 use xxhash_rust::xxh3::xxh3_64;
 
 pub const FILE: &str = "kassa";
-const TEMPORARY: &str = "kassa.new";
+pub const TEMPORARY: &str = "kassa.new";
 /// The format of records and keys that this version writes.
-pub const FORMAT: u32 = 4;
+pub const FORMAT: u32 = 5;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Marker {
-    /// The number of the newest journal known to exist.
+    /// The number of the newest journal known to exist. Of a log: how many segments it has.
     pub journal: u64,
-    /// A batch known to be on the disk.
+    /// A batch, or a record of a log, known to be on the disk.
     pub commit: u64,
 }
 

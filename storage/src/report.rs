@@ -14,8 +14,8 @@ pub struct Report {
     pub table_file_bytes: u64,
     /// Bytes that a crash tore at the end of the newest journal; the next start cuts them off.
     pub torn_bytes: u64,
-    /// The record with the highest key.
-    pub last: Option<(Bytes, Bytes)>,
+    /// Of a log: its newest record, with its position.
+    pub last: Option<(u64, Bytes)>,
     /// The records that were asked for.
     pub wanted: Vec<Option<Bytes>>,
 }

@@ -2,14 +2,15 @@
 
 use crate::error::{Damage, OpenError, ReadError};
 use crate::failpoint;
+use crate::filter::Filter;
 use crate::marker::{self, Marker};
 use crate::preflight::{self, Inventory};
 use crate::record::{HEADER_KEY, Header, RECORDS, RECORDS_ID, SHARD_BYTES, full_key};
 use crate::report::Report;
 use crate::watchdog::{Fault, Watchdog, Watched};
 use bytes::Bytes;
-use fastbloom::AtomicBloomFilter;
 use fjall::compaction::Leveled;
+use fjall::config::PartitioningPolicy;
 use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode, Readable};
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, File};
@@ -45,12 +46,12 @@ pub struct Options {
 const MIB: u64 = 1024 * 1024;
 
 impl Default for Options {
-    /// Some 20 MiB of memory a store under load: a pod has four of them within 200 MiB.
+    /// Some 20 MiB of memory a store under load: a pod has three of them within 200 MiB.
     fn default() -> Self {
         Self {
             pod: 0,
             must_exist: false,
-            cache_bytes: 6 * MIB,
+            cache_bytes: 4 * MIB,
             memtable_bytes: 6 * MIB,
             journals_bytes: 128 * MIB,
             open_files_max: 900,
@@ -63,13 +64,12 @@ impl Default for Options {
     }
 }
 
-/// A table file. The first level is four of them, each further one ten times the one before.
 const TABLE_FILE_BYTES: u64 = 4 * MIB;
+/// Keys come in no order, so a record is written about `LEVEL_RATIO` times in each level. The first level is large, and each
+/// further one little larger than the one before: compaction then grows slowly with the store.
+const FIRST_LEVEL_FILES: u8 = 10;
+const LEVEL_RATIO: f32 = 4.0;
 
-/// How many keys the filter of a store has room for at least, and how many of those that are not there it lets pass.
-/// With more keys it lets more pass, until the next start.
-const KEYS_MIN: usize = 2_000_000;
-const FALSE_KEYS: f64 = 0.05;
 /// Of so many keys that the filter does not know, one is looked up all the same: a key that it forgot would lose money.
 const CHECK_ONE_IN: u64 = 1_024;
 
@@ -82,8 +82,7 @@ pub struct Store {
     pub(crate) watched: Arc<Watched>,
     pub(crate) state: Mutex<State>,
     pub(crate) records: Keyspace,
-    /// Hashes of all keys that may be there. Most lookups are for keys that are not.
-    pub(crate) keys: AtomicBloomFilter,
+    pub(crate) keys: Filter,
     pub lookups: Lookups,
     pub(crate) db: Database,
     /// Held until all else is closed.
@@ -135,7 +134,7 @@ impl Store {
 
 /// A store that is whole, or not made yet, and not open.
 pub struct Inspected {
-    pub(crate) dir: PathBuf,
+    dir: PathBuf,
     options: Options,
     lock: File,
     marker: Marker,
@@ -154,7 +153,8 @@ impl Inspected {
         }
         let read = |source| OpenError::Read { dir: dir.to_owned(), source };
         let header = read_newest(&records, marker, &inventory).map_err(read)?;
-        let keys = read_keys(&records).map_err(read)?;
+        let keys = Filter::default();
+        keys.renew(&records).map_err(OpenError::io(dir))?;
 
         let journal = marker::newest_journal(dir).map_err(OpenError::io(dir))?.unwrap_or(0);
         let marker = Marker { journal, commit: header.commit };
@@ -189,7 +189,7 @@ impl Store {
     pub fn get(&self, shard: u16, key: &[u8]) -> Result<Option<Bytes>, ReadError> {
         let key = full_key(shard, key);
         let hash = xxh3_64(&key);
-        let may_be_there = self.keys.contains_hash(hash);
+        let may_be_there = self.keys.may_contain(hash);
         if !may_be_there && !hash.is_multiple_of(CHECK_ONE_IN) {
             self.lookups.filtered.fetch_add(1, Ordering::Relaxed);
             return Ok(None);
@@ -286,7 +286,6 @@ pub fn count(
             let shard = report.shards.entry(u16::from_be_bytes(*shard)).or_default();
             shard.records += 1;
             shard.bytes += (key.len() + value.len()) as u64;
-            report.last = Some((Bytes::copy_from_slice(key), Bytes::copy_from_slice(&value)));
         }
         Ok(())
     };
@@ -351,21 +350,19 @@ fn open_database(dir: &Path, options: &Options) -> Result<(Database, Keyspace), 
     let jitter = options.memtable_bytes / JITTER_STEPS * (u64::from(options.pod) % JITTER_STEPS) / 4;
     // The one worker flushes memtables as well, and commits wait once four of them do: so no single compaction
     // may take long. With fjall's 64 MiB one of them rewrites up to 256 MiB.
-    let leveled = Arc::new(Leveled::default().with_table_target_size(TABLE_FILE_BYTES));
-    let keyspace = KeyspaceCreateOptions::default().max_memtable_size(options.memtable_bytes + jitter);
+    let leveled = Arc::new(
+        Leveled::default()
+            .with_table_target_size(TABLE_FILE_BYTES)
+            .with_l0_threshold(FIRST_LEVEL_FILES)
+            .with_level_ratio_policy(vec![LEVEL_RATIO]),
+    );
+    // The filters of a large store do not fit into the cache, and a lookup is not to read a whole one.
+    let keyspace = KeyspaceCreateOptions::default()
+        .max_memtable_size(options.memtable_bytes + jitter)
+        .filter_block_partitioning_policy(PartitioningPolicy::new([false, true]));
     let records = db.keyspace(RECORDS, || keyspace.compaction_strategy(leveled))?;
     assert_eq!(records.id(), RECORDS_ID, "keyspaces are numbered as they are created");
     Ok((db, records))
-}
-
-/// The filter for the keys that are there.
-fn read_keys(records: &Keyspace) -> Result<AtomicBloomFilter, ReadError> {
-    let room = KEYS_MIN.max(2 * records.approximate_len());
-    let keys = AtomicBloomFilter::with_false_pos(FALSE_KEYS).expected_items(room);
-    for guard in records.iter() {
-        keys.insert_hash(xxh3_64(&guard.key()?));
-    }
-    Ok(keys)
 }
 
 /// The newest header, which must be what the files were found to hold.
@@ -397,6 +394,25 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_filter_knows_every_key_while_it_is_made_anew() {
+        let directory = tempfile::tempdir().unwrap();
+        let keys: Vec<[u8; 4]> = (0..60_000_u32).map(u32::to_le_bytes).collect();
+        for half in keys.chunks(30_000) {
+            let store = Store::open(directory.path(), Options::default()).unwrap();
+            for batch in half.chunks(10) {
+                store.commit(batch.iter().map(|key| (1, &key[..], Some(&key[..]))), false).unwrap();
+                assert!(store.get(1, &keys[0]).unwrap().is_some());
+            }
+            store.keys.wait();
+            assert!(keys[..30_000].iter().chain(half).all(|key| store.get(1, key).unwrap().is_some()));
+            store.commit([], false).unwrap();
+            store.keys.wait();
+            assert!(half.iter().all(|key| store.get(2, key).unwrap().is_none()));
+            assert!(store.lookups.not_found.load(Ordering::Relaxed) < 3_000, "it has grown with the store");
+        }
+    }
+
+    #[test]
     fn a_filter_that_has_forgotten_a_key_is_noticed() {
         let directory = tempfile::tempdir().unwrap();
         let store = Store::open(directory.path(), Options::default()).unwrap();
@@ -404,7 +420,7 @@ mod tests {
         let key = (0..).find(is_checked).unwrap().to_be_bytes();
         store.commit([(1, &key[..], Some(&b"value"[..]))], false).unwrap();
         assert_eq!(store.get(1, &key).unwrap().as_deref(), Some(&b"value"[..]));
-        store.keys.clear();
+        store.keys.forget();
         assert!(matches!(store.get(1, &key), Err(ReadError::Forgotten)));
     }
 }

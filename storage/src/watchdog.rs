@@ -27,6 +27,9 @@ pub enum Fault {
 /// that goes missing within this time of its creation, in a crash, might not be missed.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
 
+/// A commit that takes this long is worth a line in the pod's output.
+const SLOW: Duration = Duration::from_millis(500);
+
 /// What the committing side tells the watchdog.
 #[derive(Debug)]
 pub struct Watched {
@@ -57,12 +60,25 @@ impl Watched {
         &self.dir
     }
 
-    pub fn begin(&self) {
+    /// Runs a commit.
+    pub fn watch<T>(&self, commit: impl FnOnce() -> T) -> T {
+        self.begin();
+        let began = Instant::now();
+        let result = commit();
+        self.end();
+        let took = began.elapsed();
+        if took >= SLOW {
+            tracing::warn!("a commit in {} took {} ms", self.dir.display(), took.as_millis());
+        }
+        result
+    }
+
+    fn begin(&self) {
         let number = self.begun.fetch_add(1, Ordering::Relaxed) + 1;
         self.running.store(number, Ordering::Release);
     }
 
-    pub fn end(&self) {
+    fn end(&self) {
         self.running.store(0, Ordering::Release);
     }
 

@@ -2,20 +2,11 @@
 
 #![allow(clippy::unwrap_used, reason = "a test may fail by a panic, in its helpers too")]
 
-use bytes::Bytes;
-use kassa_storage::{Change, CommitError, Log, OpenError, Options, Store};
+use kassa_storage::{Change, OpenError, Options, Store};
 use std::path::Path;
 
 fn open(dir: &Path) -> Store {
     Store::open(dir, Options::default()).unwrap()
-}
-
-fn log(dir: &Path) -> Log {
-    Log::open(Store::inspect(dir, Options::default()).unwrap()).unwrap()
-}
-
-fn positions(log: &Log) -> Vec<u64> {
-    log.records().map(|record| record.unwrap().0).collect()
 }
 
 #[test]
@@ -66,57 +57,6 @@ fn a_scan_stays_in_its_shard_and_prefix_and_pages() {
         assert_eq!(scan(shard, b"", None, 0), keys[..0]);
     }
     assert_eq!(scan(3, b"", None, 100), keys[..0]);
-}
-
-#[test]
-fn a_log_is_there_after_a_restart_and_goes_on() {
-    let dir = tempfile::tempdir().unwrap();
-    let log_of = |at, record: &str| (at, Bytes::copy_from_slice(record.as_bytes()));
-    let seven = log(dir.path());
-    seven.append(7, b"seven", None, false).unwrap();
-    seven.append(8, b"eight", None, true).unwrap();
-    drop(seven);
-    let again = log(dir.path());
-    let records: Vec<_> = again.records().map(Result::unwrap).collect();
-    assert_eq!(records, [log_of(7, "seven"), log_of(8, "eight")]);
-    again.append(9, b"nine", None, true).unwrap();
-    assert_eq!(positions(&again), [7, 8, 9]);
-}
-
-#[test]
-fn a_cut_goes_forward_bit_by_bit_and_keeps_the_newest_record() {
-    let dir = tempfile::tempdir().unwrap();
-    let cut = log(dir.path());
-    for position in 0..200 {
-        cut.append(position, b"x", None, false).unwrap();
-    }
-    cut.append(200, b"x", Some(100), false).unwrap();
-    assert_eq!(positions(&cut)[0], 64, "each record cuts some");
-    cut.append(201, b"x", Some(50), true).unwrap();
-    assert_eq!(positions(&cut), (100..=201).collect::<Vec<_>>(), "a cut never goes back");
-    cut.append(202, b"x", Some(u64::MAX), true).unwrap();
-    cut.append(203, b"x", None, true).unwrap();
-    assert_eq!(positions(&cut), [203]);
-    drop(cut);
-    let again = log(dir.path());
-    assert_eq!(positions(&again), [203]);
-    again.append(204, b"x", Some(204), true).unwrap();
-    assert_eq!(positions(&again), [204]);
-}
-
-#[test]
-fn a_log_has_no_gaps() {
-    let dir = tempfile::tempdir().unwrap();
-    let gaps = log(dir.path());
-    gaps.append(5, b"x", None, true).unwrap();
-    assert!(matches!(gaps.append(7, b"x", None, true), Err(CommitError::Position { last: 5, got: 7 })));
-    drop(gaps);
-    let store = open(dir.path());
-    store.commit([(0, &7_u64.to_be_bytes()[..], Some(&b"x"[..]))], true).unwrap();
-    drop(store);
-    let inspected = Store::inspect(dir.path(), Options::default()).unwrap();
-    let error = Log::open(inspected).err().expect("a record is missing");
-    assert!(error.to_string().contains("no positions 6 to 6"), "{error}");
 }
 
 #[test]

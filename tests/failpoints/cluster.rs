@@ -5,7 +5,7 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::time::Instant;
 
-use kassa::runtime::stores::NAMES;
+use kassa::node::log::STORES;
 use rustix::process::Signal;
 
 use crate::cases::{Case, Way, cases};
@@ -155,7 +155,7 @@ fn start_to_crash(plan: &Plan, pod: u16, at: &str) -> Pod {
 /// Leaves behind the end of the journals of a pod what a crash in the middle of a write does: the beginning of
 /// another batch.
 fn tear(pod: &Path) {
-    for store in NAMES {
+    for store in STORES.map(|store| store.name()) {
         let entries = fs::read_dir(pod.join(store)).unwrap().map(|entry| entry.unwrap().path());
         let newest = entries.filter(|path| path.extension().is_some_and(|end| end == "jnl")).max().unwrap();
         let bytes = fs::read(&newest).unwrap();

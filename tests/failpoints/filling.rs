@@ -13,12 +13,12 @@ const STOCK: u64 = 1_000_000;
 const CHECKOUTS_OF_ORDER: u64 = 80;
 
 /// Buys and gives up, for the same order again and again, until nobody answers. Counts what was bought.
-fn buy(port: u16, user: u64, sold: &AtomicU64) {
+fn buy(port: u16, user: u64, items: &[String], sold: &AtomicU64) {
     let post = |path: &str| ask(port, "POST", path).filter(|(status, _)| *status == 200);
     loop {
         let Some((_, order)) = post(&format!("/orders/create/{user}")) else { return };
         let order = field(&order, "order_id");
-        for item in 0..LINES {
+        for item in items {
             if post(&format!("/orders/addItem/{order}/{item}/1")).is_none() {
                 return;
             }
@@ -39,19 +39,25 @@ fn buy(port: u16, user: u64, sold: &AtomicU64) {
 fn a_pod_that_crashes_over_a_full_journal_loses_nothing_that_was_said() {
     for case in cases(&[Way::Filling]) {
         let dir = scratch();
-        let plan = Plan::new(dir.path(), 1, &["--set", "limits.log_bytes_max=65536"]);
+        let plan =
+            Plan::new(dir.path(), 1, &["--set", "limits.log_bytes_max=65536", "--set", "cluster.shards=1"]);
         let mut command = plan.command(0);
         command.env("KASSA_FAILPOINT", &case.site);
         let port = plan.http(0);
         let mut pod = Pod::start(command, port);
         pod.wait_ready();
-        good(port, "POST", &format!("/stock/batch_init/{LINES}/{STOCK}/1"));
+        // Their ids are longer than those of a batch.
+        let create = |_| field(&good(port, "POST", "/stock/item/create/1"), "item_id");
+        let items: Vec<String> = (0..LINES).map(create).collect();
+        for item in &items {
+            good(port, "POST", &format!("/stock/add/{item}/{STOCK}"));
+        }
         good(port, "POST", &format!("/payment/batch_init/{BUYERS}/1000000"));
         let sold = AtomicU64::new(0);
         std::thread::scope(|scope| {
             for user in 0..BUYERS {
-                let sold = &sold;
-                scope.spawn(move || buy(port, user, sold));
+                let (items, sold) = (&items, &sold);
+                scope.spawn(move || buy(port, user, items, sold));
             }
         });
         let (code, lines) = pod.wait();
@@ -62,7 +68,7 @@ fn a_pod_that_crashes_over_a_full_journal_loses_nothing_that_was_said() {
         let pod = plan.start(0);
         pod.wait_ready();
         let sold = sold.into_inner();
-        for item in [0, LINES - 1] {
+        for item in &items {
             let left: u64 =
                 field(&good(port, "GET", &format!("/stock/find/{item}")), "stock").parse().unwrap();
             // Besides those that were told, one of each buyer that was not.

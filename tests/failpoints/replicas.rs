@@ -54,17 +54,16 @@ impl Replica {
             limits: config::Limits::default(),
             seed: u64::from(pod),
         };
-        let tables: Arc<dyn Disk> = Arc::new(stores.clone());
+        let tables: Arc<dyn Disk> = stores.tables.clone();
         let mut node = Node::new(config, &tables, Time(0));
-        for record in stores.log().records() {
-            let (position, record) = record.unwrap();
-            node.recover(position, &record).unwrap();
+        for (position, record) in &stores.records {
+            node.recover(*position, record).unwrap();
         }
         node.recovered(Time(0));
         for peer in (0..3).map(PodId).filter(|peer| *peer != id) {
             node.step(Time(0), Input::Link { peer, up: true });
         }
-        Self { id, node, writer: Writer::new(stores, SlowDisk::default()), inbox: VecDeque::new() }
+        Self { id, node, writer: Writer::start(stores, SlowDisk::default()).unwrap(), inbox: VecDeque::new() }
     }
 
     /// One round; what it sends, in order.
@@ -74,8 +73,8 @@ impl Replica {
         }
         self.node.tick(now);
         let round = self.node.flush(now);
-        if let Some(commit) = &round.commit {
-            self.writer.persist(commit).unwrap();
+        if let Some(commit) = round.commit {
+            self.writer.persist(kassa::node::Commit { in_background: false, ..commit }).unwrap();
         }
         round.early.into_iter().chain(round.late).collect()
     }

@@ -52,7 +52,7 @@ for store in journal order stock payment; do
   for calls in write,writev,pwrite64 fsync,fdatasync; do
     for error in EIO ENOSPC; do
       folder=$data/pod-$pod/$store
-      fails "$calls" "$error" 3+ "$folder: " "$(find "$folder" -maxdepth 1 -name '*.jnl' | sort -V | tail -n 1)"
+      fails "$calls" "$error" 3+ "$folder: " "$(find "$folder" -maxdepth 1 -name '*.jnl' -o -name records | sort -V | tail -n 1)"
     done
   done
 done

@@ -14,7 +14,8 @@ mv "$data/pod-1" "$work/aside/"
 mkdir "$data/pod-1"
 mount -t tmpfs -o size=48m tmpfs "$data/pod-1"
 cp -a --sparse=always "$work/aside/pod-1/." "$data/pod-1/"
-start
+# The log has its room already. Tables need more, and are to be written all the time.
+KASSA_LIMITS_LOG_BYTES_MAX=65536 start
 sells 1
 
 # The pod's log lies on the same disk, and this test reads it.

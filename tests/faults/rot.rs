@@ -10,8 +10,9 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+use kassa::node::log::STORES;
 use kassa::runtime::stores::{NAMES, SHARDS_MAX};
-use kassa_storage::{OpenError, Options, Store};
+use kassa_storage::{Log, OpenError, Options, Store};
 
 use crate::pods::{PATIENCE, Plan, Pod, STARTS, field, good, kassa, scratch, told};
 
@@ -252,7 +253,8 @@ fn rot_in_a_pod_that_has_ended_is_refused_by_name() {
     assert_eq!(load(&plan).terminate().0, Some(0));
     let data = plan.data(0);
     std::thread::scope(|scope| {
-        for store in NAMES {
+        // `storage/tests/log.rs` does the same to the log.
+        for store in STORES.map(|store| store.name()) {
             let (data, aside) = (&data, dir.path().join("aside"));
             scope.spawn(move || {
                 let image = Image::of(&data.join(store));
@@ -278,14 +280,16 @@ fn the_program_says_the_same(plan: &Plan) {
         u64::from_le_bytes(*bytes.first_chunk().unwrap())
     };
     let version = format!("payment/keyspaces/1/v{}", current("payment/keyspaces/1"));
-    let newest = Image::of(&data.join("journal")).journal().0.clone();
+    let newest = Image::of(&data.join("stock")).journal().0.clone();
     let files = [
         "identity".to_owned(),
         "order/kassa".to_owned(),
         "stock/version".to_owned(),
         "payment/keyspaces/1/current".to_owned(),
         version,
-        format!("journal/{}", newest.display()),
+        format!("stock/{}", newest.display()),
+        "journal/kassa".to_owned(),
+        "journal/records".to_owned(),
     ];
     assert_eq!(check(), (Some(0), String::new()));
     let stores = || NAMES.map(|store| Image::of(&data.join(store)).0);
@@ -334,33 +338,23 @@ fn the_tail_of_a_pod_that_was_killed_may_be_torn() {
         good(port, "POST", "/payment/add_funds/3/1");
     }
     pod.kill();
-    let image = Image::of(&plan.data(0).join("journal"));
-    let store = dir.path().join("aside");
-    image.restore(&store);
-    let whole = open(&store).unwrap();
-    let (path, bytes, len) = image.journal();
-    let mut lengths = BTreeSet::new();
-    for kept in bytes.len() - 600..=bytes.len() {
-        // The rest of the file is gone, or was never written.
-        for len in [kept as u64, *len] {
-            image.restore(&store);
-            write(&store.join(path), &bytes[..kept], len);
-            let model = open(&store).unwrap_or_else(|error| panic!("cut to {kept}: {error}"));
-            let kept_log: Vec<_> = whole.0.iter().take(model.0.len()).collect();
-            assert!(model.0.iter().eq(kept_log), "cut to {kept}: what is left is not the beginning");
-            lengths.insert(model.0.len());
-        }
+    // A record of three sectors, of which the last has not reached the disk.
+    let journal = plan.data(0).join("journal");
+    let marker = fs::read(journal.join("kassa")).unwrap();
+    {
+        let _no_start = STARTS.read().unwrap();
+        let (mut log, records) = Log::inspect(&journal, options()).unwrap().open().unwrap();
+        log.append(records.last().unwrap().0 + 1, &[7; 1_000], None, false).unwrap();
     }
-    // Batches went one by one, the last of them last.
-    assert!(lengths.len() > 1 && lengths.last() == Some(&whole.0.len()), "{lengths:?}");
-    assert_eq!(lengths.len(), lengths.last().unwrap() - lengths.first().unwrap() + 1, "{lengths:?}");
+    fs::write(journal.join("kassa"), marker).unwrap();
+    let mut bytes = fs::read(journal.join("records")).unwrap();
+    bytes.chunks_mut(512).rfind(|sector| sector.contains(&7)).unwrap().fill(0);
+    fs::write(journal.join("records"), bytes).unwrap();
 
-    // And the pod goes on from there: the sum that was torn is not there, all before it is.
-    write(&plan.data(0).join("journal").join(path), &bytes[..bytes.len() - 1], *len);
     let pod = plan.start(0);
     pod.wait_ready();
     assert_eq!(pod.lines_with("that a crash tore; nothing there was acknowledged"), 1, "{:#?}", pod.lines());
     let credit: u64 = field(&good(port, "GET", "/payment/find_user/3"), "credit").parse().unwrap();
-    assert!((1_019..=1_020).contains(&credit), "{credit}");
+    assert_eq!(credit, 1_020);
     assert_eq!(pod.terminate().0, Some(0));
 }

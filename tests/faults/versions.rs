@@ -26,9 +26,8 @@ fn commit(store: &Path, change: Change<'_>) {
 /// Appends to the log of a pod that has ended.
 fn append(log: &Path, record: &[u8]) {
     let _no_start = STARTS.read().unwrap();
-    let inspected = Store::inspect(log, Options { must_exist: true, ..Options::default() }).unwrap();
-    let log = Log::open(inspected).unwrap();
-    let (last, _) = log.records().last().unwrap().unwrap();
+    let (mut log, records) = Log::inspect(log, Options::default()).unwrap().open().unwrap();
+    let (last, _) = records.last().unwrap();
     log.append(last + 1, record, None, true).unwrap();
 }
 

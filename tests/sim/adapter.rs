@@ -12,7 +12,7 @@ use kassa_protocols::timeline::Timelines;
 use std::collections::BTreeMap;
 
 /// A replica that was away for a second needs a copy.
-const HISTORY_BYTES_MAX: usize = 4_096;
+const HISTORY_BYTES_MAX: usize = 1_536;
 /// Of a copy a few records go in a part, and a few parts at a time.
 const COPY_PART_BYTES: usize = 512;
 const COPY_WINDOW: u32 = 3;

@@ -4,8 +4,11 @@ use crate::adapter::{self, Held, Input, Message, Part};
 use crate::disk::Disk;
 use crate::scenario::{Replication, Scenario};
 use bytes::Bytes;
-use kassa::modules::payment;
-use kassa_protocols::ids::{Ballot, Module, PodId, Shard};
+use kassa::modules::machine::encode;
+use kassa::modules::{payment, stock};
+use kassa_contract::money::Money;
+use kassa_protocols::ids::{Ballot, Module, OpId, PodId, Shard};
+use kassa_protocols::members::Members;
 use kassa_protocols::paxos::{self, Body, Entry};
 use kassa_protocols::tables::Disk as _;
 use kassa_protocols::time::{ShardTime, Time};
@@ -55,4 +58,28 @@ fn nobody_reads_half_a_copy_after_a_restart() {
     disk.apply(&node.flush(Time(1)).commit.expect("the part is written"));
     assert!(disk.get(shard, &no_charge).is_some());
     drop(start(&disk));
+}
+
+/// A replica keeps only how a copy differs from its records. If the log changes those, the difference is of no use.
+#[test]
+fn a_copy_is_given_up_when_the_log_goes_on() {
+    let ballot = Ballot { round: 1, by: SOURCE.into() };
+    let chosen = |from, body| {
+        let entries = vec![Entry { time: ShardTime::default(), body }];
+        let message = paxos::Message::Chosen { ballot, from, entries, applied: from };
+        Message::Paxos { shard: SHARD, replica: 0, message }
+    };
+    let create = stock::Command::Create { key: OpId(1), item: "item".into(), price: Money::ZERO };
+    let (lead, create) = (chosen(1, Body::Lead(ballot)), chosen(2, Body::Commands(encode(&vec![create]))));
+    let part = |no, position| {
+        let records = vec![(Bytes::from("~"), Some(Bytes::from("new")))];
+        Message::Copy(Part { shard: SHARD, copy: 1, no, records, position })
+    };
+    let members = Members::first(&[0, 1, 2].map(PodId));
+    let end = part(1, Some(paxos::Durable { applied: 9, members, ..paxos::Durable::default() }.into()));
+    assert_eq!(held_after(vec![lead.clone(), create.clone(), part(0, None), end.clone()]).position, 9);
+    assert_eq!(
+        held_after(vec![lead.clone(), part(0, None), create.clone(), end]),
+        held_after(vec![lead, create])
+    );
 }

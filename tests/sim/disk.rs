@@ -2,9 +2,10 @@
 //!
 //! A commit is a log record, then tables, store by store, each durable before the next begins. A log record with `sync` makes
 //! itself and all before it durable; any other may be lost when the power fails, and then so are those after it.
+//! Tables that are written in the background are read at once, and any crash may take them back, store by store.
 
 use bytes::Bytes;
-use kassa::node::Commit;
+use kassa::node::{Commit, Tables};
 use kassa_protocols::ids::Shard;
 use kassa_protocols::tables;
 use rand::RngExt;
@@ -31,8 +32,25 @@ struct Contents {
     /// How many of the newest log records are not durable yet.
     unsynced: usize,
     tables: BTreeMap<Shard, Table>,
+    /// The commit whose tables are not durable yet, and what they have replaced.
+    writing: Option<(u64, Tables)>,
     /// A broken sector was met: the preflight at the next start finds it.
     rotten: bool,
+}
+
+impl Contents {
+    /// Gives the changes that take these back.
+    fn change(&mut self, changes: &[(Shard, tables::Change)]) -> Vec<(Shard, tables::Change)> {
+        let changes = changes.iter().map(|(shard, (key, value))| {
+            let table = self.tables.entry(*shard).or_default();
+            let old = match value {
+                Some(value) => table.insert(key.clone(), value.clone()),
+                None => table.remove(key),
+            };
+            (*shard, (key.clone(), old))
+        });
+        changes.collect()
+    }
 }
 
 impl Disk {
@@ -68,6 +86,7 @@ impl Disk {
     pub fn apply_partly(&self, commit: &Commit, steps: usize) {
         let mut stores = self.stores();
         if steps > 0 {
+            stores.writing.take_if(|_| !commit.tables.is_empty());
             let last = stores.log.last_key_value().map(|(last, _)| *last);
             assert!(
                 last.is_none_or(|last| last < commit.position),
@@ -83,14 +102,23 @@ impl Disk {
         if steps >= LOGGED && commit.sync {
             stores.unsynced = 0;
         }
-        for (_, changes) in commit.tables.iter().take(steps.saturating_sub(LOGGED)) {
-            for (shard, (key, value)) in changes {
-                let table = stores.tables.entry(*shard).or_default();
-                match value {
-                    Some(value) => table.insert(key.clone(), value.clone()),
-                    None => table.remove(key),
-                };
-            }
+        let tables = commit.tables.iter().take(steps.saturating_sub(LOGGED));
+        let replaced: Tables = tables.map(|(store, changes)| (*store, stores.change(changes))).collect();
+        if commit.in_background && !replaced.is_empty() {
+            stores.writing = Some((commit.position, replaced));
+        }
+    }
+
+    /// Makes the tables durable that are being written. Gives the position of their commit.
+    pub fn finish_tables(&self) -> Option<u64> {
+        self.stores().writing.take().map(|(position, _)| position)
+    }
+
+    /// The process ends: of the tables that are being written, only those of so many stores stay.
+    pub fn interrupt_tables(&self, kept: usize) {
+        let mut stores = self.stores();
+        for (_, replaced) in stores.writing.take().into_iter().flat_map(|(_, tables)| tables).skip(kept) {
+            stores.change(&replaced);
         }
     }
 
@@ -114,6 +142,7 @@ impl Disk {
     /// A start syncs all files that it reads: what a process left behind that was killed is durable from then on.
     pub fn sync(&self) {
         self.stores().unsynced = 0;
+        self.finish_tables();
     }
 
     pub fn rot(&self) {
@@ -171,7 +200,14 @@ mod tests {
     const ITEM: Shard = Shard::new(Module::Stock, 1);
 
     fn put(position: u64, sync: bool) -> Commit {
-        Commit { position, record: Bytes::from_static(b"r"), sync, tables: Vec::new(), cut_below: None }
+        Commit {
+            position,
+            record: Bytes::from_static(b"r"),
+            sync,
+            tables: Vec::new(),
+            in_background: false,
+            cut_below: None,
+        }
     }
 
     fn write(position: u64, key: &'static str, value: &'static str) -> Commit {

@@ -18,6 +18,8 @@ use std::collections::{BTreeMap, VecDeque};
 /// The CPU time of a round, and of each input in it, in microseconds.
 const ROUND_US: u64 = 20;
 const INPUT_US: u64 = 5;
+/// Tables that are written in the background take up to so many rounds.
+const TABLES_ROUNDS: u64 = 32;
 /// Inputs waiting at a pod; past it the pod is as good as dead and something is badly wrong.
 const INBOX_MAX: usize = 100_000;
 
@@ -248,6 +250,7 @@ impl Pod {
         if let Some(Round { stage: Stage::Persisting, commit: Some(commit), .. }) = self.round.take() {
             self.disk.apply_partly(&commit, rng.random_range(0..=Disk::steps(&commit)));
         }
+        self.disk.interrupt_tables(rng.random_range(0..=2));
         if power {
             self.disk.crash(rng);
         }
@@ -295,6 +298,11 @@ impl Pod {
                 // The fabric hands over nothing more of a disk that was replaced.
                 self.inbox.retain(|input| !matches!(input, Input::Frame { from, .. } if *from == pod));
             }
+        }
+        if self.rounds.is_multiple_of(TABLES_ROUNDS)
+            && let Some(position) = self.disk.finish_tables()
+        {
+            node.step(now, Input::Written(position));
         }
         node.tick(now);
         let round = node.flush(now);

@@ -160,6 +160,7 @@ impl Steps {
                 }
             }
             disk.apply(commit);
+            self.arriving[n].extend(disk.finish_tables().map(Input::Written));
         }
         self.replies.extend(round.replies);
         let from_it = |(to, messages)| (n, to, messages);

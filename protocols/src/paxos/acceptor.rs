@@ -87,7 +87,7 @@ impl Replica {
                 break;
             }
             bytes += entry.weight_bytes();
-            tail.push(entry.clone());
+            tail.push(entry);
         }
         let accepted = self.accepted;
         self.out.send.push((from, Message::Promise { ballot, applied, accepted, first, tail, next }));

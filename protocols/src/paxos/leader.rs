@@ -93,7 +93,7 @@ impl Replica {
             return false;
         }
         assert!(members.contains(self.config.me) && members.overlap(self.log.members()), "one at a time");
-        self.append_own(now, Body::Members(members));
+        self.append_own(now, Body::Members(Box::new(members)));
         true
     }
 
@@ -159,7 +159,7 @@ impl Replica {
                     lead: leader.lead_at,
                     index,
                     committed: self.committed,
-                    entry: entry.clone(),
+                    entry,
                 },
             ));
         }

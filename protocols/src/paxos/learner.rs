@@ -209,7 +209,7 @@ impl Replica {
         self.take_position(durable);
         self.follow_members(now);
         self.overtaken(now, promised);
-        self.out.persist.push(Record::Installed(self.durable()));
+        self.out.persist.push(Record::Installed(Box::new(self.durable())));
         self.caught_up(now);
         true
     }
@@ -271,7 +271,7 @@ impl Replica {
             }
             Record::Installed(durable) => {
                 if durable.applied > self.log.applied() {
-                    self.take_position(durable);
+                    self.take_position(*durable);
                     self.replayed.clear();
                 }
             }

@@ -1,5 +1,6 @@
 //! A replica's log in memory: the end of what is chosen, for peers that lag, and the tail behind it.
 
+use super::history::History;
 use super::message::{Body, Entry};
 use crate::members::Members;
 use std::collections::VecDeque;
@@ -19,8 +20,7 @@ const BEHIND_SNAPSHOT_TIMES: usize = 8;
 pub(super) struct Log {
     /// The index of `chosen[0]`; all before it is forgotten.
     first: u64,
-    chosen: VecDeque<Entry>,
-    chosen_bytes: usize,
+    chosen: History,
     checkpointed: u64,
     /// From here on a peer with a snapshot will ask.
     wanted_from: Option<u64>,
@@ -33,11 +33,10 @@ pub(super) struct Log {
 }
 
 impl Log {
-    pub const fn new(applied: u64, members: Members, history_bytes_max: usize) -> Self {
+    pub fn new(applied: u64, members: Members, history_bytes_max: usize) -> Self {
         Self {
             first: applied + 1,
-            chosen: VecDeque::new(),
-            chosen_bytes: 0,
+            chosen: History::default(),
             checkpointed: applied,
             wanted_from: None,
             history_bytes_max,
@@ -79,20 +78,20 @@ impl Log {
     pub fn last(&self) -> u64 {
         self.applied() + self.tail.len() as u64
     }
-    pub fn get(&self, index: u64) -> Option<&Entry> {
+    pub fn get(&self, index: u64) -> Option<Entry> {
         let offset = usize::try_from(index.checked_sub(self.first)?).ok()?;
-        self.chosen.get(offset).or_else(|| self.tail.get(offset.checked_sub(self.chosen.len())?))
+        match offset.checked_sub(self.chosen.len()) {
+            Some(behind) => self.tail.get(behind).cloned(),
+            None => Some(self.chosen.get(offset)),
+        }
     }
     /// What is accepted behind the chosen prefix, from the one behind that on.
     pub const fn tail(&self) -> &VecDeque<Entry> {
         &self.tail
     }
-    pub const fn chosen(&self) -> &VecDeque<Entry> {
-        &self.chosen
-    }
     pub fn append(&mut self, entry: Entry) {
         if let Body::Members(members) = &entry.body {
-            self.change = Some((self.last() + 1, *members));
+            self.change = Some((self.last() + 1, **members));
         }
         self.tail.push_back(entry);
     }
@@ -104,18 +103,18 @@ impl Log {
     pub fn chosen_from(&self, from: u64, bytes_max: usize) -> Option<Vec<Entry>> {
         let offset = usize::try_from(from.checked_sub(self.first)?).ok()?;
         let mut bytes = 0;
-        let fits = |entry: &&Entry| {
+        let fits = |entry: &Entry| {
             let fits = bytes < bytes_max;
             bytes += entry.weight_bytes();
             fits
         };
-        Some(self.chosen.iter().skip(offset).take_while(fits).cloned().collect())
+        Some((offset..self.chosen.len()).map(|n| self.chosen.get(n)).take_while(fits).collect())
     }
 
     /// Takes the first entry of the tail into the chosen prefix.
     pub fn choose_accepted(&mut self) -> Option<Entry> {
         let entry = self.tail.pop_front()?;
-        self.push(entry.clone());
+        self.push(&entry);
         Some(entry)
     }
     /// Takes an entry learnt as chosen into the prefix. If another one is accepted there, W replicas have accepted
@@ -125,14 +124,13 @@ impl Log {
             self.tail.clear();
             self.change = None;
         }
-        self.push(entry);
+        self.push(&entry);
     }
-    fn push(&mut self, entry: Entry) {
+    fn push(&mut self, entry: &Entry) {
         if let Body::Members(members) = &entry.body {
-            self.members = *members;
+            self.members = **members;
         }
-        self.chosen_bytes += entry.weight_bytes();
-        self.chosen.push_back(entry);
+        self.chosen.push(entry);
         let applied = self.applied();
         self.change.take_if(|(at, _)| *at <= applied);
         self.trim();
@@ -158,11 +156,10 @@ impl Log {
             } else {
                 self.history_bytes_max
             };
-            if self.chosen_bytes <= bytes_max {
+            if self.chosen.weight_bytes() <= bytes_max {
                 return;
             }
-            let Some(entry) = self.chosen.pop_front() else { return };
-            self.chosen_bytes -= entry.weight_bytes();
+            self.chosen.drop_oldest();
             self.first += 1;
         }
     }
@@ -171,8 +168,7 @@ impl Log {
         let covered = usize::try_from(applied - self.applied()).unwrap_or(usize::MAX);
         self.tail.drain(..covered.min(self.tail.len()));
         self.first = applied + 1;
-        self.chosen.clear();
-        self.chosen_bytes = 0;
+        self.chosen = History::default();
         self.checkpointed = applied;
         self.members = members;
         self.follow_changes();
@@ -182,7 +178,7 @@ impl Log {
 /// The last change of members among these entries, with its index.
 pub(super) fn last_change<'a>(entries: impl Iterator<Item = (u64, &'a Entry)>) -> Option<(u64, Members)> {
     let changes = entries.filter_map(|(index, entry)| match &entry.body {
-        Body::Members(members) => Some((index, *members)),
+        Body::Members(members) => Some((index, **members)),
         Body::Lead(_) | Body::Commands(_) => None,
     });
     changes.last()

@@ -23,7 +23,7 @@ pub enum Body {
     /// A leader's first entry of its own. Everything that it adopted lies before it.
     Lead(Ballot),
     /// These decide from here on.
-    Members(Members),
+    Members(Box<Members>),
     /// What the layer above proposed.
     Commands(Bytes),
 }
@@ -70,7 +70,7 @@ pub enum Record {
         entry: Entry,
     },
     /// A snapshot at this position replaced the tables; logged in the same batch as the last of it.
-    Installed(Durable),
+    Installed(Box<Durable>),
 }
 
 /// What replicas of one shard say to each other.

@@ -42,6 +42,7 @@ mod acceptor;
 mod election;
 mod force;
 mod handover;
+mod history;
 mod leader;
 mod learner;
 mod log;
@@ -71,7 +72,7 @@ use std::collections::BTreeMap;
 pub const PROPOSALS_IN_FLIGHT_MAX: u64 = 64;
 /// A message's entries take about this much at most, and at least one goes: larger ones would keep a
 /// link busy for longer than a heartbeat.
-const MESSAGE_BYTES_MAX: usize = 256 << 10;
+const MESSAGE_BYTES_MAX: usize = 128 << 10;
 
 /// Who takes part in a shard's log.
 #[derive(Clone, Debug, Hash)]

@@ -43,10 +43,9 @@ impl Replica {
         ReadState { members: *self.log.members(), log: self.newest(), applied, needs }
     }
 
-    /// The latest applied entries, in order, as far as they are still in memory.
-    #[must_use]
-    pub const fn history(&self) -> &VecDeque<Entry> {
-        self.log.chosen()
+    /// The latest applied entries, newest first, as far as they are still in memory.
+    pub fn history(&self) -> impl Iterator<Item = Entry> {
+        (1..=self.log.applied()).rev().map_while(|index| self.log.get(index))
     }
 
     /// What is accepted behind the applied entries, in order.

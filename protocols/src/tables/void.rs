@@ -17,14 +17,15 @@ impl State {
         after: Option<&[u8]>,
         is_void: impl Fn(&[u8], &[u8]) -> bool,
     ) -> (Vec<Change>, Option<Bytes>) {
-        let records_max = PAGE_RECORDS_MIN + self.dirty;
+        let records_max = PAGE_RECORDS_MIN + self.dirty();
         let page = self.stored(prefix, after, records_max);
         let next = page.last().filter(|_| page.len() == records_max).map(|(key, _)| key.clone());
         let mut gone = Vec::new();
         for (key, stored) in page {
-            let newer = self.slots.get(&key).is_some_and(|slot| slot.dirty);
-            if !newer && is_void(&key, &stored) {
-                self.slots.remove(&key);
+            let flags = self.records.get(&key).map(|(_, flags)| flags);
+            if !flags.as_ref().is_some_and(|flags| flags.dirty) && is_void(&key, &stored) {
+                // So it leaves memory with the checkpoint.
+                flags.into_iter().for_each(|flags| flags.touched = false);
                 gone.push((key, None));
             }
         }

@@ -28,9 +28,9 @@ pub(super) struct Walk {
 }
 
 impl Walk {
-    pub fn note(&mut self, key: &Bytes) {
-        if (self.at_end || *key <= self.upto) && !self.changed.contains(key) {
-            self.changed.insert(key.clone());
+    pub fn note(&mut self, key: &[u8]) {
+        if (self.at_end || *key <= *self.upto) && !self.changed.contains(key) {
+            self.changed.insert(Bytes::copy_from_slice(key));
         }
     }
 }
@@ -50,7 +50,7 @@ impl State {
     }
 
     /// The next records, as stored, of about `bytes_max`; a page may be empty and not the last.
-    /// `None` if the walk has been dropped: the state was replaced under it, or too much has changed.
+    /// `None` if the walk has been dropped: too much has changed.
     pub fn walk_page(&mut self, walk: u64, bytes_max: usize) -> Option<Page> {
         let place = self.walks.get(&walk)?;
         if place.changed.len() > CHANGED_MAX {
@@ -68,8 +68,8 @@ impl State {
     /// where there is nothing any more.
     pub fn end_walk(&mut self, walk: u64) -> Option<Vec<Change>> {
         let place = self.walks.remove(&walk).filter(|place| place.at_end)?;
-        let stored = |key: &Bytes| match self.slots.get(key) {
-            Some(slot) => slot.stored.clone(),
+        let mut stored = |key: &Bytes| match self.records.get(key) {
+            Some((value, _)) => value.map(Bytes::copy_from_slice),
             None => self.disk.get(self.shard, key),
         };
         Some(place.changed.iter().map(|key| (key.clone(), stored(key))).collect())
@@ -89,16 +89,9 @@ impl State {
         let upto = stored.last().filter(|_| more).map(|(key, _)| key.clone());
         let mut found: BTreeMap<Bytes, Option<Bytes>> =
             stored.into_iter().map(|(key, value)| (key, Some(value))).collect();
-        #[expect(clippy::iter_over_hash_type, reason = "into a map in order of key")]
-        for (key, slot) in &self.slots {
-            if slot.dirty
-                && key.starts_with(prefix)
-                && key > after
-                && upto.as_ref().is_none_or(|upto| key <= upto)
-            {
-                found.insert(key.clone(), slot.stored.clone());
-            }
-        }
+        found.extend(self.records.changes(|key| {
+            key.starts_with(prefix) && key > &after[..] && upto.as_deref().is_none_or(|upto| key <= upto)
+        }));
         let mut records: Vec<(Bytes, Bytes)> = Vec::new();
         let mut bytes = 0;
         for (key, value) in found.into_iter().filter_map(|(key, value)| Some((key, value?))) {
@@ -165,8 +158,8 @@ mod tests {
             for step in steps {
                 match step {
                     Step::Set(n, value) => {
-                        let value = value.map(|value| Bytes::from(vec![value]));
-                        state.change(key(n), value.clone(), false);
+                        let value = value.map(|value| Bytes::from(vec![value; 8 * usize::from(value)]));
+                        state.install(key(n), value.clone());
                         match value {
                             Some(value) => now.insert(key(n), value),
                             None => now.remove(&key(n)),
@@ -194,17 +187,6 @@ mod tests {
             }
             prop_assert_eq!(copied, now);
         }
-    }
-
-    #[test]
-    fn a_state_that_is_replaced_ends_its_walks() {
-        let mut state = State::new(SHARD, None, Arc::new(()));
-        state.install(key(1), Some(key(1)));
-        state.begin_walk(1);
-        assert!(state.walk_page(1, 100).is_some_and(|page| page.at_end));
-        state.reset();
-        assert_eq!(state.walk_page(1, 100), None);
-        assert_eq!(state.end_walk(1), None);
     }
 
     #[test]

@@ -49,7 +49,7 @@ impl Oracle {
         assert_eq!(value, entry, "two values at index {index} in ballot {ballot}");
         by.insert(pod);
         if let Body::Members(members) = &entry.body {
-            self.changed(ballot, index, *members);
+            self.changed(ballot, index, **members);
         }
         self.count(ballot, index);
     }
@@ -81,7 +81,7 @@ impl Oracle {
     fn members(&self, ballot: Ballot, index: u64) -> Vec<Members> {
         let later = self.changes.range(index + 1..).filter_map(|(_, changes)| changes.get(&ballot)).copied();
         let is_chosen = |at: &u64, members: &Members| {
-            self.chosen.get(at).is_some_and(|entry| entry.body == Body::Members(*members))
+            self.chosen.get(at).is_some_and(|entry| entry.body == Body::Members(Box::new(*members)))
         };
         let before = self.changes.range(..=index).rev().find_map(|(at, changes)| {
             let untold = !self.votes.contains_key(&(*at, ballot));

@@ -51,7 +51,7 @@ impl Pod {
         }
         let stores = Stores::open(data, config.pod, identity.formed.is_some(), COMMIT_STALL)
             .map_err(|error| fail::disk(error.to_string(), error.lacks_room()))?;
-        let empty = stores.are_empty().map_err(|error| fail::refused(error.to_string()))?;
+        let empty = stores.records.is_empty();
         if identity.formed.is_none() && !empty {
             return Err(fail::refused(format!(
                 "{shown}: the stores hold data, but the identity says that the pod never joined a cluster: \

@@ -2,7 +2,6 @@
 
 use super::ids::{CLOSE_ID, receipt_id, refund_id};
 use super::{Edit, EditKind, Generation, Operation, Receipt};
-use bytes::Bytes;
 use kassa_contract::money::Money;
 use kassa_contract::request::{ItemId, UserId};
 use kassa_protocols::eventual::{entity_seed, item_digest};
@@ -192,11 +191,11 @@ impl OrderSet {
 
     /// The record as stored: version, digest, set.
     #[must_use]
-    pub fn to_record(&self, digest: u64) -> Bytes {
+    pub fn to_record(&self, digest: u64) -> Vec<u8> {
         let mut record = Vec::with_capacity(256);
         record.push(RECORD_VERSION);
         record.extend_from_slice(&digest.to_le_bytes());
-        postcard::to_extend(self, record).expect("a set is plain data: it serializes").into()
+        postcard::to_extend(self, record).expect("a set is plain data: it serializes")
     }
 
     /// The digest in a record, without decoding the rest.

@@ -3,7 +3,8 @@
 use super::set::{Initial, Line};
 use super::{Operation, OrderSet};
 use crate::modules::batch::{BatchRecord, Load, newest_covering};
-use bytes::{BufMut, Bytes, BytesMut};
+use crate::modules::machine::{Key, key_in};
+use bytes::Bytes;
 use kassa_contract::request::{ItemId, OrderId, UserId};
 use kassa_protocols::eventual::{Item, Merged, Sets, bucket_of};
 use kassa_protocols::ids::{Incarnation, OpId};
@@ -21,16 +22,12 @@ pub struct OrderStore<'a> {
     pub batches: &'a [BatchRecord],
 }
 
-fn record_key(entity: &[u8]) -> Bytes {
+fn record_key(entity: &[u8]) -> Key {
     key_of(bucket_of(entity), entity)
 }
 
-fn key_of(bucket: u8, entity: &[u8]) -> Bytes {
-    let mut key = BytesMut::with_capacity(2 + entity.len());
-    key.put_u8(ORDERS);
-    key.put_u8(bucket);
-    key.put_slice(entity);
-    key.freeze()
+fn key_of(bucket: u8, entity: &[u8]) -> Key {
+    key_in(ORDERS, &[&[bucket], entity])
 }
 
 /// The operation as other replicas are told it. Its entity is the order's id.
@@ -56,7 +53,7 @@ impl OrderStore<'_> {
     /// The order as this shard knows it: its own record unless a newer batch covers the id, on top of what
     /// its batch says. `None` if neither knows it.
     pub fn load(&mut self, order: &OrderId) -> Option<OrderSet> {
-        let own = self.records.read(&record_key(order.0.as_bytes()), |record| OrderSet::from_record(record));
+        let own = self.records.read(&record_key(order.0.as_bytes()), OrderSet::from_record);
         let index = order.index();
         let Some((i, batch)) = index.and_then(|i| Some((i, newest_covering(self.batches, i)?))) else {
             return own;
@@ -122,7 +119,7 @@ impl Sets for OrderStore<'_> {
         if !set.is_empty() && self.records.get(&key).is_none() {
             // Nearly always so where a replica comes.
             let after = OrderSet::record_digest(set);
-            self.records.set(key, set.clone());
+            self.records.set(key, set);
             return Merged { changed: true, before: 0, after };
         }
         let set = Some(set).filter(|set| !set.is_empty()).map(|set| OrderSet::from_record(set));
@@ -147,7 +144,7 @@ impl Sets for OrderStore<'_> {
     }
 
     fn page(&mut self, bucket: u8, after: &[u8], count: usize, bytes_max: usize) -> Vec<(Bytes, Bytes)> {
-        let mut after = key_of(bucket, after);
+        let mut after = Bytes::copy_from_slice(&key_of(bucket, after));
         loop {
             let (page, upto) = self.records.page(&[ORDERS], &after, count, bytes_max);
             if !page.records.is_empty() || page.at_end {

@@ -5,7 +5,7 @@
 
 use super::records::{KeyAnswer, OrderPayments, OrderRef, Payment, User};
 use super::{Outcome, Payments, UNFINISHED};
-use crate::modules::machine::encode;
+use crate::modules::machine::create;
 use crate::modules::receipt::Receipt;
 use crate::modules::stock::txn_key;
 use kassa_contract::money::Money;
@@ -95,7 +95,7 @@ impl Payments {
     ) -> Outcome {
         let shards = stock_shards(&receipt);
         if !shards.is_empty() {
-            view.create(txn_key(UNFINISHED, receipt.txn), encode(&shards));
+            create(view, &txn_key(UNFINISHED, receipt.txn), &shards);
             self.unfinished.insert(receipt.txn, shards);
         }
         if let Some(mut payments) = payments {

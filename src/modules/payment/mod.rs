@@ -23,7 +23,7 @@ pub use records::{
 
 use super::batch::{BatchRecord, Load, insert_and_prune, newest_covering};
 use super::keys;
-use super::machine::{Machine, decode, encode};
+use super::machine::{Machine, decode, save};
 use super::receipt::Receipt;
 use super::stock::{batch_key, txn_from_key, txn_key};
 use kassa_contract::money::Money;
@@ -132,7 +132,7 @@ pub struct Payments {
 impl Payments {
     /// The user as this shard knows it: its own record unless a newer batch covers the id.
     pub fn user(&self, view: &mut State, user: &UserId) -> Option<User> {
-        let own: Option<User> = view.read(&user_key(user), |stored| decode(stored));
+        let own: Option<User> = view.read(&user_key(user), decode);
         let batch = user.index().and_then(|index| newest_covering(&self.users, index));
         match (own, batch) {
             (Some(own), Some(batch)) if own.incarnation >= batch.incarnation => Some(own),
@@ -155,7 +155,7 @@ impl Payments {
         if self.order_batch(&order.order).is_some_and(|batch| batch.incarnation > order.incarnation) {
             return Err(Outcome::Overwritten);
         }
-        let own: Option<OrderPayments> = view.read(&order_key(order), |stored| decode(stored));
+        let own: Option<OrderPayments> = view.read(&order_key(order), decode);
         match own {
             Some(own) if own.incarnation > order.incarnation => Err(Outcome::Overwritten),
             Some(own) if own.incarnation == order.incarnation => Ok(own),
@@ -200,10 +200,10 @@ impl Payments {
     }
 
     fn save_user(view: &mut State, id: &UserId, user: &User) {
-        view.set(user_key(id), encode(user));
+        save(view, &user_key(id), user);
     }
     fn save_order(view: &mut State, order: &OrderRef, payments: &OrderPayments) {
-        view.set(order_key(order), encode(payments));
+        save(view, &order_key(order), payments);
     }
 
     fn create(&self, view: &mut State, user: &UserId) -> Outcome {
@@ -353,7 +353,7 @@ impl Payments {
             for covered in insert_and_prune(batches, batch.clone()) {
                 view.delete(batch_key(covered));
             }
-            view.set(batch_key(batch.incarnation), encode(batch));
+            save(view, &batch_key(batch.incarnation), batch);
         }
         Outcome::Acknowledged
     }

@@ -12,7 +12,6 @@ use super::charge::{Charge, Promise, stock_shards};
 use super::{Command, Outcome, PREPARED, Payments};
 use crate::modules::machine::{decode, encode};
 use crate::modules::stock::{txn_from_key, txn_key};
-use bytes::Bytes;
 use kassa_contract::request::{OrderId, UserId};
 use kassa_protocols::ids::{ShardNo, TxnId};
 use kassa_protocols::tables::State;
@@ -56,7 +55,7 @@ impl Votes {
 
 /// Where a yes vote is stored.
 #[must_use]
-pub fn prepared_key(txn: TxnId) -> Bytes {
+pub fn prepared_key(txn: TxnId) -> [u8; 24] {
     txn_key(PREPARED, txn)
 }
 

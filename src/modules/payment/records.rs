@@ -3,9 +3,9 @@
 use super::{ORDERS, USERS};
 use crate::modules::batch::{BatchRecord, Load, newest_covering};
 use crate::modules::keys;
-use crate::modules::machine::decode;
+use crate::modules::machine::{Key, decode, key_in};
 use crate::modules::receipt::Receipt;
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, OrderId, UserId};
 use kassa_protocols::breaks;
@@ -161,20 +161,13 @@ impl KeyAnswer {
     }
 }
 
-pub(super) fn user_key(user: &UserId) -> Bytes {
-    let mut key = BytesMut::with_capacity(1 + user.0.len());
-    key.put_u8(USERS);
-    key.put_slice(user.0.as_bytes());
-    key.freeze()
+pub(super) fn user_key(user: &UserId) -> Key {
+    key_in(USERS, &[user.0.as_bytes()])
 }
 
-pub(super) fn order_key(order: &OrderRef) -> Bytes {
-    let mut key = BytesMut::with_capacity(2 + order.user.0.len() + order.order.0.len());
-    key.put_u8(ORDERS);
-    key.put_u8(u8::try_from(order.user.0.len()).expect("an id has at most 128 bytes"));
-    key.put_slice(order.user.0.as_bytes());
-    key.put_slice(order.order.0.as_bytes());
-    key.freeze()
+pub(super) fn order_key(order: &OrderRef) -> Key {
+    let length = u8::try_from(order.user.0.len()).expect("an id has at most 128 bytes");
+    key_in(ORDERS, &[&[length], order.user.0.as_bytes(), order.order.0.as_bytes()])
 }
 
 /// The user and order that a key of the [`ORDERS`] table names.

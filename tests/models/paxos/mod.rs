@@ -196,7 +196,7 @@ fn chosen<'a>(pods: &[&'a Voter]) -> Result<BTreeMap<u64, (Ballot, &'a Entry)>, 
         }
         for (vote, entry) in own {
             if let Body::Members(members) = &entry.body {
-                changes.push((vote.0, *members));
+                changes.push((vote.0, **members));
             }
             let (value, by) = votes.entry(vote).or_insert((entry, Vec::new()));
             if *value != entry {

@@ -1,0 +1,156 @@
+//! The records of a shard that are in memory: keys and values in one buffer, and a hash table of where they are.
+//!
+//! An allocation for each key and value took more time than the commands did, since the memory was rarely in a cache.
+
+use super::Change;
+use bytes::Bytes;
+use hashbrown::HashTable;
+use std::ops::Range;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// What a record takes beside its bytes: its place in the table, with room to grow.
+pub const SLOT_BYTES: usize = 2 * size_of::<Slot>();
+/// A buffer with less unused bytes than this is not worth copying.
+const UNUSED_BYTES_MIN: usize = 8 << 10;
+
+/// Hashed alike in every run, so that a simulated one repeats.
+#[derive(Default)]
+pub struct Records {
+    slots: HashTable<Slot>,
+    buffer: Vec<u8>,
+    used_bytes: usize,
+    dirty: usize,
+}
+
+#[derive(Clone, Copy)]
+struct Slot {
+    /// Where the key is. The value follows it.
+    at: usize,
+    hash: u32,
+    value_bytes: u32,
+    key_bytes: u16,
+    exists: bool,
+    flags: Flags,
+}
+
+#[derive(Clone, Copy)]
+pub struct Flags {
+    /// The tables do not have it as it is here.
+    pub dirty: bool,
+    /// It was used since the last checkpoint.
+    pub touched: bool,
+    /// The tables do not have it at all, so its deletion need not be written.
+    pub fresh: bool,
+}
+
+impl Slot {
+    fn key(&self) -> Range<usize> {
+        self.at..self.at + usize::from(self.key_bytes)
+    }
+    fn value(&self) -> Option<Range<usize>> {
+        self.exists.then(|| self.key().end..self.both().end)
+    }
+    fn both(&self) -> Range<usize> {
+        self.at..self.key().end + self.value_bytes as usize
+    }
+    fn move_to(&mut self, new: &mut Vec<u8>, old: &[u8]) {
+        let both = self.both();
+        self.at = new.len();
+        new.extend_from_slice(&old[both]);
+    }
+}
+
+fn hash(key: &[u8]) -> u32 {
+    (xxh3_64(key) >> 32) as u32
+}
+
+/// The table uses the highest and the lowest bits.
+fn widen(hash: u32) -> u64 {
+    u64::from(hash) << 32 | u64::from(hash)
+}
+
+impl Records {
+    pub fn len(&self) -> usize {
+        self.slots.len()
+    }
+    pub const fn dirty(&self) -> usize {
+        self.dirty
+    }
+    /// What they take of memory, about. Half of the buffer may be unused.
+    pub fn bytes(&self) -> usize {
+        2 * self.used_bytes + SLOT_BYTES * self.len()
+    }
+
+    /// The record, if it is in memory. Its value is `None` if it is known not to exist.
+    pub fn get(&mut self, key: &[u8]) -> Option<(Option<&[u8]>, &mut Flags)> {
+        let slot = self.slots.find_mut(widen(hash(key)), |slot| self.buffer[slot.key()] == *key)?;
+        Some((slot.value().map(|value| &self.buffer[value]), &mut slot.flags))
+    }
+
+    /// Sets a record. Whether one that is in memory is fresh stays as it is.
+    pub fn put(&mut self, key: &[u8], value: Option<&[u8]>, flags: Flags) {
+        let (hash, exists, value) = (hash(key), value.is_some(), value.unwrap_or_default());
+        let key_bytes = key.len().try_into().expect("a key has less than 64 KiB");
+        let value_bytes = value.len().try_into().expect("a value has less than 4 GiB");
+        let mut new = Slot { at: self.buffer.len(), hash, value_bytes, key_bytes, exists, flags };
+        if let Ok(mut known) = self.slots.find_entry(widen(hash), |slot| self.buffer[slot.key()] == *key) {
+            let old = *known.get();
+            self.used_bytes -= old.both().len();
+            self.dirty -= usize::from(old.flags.dirty);
+            if !exists && old.flags.fresh {
+                known.remove();
+                return;
+            }
+            new.flags.fresh = old.flags.fresh;
+            if value_bytes <= old.value_bytes {
+                new.at = old.at;
+            }
+            *known.get_mut() = new;
+        } else {
+            self.slots.insert_unique(widen(hash), new, |slot| widen(slot.hash));
+        }
+        self.used_bytes += new.both().len();
+        self.dirty += usize::from(flags.dirty);
+        if new.at < self.buffer.len() {
+            return self.buffer[new.key().end..new.both().end].copy_from_slice(value);
+        }
+        self.buffer.extend_from_slice(key);
+        self.buffer.extend_from_slice(value);
+        if self.buffer.len() > 2 * self.used_bytes + UNUSED_BYTES_MIN {
+            let old = std::mem::replace(
+                &mut self.buffer,
+                Vec::with_capacity(2 * self.used_bytes + UNUSED_BYTES_MIN),
+            );
+            self.slots.iter_mut().for_each(|slot| slot.move_to(&mut self.buffer, &old));
+        }
+    }
+
+    /// The dirty records with these keys, in no order.
+    pub fn changes(&self, is_wanted: impl Fn(&[u8]) -> bool) -> impl Iterator<Item = Change> {
+        let copy = |range| Bytes::copy_from_slice(&self.buffer[range]);
+        let wanted =
+            self.slots.iter().filter(move |slot| slot.flags.dirty && is_wanted(&self.buffer[slot.key()]));
+        wanted.map(move |slot| (copy(slot.key()), slot.value().map(copy)))
+    }
+
+    /// Takes all changes, in no order. Only records stay that were touched, and that are not fresh.
+    pub fn checkpoint(&mut self) -> Vec<Change> {
+        let mut changes = Vec::with_capacity(std::mem::take(&mut self.dirty));
+        let (old, held) = (Bytes::from(std::mem::take(&mut self.buffer)), self.len());
+        self.slots.retain(|slot| {
+            let clean = Flags { dirty: false, touched: false, fresh: false };
+            let Flags { dirty, touched, fresh } = std::mem::replace(&mut slot.flags, clean);
+            if dirty {
+                changes.push((old.slice(slot.key()), slot.value().map(|value| old.slice(value))));
+            }
+            let stays = touched && !fresh && slot.exists;
+            if stays {
+                slot.move_to(&mut self.buffer, &old);
+            }
+            stays
+        });
+        self.slots.shrink_to(held, |slot| widen(slot.hash));
+        self.used_bytes = self.buffer.len();
+        changes
+    }
+}

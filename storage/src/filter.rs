@@ -1,0 +1,97 @@
+//! A Bloom filter of a store's keys. Most lookups are for keys that are not there.
+//!
+//! A thread makes the filter from the keys in the store: after a start, and again when it is full. Keys that are written
+//! meanwhile go into the old filter and the new one. Until the first one is ready, any key may be there.
+
+use fastbloom::AtomicBloomFilter;
+use fjall::Keyspace;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
+use std::thread::JoinHandle;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// How many keys a filter has room for at least, and how many of the absent ones it lets pass when it is full.
+const KEYS_MIN: usize = if cfg!(debug_assertions) { 1_000 } else { 1_000_000 };
+const FALSE_KEYS: f64 = 0.05;
+
+#[derive(Default)]
+pub struct Filter {
+    filters: Arc<RwLock<Filters>>,
+    /// How many more keys fit into the newest one.
+    room: AtomicUsize,
+    closed: Arc<AtomicBool>,
+    thread: Mutex<Option<JoinHandle<()>>>,
+}
+
+#[derive(Default)]
+struct Filters {
+    ready: Option<Arc<AtomicBloomFilter>>,
+    next: Option<Arc<AtomicBloomFilter>>,
+}
+
+impl Filter {
+    fn filters(&self) -> RwLockReadGuard<'_, Filters> {
+        self.filters.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn may_contain(&self, hash: u64) -> bool {
+        self.filters().ready.as_ref().is_none_or(|filter| filter.contains_hash(hash))
+    }
+
+    pub fn insert(&self, hash: u64) {
+        let filters = self.filters();
+        let mut is_new = false;
+        for filter in filters.ready.iter().chain(&filters.next) {
+            is_new = !filter.insert_hash(hash);
+        }
+        self.room.store(self.room.load(Relaxed).saturating_sub(is_new.into()), Relaxed);
+    }
+
+    /// Begins to make a filter, if there is no room. No commit may run during this call: its keys would be missed.
+    pub fn renew(&self, records: &Keyspace) -> std::io::Result<()> {
+        if self.room.load(Relaxed) > 0 || self.filters().next.is_some() {
+            return Ok(());
+        }
+        let known = records.approximate_len();
+        let room = KEYS_MIN.max(known);
+        let next = Arc::new(AtomicBloomFilter::with_false_pos(FALSE_KEYS).expected_items(known + room));
+        self.room.store(room, Relaxed);
+        self.filters.write().unwrap_or_else(PoisonError::into_inner).next = Some(Arc::clone(&next));
+        let (filters, closed, records) =
+            (Arc::clone(&self.filters), Arc::clone(&self.closed), records.clone());
+        let thread = std::thread::Builder::new().name("store-filter".into()).spawn(move || {
+            for record in records.iter() {
+                match record.key() {
+                    Ok(_) if closed.load(Relaxed) => return,
+                    Ok(key) => next.insert_hash(xxh3_64(&key)),
+                    Err(error) => return tracing::error!("the keys of a store cannot be read: {error}"),
+                };
+            }
+            *filters.write().unwrap_or_else(PoisonError::into_inner) =
+                Filters { ready: Some(next), next: None };
+        })?;
+        self.wait();
+        *self.thread.lock().unwrap_or_else(PoisonError::into_inner) = Some(thread);
+        Ok(())
+    }
+
+    pub fn wait(&self) {
+        if let Some(thread) = self.thread.lock().unwrap_or_else(PoisonError::into_inner).take() {
+            // A panic has been reported by the thread itself.
+            let _ = thread.join();
+        }
+    }
+
+    #[cfg(test)]
+    pub fn forget(&self) {
+        self.wait();
+        self.filters().ready.iter().for_each(|filter| filter.clear());
+    }
+}
+
+impl Drop for Filter {
+    fn drop(&mut self) {
+        self.closed.store(true, Relaxed);
+        self.wait();
+    }
+}

@@ -1,0 +1,228 @@
+//! A pod's log: the records of its rounds, at positions 1, 2, 3 …
+//!
+//! It is one file of segments. A segment is filled with zeros once, and used again when its records are cut. So a sync
+//! writes the record and nothing of the file system's own. Each `sector` says which part of which record it is, so the
+//! order of the segments does not matter.
+
+mod read;
+mod sector;
+
+use crate::error::{CommitError, OpenError};
+use crate::marker::{self, Marker};
+use crate::report::{Report, ShardReport};
+use crate::store::{self, Options};
+use crate::watchdog::{Watchdog, Watched};
+use bytes::Bytes;
+use read::{Contents, read};
+use sector::{Header, PART_BYTES, SECTOR_BYTES};
+use std::fs::{self, File, OpenOptions};
+use std::io;
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+const FILE: &str = "records";
+const SEGMENT_BYTES: usize = 256 << 10;
+const PAGE_BYTES: usize = 4 << 10;
+
+pub struct Log {
+    file: File,
+    /// For each segment the newest record that it has a part of.
+    segments: Vec<u64>,
+    /// Where the last record ends.
+    end: u64,
+    /// The headers of the last record, and of the last one that is on the disk.
+    last: Header,
+    synced: Header,
+    /// Sectors that end at `end`, and are not written yet.
+    buffer: Vec<u8>,
+    failed: bool,
+    watched: Arc<Watched>,
+    _watchdog: Watchdog,
+    _lock: File,
+}
+
+/// A log that is whole, or not made yet, and not open.
+pub struct InspectedLog {
+    dir: PathBuf,
+    options: Options,
+    lock: File,
+    contents: Contents,
+}
+
+impl InspectedLog {
+    /// Opens the log, or makes it. Gives the records that are not cut, in order; the newest always is among them.
+    pub fn open(self) -> Result<(Log, Vec<(u64, Bytes)>), OpenError> {
+        let Self { dir, options, lock, contents: Contents { records, segments, end, torn } } = self;
+        let [first, position] = [records.first(), records.last()].map(|it| it.map_or(0, |(at, _)| *at));
+        let last = Header { position, first: first.max(1), ..Header::default() };
+        let open = || {
+            let path = dir.join(FILE);
+            let file = OpenOptions::new().write(true).create(true).truncate(false).open(&path)?;
+            erase(&file, &path, &torn)?;
+            file.sync_all()?;
+            lock.sync_all()?;
+            let marker = Marker { journal: segments.len() as u64, commit: position };
+            marker.write(&dir)?;
+            let watched = Arc::new(Watched::new(dir.clone(), marker, options.stall_max));
+            let _watchdog = Watchdog::start(Arc::clone(&watched), options.on_fault)?;
+            let (buffer, failed) = (Vec::new(), false);
+            Ok(Log {
+                file,
+                segments,
+                end,
+                last,
+                synced: last,
+                buffer,
+                failed,
+                watched,
+                _watchdog,
+                _lock: lock,
+            })
+        };
+        Ok((open().map_err(OpenError::io(&dir))?, records))
+    }
+}
+
+/// Other records will get the positions of torn ones. *Forbidden:* 7 is torn and 8 is whole. The pod writes another 7 and
+/// crashes. The old 8 now seems to follow it.
+fn erase(file: &File, path: &Path, torn: &[u64]) -> io::Result<()> {
+    if torn.is_empty() {
+        return Ok(());
+    }
+    let bytes = torn.len() * SECTOR_BYTES;
+    tracing::warn!("{}: cut {bytes} bytes that a crash tore; nothing there was acknowledged", path.display());
+    torn.iter().try_for_each(|offset| file.write_all_at(&[0; SECTOR_BYTES], *offset))
+}
+
+fn segment_of(offset: u64) -> usize {
+    usize::try_from(offset / SEGMENT_BYTES as u64).expect("all segments are listed in memory")
+}
+
+/// Whether there is no more in `dir` than a crash leaves while a log is made.
+fn is_unused(dir: &Path) -> io::Result<bool> {
+    fs::read_dir(dir)?.try_fold(true, |unused, entry| {
+        let entry = entry?;
+        let is_empty_log = entry.file_name() == FILE && entry.metadata()?.len() == 0;
+        Ok(unused && (is_empty_log || entry.file_name() == marker::TEMPORARY))
+    })
+}
+
+impl Log {
+    /// Locks the log and reads it, and changes nothing.
+    pub fn inspect(dir: &Path, options: Options) -> Result<InspectedLog, OpenError> {
+        if !options.must_exist {
+            fs::create_dir_all(dir).map_err(OpenError::io(dir))?;
+        }
+        let lock = store::lock(dir)?;
+        let contents = match Marker::read(dir)? {
+            Some(marker) => read(dir, marker)?,
+            None if !options.must_exist && is_unused(dir).map_err(OpenError::io(dir))? => Contents::default(),
+            None => return Err(store::unmarked(dir)?),
+        };
+        Ok(InspectedLog { dir: dir.to_owned(), options, lock, contents })
+    }
+
+    /// Checks the log as a start does, and counts what is in it.
+    pub fn check(dir: &Path) -> Result<Report, OpenError> {
+        let options = Options { must_exist: true, ..Options::default() };
+        let Contents { mut records, torn, .. } = Self::inspect(dir, options)?.contents;
+        let bytes = records.iter().map(|(_, record)| record.len() as u64).sum();
+        Ok(Report {
+            shards: [(0, ShardReport { records: records.len() as u64, bytes })].into(),
+            journals: 1,
+            torn_bytes: (torn.len() * SECTOR_BYTES) as u64,
+            last: records.pop(),
+            ..Report::default()
+        })
+    }
+
+    /// Appends a record. With `sync` it is on the disk when this returns, and so are all before it. Records below `cut_below`
+    /// are not needed any more. On an error the caller **aborts the process at once**.
+    ///
+    /// # Panics
+    /// If the record is empty, or has 4 GiB.
+    pub fn append(
+        &mut self,
+        position: u64,
+        record: &[u8],
+        cut_below: Option<u64>,
+        sync: bool,
+    ) -> Result<(), CommitError> {
+        if self.failed {
+            return Err(CommitError::Failed);
+        }
+        if position != self.last.position + 1 {
+            return Err(CommitError::Position { last: self.last.position, got: position });
+        }
+        assert!(!record.is_empty(), "a record has a sector");
+        let (synced, length) = (self.synced.position, record.len().try_into().expect("less than 4 GiB"));
+        // A start looks for the end of the log from `synced` on.
+        let first = self.last.first.max(cut_below.unwrap_or(0).min(synced + 1));
+        self.last = Header { position, first, synced, length };
+        self.failed = true;
+        let watched = Arc::clone(&self.watched);
+        let written = watched.watch(|| self.write(record, sync));
+        written
+            .map_err(|error| CommitError::Database { dir: watched.dir().to_owned(), source: error.into() })?;
+        self.failed = false;
+        Ok(())
+    }
+
+    fn write(&mut self, record: &[u8], sync: bool) -> io::Result<()> {
+        for (part, bytes) in (0..).zip(record.chunks(PART_BYTES)) {
+            if self.end.is_multiple_of(SEGMENT_BYTES as u64) {
+                self.write_buffer()?;
+                self.end = (self.free_segment()? * SEGMENT_BYTES) as u64;
+            }
+            self.segments[segment_of(self.end)] = self.last.position;
+            self.last.encode(self.end, part, bytes, &mut self.buffer);
+            self.end += SECTOR_BYTES as u64;
+        }
+        self.write_buffer()?;
+        if sync { self.sync() } else { Ok(()) }
+    }
+
+    fn write_buffer(&mut self) -> io::Result<()> {
+        self.file.write_all_at(&self.buffer, self.end - self.buffer.len() as u64)?;
+        self.buffer.clear();
+        Ok(())
+    }
+
+    fn sync(&mut self) -> io::Result<()> {
+        self.file.sync_data()?;
+        self.synced = self.last;
+        Ok(())
+    }
+
+    /// Only a cut that is on the disk frees a segment: a crash takes any other cut back.
+    fn free_segment(&mut self) -> io::Result<usize> {
+        if let Some(free) = self.segments.iter().position(|newest| *newest < self.synced.first) {
+            return Ok(free);
+        }
+        let new = self.segments.len();
+        // Page by page, so that the kernel does not cache the segment as one large page.
+        for offset in (new * SEGMENT_BYTES..(new + 1) * SEGMENT_BYTES).step_by(PAGE_BYTES) {
+            self.file.write_all_at(&[0; PAGE_BYTES], offset as u64)?;
+        }
+        self.file.sync_data()?;
+        self.segments.push(0);
+        self.write_marker()?;
+        Ok(new)
+    }
+
+    fn write_marker(&self) -> io::Result<()> {
+        Marker { journal: self.segments.len() as u64, commit: self.synced.position }.write(self.watched.dir())
+    }
+}
+
+impl Drop for Log {
+    /// Notes where the log ends. After a failure it does nothing: the process must have been aborted by then.
+    fn drop(&mut self) {
+        if !self.failed
+            && let Err(error) = self.sync().and_then(|()| self.write_marker())
+        {
+            tracing::error!("what was logged last may not be on the disk: {error}");
+        }
+    }
+}

@@ -20,8 +20,8 @@ Example:
   kassa trace 9f0c6d1e5b7a4c2d8e3f1a0b6c5d4e7f      the stages of one, on all pods
 
 Every answer has its id in the header Kassa-Request-Id. Each pod keeps the traces of its last 1,024 requests that took
-250 ms or more, were answered 429 or 5xx, or had a sampled `traceparent`. Other requests can be traced until some 25,000 newer
-ones have come. A pod forgets both when it stops. Times of different pods are only as close as their clocks are.")]
+250 ms or more or were answered 429 or 5xx, and of as many with a sampled `traceparent`. Others can be traced until some 25,000
+newer ones have come. A pod forgets both when it stops. Times of different pods are only as close as their clocks are.")]
 pub struct TraceArgs {
     /// The id of a request, or the trace id in its `traceparent`
     id: Option<String>,

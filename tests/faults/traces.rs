@@ -28,7 +28,8 @@ fn a_checkout_is_traced_over_all_pods_and_a_slow_one_is_kept_and_exported() {
     runtime.spawn(axum::serve(collector, axum::Router::new().route("/v1/traces", take)).into_future());
 
     let dir = scratch();
-    let plan = Plan::new(dir.path(), 3, &[&setting]);
+    // The slow disks below are to delay a request, and not to depose its leaders.
+    let plan = Plan::new(dir.path(), 3, &[&setting, "--set=timing.election_ms=1000"]);
     let mut pods = [0, 1, 2].map(|pod| plan.start_to_be_ill(pod));
     pods.iter().for_each(Pod::wait_ready);
     for batch in

@@ -70,6 +70,11 @@ fn hash(token: &str) -> [u8; 32] {
     digest(&SHA256, token.as_bytes()).as_ref().try_into().expect("SHA-256 has 32 bytes")
 }
 
+/// A comparison in constant time costs a call for each element.
+fn words(hash: &[u8; 32]) -> [u64; 4] {
+    std::array::from_fn(|n| u64::from_le_bytes(hash.as_chunks().0[n]))
+}
+
 /// What a directory of tokens holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Grants {
@@ -165,10 +170,10 @@ impl Gate {
             );
             return Err(Problem::new(Code::Unauthorized, detail));
         };
-        let (hash, grants) = (hash(token), lock.grants.read());
+        let (hash, grants) = (words(&hash(token)), lock.grants.read());
         let (mut is_known, mut may) = (false, false);
         for grant in grants.by_name.values() {
-            let is_it = bool::from(grant.sha256.ct_eq(&hash));
+            let is_it = bool::from(words(&grant.sha256).ct_eq(&hash));
             is_known |= is_it;
             may |= is_it & grant.rights.iter().any(|right| right.includes(needed));
         }

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Three pods with 512 MiB of memory each bear all that takes memory, one thing after the other and at once: large
+# Three pods with 256 MiB of memory each get all that takes memory, one thing after the other and at once: large
 # batches, large carts, a crowd that sends half of a request, a pod that reads nothing for a while. None of them is
 # killed for it, and the books are right. Needs root, for control groups.
 #
@@ -7,7 +7,7 @@
 set -euo pipefail
 kassa=$(realpath "${1:-target/release/kassa}")
 port=${2:-18000}
-mib=${MIB:-512}
+mib=${MIB:-256}
 work=$(mktemp -d)
 pids=()
 

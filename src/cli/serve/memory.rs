@@ -6,7 +6,6 @@
 
 use crate::cli::config::Config;
 use crate::operator::process;
-use crate::runtime::stores;
 use crate::{api, fabric, node};
 use kassa_contract::fail::{self, Failure};
 use tracing::info;
@@ -18,10 +17,10 @@ const MIB: u64 = 1 << 20;
 /// the kernel's buffers.
 const SPARE_PERCENT: u64 = 10;
 /// The program, its threads, and the state of shards that nobody uses.
-const PROCESS_BYTES: u64 = 40 * MIB;
+const PROCESS_BYTES: u64 = 24 * MIB;
 /// A store's block cache, memtables that wait to be written, and a compaction.
-const STORE_BYTES: u64 = 30 * MIB;
-const STORES: u64 = stores::NAMES.len() as u64;
+const STORE_BYTES: u64 = 26 * MIB;
+const STORES: u64 = node::log::STORES.len() as u64;
 /// A connection in the middle of the largest head that is read, with its task and the kernel's buffers.
 const CONNECTION_BYTES: u64 = 64 * KIB;
 /// A request with its place in the node; a checkout holds its lines several times.
@@ -30,7 +29,7 @@ const REQUEST_BYTES: u64 = 8 * KIB;
 const JOURNAL_ENTRY_BYTES: u64 = 100;
 /// Messages take so many times the bytes of their frame once they are read.
 const DECODED_TIMES: u64 = 4;
-/// A shard that is copied is held so often at once: as it arrives, with what it replaces, in the batch that is
+/// What differs in a copy of a shard is held so often at once: as it arrives, in the shard, in the batch that is
 /// written, and in the store's memtable.
 const COPIED_TIMES: u64 = 4;
 
@@ -111,24 +110,26 @@ impl Limits {
         let Size { peers, shards } = size;
         let part = |limit, each, least| Part { limit, each, least };
         [
-            part(&mut api.connections_max, CONNECTION_BYTES, 512),
-            part(&mut node.requests_max, REQUEST_BYTES, 1_024),
-            part(&mut node.records_bytes_max, 1, 30 * MIB),
-            // Payment and stock each have a log for every shard.
-            part(&mut node.history_bytes_max, 2 * shards, 256 * KIB),
-            part(&mut node.journal_entries_max, shards * JOURNAL_ENTRY_BYTES, 4_096),
-            part(&mut node.copies_bytes_max, COPIED_TIMES, 8 * MIB),
-            part(&mut links.inbox_bytes_max, DECODED_TIMES, 8 * MIB),
+            part(&mut api.connections_max, CONNECTION_BYTES, 384),
+            part(&mut node.requests_max, REQUEST_BYTES, 512),
+            part(&mut node.records_bytes_max, 1, 16 * MIB),
+            // Payment and stock each have a log for every shard. A quarter of the limit is for what checkpoints cover.
+            part(&mut node.history_bytes_max, (2 * shards).div_ceil(4), MIB),
+            part(&mut node.journal_entries_max, shards * JOURNAL_ENTRY_BYTES, 1_024),
+            part(&mut node.copies_bytes_max, COPIED_TIMES, 4 * MIB),
+            part(&mut links.inbox_bytes_max, DECODED_TIMES, 2 * MIB),
             // What is queued for a peer, and as much of what is read from it. All shards may have something for one whose
             // link is new, and it must fit.
-            part(&mut links.backlog_bytes_max, 2 * peers, 12 * MIB),
-            part(&mut api.requests_in_flight_max, 0, 1_024),
+            part(&mut links.backlog_bytes_max, 2 * peers, 6 * MIB),
+            part(&mut api.requests_in_flight_max, 0, 512),
         ]
     }
 
     /// What all parts take if each reaches its limit.
     fn takes(&mut self, size: Size, permille: u64) -> u64 {
-        let fixed = PROCESS_BYTES + node::trail::BYTES_MAX as u64 + STORES * STORE_BYTES;
+        // Entries that no checkpoint covers are in memory and in the log.
+        let fixed =
+            PROCESS_BYTES + (node::trail::BYTES_MAX + self.node.log_bytes_max) as u64 + STORES * STORE_BYTES;
         self.parts(size).iter().fold(fixed, |sum, part| sum.saturating_add(part.at(permille).1))
     }
 
@@ -198,11 +199,11 @@ mod tests {
     }
 
     #[test]
-    fn half_a_gigabyte_serves_a_shop() {
+    fn a_quarter_of_a_gigabyte_serves_a_shop() {
         let mut limits = usual();
-        assert_eq!(limits.fit(THREE, 512 * MIB), Ok(true));
-        assert!(limits.api.connections_max >= 700, "{limits:?}");
-        assert!(limits.node.requests_max >= 1_400, "{limits:?}");
-        assert!(usual().fit(THREE, 256 * MIB).is_err());
+        assert_eq!(limits.fit(THREE, 256 * MIB), Ok(true));
+        assert!(limits.api.connections_max >= 400, "{limits:?}");
+        assert!(limits.node.requests_max >= 530, "{limits:?}");
+        assert!(usual().fit(THREE, 200 * MIB).is_err());
     }
 }

@@ -9,15 +9,16 @@ fn root() -> &'static Path {
 
 #[test]
 fn the_nginx_of_kubernetes_and_compose_is_told_what_kassa_prints() {
-    for place in ["kubernetes", "compose"] {
+    for (place, folder) in [("kubernetes", "base"), ("compose", "base"), ("minikube", "overlays/minikube")] {
+        let file = format!("k8s/{folder}/nginx.conf");
         let printed = Command::new(env!("CARGO_BIN_EXE_kassa"))
             .args(["nginx-config", "--for", place])
             .output()
             .expect("it runs");
-        let committed = std::fs::read(root().join("k8s/base/nginx.conf")).expect("it is there");
+        let committed = std::fs::read(root().join(&file)).expect("it is there");
         assert!(
             printed.stdout == committed,
-            "k8s/base/nginx.conf is old: `cargo run -- nginx-config --for kubernetes > k8s/base/nginx.conf`"
+            "{file} is old: `cargo run -- nginx-config --for {place} > {file}`"
         );
     }
 }

@@ -33,6 +33,8 @@ enum Place {
     Compose,
     /// In a pod of `k8s/base`
     Kubernetes,
+    /// In a pod of `k8s/overlays/minikube`, where leaders gather on the first pod
+    Minikube,
 }
 
 /// Prints it.
@@ -48,6 +50,7 @@ pub fn run(args: &NginxConfigArgs) -> anyhow::Result<()> {
             up::front(&data, up::HTTP_PORT_DEFAULT - up::NGINX_BELOW, &ports)
         }
         Place::Compose | Place::Kubernetes => Front::in_container(args.pods.unwrap_or(CONTAINERS)),
+        Place::Minikube => Front { ordered: true, ..Front::in_container(args.pods.unwrap_or(CONTAINERS)) },
     };
     print::line("# Printed by `kassa nginx-config`: change it there.");
     print::line(front.render().trim_end());

@@ -7,11 +7,15 @@ resources:
   - certs.yaml
 images:
   - {name: kassa, newTag: 0.1.0}
+configMapGenerator:
+  # Printed by `kassa nginx-config --for minikube`. It prefers the pod on which leaders gather.
+  - {name: nginx, behavior: replace, files: [nginx.conf]}
 patches:
   - target: {kind: StatefulSet, name: kassa}
     patch: |
-      - {op: replace, path: /spec/template/spec/containers/0/resources, value: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 768Mi}}}
+      - {op: replace, path: /spec/template/spec/containers/0/resources, value: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 256Mi}}}
       - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: KASSA_API_OPEN, value: "true"}}
+      - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: KASSA_CLUSTER_LEADERS, value: gathered}}
       - {op: replace, path: /spec/volumeClaimTemplates/0/spec/resources/requests/storage, value: 2Gi}
   - target: {kind: Deployment, name: nginx}
     patch: |

@@ -59,12 +59,31 @@ is_even() {
 
 # Starts `kassa bench` with these flags, and waits until its clients buy.
 clients_begin() {
+  : >"$work/clients"
   "$kassa" bench --json --url "$shop" --seconds 1800 "$@" >"$work/report" 2>"$work/clients" &
   clients=$!
   until grep -qs 'the load runs' "$work/clients"; do
     kill -0 "$clients" || fail "$(cat "$work/clients")"
     sleep 0.1
   done
+  zero=$EPOCHREALTIME
+}
+
+# phase NAME COMMAND…: gives a name to the part of the load during which the command runs.
+phase() {
+  local from=$EPOCHREALTIME
+  "${@:2}" >/dev/null
+  echo "{\"name\": \"$1\", \"from\": $from, \"to\": $EPOCHREALTIME}" >>"$work/phases"
+}
+
+# After the load: what clients saw in each phase. p99 is the median of those of its samples.
+show_phases() {
+  printf '%-12s %8s %12s %8s %12s\n' phase seconds 'checkouts/s' 'p99, ms' 'longest, ms'
+  jq -r --argjson zero "$zero" --slurpfile report "$work/report" '
+    . as $phase | [$report[0].samples[] | select(.at_s + $zero | . >= $phase.from and . < $phase.to)]
+    | [$phase.name, $phase.to - $phase.from, (map(.per_second) | add / length),
+       (map(.p99_ms) | sort[length / 2 | floor]), (map(.max_ms) | max)] | @tsv' "$work/phases" |
+    awk -F '\t' '{ printf "%-12s %8.1f %12.0f %8.0f %12.0f\n", $1, $2, $3, $4, $5 }'
 }
 
 # Ends the load. Fails if a request did, or if the books disagree.

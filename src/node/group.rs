@@ -83,10 +83,13 @@ impl<M: Machine, T> Group<M, T> {
             Protocol::Paxos => 0,
             Protocol::Quorum => config.write_quorum,
         };
+        let usual = paxos::Timing::default();
         let timing = paxos::Timing {
             heartbeat: config.timing.heartbeat,
             election_timeout: config.timing.election,
-            ..paxos::Timing::default()
+            // nginx prefers a pod as soon as it answers. Until the leaders follow, each request takes a detour.
+            handover: if config.gathered { config.timing.election } else { usual.handover },
+            ..usual
         };
         let config = paxos::Config {
             shard,

@@ -1,7 +1,7 @@
 //! The learner: what is chosen, in order; catching up from a peer's log, or by a snapshot.
 
 use super::message::{Body, Durable, Entry, Event, Message, Record};
-use super::{MESSAGE_BYTES_MAX, Replica, Role};
+use super::{Replica, Role};
 use crate::breaks;
 use crate::ids::{Ballot, PodId};
 use crate::time::{Span, Time};
@@ -9,6 +9,10 @@ use crate::time::{Span, Time};
 /// How long a replica waits for a snapshot, or a peer for another request of one, before it asks again:
 /// a large shard takes seconds to send.
 const SNAPSHOT_PATIENCE: Span = Span::from_millis(5_000);
+
+/// Chosen entries in one answer. A pod that returns asks in all of its shards at once, and its clients wait for the
+/// round that applies the answers.
+const CATCH_UP_BYTES_MAX: usize = 12 << 10;
 
 /// A peer that lacks no more entries than this has caught up with a snapshot: what is kept for all
 /// reaches further back.
@@ -92,7 +96,7 @@ impl Replica {
         let ballot = self.promised;
         let applied = self.log.applied();
         self.peer_applied(from, index.saturating_sub(1));
-        match self.log.chosen_from(index, MESSAGE_BYTES_MAX) {
+        match self.log.chosen_from(index, CATCH_UP_BYTES_MAX) {
             Some(entries) if entries.is_empty() => {}
             Some(entries) => {
                 // Chosen is chosen: it rests on a majority's disks, not on this one's.

@@ -34,7 +34,7 @@ impl Node {
         // What a copy brings is not in the log, and is acknowledged with this round.
         let in_background =
             due.is_empty() && !clears && !self.timelines.news || breaks::is("copy-in-background");
-        due.extend(self.to_make_room());
+        due.extend(self.due_for_room());
         // Receipts are derived from payment's log: what a payment checkpoint covers, the order shard has.
         let paid = due.iter().filter(|shard| shard.module == Module::Payment);
         let orders: Vec<Shard> = paid.map(|shard| Shard { module: Module::Order, no: shard.no }).collect();
@@ -85,7 +85,7 @@ impl Node {
 
     /// The shards whose checkpoints would shorten the log or free memory. While tables are being written, the round would
     /// have to wait for those. It does so only at a limit, which slows a pod down to what its stores can take.
-    fn to_make_room(&mut self) -> Vec<Shard> {
+    fn due_for_room(&mut self) -> Vec<Shard> {
         let limits = self.config.limits;
         let held = || self.needed().map(|(.., held)| held.bytes).sum::<usize>();
         if self.log.writing.is_some()

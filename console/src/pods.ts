@@ -64,7 +64,7 @@ const cards = new Map<number, ReturnType<typeof card>>();
 const wantedInput = byId<HTMLInputElement>("scale-pods");
 let [wantedBefore, mostToMove] = [0, 0];
 
-export function showPods({ pods, wanted, left_to_move }: Overview, trial: Trial | null) {
+export function showPods({ pods, wanted, left_to_move, moves }: Overview, trial: Trial | null) {
   const place = byId("pods");
   const elements = pods.map((pod) => {
     const known = cards.get(pod.pod) ?? card(pod.pod);
@@ -79,6 +79,7 @@ export function showPods({ pods, wanted, left_to_move }: Overview, trial: Trial 
   mostToMove = left_to_move && Math.max(mostToMove, left_to_move);
   byId("moves").hidden = !left_to_move;
   say(byId("moves-text"), `The data moves to ${wanted} pods. Replicas left to move: ${left_to_move}.`);
+  say(byId("moves-now"), moves.map(({ shard, from, to }) => `${shard}: pod ${from} → ${to}`).join(", "));
   byId<HTMLProgressElement>("moves-done").value = 1 - left_to_move / (mostToMove || 1);
 }
 

@@ -12,7 +12,9 @@ export interface Figures {
 
 export interface Pod { pod: number; state: string; figures: Figures | null }
 
-export interface Overview { findings: Finding[]; pods: Pod[]; wanted: number; left_to_move: number }
+export interface Move { shard: string; from: number; to: number }
+
+export interface Overview { findings: Finding[]; pods: Pod[]; wanted: number; left_to_move: number; moves: Move[] }
 
 export type Point = [second: number, outcomes: number[], percentilesUs: (number | null)[]];
 

@@ -128,6 +128,7 @@ test("the cluster grows, and a size that is impossible is refused with the reaso
     await press(page, "Confirm");
     await shows(page, selector, text);
   }
+  await shows(page, "#moves-now", /(stock|payment)\/\d+: pod [0-2] → [34]/);
   await looksRight(page, "growing");
   await page.locator("#moves").waitFor({ state: "hidden" });
   await podIs(page, 4, "ready");

@@ -63,11 +63,27 @@ pub struct PlanStatus {
     pub moving: u16,
     /// How many shards each pod holds or is about to.
     pub held: std::collections::BTreeMap<u8, u16>,
+    /// The replicas that are on their way to another pod now.
+    #[serde(default)]
+    pub moves: Vec<Move>,
     /// The pods that decide about this plan.
     pub deciding: Vec<u8>,
     /// How many replicas have to come to other pods yet, or have not settled there. Told by the pod that leads the cluster
     /// group.
     pub left_to_move: Option<u16>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Move {
+    pub shard: String,
+    pub from: u8,
+    pub to: u8,
+}
+
+impl fmt::Display for Move {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} from pod {} to {}", self.shard, self.from, self.to)
+    }
 }
 
 impl Status {

@@ -38,15 +38,10 @@ pub fn run(args: &ForgetArgs) -> anyhow::Result<Exit> {
     let (pod, pods) = (args.pod, args.cluster.pods()?);
     super::runtime()?.block_on(async {
         if !args.yes {
-            let mut seen = Vec::new();
-            for pod in &pods {
-                seen.extend(operate::status(pod).await);
-            }
-            // The pod that leads the cluster group has the newest plan.
-            let known = seen.iter().find(|status| status.leads_cluster()).or_else(|| seen.first());
+            let known = operate::planner(&pods).await?;
             let known =
                 known.context(fail::impossible("no cluster answers\nname a pod that lives with --url"))?;
-            return match would_lose(known, pod) {
+            return match would_lose(&known, pod) {
                 Some(loss) => Err(fail::impossible(loss).into()),
                 None => {
                     print::line(&format!(

@@ -1,5 +1,6 @@
 //! What operators tell a running cluster: any pod that lives takes it.
 
+use crate::operator::report::Report;
 use anyhow::Context;
 use clap::Args;
 use kassa_contract::fail;
@@ -99,9 +100,34 @@ pub async fn get<T: DeserializeOwned>(pod: &Target, path: &str) -> anyhow::Resul
 }
 
 /// What a pod says of itself, if it answers.
-pub async fn status(pod: &Target) -> Option<Status> {
-    let answer = ask(pod, &pod.request("GET", "/status", None), STATUS_WAIT).await.ok()?;
-    serde_json::from_str(&answer.body).ok()
+///
+/// # Errors
+/// If it refuses the token.
+pub async fn status(pod: &Target) -> anyhow::Result<Option<Status>> {
+    let Ok(answer) = pod.get("/status", STATUS_WAIT).await else { return Ok(None) };
+    if matches!(answer.status, 401 | 403) {
+        return Err(fail::impossible(format!("{}: {}", pod.url(), answer.detail())).into());
+    }
+    Ok(serde_json::from_str(&answer.body).ok())
+}
+
+/// The status of the pod that leads the cluster group, and so has the newest plan. If it is not among `pods`, one of them asks it.
+/// While nobody leads, it is that of any pod.
+///
+/// # Errors
+/// If a pod refuses the token.
+pub async fn planner(pods: &[Target]) -> anyhow::Result<Option<Status>> {
+    let mut follower = None;
+    for pod in pods {
+        match status(pod).await? {
+            Some(status) if status.leads_cluster() => return Ok(Some(status)),
+            Some(status) => follower = Some((pod, status)),
+            None => {}
+        }
+    }
+    let Some((pod, own)) = follower else { return Ok(None) };
+    let reports: Vec<Report> = get(pod, "/reports").await.ok().flatten().unwrap_or_default();
+    Ok(reports.into_iter().map(|report| report.status).find(Status::leads_cluster).or(Some(own)))
 }
 
 async fn ask(pod: &Target, request: &[u8], wait: Duration) -> Result<Kept, Broken> {

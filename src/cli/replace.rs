@@ -110,7 +110,7 @@ async fn watch(
 }
 
 async fn seen(target: &Target, pod: u8) -> Option<DiskStatus> {
-    let disks = operate::status(target).await?.disks;
+    let disks = operate::status(target).await.ok()??.disks;
     disks.into_iter().find(|disk| disk.pod == pod)
 }
 

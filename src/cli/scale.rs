@@ -12,6 +12,9 @@ use kassa_contract::status::{PlanStatus, Status};
 use kassa_lab::http::Target;
 use std::time::{Duration, Instant};
 
+/// Without a terminal there is no bar, but a line this often.
+const TELL_EVERY: Duration = Duration::from_secs(10);
+
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Example:
@@ -90,16 +93,15 @@ async fn watch(args: &ScaleArgs, targets: &[Target], began: Instant) -> anyhow::
     }
     // What a pod says of itself may be a moment old.
     let mut is_heard = false;
+    let mut told_at = began;
     while began.elapsed() < Duration::from_secs(args.seconds) {
-        for target in targets {
-            let Some(status) = operate::status(target).await else { continue };
-            let is_known = args.is_known(&status.plan);
-            let PlanStatus { pods, left_to_move: Some(left), .. } = status.plan else { continue };
-            is_heard |= is_known;
-            if !is_heard {
-                continue;
-            }
-            if !is_known {
+        let planner = operate::planner(targets).await?;
+        is_heard |= planner.as_ref().is_some_and(|status| args.is_known(&status.plan));
+        if let Some(status) = planner.filter(|_| is_heard)
+            && let Some(left) = status.plan.left_to_move
+        {
+            if !args.is_known(&status.plan) {
+                let pods = status.plan.pods;
                 let why = format!("something else was asked for meanwhile: {pods} pods are to hold data");
                 return Err(fail::impossible(why).into());
             }
@@ -112,6 +114,10 @@ async fn watch(args: &ScaleArgs, targets: &[Target], began: Instant) -> anyhow::
             bar.set_length(all);
             bar.set_position(all - u64::from(left));
             bar.set_message(progress(&status, bar.per_sec()));
+            if bar.is_hidden() && told_at.elapsed() >= TELL_EVERY {
+                told_at = Instant::now();
+                print::line(&format!("{} of {all} moves; {}", bar.position(), bar.message()));
+            }
         }
         tokio::time::sleep(LOOK_EVERY).await;
     }
@@ -121,7 +127,7 @@ async fn watch(args: &ScaleArgs, targets: &[Target], began: Instant) -> anyhow::
     Err(fail::impossible(why).into())
 }
 
-/// The pods that are waited for, or else the speed; and how many shards each pod holds.
+/// The pods that are waited for, or else the speed; how many shards each pod holds; and what moves now.
 fn progress(status: &Status, moves_per_second: f64) -> String {
     let is_up = |pod: u8| pod == status.pod || status.peers.iter().any(|peer| peer.pod == pod && peer.up);
     let missing: Vec<String> =
@@ -132,13 +138,14 @@ fn progress(status: &Status, moves_per_second: f64) -> String {
         format!("waiting for {}", missing.join(" and "))
     };
     let held: Vec<String> = status.plan.held.values().map(u16::to_string).collect();
-    format!("{pace}; shards by pod: {}", held.join(" "))
+    let moves: String = status.plan.moves.iter().map(|it| format!("; {it}")).collect();
+    format!("{pace}; shards by pod: {}{moves}", held.join(" "))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kassa_contract::status::PeerStatus;
+    use kassa_contract::status::{Move, PeerStatus};
 
     #[test]
     fn progress_names_the_pods_that_are_waited_for() {
@@ -147,6 +154,7 @@ mod tests {
         let mut status = Status { plan, peers, ..Status::default() };
         assert_eq!(progress(&status, 0.0), "waiting for pod 2 and pod 3; shards by pod: 48 47 48");
         status.plan.pods = 2;
-        assert_eq!(progress(&status, 1.5), "1.5 a second; shards by pod: 48 47 48");
+        status.plan.moves = vec![Move { shard: "stock/7".to_owned(), from: 2, to: 1 }];
+        assert_eq!(progress(&status, 1.5), "1.5 a second; shards by pod: 48 47 48; stock/7 from pod 2 to 1");
     }
 }

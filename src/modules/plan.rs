@@ -15,7 +15,7 @@ mod moves;
 use super::machine::{decode, encode};
 use bytes::{BufMut, Bytes, BytesMut};
 use kassa_contract::request::{NotForgotten, NotScaled, Scale};
-use kassa_contract::status::PlanStatus;
+use kassa_contract::status::{Move, PlanStatus};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Member, Module, PodId, Shard, ShardNo};
 use kassa_protocols::members::Members;
@@ -206,7 +206,12 @@ impl Plan {
         let Size { pods, payment, stock, .. } = self.size;
         let some = |count: Option<u8>| count.map_or(pods, |count| count.min(pods));
         let (payment_pods, stock_pods) = (some(payment), some(stock));
-        PlanStatus { pods, payment_pods, stock_pods, moving, held, ..PlanStatus::default() }
+        let moves = self.shards.iter().filter(|(_, it)| !it.is_placed).filter_map(|(shard, it)| {
+            let to = it.wanted.iter().max_by_key(|pod| it.held.get(pod))?;
+            Some(Move { shard: shard.to_string(), from: it.spare().next()?.0, to: to.0 })
+        });
+        let moves = moves.collect();
+        PlanStatus { pods, payment_pods, stock_pods, moving, held, moves, ..PlanStatus::default() }
     }
 
     /// Those of them that decide in the cluster group.

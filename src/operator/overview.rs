@@ -2,7 +2,7 @@
 
 use super::findings::{self, Finding};
 use super::report::{Disk, HISTORY_S, Report, Sales, planner, silent};
-use kassa_contract::status::Status;
+use kassa_contract::status::{Move, Status};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -13,6 +13,7 @@ pub struct Overview {
     /// So many pods are to hold data, and so many replicas have yet to move for that.
     wanted: u8,
     left_to_move: u16,
+    moves: Vec<Move>,
 }
 
 #[derive(Debug, Serialize)]
@@ -50,7 +51,7 @@ impl Overview {
         let mut pods: Vec<Pod> = answering.chain(silent).collect();
         pods.sort_by_key(|it| it.pod);
         let left_to_move = plan.left_to_move.unwrap_or(plan.moving);
-        Self { findings: findings::of_reports(reports), pods, wanted: plan.pods, left_to_move }
+        Self { findings: findings::of_reports(reports), pods, wanted: plan.pods, left_to_move, moves: plan.moves }
     }
 }
 

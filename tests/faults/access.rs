@@ -118,9 +118,11 @@ fn every_route_asks_for_its_right() {
         "a pod takes no fault"
     );
 
-    let command = |token: &str| told(kassa().env("KASSA_TOKEN", token).args(["trace", "--data"]).arg(&data));
-    assert_eq!(command(&tokens["read"]).0, Some(0));
-    assert!(matches!(command(""), (Some(3), said) if said.contains("KASSA_TOKEN")));
+    for arguments in [&["trace"][..], &["forget", "--pod", "7"]] {
+        let command = |token: &str| told(kassa().env("KASSA_TOKEN", token).args(arguments).arg("--data").arg(&data));
+        assert_eq!(command(&tokens["read"]).0, Some(0));
+        assert!(matches!(command(""), (Some(3), said) if said.contains("KASSA_TOKEN")));
+    }
 
     let (newer, create) = (token(&store, &["new", "--right", "shop"]), "POST /payment/create_user");
     token(&store, &["revoke", "shop"]);

@@ -48,8 +48,8 @@ fn payment_moves_to_some_of_the_pods_and_back() {
     let dir = scratch();
     let plan = Plan::new(dir.path(), 4, &[]);
     let _pods = plan.start_all();
-    let url = format!("http://127.0.0.1:{}", plan.operator(0));
-    let say = |arguments: &[&str]| told(kassa().args(arguments).args(["--url", &url]));
+    // It does not lead the cluster group, so it has to ask how far the moves are.
+    let say = |arguments: &[&str]| told(&mut plan.operate(3, arguments));
     let status = || good(plan.operator(0), "GET", "/status");
     let (code, said) = say(&["scale", "4", "--stock-pods", "5"]);
     assert!(code == Some(3) && said.contains("cannot be on 5 pods"), "{said}");

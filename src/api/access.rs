@@ -20,6 +20,7 @@ use tracing::{info, warn};
 
 /// Of the files in the directory only those count.
 pub const EXTENSION: &str = "token";
+const PREFIX: &str = "kassa_";
 const READ_EVERY: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
@@ -60,10 +61,16 @@ impl Grant {
     /// A new token, and what is stored of it.
     #[must_use]
     pub fn new(rights: Vec<Right>) -> (String, Self) {
-        let token = format!("kassa_{}", hex::encode(rand::random::<[u8; 32]>()));
+        let token = format!("{PREFIX}{}", hex::encode(rand::random::<[u8; 32]>()));
         let sha256 = hash(&token);
         (token, Self { rights, sha256 })
     }
+}
+
+/// Whether there is a token in `text`, which must not be printed then.
+#[must_use]
+pub fn has_token(text: &str) -> bool {
+    text.split(PREFIX).skip(1).any(|rest| rest.bytes().take_while(u8::is_ascii_hexdigit).count() == 64)
 }
 
 fn hash(token: &str) -> [u8; 32] {

@@ -88,7 +88,10 @@ impl Drop for Asked<'_> {
         let took = span(self.began.elapsed());
         let mut counts = self.tally.0.lock();
         *counts.requests.entry((self.route, self.status)).or_default() += 1;
-        counts.durations.entry(self.route).or_default().record(took);
+        // Strangers must not change the percentiles of customers.
+        if !matches!(self.status, 401 | 403) {
+            counts.durations.entry(self.route).or_default().record(took);
+        }
     }
 }
 
@@ -109,11 +112,12 @@ mod tests {
         checkout().answered(StatusCode::OK);
         checkout().answered(StatusCode::OK);
         drop(checkout());
+        checkout().answered(StatusCode::UNAUTHORIZED);
         tally.begin(OTHER).answered(StatusCode::NOT_FOUND);
         tally.rejected(Rejected::Queue);
         let counts = tally.read();
         let checkout = "/orders/checkout";
-        let requests = [((checkout, 200), 2), ((checkout, CLIENT_GONE), 1), ((OTHER, 404), 1)];
+        let requests = [((checkout, 200), 2), ((checkout, 401), 1), ((checkout, CLIENT_GONE), 1), ((OTHER, 404), 1)];
         assert_eq!(counts.requests, requests.into());
         assert_eq!(counts.durations[checkout].count(), 3);
         assert_eq!(counts.rejected[Rejected::Queue as usize], ("queue", 1));

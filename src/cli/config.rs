@@ -8,6 +8,7 @@ mod parsers;
 
 pub use keys::Config;
 
+use crate::api::access::has_token;
 use clap::{CommandFactory, Parser};
 use kassa_contract::fail::{Failure, usage};
 use kassa_protocols::ids::PodId;
@@ -155,6 +156,11 @@ impl Config {
                 let (place, key) = (setting.place, setting.key);
                 let advice = "`kassa serve --print-config` shows all of them";
                 return Err(usage(format!("{place}: `{key}` is no key; {advice}")));
+            }
+            if has_token(&setting.text) {
+                let why = "this is a token, and no setting takes one: `api.tokens` names the directory of their hashes, \
+                           and commands take theirs from KASSA_TOKEN";
+                return Err(setting.refused(why));
             }
             if let Some(why) = wrong(&setting) {
                 return Err(setting.refused(&format!("{:?} {why}", setting.text)));

@@ -52,10 +52,8 @@ impl Guard {
 
     fn check<B>(&self, request: &Request<B>, full: bool) -> Result<(), Problem> {
         let (path, headers) = (request.uri().path(), request.headers());
-        if health::PATHS.contains(&path) {
-            return Ok(());
-        }
-        if full {
+        let is_health = health::PATHS.contains(&path);
+        if full && !is_health {
             return Err(Problem::new(
                 Code::Overloaded,
                 "too many connections to the operators' port: close some",
@@ -71,6 +69,9 @@ impl Guard {
                 Code::Forbidden,
                 "another site has led here: type the address into the browser",
             ));
+        }
+        if is_health {
+            return Ok(());
         }
         self.gate.check(headers, if request.method().is_safe() { Right::Read } else { Right::Operate })
     }

@@ -108,6 +108,7 @@ fn every_route_asks_for_its_right() {
         assert_eq!(status(port, "POST /scale/1", &foreign), Some(403));
         let picture = bearer(&tokens["read"]) + "Sec-Fetch-Site: cross-site\r\n";
         assert_eq!(status(port, "GET /status", &picture), Some(403));
+        assert_eq!(status(port, "GET /readyz", &foreign), Some(403));
     }
     for request in ["POST /try/kill/9", "POST /try/customers/start", "POST /try/customers/stop"] {
         check(console, request, &tokens, &["operate"]);
@@ -141,14 +142,16 @@ fn a_pod_beyond_loopback_needs_tokens_or_to_be_told_that_it_is_open() {
     let dir = scratch();
     let plan = Plan::new(dir.path(), 1, &[]);
     let tokens = format!("api.tokens={}", dir.path().display());
+    let secret = token(&dir.path().join("other"), &["new", "--right", "shop"]);
     for (settings, why) in [
         (&["http=0.0.0.0:1"][..], "`http`: 0.0.0.0:1 is not on loopback, so requests need tokens"),
         (&["operator=[::]:1"], "`operator`: [::]:1 is not on loopback, so requests need tokens"),
         (&["http=0.0.0.0:1", &tokens], "holds no token"),
         (&["api.open=true", &tokens], "leave one of them out"),
+        (&[&format!("api.tokens={secret}")], "this is a token"),
     ] {
         let (code, said) = told(plan.command(0).args(settings.iter().flat_map(|setting| ["--set", setting])));
-        assert!(code == Some(2) && said.contains(why), "{said}");
+        assert!(code == Some(2) && said.contains(why) && !said.contains(&secret), "{said}");
     }
     let mut open = plan.command(0);
     open.args(["--set", "api.open=true", "--set", &format!("http=0.0.0.0:{}", plan.http(0))]);

@@ -4,7 +4,8 @@
 //! meanwhile go into the old filter and the new one. Until the first one is ready, any key may be there.
 
 use fastbloom::AtomicBloomFilter;
-use fjall::Keyspace;
+use fjall::{Keyspace, UserKey};
+use std::ops::Bound;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::thread::JoinHandle;
@@ -13,6 +14,7 @@ use xxhash_rust::xxh3::xxh3_64;
 /// How many keys a filter has room for at least, and how many of the absent ones it lets pass when it is full.
 const KEYS_MIN: usize = if cfg!(debug_assertions) { 1_000 } else { 1_000_000 };
 const FALSE_KEYS: f64 = 0.05;
+const PAGE_KEYS: usize = 8_192;
 
 #[derive(Default)]
 pub struct Filter {
@@ -60,12 +62,14 @@ impl Filter {
         let (filters, closed, records) =
             (Arc::clone(&self.filters), Arc::clone(&self.closed), records.clone());
         let thread = std::thread::Builder::new().name("store-filter".into()).spawn(move || {
-            for record in records.iter() {
-                match record.key() {
+            let mut from = Bound::Unbounded;
+            loop {
+                match insert_page(&next, &records, from) {
                     Ok(_) if closed.load(Relaxed) => return,
-                    Ok(key) => next.insert_hash(xxh3_64(&key)),
+                    Ok(Some(last)) => from = Bound::Excluded(last),
+                    Ok(None) => break,
                     Err(error) => return tracing::error!("the keys of a store cannot be read: {error}"),
-                };
+                }
             }
             *filters.write().unwrap_or_else(PoisonError::into_inner) =
                 Filters { ready: Some(next), next: None };
@@ -87,6 +91,16 @@ impl Filter {
         self.wait();
         self.filters().ready.iter().for_each(|filter| filter.clear());
     }
+}
+
+/// Inserts the next keys, and gives the last of them. An iterator keeps each memtable in memory that is flushed while it
+/// lives, so none reads the whole store.
+fn insert_page(filter: &AtomicBloomFilter, records: &Keyspace, from: Bound<UserKey>) -> fjall::Result<Option<UserKey>> {
+    records.range((from, Bound::Unbounded)).take(PAGE_KEYS).try_fold(None, |_, record| {
+        let key = record.key()?;
+        filter.insert_hash(xxh3_64(&key));
+        Ok(Some(key))
+    })
 }
 
 impl Drop for Filter {

@@ -114,10 +114,10 @@ impl Incoming {
             Err(error) => return self.say_of_stranger(from.ip(), &error.kind(), &error.to_string()),
         };
         let ours = shared.hello.lock().clone();
-        if let Err(refusal) = ours.check(&hello).and_then(|()| self.is_alone(&hello)) {
-            return self.refuse(&shared, stream, from, &hello, refusal).await;
-        }
-        let peer = self.peers.get(&hello.pod).expect("checked against the pods of the cluster");
+        let peer = match ours.check(&hello).and_then(|()| self.peer(&hello)) {
+            Ok(peer) => peer,
+            Err(refusal) => return self.refuse(&shared, stream, from, &hello, refusal).await,
+        };
         let mut illness = shared.faults.of(hello.pod);
         if !illness.borrow().cut_in {
             *peer.greeted.lock() = Some(Instant::now());
@@ -157,10 +157,10 @@ impl Incoming {
         }
     }
 
-    /// That no other process speaks for the disk of this one. One that died without a word is silent soon.
-    fn is_alone(&self, hello: &Hello) -> Result<(), Refusal> {
-        let other = self.peers.get(&hello.pod).and_then(|peer| peer.other_process(hello.boot));
-        other.map_or(Ok(()), |from| Err(Refusal::Twice { pod: hello.pod, from }))
+    /// The peer that says `hello`, unless another process speaks for its disk. One that died without a word is silent soon.
+    fn peer(&self, hello: &Hello) -> Result<&Peer, Refusal> {
+        let peer = self.peers.get(&hello.pod).ok_or(Refusal::UnknownPod { theirs: hello.pod })?;
+        peer.other_process(hello.boot).map_or(Ok(peer), |from| Err(Refusal::Twice { pod: hello.pod, from }))
     }
 
     /// Tells one that may not speak why.

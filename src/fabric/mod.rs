@@ -273,7 +273,7 @@ pub struct Network {
 /// Starts the links of the pod that introduces itself by `hello`, on the current tokio runtime.
 ///
 /// # Panics
-/// If `hello` names no formed cluster, or a pod of it has no address.
+/// If `hello` names no formed cluster.
 pub fn start<M>(
     listener: TcpListener,
     hello: Hello,
@@ -284,10 +284,7 @@ pub fn start<M>(
 where
     M: DeserializeOwned + Send + 'static,
 {
-    let formed = hello.formed.as_ref().expect("only a formed pod has links");
-    let mut others = formed.disks.keys().chain(formed.replaced.keys()).filter(|&&pod| pod != hello.pod);
-    assert!(others.all(|pod| peers.contains_key(pod)), "each pod of the cluster has an address");
-
+    assert!(hello.formed.is_some(), "only a formed pod has links");
     let common = Arc::new(Common {
         hello: Mutex::new(hello),
         tls,

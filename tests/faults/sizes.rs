@@ -1,7 +1,7 @@
 //! Pods that come and go, one that dies while it leaves, and modules on some of the pods.
 
 use crate::peers::sell;
-use crate::pods::{Plan, eventually, good, kassa, scratch, told};
+use crate::pods::{Plan, Pod, eventually, good, kassa, printed, scratch, told};
 
 const GONE: u16 = 3;
 
@@ -59,4 +59,29 @@ fn payment_moves_to_some_of_the_pods_and_back() {
         assert!(status().contains(&sizes), "{}", status());
         sell(plan.http(3));
     }
+}
+
+#[test]
+fn pods_learn_of_a_further_peer_by_restarts_in_turn() {
+    let dir = scratch();
+    let four = Plan::new(dir.path(), 4, &["--set", "cluster.pods=3"]);
+    let three = Plan { peers: four.peers.rsplit_once(',').unwrap().0.to_owned(), ..four.clone() };
+    let mut pods: Vec<Pod> = (0..3).map(|pod| three.start(pod)).collect();
+    let mut restart = |plan: &Plan, pod: u16| {
+        pods.iter().for_each(Pod::wait_ready);
+        pods.remove(usize::from(pod)).kill();
+        pods.insert(usize::from(pod), plan.start(pod));
+        pods[usize::from(pod)].wait_ready();
+        sell(plan.http(pod));
+    };
+    let scale = || told(&mut four.operate(0, &["scale", "4", "--wait"]));
+    assert!(matches!(scale(), (Some(3), said) if said.contains("peers")));
+    (0..3).for_each(|pod| restart(&four, pod));
+    let _new = four.start(3);
+    assert_eq!(scale(), (Some(0), String::new()));
+    sell(four.http(3));
+
+    // A pod that is started with the old list cannot reach the new one, and the doctor says why.
+    restart(&three, 2);
+    eventually("the doctor compares the lists", || printed(&mut four.operate(0, &["doctor"])).1.contains("`peers`"));
 }

@@ -2,6 +2,7 @@
 
 use crate::cli::config::Config;
 use crate::fabric::hello::Terms;
+use kassa_protocols::ids::PodId;
 use kassa_protocols::placement::HASH_VERSION;
 use std::collections::BTreeMap;
 
@@ -23,12 +24,16 @@ pub fn fixed(config: &Config) -> Terms {
     Terms::new(fixed.map(|(name, value)| (name.to_owned(), value)).into())
 }
 
-/// What must be the same on all pods.
+/// What must be the same on all pods. Of `peers` these are only the pods that form the cluster, so that a rolling update can
+/// name more.
 pub fn of(config: &Config) -> Terms {
-    let pods: Vec<String> = config.peers.keys().map(|pod| pod.0.to_string()).collect();
     let fixed = fixed(config);
     let fixed = fixed.iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
-    Terms::new(fixed.chain([("peers".to_owned(), pods.join(" "))]).collect())
+    Terms::new(fixed.chain([("peers".to_owned(), numbers(&config.first_pods()))]).collect())
+}
+
+fn numbers<'a>(pods: impl IntoIterator<Item = &'a PodId>) -> String {
+    pods.into_iter().map(|pod| pod.0.to_string()).collect::<Vec<_>>().join(" ")
 }
 
 /// What should be the same on all pods, though they work together if it is not. `kassa doctor` compares it.
@@ -36,6 +41,7 @@ pub fn advised(config: &Config) -> BTreeMap<String, String> {
     let or_unset = |value: Option<String>| value.unwrap_or_else(|| "not set".to_owned());
     let advised = [
         ("version", env!("CARGO_PKG_VERSION").to_owned()),
+        ("peers", numbers(config.peers.keys())),
         ("stop_delay_s", config.stop_delay.as_secs().to_string()),
         ("api.open", config.open.to_string()),
         ("cluster.leaders", if config.gathered { "gathered" } else { "spread" }.to_owned()),

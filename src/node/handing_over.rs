@@ -4,7 +4,7 @@ use super::group::Group;
 use super::pace::Pace;
 use super::pod::Node;
 use crate::modules::machine::Machine;
-use kassa_protocols::ids::PodId;
+use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::time::Time;
 
 impl Node {
@@ -13,6 +13,14 @@ impl Node {
         if self.pace.tick(now, &mut self.out) {
             self.prefer_leaders();
         }
+    }
+
+    /// Whether this pod would keep a shard's clients waiting if it took over from a leader that is fit. The leader sees only
+    /// that the log keeps up, and the new owner of orders answers nothing before it has fetched all of them.
+    pub(super) fn would_hold_up(&self, shard: Shard, leader: PodId) -> bool {
+        let payment = self.payment.get(&shard.no).filter(|_| shard.module == Module::Payment);
+        payment.is_some_and(|payment| !payment.orders.replica.has_caught_up())
+            && self.pace.unfitness(leader) == 0
     }
 
     /// Says of each shard who is to lead it.

@@ -26,7 +26,7 @@ use kassa_protocols::ids::{Module, PodId, Shard, ShardNo};
 use kassa_protocols::members::Members;
 use kassa_protocols::tables::{Disk, State};
 use kassa_protocols::time::{Span, Time};
-use kassa_protocols::{breaks, eventual};
+use kassa_protocols::{breaks, eventual, paxos};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -252,6 +252,8 @@ impl Node {
         self.touched.extend(touched);
         self.count_refill(&message);
         match message {
+            Message::Paxos { shard, message: paxos::Message::Offer(_), .. }
+                if self.would_hold_up(shard, from) => {}
             Message::Paxos { shard, replica, message } => {
                 if let Some(group) = self.group_mut(shard)
                     && group.replica().member_of(from).disk == replica

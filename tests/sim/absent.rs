@@ -7,6 +7,7 @@ use crate::faults::{Fault, Kind};
 use crate::run::{lead, until};
 use crate::scenario::{Replication, Scenario};
 use crate::setting::talks;
+use crate::steps::Steps;
 use crate::world::World;
 use kassa_protocols::ids::{Module, Shard, ShardNo};
 use kassa_protocols::tables::Disk as _;
@@ -88,4 +89,21 @@ fn catches_up_by_copies_under_load() {
 #[test]
 fn catches_up_by_copies_with_the_protocols_exchanged() {
     catches_up(Replication::Quorum, Replication::Paxos);
+}
+
+#[test]
+fn a_pod_that_returns_leads_payment_only_once_it_has_the_orders() {
+    let mut steps = Steps::new(Replication::Paxos, Replication::Quorum);
+    steps.run(5_000);
+    let preferred = steps.payment_leader();
+    steps.link(preferred, false);
+    steps.run(2_000);
+    steps.loses_orders = true;
+    steps.link(preferred, true);
+    steps.restart(preferred);
+    steps.run(5_000);
+    assert_ne!(steps.payment_leader(), preferred);
+    steps.loses_orders = false;
+    steps.run(15_000);
+    assert_eq!(steps.payment_leader(), preferred);
 }

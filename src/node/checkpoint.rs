@@ -60,7 +60,7 @@ impl Node {
         }
         let (mut written, mut cut_below) = (self.log.written, self.log.covered.take());
         let record = Logged { reached: self.timelines.reached(), written, ..logged }.pack();
-        self.log.keep(position, record.len());
+        self.log.keep(position, self.config.limits.log_bytes_of(&record));
         if !tables.is_empty() {
             let has_tables = |store| tables.iter().any(|(module, _)| *module == store);
             STORES

@@ -148,6 +148,15 @@ pub struct Limits {
     pub copy_window: u32,
 }
 
+impl Limits {
+    /// What a record counts towards `log_bytes_max`. On the disk even the smallest one takes a sector.
+    #[must_use]
+    pub fn log_bytes_of(&self, record: &[u8]) -> usize {
+        const RECORDS_MAX: usize = 16_384;
+        record.len().max(self.log_bytes_max / RECORDS_MAX)
+    }
+}
+
 impl Default for Timing {
     fn default() -> Self {
         Self {

@@ -22,7 +22,7 @@ impl Node {
     /// # Errors
     /// If it is of another version or does not decode: the pod must not take part.
     pub fn recover(&mut self, position: u64, packed: &[u8]) -> Result<(), LogError> {
-        self.log.keep(position, packed.len());
+        self.log.keep(position, self.config.limits.log_bytes_of(packed));
         let mut logged = Logged::unpack(position, packed)?;
         self.timelines.recover(std::mem::take(&mut logged.reached));
         for (shard, record) in std::mem::take(&mut logged.records) {

@@ -117,7 +117,8 @@ mod tests {
         tally.rejected(Rejected::Queue);
         let counts = tally.read();
         let checkout = "/orders/checkout";
-        let requests = [((checkout, 200), 2), ((checkout, 401), 1), ((checkout, CLIENT_GONE), 1), ((OTHER, 404), 1)];
+        let requests =
+            [((checkout, 200), 2), ((checkout, 401), 1), ((checkout, CLIENT_GONE), 1), ((OTHER, 404), 1)];
         assert_eq!(counts.requests, requests.into());
         assert_eq!(counts.durations[checkout].count(), 3);
         assert_eq!(counts.rejected[Rejected::Queue as usize], ("queue", 1));

@@ -51,7 +51,13 @@ impl Overview {
         let mut pods: Vec<Pod> = answering.chain(silent).collect();
         pods.sort_by_key(|it| it.pod);
         let left_to_move = plan.left_to_move.unwrap_or(plan.moving);
-        Self { findings: findings::of_reports(reports), pods, wanted: plan.pods, left_to_move, moves: plan.moves }
+        Self {
+            findings: findings::of_reports(reports),
+            pods,
+            wanted: plan.pods,
+            left_to_move,
+            moves: plan.moves,
+        }
     }
 }
 

@@ -95,7 +95,11 @@ impl Filter {
 
 /// Inserts the next keys, and gives the last of them. An iterator keeps each memtable in memory that is flushed while it
 /// lives, so none reads the whole store.
-fn insert_page(filter: &AtomicBloomFilter, records: &Keyspace, from: Bound<UserKey>) -> fjall::Result<Option<UserKey>> {
+fn insert_page(
+    filter: &AtomicBloomFilter,
+    records: &Keyspace,
+    from: Bound<UserKey>,
+) -> fjall::Result<Option<UserKey>> {
     records.range((from, Bound::Unbounded)).take(PAGE_KEYS).try_fold(None, |_, record| {
         let key = record.key()?;
         filter.insert_hash(xxh3_64(&key));

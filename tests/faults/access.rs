@@ -120,7 +120,8 @@ fn every_route_asks_for_its_right() {
     );
 
     for arguments in [&["trace"][..], &["forget", "--pod", "7"]] {
-        let command = |token: &str| told(kassa().env("KASSA_TOKEN", token).args(arguments).arg("--data").arg(&data));
+        let command =
+            |token: &str| told(kassa().env("KASSA_TOKEN", token).args(arguments).arg("--data").arg(&data));
         assert_eq!(command(&tokens["read"]).0, Some(0));
         assert!(matches!(command(""), (Some(3), said) if said.contains("KASSA_TOKEN")));
     }

@@ -67,8 +67,8 @@ fn pods_learn_of_a_further_peer_by_restarts_in_turn() {
     let four = Plan::new(dir.path(), 4, &["--set", "cluster.pods=3"]);
     let three = Plan { peers: four.peers.rsplit_once(',').unwrap().0.to_owned(), ..four.clone() };
     let mut pods: Vec<Pod> = (0..3).map(|pod| three.start(pod)).collect();
+    pods.iter().for_each(Pod::wait_ready);
     let mut restart = |plan: &Plan, pod: u16| {
-        pods.iter().for_each(Pod::wait_ready);
         pods.remove(usize::from(pod)).kill();
         pods.insert(usize::from(pod), plan.start(pod));
         pods[usize::from(pod)].wait_ready();
@@ -82,6 +82,9 @@ fn pods_learn_of_a_further_peer_by_restarts_in_turn() {
     sell(four.http(3));
 
     // A pod that is started with the old list cannot reach the new one, and the doctor says why.
-    restart(&three, 2);
-    eventually("the doctor compares the lists", || printed(&mut four.operate(0, &["doctor"])).1.contains("`peers`"));
+    pods[2].kill();
+    pods[2] = three.start(2);
+    eventually("the doctor compares the lists", || {
+        printed(&mut four.operate(0, &["doctor"])).1.contains("`peers`")
+    });
 }

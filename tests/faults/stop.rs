@@ -97,7 +97,10 @@ fn a_rolling_restart_loses_no_request() {
     let stock = |item: u64| -> u64 {
         field(&good(plan.http(0), "GET", &format!("/stock/find/{item}")), "stock").parse().unwrap()
     };
-    assert_eq!((0..ITEMS).map(stock).sum::<u64>(), ITEMS * PLENTY - 2 * sold);
+    // A leader that hands over leaves reservations behind, which its successor frees.
+    eventually("the sold units are gone, and no others", || {
+        (0..ITEMS).map(stock).sum::<u64>() == ITEMS * PLENTY - 2 * sold
+    });
 }
 
 #[test]

@@ -159,5 +159,9 @@ fn two_pods_sell_together_and_neither_alone() {
     pods[0] = plan.start(0);
     pods[0].wait_ready();
     eventually("the second is sold", || checkout(&second).is_some_and(|(code, _)| code == 200));
+    // The attempt that failed may have reserved a unit, until the new leader frees it.
+    eventually("no unit is reserved", || {
+        field(&good(plan.http(0), "GET", &format!("/stock/find/{item}")), "stock") != "2"
+    });
     assert_left(plan.http(0), &user, &item, "4", "3");
 }

@@ -30,8 +30,7 @@ struct Bounds {
     learning: bool,
     /// The search begins behind a leader, the first pod, that was cut off with so many commands of its own.
     cut_off_with: u8,
-    /// How often members may change: a fourth pod comes, and then another one goes. And in every state a new command can
-    /// be chosen, whichever pod is down.
+    /// How often members may change: a fourth pod comes, and then another one goes.
     changes: u8,
 }
 
@@ -121,8 +120,6 @@ impl Rules for Bounds {
         let chosen = chosen(pods)?;
         if self.changes == 0 {
             read_by_majorities(pods, books.shown)?;
-        } else {
-            progress::check(pods)?;
         }
         for pod in pods {
             let mut lead = Ballot::ZERO;
@@ -151,7 +148,7 @@ impl Rules for Bounds {
                 return Err(format!("{} leads {ballot} without {index}, chosen in {by}", pod.me));
             }
         }
-        Ok(())
+        progress::check(pods)
     }
 }
 
@@ -259,6 +256,16 @@ const FULL: &[Bounds] = &[
     Bounds { name: "crash, unsynced", commands: 0, crashes: 1, unsynced: 2, ..TAKEOVER },
     Bounds { name: "members change", commands: 0, changes: 2, learning: false, ..ALONE },
     Bounds { name: "comes, takeover", commands: 0, changes: 1, ..TAKEOVER },
+    Bounds { name: "comes, command", changes: 1, learning: false, ..ALONE },
+    Bounds {
+        name: "comes, crash",
+        commands: 0,
+        changes: 1,
+        crashes: 1,
+        unsynced: 1,
+        learning: false,
+        ..ALONE
+    },
     Bounds { name: "two crashes", commands: 0, crashes: 2, unsynced: 1, ..TAKEOVER },
     Bounds { name: "reads, command", reads: 1, ..TAKEOVER },
     Bounds { name: "reads, crash", commands: 0, reads: 1, crashes: 1, unsynced: 1, ..TAKEOVER },

@@ -1,0 +1,139 @@
+#!/usr/bin/env python3
+"""Compares two builds of kassa in alternating runs. Prints the ratios of rate and CPU for each checkout, with 95 % intervals.
+
+Each build gets a cluster behind nginx. The second build's `kassa bench` loads both. Needs nginx.
+Examples:
+  benches/pairs.py ../before/target/release/kassa target/release/kassa --clients 256
+  benches/pairs.py target/release/kassa target/release/kassa --everything
+"""
+
+import argparse
+import contextlib
+import http.server
+import json
+import math
+import os
+import statistics
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from pathlib import Path
+
+CONSOLES = 10
+
+
+class Collector(http.server.BaseHTTPRequestHandler):
+    """Takes traces, as an OTLP collector does."""
+
+    def do_POST(self):
+        self.rfile.read(int(self.headers["Content-Length"]))
+        self.send_response(200)
+        self.send_header("Content-Length", "0")
+        self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+class Cluster:
+    def __init__(self, ends, program, folder, port, everything):
+        folder.mkdir()
+        self.port, self.everything = port, everything
+        self.environment, settings = dict(os.environ), []
+        if everything:
+            rights = ["--right", "load", "--right", "operate"]
+            self.environment["KASSA_TOKEN"] = self.run(program, "token", "new", *rights, "--dir", folder / "tokens").strip()
+            collector = http.server.HTTPServer(("127.0.0.1", port + 1), Collector)
+            threading.Thread(target=collector.serve_forever, daemon=True).start()
+            config = f'[api]\ntokens = "{folder}/tokens"\n[trace]\notlp = "http://127.0.0.1:{port + 1}"\n'
+            (folder / "kassa.toml").write_text(config)
+            settings = ["--config", folder / "kassa.toml"]
+        command = [program, "up", "--data", folder / "data", "--nginx", port, "--http-port", port + 100, *settings]
+        with open(folder / "log", "w") as log:
+            self.up = self.start(ends, *command, output=log)
+        while "is ready" not in (folder / "log").read_text():
+            if self.up.poll() is not None:
+                sys.exit(f"{program} does not start:\n{(folder / 'log').read_text()}")
+            time.sleep(0.1)
+
+    def run(self, *command):
+        return subprocess.run(map(str, command), env=self.environment, check=True, capture_output=True, text=True).stdout
+
+    def start(self, ends, *command, output=subprocess.DEVNULL):
+        process = subprocess.Popen(map(str, command), stdout=output, stderr=output)
+        ends.callback(process.wait)
+        ends.callback(process.terminate)
+        return process
+
+    def load(self):
+        """Checkouts a second, µs of CPU for each in pods and nginx, and p99 in ms."""
+        with contextlib.ExitStack() as ends:
+            for console in range(CONSOLES if self.everything else 0):
+                token = f"Authorization: Bearer {self.environment['KASSA_TOKEN']}"
+                self.start(ends, "curl", "-fsN", "-H", token, f"http://127.0.0.1:{self.port + 200 + console % 3}/events")
+            load = ["--clients", args.clients, "--seconds", args.seconds, "--url", f"http://127.0.0.1:{self.port}"]
+            before = cpu_seconds(self.up.pid)
+            report = json.loads(self.run(args.second, "bench", "--json", "--overwrite", *load))
+            cpu_us = 1e6 * (cpu_seconds(self.up.pid) - before) / report["committed"]
+        return report["committed_per_second"], cpu_us, report["latency_ms"]["p99"]
+
+
+def cpu_seconds(pid):
+    """Of a process and all below it."""
+    stats = {}
+    for file in Path("/proc").glob("[0-9]*/stat"):
+        with contextlib.suppress(OSError):
+            stats[int(file.parent.name)] = file.read_text().rsplit(") ")[-1].split()
+
+    def ticks(pid):
+        return sum(map(int, stats[pid][11:13])) + sum(ticks(it) for it, stat in stats.items() if int(stat[1]) == pid)
+
+    return ticks(pid) / os.sysconf("SC_CLK_TCK")
+
+
+def ratio(firsts, seconds):
+    logs = [math.log(second / first) for first, second in zip(firsts, seconds)]
+    # Student's t for 95 %, to within 2 % from five pairs on.
+    t = 1.96 + 2.4 / (len(logs) - 1) + 3 / (len(logs) - 1) ** 2
+    mean, error = statistics.mean(logs), t * statistics.stdev(logs) / math.sqrt(len(logs))
+    return f"{math.exp(mean):.3f} ({math.exp(mean - error):.3f} to {math.exp(mean + error):.3f})"
+
+
+def measure():
+    with contextlib.ExitStack() as ends:
+        work = Path(ends.enter_context(tempfile.TemporaryDirectory()))
+        work.chmod(0o755)
+        first = Cluster(ends, args.first, work / "first", args.port, False)
+        second = Cluster(ends, args.second, work / "second", args.port + 400, args.everything)
+        runs = {first: [], second: []}
+        # The first pair warms both up.
+        for pair in range(args.pairs + 1):
+            for cluster in [first, second][:: 1 if pair % 2 else -1]:
+                runs[cluster].append(cluster.load())
+            print(f"{pair}/{args.pairs}: {runs[first][-1][0]:,.0f} and {runs[second][-1][0]:,.0f} a second", file=sys.stderr)
+        return zip(*runs[first][1:]), zip(*runs[second][1:])
+
+
+parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+parser.add_argument("first", type=os.path.abspath, help="the program to compare with")
+parser.add_argument("second", type=os.path.abspath, help="the program to judge")
+parser.add_argument("--everything", action="store_true", help="the second has tokens, exports traces, and feeds ten consoles")
+parser.add_argument("--pairs", type=int, default=10, help="pairs of runs, five or more [10]")
+parser.add_argument("--clients", type=int, default=64, help="of each run [64]")
+parser.add_argument("--seconds", type=int, default=3, help="of each run [3]")
+parser.add_argument("--port", type=int, default=23000, help="the first of 2,000 ports [23000]")
+args = parser.parse_args()
+if args.pairs < 5:
+    parser.error("--pairs: an interval needs five or more")
+os.environ["PATH"] += ":/usr/sbin"
+try:
+    results = measure()
+except FileNotFoundError as error:
+    sys.exit(f"{error.filename} is missing")
+except subprocess.CalledProcessError as error:
+    sys.exit(f"a run failed:\n{error.stderr}")
+print(f"{'median':22} {'first':>8} {'second':>8}  second / first")
+for name, firsts, seconds in zip(["checkouts a second", "µs of CPU a checkout", "p99, ms"], *results):
+    print(f"{name:22} {statistics.median(firsts):8,.0f} {statistics.median(seconds):8,.0f}  {ratio(firsts, seconds)}")

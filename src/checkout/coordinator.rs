@@ -16,19 +16,19 @@
 //!
 //! Everything here is volatile, and valid only under the ballot in which it began.
 
+use super::Vote;
+use super::legs::{Leg, Legs, Open};
 use super::step::{Checkout, Step, Then};
-use super::{Units, Vote};
-use crate::modules::order::CheckoutLines;
+use crate::modules::order::{CheckoutLines, Line};
 use crate::modules::payment::Charge;
 use crate::modules::receipt::{Receipt, ReceiptLine};
-use crate::modules::stock::ReservedLine;
 use kassa_contract::money::Money;
-use kassa_contract::request::{ItemId, OrderId, Outcome};
+use kassa_contract::request::{OrderId, Outcome};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, ShardNo, TxnId};
 use kassa_protocols::placement::shard_of;
 use kassa_protocols::time::{Span, Time};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// How long a message to a stock shard waits for its answer before it is sent again. Links are FIFO and
 /// their ends are known, so this only covers a leader that was lost without a word.
@@ -46,20 +46,10 @@ enum Phase {
     Confirming,
 }
 
-#[derive(Clone, Debug, Default, Hash)]
-struct Leg {
-    units: Units,
-    granted: Option<Vec<ReservedLine>>,
-    /// When the message that waits for its answer was sent.
-    sent: Option<Time>,
-    /// Whether a `Reserve` was ever sent, so that a release must follow.
-    touched: bool,
-}
-
 #[derive(Clone, Debug, Hash)]
 struct Txn<R> {
     phase: Phase,
-    legs: BTreeMap<ShardNo, Leg>,
+    legs: Legs,
     /// Until its outcome is told or another attempt goes on with it; none of a charge of an earlier leader.
     checkout: Option<Checkout<R>>,
 }
@@ -74,8 +64,7 @@ pub struct Coordinator<R> {
     txns: BTreeMap<TxnId, Box<Txn<R>>>,
     /// The attempt that each order's checkout is at: one checkout of an order at a time.
     orders: BTreeMap<OrderId, TxnId>,
-    /// Per stock shard the transactions in flight or unfinished that involve it.
-    open: BTreeMap<ShardNo, BTreeSet<TxnId>>,
+    open: Open,
 }
 
 impl<R> Coordinator<R> {
@@ -88,7 +77,7 @@ impl<R> Coordinator<R> {
         stock_shards: u16,
         unfinished: &BTreeMap<TxnId, Vec<ShardNo>>,
     ) -> (Self, Vec<Step<R>>) {
-        let (txns, orders, open) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let (txns, orders, open) = (BTreeMap::new(), BTreeMap::new(), Open::new(stock_shards));
         let mut this = Self { shard, ballot, stock_shards, next: 1, txns, orders, open };
         let mut steps = Vec::new();
         for (&txn, shards) in unfinished {
@@ -108,11 +97,12 @@ impl<R> Coordinator<R> {
 
     fn adopt(&mut self, txn: TxnId, shards: &[ShardNo], phase: Phase, sent: Option<Time>) {
         assert!(txn.ballot < self.ballot, "a leader's ballot is above all that came before it");
-        let leg = || Leg { sent, touched: true, ..Leg::default() };
+        let mut legs = Legs::default();
         for &shard in shards {
-            self.open.entry(shard).or_default().insert(txn);
+            self.open.insert(shard, txn);
+            let leg = legs.add(shard);
+            (leg.sent, leg.touched) = (sent, true);
         }
-        let legs = shards.iter().map(|&shard| (shard, leg())).collect();
         self.txns.insert(txn, Box::new(Txn { phase, legs, checkout: None }));
     }
 
@@ -162,12 +152,12 @@ impl<R> Coordinator<R> {
     /// Whether something in flight or unfinished involves the stock shard.
     #[must_use]
     pub fn has_open(&self, stock: ShardNo) -> bool {
-        self.open.get(&stock).is_some_and(|open| !open.is_empty())
+        self.open.lowest(stock).is_some()
     }
     /// The watermark for a stock shard: nothing of this payment shard below it can be charged any more.
     #[must_use]
     pub fn watermark(&self, stock: ShardNo) -> TxnId {
-        self.open.get(&stock).and_then(|open| open.first()).copied().unwrap_or_else(|| self.upcoming())
+        self.open.lowest(stock).unwrap_or_else(|| self.upcoming())
     }
 
     /// The id that the next transaction gets.
@@ -192,17 +182,15 @@ impl<R> Coordinator<R> {
         in_turn: bool,
     ) -> Vec<Step<R>> {
         let id = self.next_txn();
-        let mut legs: BTreeMap<ShardNo, Leg> = BTreeMap::new();
+        let mut legs = Legs::default();
         for (item, units) in lines.units() {
-            let shard = shard_of(item.as_str().as_bytes(), self.stock_shards);
-            legs.entry(shard).or_default().units.push((item, units));
+            legs.add(shard_of(item.as_str().as_bytes(), self.stock_shards)).units.push((item, units));
         }
-        let mut steps = Vec::new();
-        for (i, (&shard, leg)) in legs.iter_mut().enumerate() {
-            self.open.entry(shard).or_default().insert(id);
+        let mut steps = Vec::with_capacity(legs.len());
+        for (i, leg) in legs.iter_mut().enumerate() {
+            self.open.insert(leg.shard, id);
             if !in_turn || i == 0 {
-                (leg.sent, leg.touched) = (Some(now), true);
-                steps.push(Step::Reserve { shard, txn: id, units: leg.units.clone(), wait: in_turn });
+                steps.push(reserve(now, id, leg, in_turn));
             }
         }
         let order = checkout.order.order.clone();
@@ -220,24 +208,19 @@ impl<R> Coordinator<R> {
     pub fn voted(&mut self, now: Time, shard: ShardNo, id: TxnId, vote: Vote) -> Vec<Step<R>> {
         let Some(txn) = self.txns.get_mut(&id) else { return Vec::new() };
         let Phase::Reserving { in_turn, .. } = txn.phase else { return Vec::new() };
-        let Some(leg) = txn.legs.get_mut(&shard) else { return Vec::new() };
+        let Some(leg) = txn.legs.at(shard) else { return Vec::new() };
         leg.sent = None;
         match vote {
             // A second copy of the request was granted too: the next shard has its turn already.
             Vote::Granted(_) if leg.granted.is_some() => Vec::new(),
             Vote::Granted(granted) => {
                 leg.granted = Some(granted);
-                if txn.legs.values().all(|leg| leg.granted.is_some()) {
+                if txn.legs.iter().all(|leg| leg.granted.is_some()) {
                     let order = txn.checkout.as_ref().map(|checkout| checkout.order.order.clone());
                     return order.map(|order| Step::Granted { txn: id, order }).into_iter().collect();
                 }
-                let next = txn.legs.iter_mut().find(|(_, leg)| in_turn && !leg.touched);
-                next.map(|(&shard, leg)| {
-                    (leg.sent, leg.touched) = (Some(now), true);
-                    Step::Reserve { shard, txn: id, units: leg.units.clone(), wait: true }
-                })
-                .into_iter()
-                .collect()
+                let next = txn.legs.iter_mut().find(|leg| in_turn && !leg.touched);
+                next.map(|leg| reserve(now, id, leg, true)).into_iter().collect()
             }
             Vote::Busy => {
                 let checkout = self.take_checkout(id);
@@ -264,12 +247,10 @@ impl<R> Coordinator<R> {
         };
         txn.phase = Phase::Charging;
         let reserved_in = now.since(std::mem::replace(&mut checkout.since, now));
-        let granted = txn.legs.iter_mut().flat_map(|(&shard, leg)| {
-            leg.granted.take().into_iter().flatten().map(move |line| (line.item, (shard, line.incarnation)))
-        });
-        let granted: BTreeMap<ItemId, _> = granted.collect();
-        let line = |line: crate::modules::order::Line| {
-            let (stock_shard, incarnation) = granted[&line.item];
+        let line = |line: Line| {
+            let stock_shard = shard_of(line.item.as_str().as_bytes(), self.stock_shards);
+            let granted = txn.legs.at(stock_shard).and_then(|leg| leg.granted(&line.item));
+            let incarnation = granted.expect("all lines are granted").incarnation;
             let (item, units, price) = (line.item, line.units, line.price);
             ReceiptLine { item, incarnation, units, price, stock_shard }
         };
@@ -294,15 +275,15 @@ impl<R> Coordinator<R> {
         }
         txn.phase = Phase::Releasing(then);
         let mut steps = Vec::new();
-        for (&shard, leg) in &mut txn.legs {
+        for leg in txn.legs.iter_mut() {
             if leg.touched {
                 leg.sent = Some(now);
-                steps.push(Step::Release { shard, txn: id });
-            } else if let Some(open) = self.open.get_mut(&shard) {
-                open.remove(&id);
+                steps.push(Step::Release { shard: leg.shard, txn: id });
+            } else {
+                self.open.remove(leg.shard, id);
             }
         }
-        txn.legs.retain(|_, leg| leg.touched);
+        txn.legs.retain(|leg| leg.touched);
         steps.extend(self.released(now, id));
         steps
     }
@@ -330,15 +311,13 @@ impl<R> Coordinator<R> {
         let txn = self.txns.get_mut(&id)?;
         match txn.phase {
             Phase::Releasing(_) => {
-                txn.legs.remove(&shard);
-                if let Some(open) = self.open.get_mut(&shard) {
-                    open.remove(&id);
-                }
+                txn.legs.retain(|leg| leg.shard != shard);
+                self.open.remove(shard, id);
                 self.released(now, id)
             }
             Phase::Confirming => {
-                txn.legs.get_mut(&shard)?.sent.take()?;
-                let all = txn.legs.values().all(|leg| leg.sent.is_none());
+                txn.legs.at(shard)?.sent.take()?;
+                let all = txn.legs.iter().all(|leg| leg.sent.is_none());
                 (all || breaks::is("finished-early")).then_some(Step::Finished(id))
             }
             Phase::Reserving { .. } | Phase::Charging => None,
@@ -354,12 +333,11 @@ impl<R> Coordinator<R> {
         assert!(matches!(txn.phase, Phase::Charging), "only what was decided is charged");
         txn.phase = Phase::Confirming;
         if breaks::is("watermark-passes-charged") {
-            self.open.values_mut().for_each(|open| open.retain(|txn| *txn != id));
+            txn.legs.iter().for_each(|leg| self.open.remove(leg.shard, id));
         }
-        let confirm = |(&shard, leg): (&ShardNo, &mut Leg)| {
-            leg.units = Vec::new();
-            leg.sent = Some(now);
-            Step::Confirm { shard, txn: id }
+        let confirm = |leg: &mut Leg| {
+            (leg.units, leg.granted, leg.sent) = (Vec::new(), None, Some(now));
+            Step::Confirm { shard: leg.shard, txn: id }
         };
         txn.legs.iter_mut().map(confirm).collect()
     }
@@ -381,14 +359,9 @@ impl<R> Coordinator<R> {
 
     /// `Finished(id)` is applied: only now may the watermark pass it. Gives the stock shards concerned.
     pub fn finished(&mut self, id: TxnId) -> Vec<ShardNo> {
-        let shards: Vec<ShardNo> =
-            self.txns.remove(&id).map(|txn| txn.legs.into_keys().collect()).unwrap_or_default();
-        for shard in &shards {
-            if let Some(open) = self.open.get_mut(shard) {
-                open.remove(&id);
-            }
-        }
-        shards
+        let Some(txn) = self.txns.remove(&id) else { return Vec::new() };
+        txn.legs.iter().for_each(|leg| self.open.remove(leg.shard, id));
+        txn.legs.iter().map(|leg| leg.shard).collect()
     }
 
     /// Whatever a stock shard still owes an answer to, again: its leader changed, the link to it was new
@@ -396,16 +369,15 @@ impl<R> Coordinator<R> {
     pub fn resend(&mut self, now: Time, to: Option<ShardNo>, all: bool) -> Vec<Step<R>> {
         let mut steps = Vec::new();
         for (&id, txn) in &mut self.txns {
-            for (&shard, leg) in &mut txn.legs {
+            for leg in txn.legs.iter_mut() {
+                let shard = leg.shard;
                 let due = leg.sent.is_some_and(|sent| all || now.since(sent) >= RESEND_AFTER);
                 if !due || to.is_some_and(|to| to != shard) {
                     continue;
                 }
                 steps.push(match txn.phase {
                     // One that waits in turn keeps its place; but a new leader may have turned it away.
-                    Phase::Reserving { in_turn, .. } => {
-                        Step::Reserve { shard, txn: id, units: leg.units.clone(), wait: in_turn }
-                    }
+                    Phase::Reserving { in_turn, .. } => reserve(now, id, leg, in_turn),
                     Phase::Releasing(_) => Step::Release { shard, txn: id },
                     Phase::Confirming => Step::Confirm { shard, txn: id },
                     Phase::Charging => continue,
@@ -444,4 +416,9 @@ impl<R> Coordinator<R> {
         let txns = std::mem::take(&mut self.orders).into_values();
         txns.filter_map(move |txn| Some(self.txns.remove(&txn)?.checkout?.requester))
     }
+}
+
+fn reserve<R>(now: Time, txn: TxnId, leg: &mut Leg, wait: bool) -> Step<R> {
+    (leg.sent, leg.touched) = (Some(now), true);
+    Step::Reserve { shard: leg.shard, txn, units: leg.units.clone(), wait }
 }

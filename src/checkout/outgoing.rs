@@ -45,8 +45,8 @@ pub enum ToStock {
 pub struct Outgoing {
     timing: Timing,
     reserves: Vec<(ShardNo, ToStock)>,
-    releases: BTreeMap<ShardNo, Vec<TxnId>>,
-    confirms: BTreeMap<ShardNo, Vec<TxnId>>,
+    releases: Vec<(ShardNo, TxnId)>,
+    confirms: Vec<(ShardNo, TxnId)>,
     confirm_at: Option<Time>,
     finished: Vec<TxnId>,
     finish_at: Option<Time>,
@@ -66,8 +66,8 @@ impl Outgoing {
         Self {
             timing,
             reserves: Vec::new(),
-            releases: BTreeMap::new(),
-            confirms: BTreeMap::new(),
+            releases: Vec::new(),
+            confirms: Vec::new(),
             confirm_at: None,
             finished: Vec::new(),
             finish_at: None,
@@ -90,10 +90,10 @@ impl Outgoing {
         self.reserves.push((shard, ToStock::Reserve { txn, units, wait, again: false }));
     }
     pub fn release(&mut self, shard: ShardNo, txn: TxnId) {
-        self.releases.entry(shard).or_default().push(txn);
+        self.releases.push((shard, txn));
     }
     pub fn confirm(&mut self, now: Time, shard: ShardNo, txn: TxnId) {
-        self.confirms.entry(shard).or_default().push(txn);
+        self.confirms.push((shard, txn));
         let at = self.timing.confirm_after.map_or(now, |after| now.next_beat(after));
         self.confirm_at.get_or_insert(at);
     }
@@ -145,16 +145,32 @@ impl Outgoing {
     }
 
     /// What is due for stock shards, each with its watermark.
-    pub fn take<R>(&mut self, now: Time, coordinator: &Coordinator<R>) -> Vec<(ShardNo, TxnId, ToStock)> {
+    pub fn take<R>(
+        &mut self,
+        now: Time,
+        coordinator: &Coordinator<R>,
+    ) -> impl Iterator<Item = (ShardNo, TxnId, ToStock)> {
+        let resolve = |(shard, (confirm, release))| (shard, ToStock::Resolve { confirm, release });
+        let all =
+            self.take_resolves(now, coordinator).into_iter().map(resolve).chain(self.reserves.drain(..));
+        all.map(|(shard, message)| (shard, coordinator.watermark(shard), message))
+    }
+
+    /// What each stock shard is to confirm and to release. Nothing of either tells it the watermark.
+    fn take_resolves<R>(
+        &mut self,
+        now: Time,
+        coordinator: &Coordinator<R>,
+    ) -> BTreeMap<ShardNo, (Vec<TxnId>, Vec<TxnId>)> {
         let mut due: BTreeMap<ShardNo, (Vec<TxnId>, Vec<TxnId>)> = BTreeMap::new();
-        for (shard, release) in std::mem::take(&mut self.releases) {
-            due.entry(shard).or_default().1 = release;
+        for (shard, txn) in self.releases.drain(..) {
+            due.entry(shard).or_default().1.push(txn);
         }
-        let full = self.confirms.values().any(|txns| txns.len() >= self.timing.confirm_batch_max);
-        if full || self.confirm_at.is_some_and(|at| at <= now) {
+        if self.confirms.len() >= self.timing.confirm_batch_max || self.confirm_at.is_some_and(|at| at <= now)
+        {
             self.confirm_at = None;
-            for (shard, confirm) in std::mem::take(&mut self.confirms) {
-                due.entry(shard).or_default().0 = confirm;
+            for (shard, txn) in self.confirms.drain(..) {
+                due.entry(shard).or_default().0.push(txn);
             }
         }
         if self.watermark_at <= now && !self.moved.is_empty() {
@@ -164,9 +180,7 @@ impl Outgoing {
                 due.entry(shard).or_default();
             }
         }
-        let resolve = |(shard, (confirm, release))| (shard, ToStock::Resolve { confirm, release });
-        let all = due.into_iter().map(resolve).chain(self.reserves.drain(..));
-        all.map(|(shard, message)| (shard, coordinator.watermark(shard), message)).collect()
+        due
     }
 
     /// The charges whose end is to be logged now.

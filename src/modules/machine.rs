@@ -63,7 +63,7 @@ pub type Key = SmallVec<[u8; 72]>;
 pub fn key_in(table: u8, parts: &[&[u8]]) -> Key {
     let mut key = Key::new();
     key.push(table);
-    parts.iter().for_each(|part| key.extend(part.iter().copied()));
+    parts.iter().for_each(|part| key.extend_from_slice(part));
     key
 }
 

@@ -91,8 +91,9 @@ pub enum Action {
 
 #[derive(Debug, Default)]
 pub struct Ingress {
-    clients: BTreeMap<ClientId, Pending>,
-    pub(super) asked: BTreeMap<CallId, Asked>,
+    /// Boxed, since a tree moves its values whenever one comes or goes.
+    clients: BTreeMap<ClientId, Box<Pending>>,
+    pub(super) asked: BTreeMap<CallId, Box<Asked>>,
     next: u64,
     timing: Timing,
     pub(super) standstill: Standstill,
@@ -159,7 +160,7 @@ impl Ingress {
             incarnation: Incarnation(0),
             sent_on: false,
         };
-        self.clients.insert(client, pending);
+        self.clients.insert(client, Box::new(pending));
         self.advance(now, client, map)
     }
 
@@ -230,7 +231,7 @@ impl Ingress {
         let trace = self.clients.get(&client).map_or(0, |pending| pending.request.id.0);
         let call = Call { id, shard, stamp: Stamp::default(), remaining_ms: 0, trace, kind };
         let (sent, since, attempts, gathering) = (None, now, 0, None);
-        self.asked.insert(id, Asked { client, call, sent, since, attempts, gathering });
+        self.asked.insert(id, Box::new(Asked { client, call, sent, since, attempts, gathering }));
         Action::Send(id)
     }
 
@@ -447,9 +448,9 @@ impl Ingress {
     }
 }
 
-fn may_be_stamped(clients: &BTreeMap<ClientId, Pending>, now: Time, client: ClientId) -> bool {
-    let is_due = |pending: &Pending| pending.request.op.is_read() || now < pending.stamped_until;
-    clients.get(&client).is_some_and(is_due) || breaks::is("stamped-late")
+fn may_be_stamped(clients: &BTreeMap<ClientId, Box<Pending>>, now: Time, client: ClientId) -> bool {
+    clients.get(&client).is_some_and(|pending| pending.request.op.is_read() || now < pending.stamped_until)
+        || breaks::is("stamped-late")
 }
 
 /// The user in an operation that names an order as well.

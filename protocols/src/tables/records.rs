@@ -136,7 +136,8 @@ impl Records {
     /// Takes all changes, in no order. Only records stay that were touched, and that are not fresh.
     pub fn checkpoint(&mut self) -> Vec<Change> {
         let mut changes = Vec::with_capacity(std::mem::take(&mut self.dirty));
-        let (old, held) = (Bytes::from(std::mem::take(&mut self.buffer)), self.len());
+        let next = Vec::with_capacity(self.used_bytes);
+        let (old, held) = (Bytes::from(std::mem::replace(&mut self.buffer, next)), self.len());
         self.slots.retain(|slot| {
             let clean = Flags { dirty: false, touched: false, fresh: false };
             let Flags { dirty, touched, fresh } = std::mem::replace(&mut slot.flags, clean);

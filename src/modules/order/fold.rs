@@ -57,12 +57,14 @@ impl CheckoutLines {
     /// The units to reserve: one pair per item, in order of item; capped at what a `u64` holds.
     #[must_use]
     pub fn units(&self) -> Vec<(ItemId, u64)> {
-        let mut units: BTreeMap<&ItemId, u64> = BTreeMap::new();
-        for line in &self.lines {
-            let sum = units.entry(&line.item).or_default();
-            *sum = sum.saturating_add(line.units);
-        }
-        units.into_iter().map(|(item, units)| (item.clone(), units)).collect()
+        let mut units: Vec<_> = self.lines.iter().map(|line| (line.item.clone(), line.units)).collect();
+        units.sort_unstable();
+        units.dedup_by(|(item, more), (first, sum)| {
+            let is_same = item == first;
+            *sum = sum.saturating_add(if is_same { *more } else { 0 });
+            is_same
+        });
+        units
     }
 }
 

@@ -128,8 +128,10 @@ pub struct Limits {
     /// What the records of all shards may take of memory, about, beyond which the shard that has the most is
     /// checkpointed.
     pub records_bytes_max: usize,
-    /// Confirmations of one stock shard sent in one message at the most.
+    /// So many confirmations of a payment shard are sent without waiting for their beat.
     pub confirm_batch_max: usize,
+    /// Chosen entries of a busy shard that its followers have not heard of: see [`paxos::Timing::untold_max`].
+    pub untold_max: u64,
     /// Edits of an order beyond which its owner folds them into lines.
     pub order_edits_max: usize,
     /// What a shard keeps in memory of its log for replicas that lag: those that lag further get a copy.
@@ -186,6 +188,7 @@ impl Default for Limits {
             // Several times what as many records of the usual size take.
             records_bytes_max: 384 << 20,
             confirm_batch_max: 512,
+            untold_max: 32,
             order_edits_max: order::EDITS_MAX,
             // Some 100,000 checkouts of 24 shards, so that a pod which restarts needs no copy.
             history_bytes_max: 2 * paxos::HISTORY_BYTES_MAX,

@@ -89,6 +89,7 @@ impl<M: Machine, T> Group<M, T> {
             election_timeout: config.timing.election,
             // nginx prefers a pod as soon as it answers. Until the leaders follow, each request takes a detour.
             handover: if config.gathered { config.timing.election } else { usual.handover },
+            untold_max: config.limits.untold_max,
             ..usual
         };
         let config = paxos::Config {

@@ -89,6 +89,7 @@ pub fn recover(
         limits: Limits {
             log_bytes_max: scenario.log_bytes_max,
             dirty_max: if scenario.log_bytes_max == SHORT_LOG { 64 } else { 4_096 },
+            untold_max: if scenario.log_bytes_max == SHORT_LOG { 2 } else { Limits::default().untold_max },
             records_bytes_max: 16 * scenario.log_bytes_max,
             journal_entries_max: 50,
             orders_asked_min: 1,

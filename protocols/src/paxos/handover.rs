@@ -87,7 +87,7 @@ impl Replica {
                 && (peer.has_said || breaks::is("silent-joins"))
                 && now.since(peer.heard_at) < Span(2 * self.config.timing.heartbeat.0)
                 && peer.acked + LAG_MAX >= leader.last
-                && peer.applied + LAG_MAX >= self.committed
+                && peer.applied + self.config.timing.untold_max + LAG_MAX >= self.committed
         };
         leader.serving && self.peers.iter().any(|peer| peer.id == pod && keeps_up(peer))
     }

@@ -10,7 +10,7 @@ use super::{MESSAGE_BYTES_MAX, PROPOSALS_IN_FLIGHT_MAX, Peer, Replica, Role};
 use crate::breaks;
 use crate::ids::{Ballot, PodId};
 use crate::members::Members;
-use crate::time::{ShardClock, Time};
+use crate::time::{ShardClock, Span, Time};
 use bytes::Bytes;
 
 /// Entries sent to one peer and not acknowledged: what a peer that hangs can be owed at most.
@@ -151,14 +151,16 @@ impl Replica {
             }
             peer.sent = index;
             peer.sent_at = now;
-            peer.told = self.committed;
+            if peer.told + self.config.timing.untold_max < self.committed {
+                peer.told = self.committed;
+            }
             self.out.send_early.push((
                 peer.id,
                 Message::Accept {
                     ballot: self.promised,
                     lead: leader.lead_at,
                     index,
-                    committed: self.committed,
+                    committed: peer.told,
                     entry,
                 },
             ));
@@ -280,6 +282,7 @@ impl Replica {
         }
         let timing = self.config.timing;
         leader.heartbeat_at = now + timing.heartbeat;
+        let lead_at = leader.lead_at;
         let timeout = self.election_timeout(now);
         let hears = |peer: &&Peer| peer.voter && now.since(peer.heard_at) < timeout;
         if 1 + self.peers.iter().filter(hears).count() < self.log.members().majority() {
@@ -297,7 +300,9 @@ impl Replica {
             }
             self.pump(now, i);
             let peer = &mut self.peers[i];
-            if peer.told < self.committed || now.since(peer.sent_at) >= timing.heartbeat {
+            let is_busy = peer.told >= lead_at && now.since(peer.sent_at) < Span(timing.heartbeat.0 / 4);
+            let may_wait = if is_busy { timing.untold_max } else { 0 };
+            if peer.told + may_wait < self.committed || now.since(peer.sent_at) >= timing.heartbeat {
                 peer.told = self.committed;
                 peer.sent_at = now;
                 let message = Message::Heartbeat { ballot: self.promised, committed: self.committed };

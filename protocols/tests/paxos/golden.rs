@@ -25,12 +25,13 @@ fn value(args: &mut ArgumentConsumer, key: &str, otherwise: u64) -> Outcome<u64>
 }
 
 impl Script {
-    /// `voters=3 learners=0 write_all=0 ms=0`: makes the pods, starts them all and runs for `ms`.
+    /// `voters=3 learners=0 write_all=0 untold=0 ms=0`: makes the pods, starts them all and runs for `ms`.
     fn form(&mut self, args: &mut ArgumentConsumer) -> Outcome<()> {
         let voters = u8::try_from(value(args, "voters", 3)?)?;
         let learners = u8::try_from(value(args, "learners", 0)?)?;
         let write_all = value(args, "write_all", 0)? > 0;
-        let mut cluster = Cluster::new(voters, learners, write_all, Timing::default());
+        let timing = Timing { untold_max: value(args, "untold", 0)?, ..Timing::default() };
+        let mut cluster = Cluster::new(voters, learners, write_all, timing);
         for id in cluster.ids() {
             cluster.start(id);
         }
@@ -255,6 +256,7 @@ scripts!(
     snapshot,
     stale_promise,
     tail,
+    untold,
     whole_log,
     window,
     write_all,

@@ -26,6 +26,7 @@ const TIMING: Timing = Timing {
     stagger: Span(0),
     retry: Span(0),
     handover: Span(u64::MAX),
+    untold_max: 0,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -206,7 +207,7 @@ impl Voter {
 
     /// From here on nothing goes wrong. What was on its way is lost with the old links.
     pub fn calm(&mut self, out: &mut Out<Self>) {
-        (self.is_calm, self.bounds.learning) = (true, true);
+        (self.is_calm, self.bounds.learning, self.bounds.unsynced) = (true, true, 0);
         self.sync(out);
         let me = self.me;
         for peer in (0..self.bounds.pods()).map(PodId).filter(|peer| *peer != me) {

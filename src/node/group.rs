@@ -89,7 +89,8 @@ impl<M: Machine, T> Group<M, T> {
             election_timeout: config.timing.election,
             // nginx prefers a pod as soon as it answers. Until the leaders follow, each request takes a detour.
             handover: if config.gathered { config.timing.election } else { usual.handover },
-            untold_max: config.limits.untold_max,
+            // Pods repeat their reports to the cluster group until they hear that these are chosen.
+            untold_max: if shard == Shard::CLUSTER { 0 } else { config.limits.untold_max },
             ..usual
         };
         let config = paxos::Config {

@@ -15,6 +15,8 @@ use bytes::Bytes;
 
 /// Entries sent to one peer and not acknowledged: what a peer that hangs can be owed at most.
 const PEER_IN_FLIGHT_MAX: u64 = 128;
+/// Entries that a peer does not know as chosen take this part of a history at the most: half of what a checkpoint leaves.
+const UNTOLD_PART: usize = 8;
 
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Leader {
@@ -151,8 +153,12 @@ impl Replica {
             }
             peer.sent = index;
             peer.sent_at = now;
-            if peer.told + self.config.timing.untold_max < self.committed {
-                peer.told = self.committed;
+            // If this leader dies, the peer gets what it was not told from another replica's history. That has to reach so far.
+            peer.untold_bytes += entry.weight_bytes();
+            if peer.told + self.config.timing.untold_max <= self.committed
+                || peer.untold_bytes > self.config.history_bytes_max / UNTOLD_PART
+            {
+                (peer.told, peer.untold_bytes) = (self.committed, 0);
             }
             self.out.send_early.push((
                 peer.id,
@@ -282,7 +288,8 @@ impl Replica {
         }
         let timing = self.config.timing;
         leader.heartbeat_at = now + timing.heartbeat;
-        let lead_at = leader.lead_at;
+        // Followers hear at once that this leader serves, and of all that is chosen before it hands over.
+        let told_min = if leader.handover.is_under_way() { leader.last } else { leader.lead_at };
         let timeout = self.election_timeout(now);
         let hears = |peer: &&Peer| peer.voter && now.since(peer.heard_at) < timeout;
         if 1 + self.peers.iter().filter(hears).count() < self.log.members().majority() {
@@ -300,9 +307,9 @@ impl Replica {
             }
             self.pump(now, i);
             let peer = &mut self.peers[i];
-            let is_busy = peer.told >= lead_at && now.since(peer.sent_at) < Span(timing.heartbeat.0 / 4);
-            let may_wait = if is_busy { timing.untold_max } else { 0 };
-            if peer.told + may_wait < self.committed || now.since(peer.sent_at) >= timing.heartbeat {
+            let is_busy = now.since(peer.sent_at) < Span(timing.heartbeat.0 / 4);
+            let may_wait = is_busy && peer.told >= told_min && self.committed < peer.told + timing.untold_max;
+            if peer.told < self.committed && !may_wait || now.since(peer.sent_at) >= timing.heartbeat {
                 peer.told = self.committed;
                 peer.sent_at = now;
                 let message = Message::Heartbeat { ballot: self.promised, committed: self.committed };

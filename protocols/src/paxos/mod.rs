@@ -101,7 +101,7 @@ pub struct Timing {
     pub retry: Span,
     /// For so long must the preferred leader have kept up before it gets the leadership back.
     pub handover: Span,
-    /// A busy leader tells a peer what is chosen only once it is more than so many entries. The peer applies them in a quarter
+    /// A busy leader tells a peer what is chosen only once it is so many entries. The peer applies them in a quarter
     /// less time than one by one, since the shard is in the processor's cache then. Else the next heartbeat tells it.
     pub untold_max: u64,
 }

@@ -16,6 +16,8 @@ pub(super) struct Peer {
     pub acked: u64,
     pub sent: u64,
     pub told: u64,
+    /// Sent since a proposal last told it a higher commit index.
+    pub untold_bytes: usize,
     pub applied: u64,
     /// Whether it has said how far it is, since this replica leads.
     pub has_said: bool,

@@ -19,7 +19,8 @@ impl Node {
     /// that the log keeps up, and the new owner of orders answers nothing before it has fetched all of them.
     pub(super) fn would_hold_up(&self, shard: Shard, leader: PodId) -> bool {
         let payment = self.payment.get(&shard.no).filter(|_| shard.module == Module::Payment);
-        payment.is_some_and(|payment| !payment.orders.replica.has_caught_up())
+        let orders = payment.map(|payment| &payment.orders.replica);
+        orders.is_some_and(|orders| !orders.has_caught_up() || orders.fetches())
             && self.pace.unfitness(leader) == 0
     }
 

@@ -48,6 +48,12 @@ impl Node {
         if self.pace.is_stopping() {
             why.push("this pod is stopping".to_owned());
         }
+        if let Some(pod) = self.peers().into_iter().find(|pod| pod.0 >= self.config.pods_max) {
+            why.push(format!(
+                "pod {} belongs to the cluster, and this pod has no address of it: add it to `peers`",
+                pod.0
+            ));
+        }
         if let Some(shard) = self.copies.too_large {
             why.push(format!(
                 "a copy of {shard} for this pod takes more memory than it may: give it more, see `limits.memory_mb`"

@@ -1,7 +1,7 @@
 //! Pods that come and go, one that dies while it leaves, and modules on some of the pods.
 
 use crate::peers::sell;
-use crate::pods::{Plan, Pod, eventually, good, kassa, printed, scratch, told};
+use crate::pods::{Plan, Pod, ask, eventually, good, kassa, printed, scratch, told};
 
 const GONE: u16 = 3;
 
@@ -81,9 +81,12 @@ fn pods_learn_of_a_further_peer_by_restarts_in_turn() {
     assert_eq!(scale(), (Some(0), String::new()));
     sell(four.http(3));
 
-    // A pod that is started with the old list cannot reach the new one, and the doctor says why.
+    // A pod that is started with the old list cannot reach the new one. It is not ready, which stops a rolling update.
     pods[2].kill();
     pods[2] = three.start(2);
+    eventually("it says why", || {
+        ask(three.http(2), "GET", "/readyz").is_some_and(|(_, why)| why.contains("no address"))
+    });
     eventually("the doctor compares the lists", || {
         printed(&mut four.operate(0, &["doctor"])).1.contains("`peers`")
     });

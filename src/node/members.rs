@@ -60,21 +60,21 @@ impl Node {
         self.take_effects();
     }
 
-    /// The leader of the cluster group has one shard after the other move, so that customers notice little.
+    /// The leader of the cluster group moves one shard of each module at a time, so that customers notice little.
     fn plan_ahead(&mut self, now: Time) {
         let group = &self.cluster.group;
         let plan = &group.machine.plan;
         let (version, at) = self.planned;
-        let is_moving = plan.is_moving(|pod| self.out.is_up(pod));
-        let wait = if is_moving { MOVE_ALONE } else { PLAN_AGAIN };
-        let settled = version != plan.version && !is_moving;
-        if !group.is_leading() || !settled && now.since(at) < wait {
+        let is_up = |pod| self.out.is_up(pod);
+        let has_waited = now.since(at) >= if plan.is_moving(is_up) { MOVE_ALONE } else { PLAN_AGAIN };
+        if !group.is_leading() || version == plan.version && !has_waited {
             return;
         }
-        self.planned = (plan.version, now);
         // What a pod that stops is given may go with its disk.
-        let stays = |pod| self.out.is_up(pod) && !self.pace.stops(pod);
-        if let Some((shard, wanted)) = plan.next_move(stays) {
+        let stays = |pod| is_up(pod) && !self.pace.stops(pod);
+        let next = if has_waited { plan.next_move(stays) } else { plan.next_move_alone(is_up, stays) };
+        self.planned = (plan.version, if has_waited || next.is_some() { now } else { at });
+        if let Some((shard, wanted)) = next {
             self.submit_unasked(Command::Place { shard, wanted });
         }
     }

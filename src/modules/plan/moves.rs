@@ -58,15 +58,27 @@ impl Plan {
         if moving.len() >= MOVES_MAX {
             return None;
         }
-        // A pod is sent one shard at a time.
-        let comes = |pod: PodId| {
+        // A pod is sent one shard of a module at a time.
+        let comes = |module: Module, pod: PodId| {
             let newest = |it: &Holding| it.held.values().max() == it.held.get(&pod);
-            moving.values().any(|it| it.wanted.contains(&pod) && newest(it))
+            moving.iter().any(|(shard, it)| shard.module == module && it.wanted.contains(&pod) && newest(it))
         };
-        here.iter().find_map(|(module, pods)| {
-            let of_module = Loads::new(self, &moving, *module, pods);
-            of_module.next(|pod| is_up(pod) && !comes(pod))
+        here.iter().find_map(|(&module, pods)| {
+            Loads::new(self, &moving, module, pods).next(|pod| is_up(pod) && !comes(module, pod))
         })
+    }
+
+    /// The same, in a module of which nothing moves. `may_take` says which pods may be given a shard.
+    #[must_use]
+    pub fn next_move_alone(
+        &self,
+        is_up: impl Fn(PodId) -> bool,
+        may_take: impl Fn(PodId) -> bool,
+    ) -> Option<(Shard, Vec<PodId>)> {
+        let moving: BTreeMap<Shard, &Holding> = self.moving(is_up).collect();
+        let mut settled = self.pods_by_module();
+        settled.retain(|module, _| moving.keys().all(|shard| shard.module != *module));
+        settled.iter().find_map(|(&module, pods)| Loads::new(self, &moving, module, pods).next(&may_take))
     }
 
     /// Who should hold a shard that moves instead of a pod that may not have it any more, if the move waits for that pod: it is
@@ -286,6 +298,20 @@ mod tests {
         assert_eq!(few, NotScaled::TooFew { pods: 2, replicas: 3 });
         let many = refused(&mut plan, &mut view, on(5, None, Some(6)));
         assert_eq!(many, NotScaled::MoreThanAll { some: 6, pods: 5 });
+    }
+
+    #[test]
+    fn one_shard_of_each_module_moves_at_a_time() {
+        let mut view = State::new(Shard::CLUSTER, None, Arc::new(()));
+        let mut plan = Plan::default();
+        let of = |module| (0..8).map(move |no| (Shard::new(module, no), Holding::first(pods(0..3))));
+        plan.begin(&pods(0..4), of(Module::Payment).chain(of(Module::Stock)).collect());
+        let mut moving = Vec::new();
+        while let Some((shard, wanted)) = plan.next_move_alone(|_| true, |_| true) {
+            plan.place(&mut view, shard, wanted);
+            moving.push(shard.module);
+        }
+        assert_eq!(moving, [Module::Stock, Module::Payment]);
     }
 
     #[test]

@@ -22,6 +22,7 @@ import time
 from pathlib import Path
 
 CONSOLES = 10
+OPENS_S = 0.4
 
 
 class Collector(http.server.BaseHTTPRequestHandler):
@@ -73,6 +74,8 @@ class Cluster:
             for console in range(CONSOLES if self.everything else 0):
                 token = f"Authorization: Bearer {self.environment['KASSA_TOKEN']}"
                 self.start(ends, "curl", "-fsN", "-H", token, f"http://127.0.0.1:{self.port + 200 + console % 3}/events")
+            # Opening a console is no part of the load. The other cluster rests as long.
+            time.sleep(OPENS_S if args.everything else 0)
             load = ["--clients", args.clients, "--seconds", args.seconds, "--url", f"http://127.0.0.1:{self.port}"]
             before = cpu_seconds(self.up.pid)
             report = json.loads(self.run(args.second, "bench", "--json", "--overwrite", *load))

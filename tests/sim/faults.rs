@@ -174,7 +174,7 @@ pub fn schedule(scenario: &Scenario, rng: &mut ChaCha8Rng) -> Vec<Fault> {
 fn sizes(scenario: &Scenario, mut rng: ChaCha8Rng) -> Vec<Fault> {
     rng.set_stream(3);
     let sizes = scenario.replicas()..=scenario.pods;
-    if sizes.start() == sizes.end() || rng.random_bool(0.5) {
+    if sizes.start() == sizes.end() || rng.random_bool(0.5) && !scenario.size_changes {
         return Vec::new();
     }
     (0..rng.random_range(1..5))

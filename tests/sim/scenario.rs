@@ -49,6 +49,8 @@ pub struct Scenario {
     pub commit: Commit,
     /// Whether leaders gather on one pod.
     pub gathered: bool,
+    /// An operator changes the number of pods for certain, if there are pods to spare.
+    pub size_changes: bool,
     /// Whether all replicas must accept a write, where a module runs on read and write quorums.
     pub write_all: bool,
     /// Edits of an order after which only its owner takes more, and folds them.
@@ -127,6 +129,7 @@ impl Scenario {
             trouble: Trouble::None,
             bursts: false,
             gathered: false,
+            size_changes: false,
             clients: 6,
             operations: 100,
             users: 10,
@@ -183,6 +186,7 @@ impl Scenario {
             },
             bursts: false,
             gathered: false,
+            size_changes: false,
             clients: rng.random_range(3..9),
             operations: rng.random_range(150..400),
             users: rng.random_range(1..6),

@@ -59,6 +59,7 @@ pub struct Setting {
     write_all: Option<bool>,
     commit: Option<Commit>,
     gathered: bool,
+    size_changes: bool,
     pods: Option<usize>,
     formed: Option<usize>,
     payment_pods: Option<usize>,
@@ -88,6 +89,7 @@ impl Setting {
                 ("commit", "reserve") => setting.commit = Some(Commit::Reserve),
                 ("commit", "blocking") => setting.commit = Some(Commit::Blocking),
                 ("leaders", "gathered") => setting.gathered = true,
+                ("size", "changes") => setting.size_changes = true,
                 ("pods", _) => setting.pods = Some(number()),
                 ("formed", _) => setting.formed = Some(number()),
                 ("payment-pods", _) => setting.payment_pods = Some(number()),
@@ -104,6 +106,7 @@ impl Setting {
         scenario.write_all = self.write_all.unwrap_or(scenario.write_all);
         scenario.commit = self.commit.unwrap_or(scenario.commit);
         scenario.gathered |= self.gathered;
+        scenario.size_changes = self.size_changes;
         if let Some(pods) = self.pods {
             (scenario.pods, scenario.formed) = (pods, self.formed.unwrap_or(pods));
             (scenario.payment_pods, scenario.stock_pods) = (scenario.formed, scenario.formed);

@@ -1,6 +1,7 @@
 //! What is done to a shop: as the command line says it, and as a report repeats it.
 
 use clap::{Args, FromArgMatches, ValueEnum};
+use kassa_contract::request::BATCH_MAX;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,8 +22,6 @@ const BATCH_ORDERS_PER_SECOND: u64 = 40_000;
 const HTTP_ORDERS_PER_SECOND: u64 = 10_000;
 /// Enough to spread reads over, where nothing is checked out.
 const ORDERS_TO_READ: u64 = 10_000;
-/// A `batch_init` takes no more.
-const BATCH_MAX: u64 = 1_000_000;
 
 /// Where orders come from.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, Serialize, ValueEnum)]
@@ -62,16 +61,16 @@ pub struct Load {
     #[arg(long, default_value_t = 0, value_name = "SECONDS", allow_negative_numbers = true, value_parser = clap::value_parser!(u64).range(0..=3600))]
     pub warm_up: u64,
     /// How many items the orders are spread over
-    #[arg(long, default_value_t = 1000, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    #[arg(long, default_value_t = 1000, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=BATCH_MAX))]
     pub items: u64,
     /// How many users the orders are spread over
-    #[arg(long, default_value_t = 1000, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    #[arg(long, default_value_t = 1000, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=BATCH_MAX))]
     pub users: u64,
     /// Where the orders come from [default: batch; http with --skew zipf]
     #[arg(long, value_enum)]
     pub orders: Option<Source>,
     /// How many orders are made; each is used once [default: more than can be sold]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=BATCH_MAX))]
     pub count: Option<u64>,
     /// How wishes are spread over the items: uniform, zipf:EXPONENT (0.99 is usual), or one for all
     #[arg(long, value_name = "HOW", default_value = "uniform", value_parser = skew)]

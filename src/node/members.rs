@@ -34,6 +34,8 @@ const EVERY_MOVING: Span = Span::from_millis(10);
 const PLAN_AGAIN: Span = Span::from_millis(1_000);
 /// How long a move is waited for before the next one begins: a pod that is away must not hold up all.
 const MOVE_ALONE: Span = Span::from_millis(4_000);
+/// How long a new replica waits for orders that do not come, before it fetches payments.
+const ORDERS_PATIENCE: Span = Span::from_millis(2_000);
 /// Records of shards that went deleted in one round at the most.
 const CLEARED_MAX: usize = 1_024;
 impl Node {
@@ -327,9 +329,19 @@ impl<M: Machine, T> Group<M, T> {
 
 impl PaymentShard {
     /// A new replica fetches orders with the receipts in them. If the payments came first, it would write each order twice.
+    ///
+    /// It does not wait for ever. This forbids: p3 becomes a member of a short log before it has any of it, and the leader
+    /// loses its disk. The next leader needs p3 to choose its `Lead`, and owns no orders until then.
     fn fetch_orders_first(&mut self, now: Time) {
         let is_new = self.group.takes_parts() && !self.group.replica.is_member();
-        if is_new && !self.orders.replica.has_caught_up() {
+        if !is_new || self.orders.replica.has_caught_up() {
+            return;
+        }
+        if self.orders.replica.fetches() {
+            self.orders_awaited_since = None;
+        }
+        let since = *self.orders_awaited_since.get_or_insert(now);
+        if now.since(since) < ORDERS_PATIENCE || breaks::is("orders-awaited-for-ever") {
             self.group.replica.ask_after(now + EVERY);
         }
     }

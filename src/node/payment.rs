@@ -44,6 +44,8 @@ pub struct PaymentShard {
     pub blocking: Blocking<Waiter>,
     /// Orders whose edits are being folded.
     pub(super) folding: BTreeSet<OrderId>,
+    /// Since when a new replica has waited for orders and fetched none.
+    pub(super) orders_awaited_since: Option<Time>,
     pub(super) commit: Commit,
     pub(super) stock_shards: u16,
     pub(super) me: PodId,
@@ -75,6 +77,7 @@ impl PaymentShard {
             outgoing: Outgoing::new(timing),
             blocking: Blocking::new(me),
             folding: BTreeSet::new(),
+            orders_awaited_since: None,
             commit: config.commit,
             stock_shards: config.shards,
             me: config.me,

@@ -11,11 +11,12 @@ use kassa_contract::request::Op;
 use kassa_protocols::ids::{Ballot, DiskId, Member, Module, PodId, Replacement, Shard};
 use kassa_protocols::paxos;
 use kassa_protocols::tables::State;
-use kassa_protocols::time::Time;
+use kassa_protocols::time::{Span, Time};
 use std::collections::BTreeMap;
 
 const NOW: Time = Time(1);
 const STOCK: Shard = Shard::new(Module::Stock, 0);
+const PAYMENT: Shard = Shard::new(Module::Payment, 0);
 
 fn pods<const N: usize>(numbers: [usize; N]) -> Vec<PodId> {
     numbers.map(pod_id).into()
@@ -112,6 +113,33 @@ fn a_new_disk_is_not_whole_while_its_shard_lacks_a_member() {
     };
     assert_eq!(whole_shards(false), (0, 1), "another lost disk would leave one member");
     assert_eq!(whole_shards(true), (1, 1));
+}
+
+/// It may be a member without knowing it. Then the leader's `Lead` is not chosen without it, and nobody owns the orders.
+#[test]
+fn a_new_replica_fetches_payments_if_no_orders_come() {
+    let new = DiskId(40);
+    let replaced = BTreeMap::from([(pod_id(3), Replacement { disk: new, count: 1 })]);
+    let mut node = start(3, replaced, |plan, view| {
+        plan.begin(&pods([0, 1, 2]), [(PAYMENT, Holding::first(pods([0, 1, 2])))].into());
+        plan.place(view, PAYMENT, pods([0, 2, 3]));
+        Disks::default().replace(view, plan, pod_id(3), DiskId::NONE, new).expect("the others hold it");
+        plan.lost(view, pod_id(3));
+    });
+    node.step(NOW, Input::Link { peer: pod_id(0), up: true });
+    let ballot = Ballot { round: 2, by: pod_id(0).into() };
+    let asks_after_ms = (0..5_000).step_by(10).find(|&ms| {
+        let now = NOW + Span::from_millis(ms);
+        node.tick(now);
+        let message = paxos::Message::Heartbeat { ballot, committed: 27 };
+        let messages = vec![Message::Paxos { shard: PAYMENT, replica: 0, message }];
+        node.step(now, Input::Frame { from: pod_id(0), messages });
+        node.flush(now).early.into_iter().flat_map(|(_, messages)| messages).any(|message| {
+            matches!(message, Message::Paxos { shard: PAYMENT, message: paxos::Message::CatchUp { .. }, .. })
+        })
+    });
+    let asks_after_ms = asks_after_ms.expect("the leader needs it before anybody owns the orders");
+    assert!(asks_after_ms >= 1_000, "orders come first, and it asks after {asks_after_ms} ms");
 }
 
 /// It came back to a shard that it had left, and is another member than before.

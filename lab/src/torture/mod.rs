@@ -45,7 +45,7 @@ that nothing was lost, that all pods agree, and that all is well again soon afte
 Exit code 0 if all holds; 1 if anything is off: the evidence is then in a file under the data directory.
 Next: open kassa-torture/torture.html to see it; `kassa verify` does less, to a cluster that is in use.")]
 pub struct TortureArgs {
-    /// How long faults go on; the checks at the end take up to a minute more
+    /// How long faults go on; the checks at the end take a minute, and longer after a long run
     #[arg(long, default_value_t = 5.0, value_parser = minutes)]
     pub minutes: f64,
     /// Decides what is broken when [default: another each time]

@@ -283,6 +283,18 @@ fn bench_counts_what_was_committed() {
 }
 
 #[test]
+fn bench_with_live_orders_fills_each_and_checks_it_out() {
+    let live = ["bench", "--json", "--orders", "live", "--seconds", "1", "--items", "5", "--users", "5"];
+    let output = kassa(&live, open(Cheat::Honest));
+    let report: serde_json::Value = serde_json::from_slice(&output.stdout).expect("a report");
+    assert_eq!((output.status.code(), &report["errors_total"]), (Some(0), &0.into()), "{report}");
+    assert_eq!(report["orders_ran_out"], false, "{report}");
+    let [sold, units] =
+        [&report["committed"], &report["books"]["units_gone"]].map(|count| count.as_u64().expect("a number"));
+    assert!(sold > 0 && units >= 2 * sold, "{report}");
+}
+
+#[test]
 fn bench_replaces_nothing_unasked() {
     let till = open(Cheat::Honest);
     let bench = |more: &[&str]| {

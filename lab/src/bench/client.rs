@@ -1,8 +1,8 @@
 //! One client with a connection of its own: what it asks for next, and what the answer means. It never retries.
 
 use super::chance::Chance;
-use super::load::{Kind, Load};
-use super::shop::Shop;
+use super::load::{Kind, Load, Source};
+use super::shop::{Shop, UNITS};
 use super::tally::{Failed, Tally};
 use crate::http::{Answer, Broken, Connection, Target, field};
 use std::cell::{Cell, RefCell};
@@ -35,42 +35,86 @@ impl Client {
         Self { connection: Connection::new(target), target: target.clone(), cart: None }
     }
 
-    /// Sends one request, which was due at `due`, and counts its answer.
+    /// Does one thing of the mix, which was due at `due`.
     pub async fn act(&mut self, run: &Run, due: Instant) {
         let kind = run.chance.borrow_mut().kind();
-        let order = (kind == Kind::Checkout).then(|| run.next_order.replace(run.next_order.get() + 1));
-        let Some(request) = self.request(run, kind, order) else {
-            run.tally.borrow_mut().ran_out = true;
-            run.is_over.set(true);
-            return;
+        match kind {
+            Kind::Checkout if run.load.source() == Source::Live => self.buy(run, due).await,
+            Kind::Checkout => self.check_out_next(run, due).await,
+            Kind::Edit => self.edit(run, due).await,
+            Kind::Read => self.read(run, due).await,
         };
-        if run.load.reconnect {
-            self.connection = Connection::new(&self.target);
-        }
-        let answer = self.connection.send(&request).await;
-        let now = Instant::now();
-        if let (Kind::Edit, None, Ok(answer)) = (kind, &self.cart, &answer) {
-            let body = String::from_utf8_lossy(answer.body);
-            self.cart = field(&body, "order_id").map(str::to_owned);
-        }
-        run.tally.borrow_mut().count(order, due, now, told(answer));
     }
 
-    /// None if there is no order left.
-    fn request(&self, run: &Run, kind: Kind, order: Option<usize>) -> Option<Vec<u8>> {
-        let (shop, mut chance) = (&run.shop, run.chance.borrow_mut());
-        let path = match (kind, &self.cart) {
-            (Kind::Checkout, _) => format!("/orders/checkout/{}", shop.orders.get(order?)?),
-            (Kind::Edit, None) => format!("/orders/create/{}", chance.any(&shop.users)),
-            (Kind::Edit, Some(cart)) => format!("/orders/addItem/{cart}/{}/1", chance.item(&shop.items)),
-            (Kind::Read, _) => match chance.below(3) {
+    /// Fills a new order and checks it out. The client gives the order up after an error.
+    async fn buy(&mut self, run: &Run, due: Instant) -> Option<()> {
+        let order = self.create(run, due).await?;
+        for _ in 0..UNITS {
+            self.add(run, &order, Instant::now()).await?;
+        }
+        self.check_out(run, &order, Instant::now()).await
+    }
+
+    async fn check_out_next(&mut self, run: &Run, due: Instant) -> Option<()> {
+        let Some(order) = run.shop.orders.get(run.next_order.replace(run.next_order.get() + 1)) else {
+            run.tally.borrow_mut().ran_out = true;
+            run.is_over.set(true);
+            return None;
+        };
+        self.check_out(run, order, due).await
+    }
+
+    async fn edit(&mut self, run: &Run, due: Instant) -> Option<()> {
+        if let Some(cart) = self.cart.clone() {
+            return self.add(run, &cart, due).await;
+        }
+        self.cart = Some(self.create(run, due).await?);
+        Some(())
+    }
+
+    async fn read(&mut self, run: &Run, due: Instant) -> Option<()> {
+        let path = {
+            let (shop, mut chance) = (&run.shop, run.chance.borrow_mut());
+            match chance.below(3) {
                 0 => format!("/stock/find/{}", chance.item(&shop.items)),
                 1 => format!("/payment/find_user/{}", chance.any(&shop.users)),
                 _ => format!("/orders/find/{}", chance.any(&shop.orders)),
-            },
+            }
         };
-        let method = if kind == Kind::Read { "GET" } else { "POST" };
-        Some(self.target.request(method, &path, None))
+        self.send(run, "GET", &path, None, due).await.map(drop)
+    }
+
+    async fn create(&mut self, run: &Run, due: Instant) -> Option<String> {
+        let path = format!("/orders/create/{}", run.chance.borrow_mut().any(&run.shop.users));
+        let body = self.send(run, "POST", &path, None, due).await?;
+        field(&String::from_utf8_lossy(body), "order_id").map(str::to_owned)
+    }
+
+    async fn add(&mut self, run: &Run, order: &str, due: Instant) -> Option<()> {
+        let path = format!("/orders/addItem/{order}/{}/1", run.chance.borrow_mut().item(&run.shop.items));
+        self.send(run, "POST", &path, None, due).await.map(drop)
+    }
+
+    async fn check_out(&mut self, run: &Run, order: &str, due: Instant) -> Option<()> {
+        self.send(run, "POST", &format!("/orders/checkout/{order}"), Some(order), due).await.map(drop)
+    }
+
+    /// Sends one request and counts its answer. Gives the body of a 200. `sold` is the order of a checkout.
+    async fn send(
+        &mut self,
+        run: &Run,
+        method: &str,
+        path: &str,
+        sold: Option<&str>,
+        due: Instant,
+    ) -> Option<&[u8]> {
+        if run.load.reconnect {
+            self.connection = Connection::new(&self.target);
+        }
+        let answer = self.connection.send(&self.target.request(method, path, None)).await;
+        let body = answer.as_ref().ok().filter(|answer| answer.status == 200).map(|answer| answer.body);
+        run.tally.borrow_mut().count(sold, due, Instant::now(), told(answer));
+        body
     }
 }
 

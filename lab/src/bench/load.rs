@@ -33,6 +33,15 @@ pub enum Source {
     Changed,
     /// Made one by one, as a shop's customers do; touches nothing that is there
     Http,
+    /// Each client fills a new order and checks it out, so they never run out; touches nothing that is there
+    Live,
+}
+
+impl Source {
+    #[must_use]
+    pub const fn is_batch(self) -> bool {
+        matches!(self, Self::Batch | Self::Changed)
+    }
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, PartialOrd, Ord, Serialize, ValueEnum)]
@@ -119,10 +128,11 @@ impl Load {
         Duration::from_secs(self.warm_up + self.seconds)
     }
 
-    /// How many orders are made.
+    /// How many orders are made before the load.
     #[must_use]
     pub fn order_count(&self) -> u64 {
         let per_second = match (self.rate, self.source()) {
+            (_, Source::Live) => return if self.mix.contains_key(&Kind::Read) { ORDERS_TO_READ } else { 0 },
             // By chance more come than the rate says.
             (Some(rate), _) => u64::from(rate) * 5 / 4 + 10,
             (None, Source::Batch) => BATCH_ORDERS_PER_SECOND,

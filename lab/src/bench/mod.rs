@@ -53,6 +53,7 @@ Example:
   kassa bench --url http://127.0.0.1:7900 --clients 256 --seconds 30
   kassa bench --rate 2000 --warm-up 5 --report bench.html      open loop: what would 2,000 customers a second see
   kassa bench --mix checkout=8,edit=1,read=1 --skew zipf:0.99  a few items that many want, and window-shoppers
+  kassa bench --orders live --seconds 600                      customers who fill a cart and check it out
   kassa bench --hot                                            one item that everybody wants
   kassa bench --seconds 60 --json > before.json                then change something, and
   kassa bench --seconds 60 --compare before.json               faster, slower, or nothing that can be told
@@ -105,11 +106,14 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Exit> {
         (load.items, load.skew) = (1, 0.0);
     }
     // Whatever can be found wrong before the load is.
-    if load.skew > 0.0 && load.source() != Source::Http {
+    if load.skew > 0.0 && load.source().is_batch() {
         return Err(fail::usage(
             "--skew zipf: the orders of a batch want all items alike; leave out `--orders`, and they are made one by one",
         )
         .into());
+    }
+    if load.source() == Source::Live && load.count.is_some() {
+        return Err(fail::usage("--count: live orders never run out; end the load with --seconds").into());
     }
     let before = args.compare.as_deref().map(earlier).transpose()?;
     let page = args.report.as_deref().map(|path| create("--report", path)).transpose()?;
@@ -143,7 +147,7 @@ fn meter(args: &BenchArgs) -> Meter {
 /// Loads a shop, has it bought from, and reads it back.
 async fn measure(targets: &[Target], meter: &Meter, load: &Load, overwrite: bool) -> anyhow::Result<Report> {
     crowd::reach(targets).await?;
-    if load.source() != Source::Http && !overwrite {
+    if load.source().is_batch() && !overwrite {
         shop::refuse_to_replace(&targets[0]).await?;
     }
     let shop = Rc::new(Shop::load(targets, load).await?);

@@ -221,7 +221,11 @@ impl Report {
         row("longest silence", format!("{:.0} ms", self.longest_silence_ms));
         row("books", self.books.to_string());
         if self.orders_ran_out {
-            row("note", "the orders ran out before the time did: ask for more with --count".to_owned());
+            row(
+                "note",
+                "the orders ran out before the time did: ask for more with --count, or use --orders live"
+                    .to_owned(),
+            );
         }
         if self.errors.contains_key(NEVER_SENT) {
             let why = "all connections waited for answers until the end: latencies are too low";

@@ -14,6 +14,8 @@ use std::time::{Duration, Instant};
 
 /// Every order is made with this many units at a price of 1.
 pub const UNITS: u64 = 2;
+/// More orders than clients can fill and check out in the longest load.
+const LIVE_ORDERS_MAX: u64 = 1_000_000_000;
 /// Loading and reading are done by so many at once: more are not faster, and may be refused.
 const LOADERS: usize = 64;
 
@@ -71,7 +73,8 @@ impl Shop {
     pub async fn load(targets: &[Target], load: &Load) -> anyhow::Result<Self> {
         let (orders, items, users) = (load.order_count(), load.items, load.users);
         let added_units = u64::from(load.source() == Source::Changed);
-        let began_with = orders * (UNITS + added_units);
+        let for_sale = if load.source() == Source::Live { LIVE_ORDERS_MAX } else { orders };
+        let began_with = for_sale * (UNITS + added_units);
         let ids = |count: u64| (0..count).map(|id| id.to_string()).collect();
         let mut shop = Self {
             targets: targets.to_vec(),
@@ -81,7 +84,7 @@ impl Shop {
             began_with,
             added_units,
         };
-        if load.source() == Source::Http {
+        if !load.source().is_batch() {
             shop.make(load).await?;
             return Ok(shop);
         }
@@ -170,9 +173,8 @@ impl Shop {
         let began = Instant::now();
         let patience = if tally.open.is_empty() { SETTLE_KNOWN_WITHIN } else { SETTLE_WITHIN };
         loop {
-            let open = tally.open.iter().map(|&order| &self.orders[order]);
-            let open =
-                self.ask(open.map(|order| Ask::get(format!("/orders/find/{order}"))).collect()).await?;
+            let open = tally.open.iter().map(|order| Ask::get(format!("/orders/find/{order}")));
+            let open = self.ask(open.collect()).await?;
             let paid = open.iter().filter(|body| field(body, "paid") == Some("true")).count();
             let paid_but_untold = u64::try_from(paid)?;
             let sold = tally.committed + tally.committed_outside + paid_but_untold;

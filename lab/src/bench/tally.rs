@@ -45,7 +45,7 @@ pub struct Tally {
     pub errors: BTreeMap<String, u64>,
     pub errors_before: u64,
     /// Orders whose checkout may or may not have taken effect.
-    pub open: Vec<usize>,
+    pub open: Vec<String>,
     /// Of committed checkouts, from when they were due. Those of the warm-up are not in it.
     pub latency_us: Histogram<u64>,
     /// The same of edits and reads.
@@ -108,7 +108,7 @@ impl Tally {
     }
 
     /// Counts what came `now` of a request that was due at `due`: a checkout, if it is of an order.
-    pub fn count(&mut self, order: Option<usize>, due: Instant, now: Instant, told: Result<(), Failed>) {
+    pub fn count(&mut self, order: Option<&str>, due: Instant, now: Instant, told: Result<(), Failed>) {
         self.turn(now);
         let is_within = now >= self.from && now <= self.until;
         let took = now - due;
@@ -119,7 +119,7 @@ impl Tally {
             self.end_silence(now);
         }
         if let Err(Failed { code, is_open, .. }) = told {
-            self.open.extend(order.filter(|_| is_open));
+            self.open.extend(order.filter(|_| is_open).map(str::to_owned));
             if now < self.from {
                 self.errors_before += 1;
             } else {
@@ -203,7 +203,7 @@ mod tests {
     #[test]
     fn what_the_warm_up_did_is_not_counted_but_not_forgotten() {
         let (mut tally, at) = tally(2, 30);
-        let mut count = |due, now, told| tally.count(Some(0), at + ms(due), at + ms(now), told);
+        let mut count = |due, now, told| tally.count(Some("0"), at + ms(due), at + ms(now), told);
         count(0, 1_000, Ok(()));
         count(1_000, 1_500, failed(true, false));
         // Sent before the clock ran, answered while it did: counted, but the wait was partly the warm-up's.
@@ -222,9 +222,9 @@ mod tests {
     fn samples_are_of_when_it_was_answered() {
         let (mut tally, at) = tally(0, 1);
         for (due, answered) in [(10, 11), (20, 21), (30, 230)] {
-            tally.count(Some(0), at + ms(due), at + ms(answered), Ok(()));
+            tally.count(Some("0"), at + ms(due), at + ms(answered), Ok(()));
         }
-        tally.count(Some(0), at + ms(110), at + ms(250), failed(false, false));
+        tally.count(Some("0"), at + ms(110), at + ms(250), failed(false, false));
         tally.close(at + ms(1_001));
         assert_eq!((tally.samples.len(), tally.silence, tally.longest), (10, ms(770), ms(200)));
         let told: Vec<_> = tally.samples.iter().map(|sample| sample.max_ms.map(f64::round)).collect();
@@ -249,8 +249,8 @@ mod tests {
     #[test]
     fn a_load_that_ends_early_has_run_until_its_last_answer() {
         let (mut tally, at) = tally(0, 20);
-        tally.count(Some(0), at, at + ms(100), Ok(()));
-        tally.count(Some(1), at, at + ms(2_600), Ok(()));
+        tally.count(Some("0"), at, at + ms(100), Ok(()));
+        tally.count(Some("1"), at, at + ms(2_600), Ok(()));
         tally.close(at + ms(2_600));
         assert_eq!((tally.committed, tally.until - tally.from, tally.samples.len()), (2, ms(2_600), 2));
     }

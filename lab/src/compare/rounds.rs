@@ -136,7 +136,7 @@ async fn one(cluster: &Cluster, load: &Load, away: Option<Duration>) -> anyhow::
     let after = meter.read().await;
     let mut tally = tally?;
     // As many orders of items were tried, and may be paid.
-    tally.open.extend(shop.orders.len() - tried.len()..shop.orders.len());
+    tally.open.extend_from_slice(&shop.orders[shop.orders.len() - tried.len()..]);
     let books = shop.read_back(&tally).await?;
     cluster.ready(READY_WITHIN).await.map_err(fail::impossible)?;
     let sold = tally.committed + tally.committed_outside;

@@ -89,7 +89,7 @@ impl Stores {
             must_exist: formed,
             stall_max,
             open_files_max: OpenFiles::now().each_store,
-            on_fault: Box::new(|fault| fail_stop(&fault.to_string())),
+            on_fault: Arc::new(|fault| fail_stop(&fault.to_string())),
             ..Options::default()
         };
         // All are whole before any is opened: a start that is refused changes none of them.

@@ -11,7 +11,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Checks the store in `dir` as [`Store::open`](crate::Store::open) does, and counts what is in it.
+/// Checks the store in `dir` as [`Store::open`](crate::Store::open) does, reads all of its table files, and counts what is in it.
 ///
 /// Writes nothing in `dir`. fjall cannot open a database without writing to it, so it is given a
 /// private one among the temporary files: links to the table files, copies of the rest.
@@ -26,7 +26,7 @@ pub fn check_and_read(dir: &Path, shard: u16, keys: &[&[u8]]) -> Result<Report, 
         Some(marker) => marker,
         None => return Err(store::unmarked(dir)?),
     };
-    let inventory = preflight::inspect(dir, marker, false)?;
+    let inventory = preflight::inspect(dir, marker, false, u64::MAX)?;
     let copy = Copy::of(dir, &inventory)?;
     let mut report = Report {
         journals: inventory.journals.len() as u64,

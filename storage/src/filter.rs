@@ -9,12 +9,17 @@ use std::ops::Bound;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// How many keys a filter has room for at least, and how many of the absent ones it lets pass when it is full.
 const KEYS_MIN: usize = if cfg!(debug_assertions) { 1_000 } else { 1_000_000 };
 const FALSE_KEYS: f64 = 0.05;
 const PAGE_KEYS: usize = 8_192;
+/// After each page the thread rests so many times as long as it has worked. Ten million keys take seconds of a processor, and
+/// a pod that has just started needs it to catch up.
+const REST_TIMES: u32 = 4;
+const REST_MAX: Duration = Duration::from_millis(50);
 
 #[derive(Default)]
 pub struct Filter {
@@ -64,12 +69,14 @@ impl Filter {
         let thread = std::thread::Builder::new().name("store-filter".into()).spawn(move || {
             let mut from = Bound::Unbounded;
             loop {
+                let began = Instant::now();
                 match insert_page(&next, &records, from) {
                     Ok(_) if closed.load(Relaxed) => return,
                     Ok(Some(last)) => from = Bound::Excluded(last),
                     Ok(None) => break,
                     Err(error) => return tracing::error!("the keys of a store cannot be read: {error}"),
                 }
+                std::thread::sleep((began.elapsed() * REST_TIMES).min(REST_MAX));
             }
             *filters.write().unwrap_or_else(PoisonError::into_inner) =
                 Filters { ready: Some(next), next: None };

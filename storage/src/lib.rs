@@ -20,7 +20,8 @@
 //!
 //! `log` is the log. `store` opens and reads, `filter` knows absent keys, `commit` is the one place that writes, `watchdog` reports commits that
 //! hang, `record` is the form of records, `marker` the store's own small file, `preflight` the reading
-//! of journals, manifests and table files before fjall is let near them, `check` what `kassa check` says;
+//! of journals, manifests and table files before fjall is let near them, `scrub` the reading of a large store's older
+//! table files after the start, `check` what `kassa check` says;
 //! [`failpoint`] crashes the process where a test wants it to.
 
 mod check;
@@ -33,6 +34,7 @@ mod marker;
 mod preflight;
 mod record;
 mod report;
+mod scrub;
 mod store;
 mod watchdog;
 
@@ -42,4 +44,4 @@ pub use error::{CommitError, Damage, OpenError, ReadError, lacks_room};
 pub use log::{InspectedLog, Log};
 pub use report::{Report, ShardReport};
 pub use store::{Inspected, Options, Store};
-pub use watchdog::Fault;
+pub use watchdog::{Fault, OnFault};

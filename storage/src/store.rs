@@ -7,7 +7,8 @@ use crate::marker::{self, Marker};
 use crate::preflight::{self, Inventory};
 use crate::record::{HEADER_KEY, Header, RECORDS, RECORDS_ID, SHARD_BYTES, full_key};
 use crate::report::Report;
-use crate::watchdog::{Fault, Watchdog, Watched};
+use crate::scrub::{self, Scrub};
+use crate::watchdog::{OnFault, Watchdog, Watched};
 use bytes::Bytes;
 use fjall::compaction::Leveled;
 use fjall::config::PartitioningPolicy;
@@ -39,8 +40,9 @@ pub struct Options {
     pub open_files_max: usize,
     /// A commit that takes longer than this is a fault.
     pub stall_max: Duration,
-    /// Called at most once, on a thread of the store. Must end the process.
-    pub on_fault: Box<dyn Fn(Fault) + Send>,
+    /// A start reads so much of the table files, the newest first. The others are read beside the work.
+    pub checked_at_start_bytes: u64,
+    pub on_fault: OnFault,
 }
 
 const MIB: u64 = 1024 * 1024;
@@ -56,7 +58,8 @@ impl Default for Options {
             journals_bytes: 128 * MIB,
             open_files_max: 900,
             stall_max: Duration::from_secs(10),
-            on_fault: Box::new(|fault| {
+            checked_at_start_bytes: 32 * MIB,
+            on_fault: Arc::new(|fault| {
                 tracing::error!("{fault}");
                 std::process::abort();
             }),
@@ -79,6 +82,7 @@ const JITTER_STEPS: u64 = 8;
 /// One store. Shared by `Arc`; commits from several threads run one after the other.
 pub struct Store {
     watchdog: Option<Watchdog>,
+    _scrub: Option<Scrub>,
     pub(crate) watched: Arc<Watched>,
     pub(crate) state: Mutex<State>,
     pub(crate) records: Keyspace,
@@ -108,21 +112,21 @@ pub struct State {
 
 impl Store {
     /// Opens the store in `dir`, or makes one if the directory is empty or not there.
-    ///
-    /// Reads all files once, so its time grows with their size: some 0.5 s a GiB.
     pub fn open(dir: &Path, options: Options) -> Result<Self, OpenError> {
         Self::inspect(dir, options)?.open()
     }
 
-    /// Locks the store and reads all its files: what is damaged or missing shows before anything is changed, here or
+    /// Locks the store and reads its files: what is damaged or missing shows before anything is changed, here or
     /// in a store beside it.
     pub fn inspect(dir: &Path, options: Options) -> Result<Inspected, OpenError> {
         if !options.must_exist {
             fs::create_dir_all(dir).map_err(OpenError::io(dir))?;
         }
         let lock = lock(dir)?;
+        let table_bytes_max =
+            if scrub::is_unfinished(dir) { u64::MAX } else { options.checked_at_start_bytes };
         let (marker, inventory) = match Marker::read(dir)? {
-            Some(marker) => (marker, preflight::inspect(dir, marker, true)?),
+            Some(marker) => (marker, preflight::inspect(dir, marker, true, table_bytes_max)?),
             None => {
                 clear_unfinished(dir, options.must_exist)?;
                 Default::default()
@@ -147,6 +151,7 @@ impl Inspected {
         let Self { dir, options, lock, marker, inventory } = self;
         let dir = dir.as_path();
         let database = |source| OpenError::Database { dir: dir.to_owned(), source };
+        preflight::shorten_journal(dir, &inventory)?;
         let (db, records) = open_database(dir, &options).map_err(database)?;
         if marker == Marker::default() {
             failpoint::hit("store.made");
@@ -160,10 +165,22 @@ impl Inspected {
         let marker = Marker { journal, commit: header.commit };
         marker.write(dir).map_err(OpenError::io(dir))?;
         let watched = Arc::new(Watched::new(dir.to_owned(), marker, options.stall_max));
+        let scrub =
+            Scrub::start(dir, inventory.unchecked, options.on_fault.clone()).map_err(OpenError::io(dir))?;
         let watchdog = Watchdog::start(watched.clone(), options.on_fault).map_err(OpenError::io(dir))?;
         let state = State { commit: header.commit, previous_seqno: inventory.seqno, failed: false };
         let (watchdog, state) = (Some(watchdog), Mutex::new(state));
-        Ok(Store { watchdog, watched, state, records, keys, lookups: Lookups::default(), db, _lock: lock })
+        Ok(Store {
+            watchdog,
+            _scrub: scrub,
+            watched,
+            state,
+            records,
+            keys,
+            lookups: Lookups::default(),
+            db,
+            _lock: lock,
+        })
     }
 }
 

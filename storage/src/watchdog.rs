@@ -4,6 +4,7 @@
 //! flush has failed for good. Nothing inside the process could tell such a wait from a slow disk but
 //! its length.
 
+use crate::error::OpenError;
 use crate::failpoint;
 use crate::marker::{Marker, newest_journal};
 use std::io;
@@ -14,14 +15,19 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// What the watchdog found. The process must abort at once.
+/// What the watchdog or the scrub found. The process must abort at once.
 #[derive(Debug, thiserror::Error)]
 pub enum Fault {
     #[error("a commit in {} has not returned for {} ms: stopping; mend the disk, then start this pod again", dir.display(), waited.as_millis())]
     CommitStalled { dir: PathBuf, waited: Duration },
     #[error("{}: {source}: stopping; mend the disk, then start this pod again", dir.display())]
     Marker { dir: PathBuf, source: io::Error },
+    #[error(transparent)]
+    Scrub(OpenError),
 }
+
+/// Is called on a thread of the store, and must end the process.
+pub type OnFault = Arc<dyn Fn(Fault) + Send + Sync>;
 
 /// How often the watchdog looks. A stall is reported at most two looks after its bound; a journal
 /// that goes missing within this time of its creation, in a crash, might not be missed.
@@ -130,7 +136,7 @@ pub struct Watchdog {
 }
 
 impl Watchdog {
-    pub fn start(watched: Arc<Watched>, on_fault: Box<dyn Fn(Fault) + Send>) -> io::Result<Self> {
+    pub fn start(watched: Arc<Watched>, on_fault: OnFault) -> io::Result<Self> {
         let (stop, stopped) = sync_channel::<()>(0);
         let thread = std::thread::Builder::new().name("store-watchdog".into()).spawn(move || {
             let reported = AtomicBool::new(false);
@@ -180,7 +186,7 @@ mod tests {
         let watched = Arc::new(Watched::new(dir.path().to_owned(), marker, Duration::from_millis(1)));
         let (sender, faults) = std::sync::mpsc::channel();
         let watchdog =
-            Watchdog::start(watched.clone(), Box::new(move |fault| sender.send(fault).unwrap())).unwrap();
+            Watchdog::start(watched.clone(), Arc::new(move |fault| sender.send(fault).unwrap())).unwrap();
         watched.begin();
         watched.end();
         watched.begin();

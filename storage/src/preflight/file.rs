@@ -24,11 +24,17 @@ impl Window {
     /// have reached the disk. Pages that are merely not written yet, as after a killed process, stay
     /// unless `flush` is set, which writes them first.
     pub fn open(path: &Path, flush: bool) -> io::Result<Self> {
-        let file = File::open(path)?;
+        let window = Self::cached(path)?;
         if flush {
-            file.sync_data()?;
+            window.file.sync_data()?;
         }
-        fadvise(&file, 0, None, Advice::DontNeed)?;
+        fadvise(&window.file, 0, None, Advice::DontNeed)?;
+        Ok(window)
+    }
+
+    /// Opens `path`, and leaves the page cache as it is.
+    pub fn cached(path: &Path) -> io::Result<Self> {
+        let file = File::open(path)?;
         let len = file.metadata()?.len();
         Ok(Self { path: path.to_owned(), file, len, start: 0, buffer: Vec::new() })
     }

@@ -60,6 +60,10 @@ pub struct Chain {
     /// The first batch of all.
     pub first: Option<Header>,
     pub last: Option<Batch>,
+    /// Table files hold all batches up to this sequence number.
+    pub flushed_seqno: u64,
+    /// Where the newest of these begins in its journal.
+    pub flushed_at: u64,
 }
 
 /// The end of the newest journal, where a crash tore it.
@@ -83,6 +87,9 @@ pub fn read_journal(
         match read_batch(window, at).map_err(failed)? {
             Ok(batch) => {
                 chain.append(batch).map_err(|what| Damage::new(&path, at, what))?;
+                if batch.seqno <= chain.flushed_seqno {
+                    chain.flushed_at = at;
+                }
                 at = batch.end;
             }
             Err(unreadable) => {

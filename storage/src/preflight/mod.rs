@@ -11,12 +11,16 @@
 //! - what is in the table files: each matches its checksum, from `current` down (`tree`);
 //! - the newest journal that the marker names is there, and so is the batch.
 //!
-//! After fjall has opened, `store` compares the newest batch. The only
-//! write here is the cut of a torn tail.
+//! After fjall has opened, `store` compares the newest batch. Only two things are written here: the cut of a torn tail,
+//! and a journal without the batches that table files hold (`shorten`).
 
 mod file;
 mod journal;
+mod shorten;
 mod tree;
+
+pub use shorten::shorten_journal;
+pub use tree::TableFile;
 
 use crate::error::{Damage, OpenError};
 use crate::failpoint;
@@ -39,8 +43,12 @@ pub struct Inventory {
     pub journals: Vec<(PathBuf, u64)>,
     /// What a crash left at the end of the newest journal.
     pub torn: Option<TornTail>,
+    /// How many bytes at the beginning of the only journal are not needed any more.
+    pub flushed_bytes: u64,
     pub files: u64,
     pub bytes: u64,
+    /// Table files that are left to `scrub`.
+    pub unchecked: Vec<TableFile>,
 }
 
 /// The files of a store besides its journals.
@@ -53,8 +61,14 @@ pub struct Files {
 
 const VERSION: &[u8] = b"FJL\x03";
 
-/// Reads all files of the store in `dir`. With `repair`, syncs the journals first and cuts a torn tail.
-pub fn inspect(dir: &Path, marker: Marker, repair: bool) -> Result<Inventory, OpenError> {
+/// Reads the files of the store in `dir`, of its tables about `table_bytes_max`. With `repair`, syncs the journals first and
+/// cuts a torn tail.
+pub fn inspect(
+    dir: &Path,
+    marker: Marker,
+    repair: bool,
+    table_bytes_max: u64,
+) -> Result<Inventory, OpenError> {
     let version_path = dir.join("version");
     if read_small(&version_path, VERSION.len() as u64)? != VERSION {
         return Err(Damage::new(&version_path, 0, "it is not what it should be").into());
@@ -62,13 +76,13 @@ pub fn inspect(dir: &Path, marker: Marker, repair: bool) -> Result<Inventory, Op
     read_small(&dir.join("lock"), 0)?;
     let keyspaces = dir.join("keyspaces");
     check_folders(&keyspaces, &[META_ID, RECORDS_ID])?;
-    let meta = check_tree(&keyspaces.join(META_ID.to_string()))?;
-    let records = check_tree(&keyspaces.join(RECORDS_ID.to_string()))?;
+    let meta = check_tree(&keyspaces.join(META_ID.to_string()), u64::MAX)?;
+    let records = check_tree(&keyspaces.join(RECORDS_ID.to_string()), table_bytes_max)?;
 
     let paths = journals_of(dir, marker)?;
     let count = paths.len();
     let mut journals = Vec::with_capacity(count);
-    let mut chain = Chain::default();
+    let mut chain = Chain { flushed_seqno: records.seqno_max, ..Chain::default() };
     let mut torn = None;
     for (index, path) in paths.into_iter().enumerate() {
         let newest = index + 1 == count;
@@ -89,14 +103,16 @@ pub fn inspect(dir: &Path, marker: Marker, repair: bool) -> Result<Inventory, Op
         );
         return Err(Damage::new(path, *whole, what).into());
     }
-    check_tables_reach(dir, &chain, records)?;
+    check_tables_reach(dir, &chain, &records)?;
     Ok(Inventory {
         commit: chain.last.map(|last| last.header.commit),
         seqno: chain.last.map_or(records.seqno_max, |last| last.seqno),
         journals,
         torn,
+        flushed_bytes: if count == 1 { chain.flushed_at } else { 0 },
         files: meta.files + records.files,
         bytes: meta.bytes + records.bytes,
+        unchecked: records.unchecked,
     })
 }
 
@@ -134,7 +150,7 @@ fn journals_of(dir: &Path, marker: Marker) -> Result<Vec<PathBuf>, OpenError> {
 }
 
 /// Whether journals and table files fit together without a gap.
-fn check_tables_reach(dir: &Path, chain: &Chain, records: Tree) -> Result<(), OpenError> {
+fn check_tables_reach(dir: &Path, chain: &Chain, records: &Tree) -> Result<(), OpenError> {
     let missing =
         |what: String| Err(Damage::new(dir, 0, format!("acknowledged data is missing: {what}")).into());
     let (Some(first), Some(last)) = (chain.first, chain.last) else {

@@ -4,22 +4,35 @@
 //! the version file names each table file and its checksum. lsm-tree keeps these checksums and does
 //! not compare them at open. With them compared, no byte of a file that is in use can have changed,
 //! and none can be missing. Files that no version names are leftovers; lsm-tree deletes them.
+//!
+//! Of a large store only the newest table files are read whole. `scrub` reads the others later.
 
 use super::Files;
 use super::file::Window;
 use super::journal::{u32_at, u64_at};
 use crate::error::{Damage, OpenError};
+use std::cmp::Reverse;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
 /// What the table files of a keyspace hold.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Debug, Default)]
 pub struct Tree {
     /// The highest sequence number of a record; 0 if there is none.
     pub seqno_max: u64,
     pub files: u64,
     pub bytes: u64,
+    /// Files that are there, and were not compared with their checksums.
+    pub unchecked: Vec<TableFile>,
+}
+
+#[derive(Debug)]
+pub struct TableFile {
+    pub path: PathBuf,
+    checksum: u128,
+    bytes: u64,
+    seqno_max: u64,
 }
 
 /// Version id u64, checksum u128, kind of checksum u8.
@@ -29,10 +42,11 @@ const VERSION_BYTES_MAX: u64 = 64 * 1024 * 1024;
 const TRAILER_BYTES: usize = 38;
 const BLOCK_HEADER_BYTES: usize = 33;
 /// The table of contents and the metadata of a table file: a few hundred bytes, and two keys.
+const META_BYTES_USUAL: u64 = 4 * 1024;
 const META_BYTES_MAX: u64 = 200 * 1024;
 
-/// Checks every file of the keyspace in `dir`.
-pub fn check_tree(dir: &Path) -> Result<Tree, OpenError> {
+/// Checks the files of the keyspace in `dir`: the table file with the newest record, and more until it has read `bytes_max`.
+pub fn check_tree(dir: &Path, bytes_max: u64) -> Result<Tree, OpenError> {
     let current_path = dir.join("current");
     let current = read_small(&current_path, CURRENT_BYTES as u64)?;
     let (Some(id), Some(checksum), Some(0), CURRENT_BYTES) =
@@ -48,13 +62,20 @@ pub fn check_tree(dir: &Path) -> Result<Tree, OpenError> {
         }
         Err(error) => return Err(error),
     };
+    let tables = tables_of(&version).ok_or_else(|| Damage::new(&version_path, 0, "it does not decode"))?;
+    let mut files = tables.iter().map(|table| TableFile::of(dir, table)).collect::<Result<Vec<_>, _>>()?;
+    files.sort_by_key(|file| Reverse(file.seqno_max));
     let mut tree = Tree::default();
-    for table in tables_of(&version).ok_or_else(|| Damage::new(&version_path, 0, "it does not decode"))? {
-        let path = dir.join("tables").join(table.id.to_string());
-        let (bytes, seqno_max) = check_table(&path, table.checksum)?;
+    for file in files {
+        let is_due = tree.bytes <= bytes_max;
         tree.files += 1;
-        tree.bytes += bytes;
-        tree.seqno_max = tree.seqno_max.max(seqno_max + table.seqno_offset);
+        tree.bytes += file.bytes;
+        if is_due {
+            file.check()?;
+            tree.seqno_max = tree.seqno_max.max(file.seqno_max);
+        } else {
+            tree.unchecked.push(file);
+        }
     }
     Ok(tree)
 }
@@ -109,27 +130,42 @@ fn tables_of(version: &[u8]) -> Option<Vec<Table>> {
     bytes.is_empty().then_some(tables)
 }
 
-/// The length of a table file and the highest sequence number in it.
-fn check_table(path: &Path, checksum: u128) -> Result<(u64, u64), OpenError> {
-    let mut window = Window::open(path, false).map_err(missing_or_io(path))?;
-    let mut hasher = Xxh3::new();
-    let len = window.len;
-    window.each(0, len, |piece| hasher.update(piece)).map_err(OpenError::io(path))?;
-    if hasher.digest128() != checksum {
-        return Err(Damage::new(path, 0, "it does not match its checksum in the version file").into());
+impl TableFile {
+    /// Reads only its metadata.
+    fn of(dir: &Path, table: &Table) -> Result<Self, OpenError> {
+        let path = dir.join("tables").join(table.id.to_string());
+        let mut window = Window::cached(&path).map_err(missing_or_io(&path))?;
+        let seqno_max = seqno_max_of(&mut window).map_err(OpenError::io(&path))?;
+        let seqno_max = seqno_max.ok_or_else(|| Damage::new(&path, 0, "its metadata does not decode"))?;
+        let seqno_max = seqno_max.saturating_add(table.seqno_offset);
+        Ok(Self { path, checksum: table.checksum, bytes: window.len, seqno_max })
     }
-    let seqno_max = seqno_max_of(&mut window).map_err(OpenError::io(path))?;
-    let seqno_max = seqno_max.ok_or_else(|| Damage::new(path, 0, "its metadata does not decode"))?;
-    Ok((len, seqno_max))
+
+    /// Reads all of it from the disk.
+    pub fn check(&self) -> Result<(), OpenError> {
+        let path = &self.path;
+        let mut window = Window::open(path, false).map_err(missing_or_io(path))?;
+        let mut hasher = Xxh3::new();
+        window.each(0, window.len, |piece| hasher.update(piece)).map_err(OpenError::io(path))?;
+        if hasher.digest128() != self.checksum {
+            return Err(Damage::new(path, 0, "it does not match its checksum in the version file").into());
+        }
+        Ok(())
+    }
 }
 
 /// Reads `seqno#max` from the metadata of a table file.
 fn seqno_max_of(window: &mut Window) -> std::io::Result<Option<u64>> {
-    let len = window.len;
-    let tail_at = len.saturating_sub(META_BYTES_MAX);
-    let mut tail = Vec::new();
-    window.each(tail_at, len, |piece| tail.extend_from_slice(piece))?;
-    Ok(seqno_max_in(&tail, usize::try_from(tail_at).expect("table files are far below 4 GiB")))
+    for tail_bytes in [META_BYTES_USUAL, META_BYTES_MAX] {
+        let tail_at = window.len.saturating_sub(tail_bytes);
+        let mut tail = Vec::new();
+        window.each(tail_at, window.len, |piece| tail.extend_from_slice(piece))?;
+        let found = seqno_max_in(&tail, usize::try_from(tail_at).expect("table files are far below 4 GiB"));
+        if found.is_some() {
+            return Ok(found);
+        }
+    }
+    Ok(None)
 }
 
 fn seqno_max_in(tail: &[u8], tail_at: usize) -> Option<u64> {
@@ -137,7 +173,7 @@ fn seqno_max_in(tail: &[u8], tail_at: usize) -> Option<u64> {
     let sections = sections_of(tail.get(contents..)?)?;
     let (_, at, len) = sections.iter().find(|(name, _, _)| name == b"meta")?;
     let at = at.checked_sub(tail_at)?;
-    let mut block = tail.get(at + BLOCK_HEADER_BYTES..at.checked_add(*len)?)?;
+    let mut block = tail.get(at.checked_add(BLOCK_HEADER_BYTES)?..at.checked_add(*len)?)?;
     // Entries with full keys, up to a terminator: value type, seqno, key and value with their lengths.
     while *take::<1>(&mut block)? != [255] {
         varint(&mut block)?;

@@ -1,0 +1,142 @@
+//! A start of a large store reads little of it: its journal is shortened, and older table files are read later.
+
+#![allow(clippy::unwrap_used, reason = "a test may fail by a panic, in its helpers too")]
+
+mod image;
+
+use image::{Image, LOG, Model, SHARDS, scratch};
+use kassa_storage::{Fault, OpenError, Options, ReadError, Store, check};
+use std::fs::{self, OpenOptions};
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, channel};
+use std::time::Duration;
+
+/// What has not happened by then never will.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+/// Commits rounds until `files` memtables are in table files, and one more round.
+fn fill(dir: &Path, memtable_bytes: u64, files: usize) -> Model {
+    let mut model = Model::default();
+    let store = Store::open(dir, Options { memtable_bytes, ..Options::default() }).unwrap();
+    let current = || fs::read(dir.join("keyspaces/1/current")).unwrap();
+    for n in 0..files as u64 {
+        let before = current();
+        model.round(&store, n, usize::try_from(memtable_bytes).unwrap(), n == 0, true);
+        while current() == before {
+            std::thread::yield_now();
+        }
+    }
+    model.round(&store, 1_000, 100, true, true);
+    model
+}
+
+/// Opens a store whose start reads only its newest table file.
+fn open_at_once(dir: &Path) -> Result<(Store, Receiver<Fault>), OpenError> {
+    let (sender, faults) = channel();
+    let on_fault = Arc::new(move |fault| drop(sender.send(fault)));
+    let store = Store::open(dir, Options { checked_at_start_bytes: 0, on_fault, ..Options::default() })?;
+    Ok((store, faults))
+}
+
+fn oldest_table(dir: &Path) -> PathBuf {
+    dir.join("keyspaces/1/tables/0")
+}
+
+fn flip(path: &Path, at: usize) {
+    let (file, mut byte) = (OpenOptions::new().read(true).write(true).open(path).unwrap(), [0]);
+    file.read_exact_at(&mut byte, at as u64).unwrap();
+    file.write_all_at(&[byte[0] ^ (1 << (at % 8))], at as u64).unwrap();
+}
+
+#[test]
+fn a_journal_loses_what_table_files_hold_and_nothing_else() {
+    let temporary = scratch();
+    let dir = temporary.path();
+    let mut model = fill(dir, 1 << 20, 8);
+    let journal_bytes = || Image::of(dir).journal().1.len();
+    let long = journal_bytes();
+
+    // Nothing can be written under this name.
+    fs::create_dir(dir.join("journal.new")).unwrap();
+    assert!(Model::of(&Store::open(dir, Options::default()).unwrap()) == model);
+    assert_eq!(journal_bytes(), long);
+
+    // A crash has left a part of a copy.
+    fs::remove_dir(dir.join("journal.new")).unwrap();
+    fs::write(dir.join("journal.new"), vec![7; 3 << 20]).unwrap();
+    let store = Store::open(dir, Options::default()).unwrap();
+    assert!(journal_bytes() < long / 4, "{} of {long}", journal_bytes());
+    assert!(Model::of(&store) == model);
+    model.round(&store, 1_001, 100, true, true);
+
+    let crashed = scratch();
+    Image::of(dir).restore(crashed.path());
+    assert_eq!(check(crashed.path()).unwrap().commits, 10);
+    assert!(Model::of(&Store::open(crashed.path(), Options::default()).unwrap()) == model);
+}
+
+#[test]
+fn damage_that_a_start_has_not_read_stops_the_store_and_the_next_start() {
+    let temporary = scratch();
+    let dir = temporary.path();
+    fill(dir, 2_048, 2);
+    flip(&oldest_table(dir), 100);
+    let (store, faults) = open_at_once(dir).unwrap();
+    let fault = faults.recv_timeout(PATIENCE).unwrap().to_string();
+    assert!(fault.contains(oldest_table(dir).to_str().unwrap()), "{fault}");
+    drop(store);
+    assert!(matches!(open_at_once(dir).err(), Some(OpenError::Damaged(_))));
+
+    flip(&oldest_table(dir), 100);
+    drop(open_at_once(dir).unwrap());
+    assert!(!dir.join("scrubbing").exists(), "later starts are quick again");
+}
+
+#[test]
+fn a_scrub_passes_over_a_file_that_a_compaction_has_deleted() {
+    let temporary = scratch();
+    let dir = temporary.path();
+    fill(dir, 2_048, 8);
+    let (_store, faults) = open_at_once(dir).unwrap();
+    // The scrub comes to it last.
+    fs::remove_file(oldest_table(dir)).unwrap();
+    while dir.join("scrubbing").exists() {
+        let fault = faults.recv_timeout(Duration::from_millis(10));
+        assert!(fault.is_err(), "{fault:?}");
+    }
+}
+
+#[test]
+fn no_byte_of_a_table_file_is_used_wrongly_before_the_scrub_has_come_to_it() {
+    let (source, temporary) = (scratch(), scratch());
+    let dir = &temporary.path().join("store");
+    let model = fill(source.path(), 256, 2);
+    let image = Image::of(source.path());
+    let log = model.log.iter().map(|(n, value)| ((LOG, n.to_be_bytes().to_vec()), value.clone()));
+    let all: Vec<_> = model.tables.clone().into_iter().chain(log).collect();
+    let (mut refused, mut failed) = (0, 0);
+    for at in 0..fs::read(oldest_table(source.path())).unwrap().len() {
+        image.restore(dir);
+        flip(&oldest_table(dir), at);
+        let Ok((store, _faults)) = open_at_once(dir) else {
+            refused += 1;
+            continue;
+        };
+        for ((shard, key), value) in &all {
+            let read = store.get(*shard, key);
+            assert!(read.is_err() || read.unwrap().is_some_and(|read| read == value), "byte {at}");
+        }
+        let of_shard = |shard| store.records(shard).map(move |record| Ok((shard, record?)));
+        let scanned: Result<Vec<_>, ReadError> = (0..SHARDS).chain([LOG]).flat_map(of_shard).collect();
+        let Ok(scanned) = scanned else {
+            failed += 1;
+            continue;
+        };
+        let scanned =
+            scanned.into_iter().map(|(shard, (key, value))| ((shard, key.to_vec()), value.to_vec()));
+        assert!(scanned.eq(all.iter().cloned()), "byte {at}");
+    }
+    assert!(refused > 100 && failed > 500, "{refused} starts and {failed} scans failed");
+}

@@ -21,6 +21,8 @@ const TEMPLATE: &str = include_str!("nginx.conf");
 const CONNECTIONS: u64 = 8192;
 /// Of the first pods, where they are asked in order. With `least_conn`, each later one still holds one request at a time.
 const WEIGHTS: [&str; 2] = ["weight=1000000 ", "weight=1000 "];
+/// So many pods are always there in containers.
+const CONTAINER_PODS_MIN: usize = 3;
 /// Where nginx listens in a container, and where the pods do.
 const CONTAINER_PORT: u16 = 8080;
 const CONTAINER_POD_PORT: u16 = 8000;
@@ -37,6 +39,8 @@ pub struct Front {
     pub pods: Vec<String>,
     /// Whether the first pod that answers gets nearly all requests, since leaders gather there.
     pub ordered: bool,
+    /// For how many seconds nginx leaves out a pod after the third that has failed. It may not exist.
+    pub absent_s: usize,
     /// The account of the worker, where nginx is started by root.
     pub worker_user: Option<String>,
     pub open_files_max: u64,
@@ -53,6 +57,7 @@ impl Front {
             listen,
             pods: pods.iter().map(SocketAddr::to_string).collect(),
             ordered: false,
+            absent_s: 1,
             worker_user: worker_user(),
             open_files_max: open_files.unwrap_or(u64::MAX).min(2 * CONNECTIONS),
         }
@@ -67,6 +72,9 @@ impl Front {
             listen: SocketAddr::from((Ipv4Addr::UNSPECIFIED, CONTAINER_PORT)),
             pods: (0..pods).map(|pod| format!("kassa-{pod}:{CONTAINER_POD_PORT}")).collect(),
             ordered: false,
+            // Kubernetes refuses a connection to a service without a pod by ICMP, and Linux sends one such message a second.
+            // Any more attempts wait for their time-out.
+            absent_s: (2 * usize::from(pods).saturating_sub(CONTAINER_PODS_MIN)).max(1),
             worker_user: None,
             open_files_max: 2 * CONNECTIONS,
         }
@@ -88,15 +96,15 @@ impl Front {
     pub fn render(&self) -> String {
         // For between double quotes.
         let escaped = |text: &str| text.replace('\\', r"\\").replace('"', "\\\"");
-        let servers = |way: &str| {
+        let servers = |way: &dyn Fn(usize) -> String| {
             let weights = WEIGHTS.into_iter().filter(|_| self.ordered).chain(std::iter::repeat(""));
-            let lines = self
-                .pods
-                .iter()
-                .zip(weights)
-                .map(|(pod, weight)| format!("        server {pod} {weight}{way};\n"));
+            let lines = self.pods.iter().zip(weights).enumerate();
+            let lines = lines
+                .map(|(number, (pod, weight))| format!("        server {pod} {weight}{};\n", way(number)));
             lines.collect::<String>()
         };
+        let left_out_s = |number| if number < CONTAINER_PODS_MIN { 1 } else { self.absent_s };
+        let first = servers(&|number| format!("max_fails=1 fail_timeout={}s", left_out_s(number)));
         // Two rounds over the pods, and one more attempt where an answer of 400 is asked for again.
         let in_doubt = (0..=2 * self.pods.len()).map(|before| {
             let before = format!("(?:[0-9-]+(?:, | : )){{{before}}}");
@@ -108,7 +116,7 @@ impl Front {
             ("@open_files@", self.open_files_max.to_string()),
             ("@connections@", CONNECTIONS.min(self.open_files_max).to_string()),
             ("@in_doubt@", in_doubt.collect()),
-            ("@pods@", servers("max_fails=1 fail_timeout=1s") + &servers("backup max_fails=0")),
+            ("@pods@", first + &servers(&|_| "backup max_fails=0".to_owned())),
             ("@listen@", self.listen.to_string()),
             ("@error_log@", escaped(&self.error_log)),
             ("@dir@", escaped(&self.dir.display().to_string())),

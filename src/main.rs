@@ -5,6 +5,7 @@ use kassa_contract::exit::{fail_stop, say};
 use kassa_contract::fail;
 use std::process::ExitCode;
 
+#[cfg(not(feature = "count-allocations"))]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

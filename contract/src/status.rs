@@ -185,6 +185,9 @@ pub struct Cost {
     pub filtered_lookups: u64,
     pub table_lookups: u64,
     pub empty_table_lookups: u64,
+    /// Only a build with the feature `count-allocations` knows them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub allocations: Option<u64>,
 }
 
 /// A pod whose disk took the place of a lost one.

@@ -4,11 +4,12 @@
 //! the disk. Load makes its rounds larger, not its queues longer: all that came in during one round's
 //! fsync is the next round.
 
+use super::allocator;
 use super::clock::{Clock, span};
 use super::faults::SlowDisk;
 use super::figures::{Board, Figures};
 use super::handle::{Event, Handle, Inspection};
-use super::news::News;
+use super::news::{News, RoundTimes};
 use super::persist::Writer;
 use super::recovered::Recovered;
 use crate::fabric::{self, Admitted, Links, hello as refusal};
@@ -150,6 +151,7 @@ impl EventLoop {
             if !self.take_in(now, events.drain(..)) {
                 break;
             }
+            let inputs = began.elapsed();
             if now >= self.look_at {
                 let waiting = self.links.waiting().into_iter();
                 let waiting =
@@ -164,6 +166,7 @@ impl EventLoop {
             self.node.tick(now);
             let round = self.node.flush(now);
             self.follow_disks();
+            let stepped = began.elapsed();
             self.carry_out(round);
             if self.leaving.is_some() && self.node.has_handed_over() {
                 // An error means that it is waited for no longer.
@@ -171,7 +174,10 @@ impl EventLoop {
             }
             self.look(now);
             self.rounds += 1;
-            self.busy += began.elapsed();
+            let took = began.elapsed();
+            self.busy += took;
+            let times = RoundTimes { inputs, timers: stepped - inputs, writing: took - stepped };
+            self.news.round_ended(began, times);
         }
         self.handle.readiness().close("this pod is stopping");
         // Those who asked learn that the outcome is not known, or that nothing was done.
@@ -365,6 +371,7 @@ impl EventLoop {
             rounds: self.rounds,
             record_reads: status.cost.record_reads,
             record_writes: status.cost.record_writes,
+            allocations: allocator::allocations(),
             ..self.writer.cost()
         };
         let certificate = self.links.certificate();

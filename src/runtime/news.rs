@@ -3,7 +3,21 @@
 use kassa_contract::status::{Status, WaitingStatus};
 use kassa_protocols::ids::PodId;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
 use tracing::{info, warn};
+
+/// Clients notice a round that takes this long.
+const LONG_ROUND: Duration = Duration::from_millis(250);
+/// After a long round, only one that takes twice as long is logged within this time.
+const LONG_ROUNDS_APART: Duration = Duration::from_secs(10);
+
+/// How long the parts of a round took.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct RoundTimes {
+    pub inputs: Duration,
+    pub timers: Duration,
+    pub writing: Duration,
+}
 
 /// Remembers what was told last.
 #[derive(Debug)]
@@ -13,12 +27,32 @@ pub struct News {
     /// Empty pods that this pod is to have refilled, and what keeps it from that.
     waiting: BTreeMap<u8, Option<String>>,
     not_ready: Option<Vec<String>>,
+    /// When the last long round in the log began, and how long it took.
+    long_round: Option<(Instant, Duration)>,
 }
 
 impl News {
     #[must_use]
     pub const fn new(me: PodId) -> Self {
-        Self { me, leads: BTreeMap::new(), waiting: BTreeMap::new(), not_ready: None }
+        Self { me, leads: BTreeMap::new(), waiting: BTreeMap::new(), not_ready: None, long_round: None }
+    }
+
+    /// Warns of a round that kept clients waiting, and says where its time went.
+    pub fn round_ended(&mut self, began: Instant, times: RoundTimes) {
+        if self.is_long_round_news(began, times.inputs + times.timers + times.writing) {
+            let [inputs_ms, timers_ms, writing_ms] =
+                [times.inputs, times.timers, times.writing].map(|time| time.as_millis());
+            warn!(inputs_ms, timers_ms, writing_ms, "a round of the event loop took long");
+        }
+    }
+
+    fn is_long_round_news(&mut self, began: Instant, took: Duration) -> bool {
+        let is_told = |(at, before)| began - at < LONG_ROUNDS_APART && took < before * 2;
+        let is_news = took >= LONG_ROUND && !self.long_round.is_some_and(is_told);
+        if is_news {
+            self.long_round = Some((began, took));
+        }
+        is_news
     }
 
     /// Logs the shards that this pod leads since the last time, or leads no longer: one line a module. Warns of
@@ -143,5 +177,21 @@ mod tests {
         assert!(!news.readiness_changed(&waiting));
         assert!(news.readiness_changed(&Status::default()));
         assert!(news.readiness_changed(&waiting));
+    }
+
+    #[test]
+    fn long_rounds_are_logged_without_filling_the_log() {
+        let (mut news, start) = (News::new(PodId(0)), Instant::now());
+        for (at_s, took_ms, is_logged) in [
+            (0, 249, false),
+            (1, 300, true),
+            (2, 599, false),
+            (3, 600, true),
+            (12, 300, false),
+            (13, 300, true),
+        ] {
+            let (began, took) = (start + Duration::from_secs(at_s), Duration::from_millis(took_ms));
+            assert_eq!(news.is_long_round_news(began, took), is_logged, "at {at_s} s");
+        }
     }
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What 64 clients, which never retry, notice when the pod that leads is killed, stays dead, is slow, or is stopped.
 # Needs nginx and jq.
-#   [KILLS=40] [KASSA_CLUSTER_LEADERS=gathered] benches/failover.sh [KASSA [PORT]]
+#   [KILLS=40] [KEEP=DIR] [KASSA_CLUSTER_LEADERS=gathered] benches/failover.sh [KASSA [PORT]]
 export KASSA_CLUSTER_LEADERS=${KASSA_CLUSTER_LEADERS:-gathered}
 . "$(dirname "$0")/../tests/faults/lib.sh"
 

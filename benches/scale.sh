@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Goes from three pods to five and back while 48 clients, which never retry, check out from a store of changed orders.
 # Prints the time and the rate of each phase. Needs nginx and jq.
-#   [ORDERS=1000000] benches/scale.sh [KASSA [PORT]]
+#   [ORDERS=1000000] [KEEP=DIR] benches/scale.sh [KASSA [PORT]]
 . "$(dirname "$0")/../tests/faults/lib.sh"
 SETTLED_S=20
 

@@ -25,7 +25,7 @@ buy() {
 
 begun=$(now_ms)
 "${KUBECTL[@]}" apply --kustomize "$overlay"
-until_true buy
+ASK_EVERY_S=0.2 until_true buy
 took=$(($(now_ms) - begun))
 kill "$forward"
 printf '%-44s %6s ms\n' 'from apply to the first checkout' "$took"

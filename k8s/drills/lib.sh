@@ -1,5 +1,6 @@
 # What all drills share: 64 clients that never retry check out through nginx, from a pod of the cluster, while a drill
 # does something to kassa's pods. Then the answers are counted, and stock and credit compared with them.
+# CLIENTS=48 chooses another number. KEEP=FILE keeps their report, which has the rate and the latency of each second.
 # shellcheck shell=bash
 set -euo pipefail
 
@@ -19,12 +20,12 @@ clean_up() {
 }
 trap clean_up EXIT
 
-# Waits until a command succeeds.
+# Waits until a command succeeds. Each kubectl takes processor time from the pods of a small node, so it asks rarely.
 until_true() {
   local until=$((SECONDS + READY_WITHIN_S))
   until "$@" >/dev/null 2>&1; do
     [ "$SECONDS" -lt "$until" ] || fail "after $READY_WITHIN_S s still not: $*"
-    sleep 0.2
+    sleep "${ASK_EVERY_S:-1}"
   done
 }
 
@@ -33,13 +34,13 @@ ready() { kube wait --for=condition=Ready --timeout=1s "${@/#/pod/}"; }
 # Whether so many pods are there, and hold all the data that they are to have.
 settled() {
   local last=kassa-$(($1 - 1)) status
-  [ "$(kube get pods --selector app.kubernetes.io/name=kassa --no-headers | wc -l)" = "$1" ] && ready "$last" || return 1
   # Any pod that leads nothing there says null; one of them leads.
   for pod in $(seq 0 $(($1 - 1))); do
     status=$(kube get --raw "/api/v1/namespaces/kassa/pods/kassa-$pod:8100/proxy/status") || return 1
     grep -q "\"pods\":$1,[^}]*\"moving\":0" <<<"$status" || return 1
     ! grep -q '"left_to_move":[1-9]' <<<"$status" || return 1
   done
+  [ "$(kube get pods --selector app.kubernetes.io/name=kassa --no-headers | wc -l)" = "$1" ] && ready "$last"
 }
 
 # Has the clients begin. More flags for `kassa bench` may follow.
@@ -63,7 +64,7 @@ spec:
       imagePullPolicy: IfNotPresent
       # Or it starves while a pod starts on a small node, and takes its own wait for that of a request.
       resources: {requests: {cpu: 300m}}
-      args: [bench, --json, --overwrite, --url, http://nginx, --clients, "64", --seconds, "600", --count, "1000000"${more#, \"\"}]
+      args: [bench, --json, --overwrite, --url, http://nginx, --clients, "${CLIENTS:-64}", --seconds, "900", --count, "1000000"${more#, \"\"}]
       securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 EOF
   until_true ready clients
@@ -90,6 +91,7 @@ clients_report() {
   failed=$(value errors_total)
   longest=$(value longest_request_ms)
   longest=${longest%.*}
+  [ -z "${KEEP:-}" ] || sed -n '/^{/,$p' "$work/log" >"$KEEP"
   [ -n "$requests" ] || { cat "$work/log"; fail 'the clients did not report'; }
   printf '%-44s %9s requests  %6s failed  longest %6s ms\n' "$1" "$requests" "$failed" "$longest"
   [ "$(value orders_ran_out)" = false ] || fail 'the orders ran out before the drill was over'

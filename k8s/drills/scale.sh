@@ -1,13 +1,17 @@
 #!/usr/bin/env bash
 # Goes from three pods to five, and back; or to each number that you name, and back. Data moves meanwhile.
+# With ORDERS=changed the stores first get a million orders. SETTLED_S=20 stays at each size for so long.
 . "$(dirname "$0")/lib.sh"
 sizes=()
 for more in "${@:-5}"; do sizes+=("$more" 3); done
-clients_begin
+clients_begin --orders "${ORDERS:-batch}"
+zero=$SECONDS
+sleep "${SETTLED_S:-0}"
 for pods in "${sizes[@]}"; do
   began=$SECONDS
   kube scale statefulset kassa --replicas="$pods" >/dev/null
   until_true settled "$pods"
-  echo "$pods pods after $((SECONDS - began)) s"
+  echo "$pods pods after $((SECONDS - began)) s, from second $((began - zero)) of the load"
+  sleep "${SETTLED_S:-0}"
 done
 clients_end "pods: 3 ${sizes[*]}"

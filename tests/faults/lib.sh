@@ -77,13 +77,19 @@ phase() {
 }
 
 # After the load: what clients saw in each phase. p99 is the median of those of its samples.
+# With KEEP=DIR it also leaves all figures there, for benches/plot.py.
 show_phases() {
-  printf '%-12s %8s %12s %8s %12s\n' phase seconds 'checkouts/s' 'p99, ms' 'longest, ms'
-  jq -r --argjson zero "$zero" --slurpfile report "$work/report" '
-    . as $phase | [$report[0].samples[] | select(.at_s + $zero | . >= $phase.from and . < $phase.to)]
-    | [$phase.name, $phase.to - $phase.from, (map(.per_second) | add / length),
-       (map(.p99_ms) | sort[length / 2 | floor]), (map(.max_ms) | max)] | @tsv' "$work/phases" |
-    awk -F '\t' '{ printf "%-12s %8.1f %12.0f %8.0f %12.0f\n", $1, $2, $3, $4, $5 }'
+  touch "$work/pods"
+  jq -s --argjson zero "$zero" --slurpfile report "$work/report" --slurpfile pods "$work/pods" \
+    '{phases: map(.from -= $zero | .to -= $zero), samples: $report[0].samples, $pods}' "$work/phases" >"$work/run.json"
+  if [ -n "${KEEP:-}" ]; then mkdir -p "$KEEP" && cp "$work/run.json" "$KEEP"; fi
+  printf '%-14s %8s %12s %8s %12s\n' phase seconds 'checkouts/s' 'p99, ms' 'longest, ms'
+  # A phase that is shorter than a sample gets the one that it lies in.
+  jq -r '.samples as $samples | .phases[] as {$name, $from, $to}
+    | [$samples[] | select(.at_s >= ([$from, $to - 1] | min) and .at_s < $to)]
+    | [$name, $to - $from, (map(.per_second) | add / length),
+       (map(.p99_ms) | sort[length / 2 | floor]), (map(.max_ms) | max)] | @tsv' "$work/run.json" |
+    awk -F '\t' '{ printf "%-14s %8.1f %12.0f %8.0f %12.0f\n", $1, $2, $3, $4, $5 }'
 }
 
 # Ends the load. Fails if a request did, or if the books disagree.

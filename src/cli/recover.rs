@@ -115,7 +115,7 @@ fn open(dir: &Path) -> anyhow::Result<Left> {
         fail::usage(format!("{shown} has never been part of a cluster: there is nothing in it"))
     })?;
     let config = config(dir, &identity, &formed)?;
-    let stores = Stores::open(dir, identity.pod, true, STALL_MAX)
+    let stores = Stores::open_checked(dir, STALL_MAX)
         .map_err(|error| fail::impossible(format!("{error}\nleave {shown} out, or stop the pod")))?;
     let limits = memory::limits(&config)?.node;
     let node_config = node_config(&config, &formed, limits);

@@ -84,13 +84,33 @@ impl Stores {
         formed: bool,
         stall_max: Duration,
     ) -> Result<Self, OpenError> {
-        let options = || Options {
+        Self::open_with(pod_directory, || Options {
             pod: pod.0,
             must_exist: formed,
             stall_max,
+            ..Options::default()
+        })
+    }
+
+    /// Opens the stores of a pod that has formed, once all their files are found whole.
+    ///
+    /// # Errors
+    /// As above.
+    pub fn open_checked(pod_directory: &Path, stall_max: Duration) -> Result<Self, OpenError> {
+        let checked_at_start_bytes = u64::MAX;
+        Self::open_with(pod_directory, || Options {
+            must_exist: true,
+            stall_max,
+            checked_at_start_bytes,
+            ..Options::default()
+        })
+    }
+
+    fn open_with(pod_directory: &Path, given: impl Fn() -> Options + Sync) -> Result<Self, OpenError> {
+        let options = || Options {
             open_files_max: OpenFiles::now().each_store,
             on_fault: Arc::new(|fault| fail_stop(&fault.to_string())),
-            ..Options::default()
+            ..given()
         };
         // All are whole before any is opened: a start that is refused changes none of them.
         let [journal, modules @ ..] = NAMES.map(|name| pod_directory.join(name));

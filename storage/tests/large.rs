@@ -11,7 +11,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 /// What has not happened by then never will.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -44,7 +44,14 @@ fn oldest_table(dir: &Path) -> PathBuf {
     dir.join("keyspaces/1/tables/0")
 }
 
-fn flip(path: &Path, at: usize) {
+fn date_manifest(dir: &Path, written: SystemTime) {
+    fs::File::open(dir.join("keyspaces/1/current")).unwrap().set_modified(written).unwrap();
+}
+
+/// Flips a bit as a disk does: the file does not look newer than the manifest.
+fn rot(dir: &Path, at: usize) {
+    date_manifest(dir, SystemTime::now() + PATIENCE);
+    let path = oldest_table(dir);
     let (file, mut byte) = (OpenOptions::new().read(true).write(true).open(path).unwrap(), [0]);
     file.read_exact_at(&mut byte, at as u64).unwrap();
     file.write_all_at(&[byte[0] ^ (1 << (at % 8))], at as u64).unwrap();
@@ -82,16 +89,26 @@ fn damage_that_a_start_has_not_read_stops_the_store_and_the_next_start() {
     let temporary = scratch();
     let dir = temporary.path();
     fill(dir, 2_048, 2);
-    flip(&oldest_table(dir), 100);
+    rot(dir, 100);
     let (store, faults) = open_at_once(dir).unwrap();
     let fault = faults.recv_timeout(PATIENCE).unwrap().to_string();
     assert!(fault.contains(oldest_table(dir).to_str().unwrap()), "{fault}");
     drop(store);
     assert!(matches!(open_at_once(dir).err(), Some(OpenError::Damaged(_))));
 
-    flip(&oldest_table(dir), 100);
+    rot(dir, 100);
     drop(open_at_once(dir).unwrap());
     assert!(!dir.join("scrubbing").exists(), "later starts are quick again");
+}
+
+#[test]
+fn a_file_that_was_replaced_while_the_store_was_closed_is_read_at_the_start() {
+    let temporary = scratch();
+    let dir = temporary.path();
+    fill(dir, 2_048, 2);
+    rot(dir, 100);
+    date_manifest(dir, SystemTime::now() - PATIENCE);
+    assert!(matches!(open_at_once(dir).err(), Some(OpenError::Damaged(_))));
 }
 
 #[test]
@@ -100,6 +117,7 @@ fn a_scrub_passes_over_a_file_that_a_compaction_has_deleted() {
     let dir = temporary.path();
     fill(dir, 2_048, 8);
     let (_store, faults) = open_at_once(dir).unwrap();
+    assert!(dir.join("scrubbing").exists());
     // The scrub comes to it last.
     fs::remove_file(oldest_table(dir)).unwrap();
     while dir.join("scrubbing").exists() {
@@ -119,7 +137,7 @@ fn no_byte_of_a_table_file_is_used_wrongly_before_the_scrub_has_come_to_it() {
     let (mut refused, mut failed) = (0, 0);
     for at in 0..fs::read(oldest_table(source.path())).unwrap().len() {
         image.restore(dir);
-        flip(&oldest_table(dir), at);
+        rot(dir, at);
         let Ok((store, _faults)) = open_at_once(dir) else {
             refused += 1;
             continue;

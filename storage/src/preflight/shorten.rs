@@ -23,9 +23,9 @@ pub fn shorten_journal(dir: &Path, inventory: &Inventory) -> Result<(), OpenErro
     else {
         return Ok(());
     };
-    // The process may have died before the name of the newest manifest was on the disk.
+    // The process may have died before the newest manifest was on the disk, or the removal of an older journal.
     let keyspace = dir.join("keyspaces").join(RECORDS_ID.to_string());
-    sync_directory(&keyspace).map_err(OpenError::io(&keyspace))?;
+    sync_directory(&keyspace).and_then(|()| sync_directory(dir)).map_err(OpenError::io(dir))?;
     let temporary = dir.join(TEMPORARY);
     if let Err(error) = copy(journal, from..*whole, &temporary) {
         // The disk may be full. The long journal is as good.

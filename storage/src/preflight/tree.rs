@@ -5,7 +5,8 @@
 //! not compare them at open. With them compared, no byte of a file that is in use can have changed,
 //! and none can be missing. Files that no version names are leftovers; lsm-tree deletes them.
 //!
-//! Of a large store only the newest table files are read whole. `scrub` reads the others later.
+//! Of a large store only the newest table files are read whole. `scrub` reads the others later. A file that changed after
+//! `current` did is read too: it may be another pod's file of the same name, whose blocks all match their checksums.
 
 use super::Files;
 use super::file::Window;
@@ -13,6 +14,7 @@ use super::journal::{u32_at, u64_at};
 use crate::error::{Damage, OpenError};
 use std::cmp::Reverse;
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
@@ -33,6 +35,8 @@ pub struct TableFile {
     checksum: u128,
     bytes: u64,
     seqno_max: u64,
+    /// When its inode last changed, in seconds and nanoseconds. No copy keeps that time.
+    changed_at: (i64, i64),
 }
 
 /// Version id u64, checksum u128, kind of checksum u8.
@@ -65,9 +69,10 @@ pub fn check_tree(dir: &Path, bytes_max: u64) -> Result<Tree, OpenError> {
     let tables = tables_of(&version).ok_or_else(|| Damage::new(&version_path, 0, "it does not decode"))?;
     let mut files = tables.iter().map(|table| TableFile::of(dir, table)).collect::<Result<Vec<_>, _>>()?;
     files.sort_by_key(|file| Reverse(file.seqno_max));
+    let listed = fs::metadata(&current_path).map_err(OpenError::io(&current_path))?;
     let mut tree = Tree::default();
     for file in files {
-        let is_due = tree.bytes <= bytes_max;
+        let is_due = tree.bytes <= bytes_max || file.changed_at > (listed.mtime(), listed.mtime_nsec());
         tree.files += 1;
         tree.bytes += file.bytes;
         if is_due {
@@ -138,7 +143,9 @@ impl TableFile {
         let seqno_max = seqno_max_of(&mut window).map_err(OpenError::io(&path))?;
         let seqno_max = seqno_max.ok_or_else(|| Damage::new(&path, 0, "its metadata does not decode"))?;
         let seqno_max = seqno_max.saturating_add(table.seqno_offset);
-        Ok(Self { path, checksum: table.checksum, bytes: window.len, seqno_max })
+        let changed_at =
+            fs::metadata(&path).map(|it| (it.ctime(), it.ctime_nsec())).map_err(OpenError::io(&path))?;
+        Ok(Self { path, checksum: table.checksum, bytes: window.len, seqno_max, changed_at })
     }
 
     /// Reads all of it from the disk.

@@ -36,8 +36,10 @@ const PLAN_AGAIN: Span = Span::from_millis(1_000);
 const MOVE_ALONE: Span = Span::from_millis(4_000);
 /// How long a new replica waits for orders that do not come, before it fetches payments.
 const ORDERS_PATIENCE: Span = Span::from_millis(2_000);
-/// Records of shards that went deleted in one round at the most.
+/// How many records of shards that have gone a round deletes from a store: usually, and while a new replica waits for it.
 const CLEARED_MAX: usize = 1_024;
+const CLEARED_AWAITED_MAX: usize = 4_096;
+
 impl Node {
     pub(super) fn tick_members(&mut self, now: Time) {
         if now < self.members_at {
@@ -164,18 +166,19 @@ impl Node {
         let mut changes = Vec::new();
         let mut clear = Vec::new();
         let awaited: Vec<Shard> = self.clearing.keys().copied().filter(|it| self.is_to_hold(*it)).collect();
+        let cleared_max = if awaited.is_empty() { CLEARED_MAX } else { CLEARED_AWAITED_MAX };
         let is_next = |shard: &Shard| {
             store_of(shard.module) == store && (awaited.is_empty() || awaited.contains(shard))
         };
         for (&shard, after) in self.clearing.iter_mut().filter(|(shard, _)| is_next(shard)) {
             // From the beginning it would read all that it has deleted.
-            let page = self.tables.scan(shard, &[], after.as_deref(), CLEARED_MAX);
+            let page = self.tables.scan(shard, &[], after.as_deref(), cleared_max);
             match page.last() {
                 Some((last, _)) => *after = Some(last.clone()),
                 None => clear.push(shard),
             }
             changes.extend(page.into_iter().map(|(key, _)| (shard, (key, None))));
-            if changes.len() >= CLEARED_MAX {
+            if changes.len() >= cleared_max {
                 break;
             }
         }

@@ -4,7 +4,6 @@
 //! the disk. Load makes its rounds larger, not its queues longer: all that came in during one round's
 //! fsync is the next round.
 
-use super::allocator;
 use super::clock::{Clock, span};
 use super::faults::SlowDisk;
 use super::figures::{Board, Figures};
@@ -25,7 +24,7 @@ use kassa_protocols::timeline::Timelines;
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::fs::File;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, oneshot};
@@ -41,6 +40,9 @@ const LOOK_EVERY: Span = Span::from_millis(50);
 const REST_MIN: Span = Span(200);
 /// The link to a pod that has failed is down by then.
 const FAILURE_KEPT_MIN: Duration = Duration::from_secs(3);
+
+/// Says how often this process has allocated memory. The program sets it if its allocator counts.
+pub static ALLOCATIONS: OnceLock<fn() -> u64> = OnceLock::new();
 
 /// The pod's own, besides its stores.
 pub struct Directory {
@@ -371,7 +373,7 @@ impl EventLoop {
             rounds: self.rounds,
             record_reads: status.cost.record_reads,
             record_writes: status.cost.record_writes,
-            allocations: allocator::allocations(),
+            allocations: ALLOCATIONS.get().map(|count| count()),
             ..self.writer.cost()
         };
         let certificate = self.links.certificate();

@@ -2,10 +2,8 @@
 //!
 //! # Layout
 //! [`handle`] is how tasks reach the loop, [`event_loop`] the loop, [`recovered`] what it starts with, [`persist`] its way to the disk,
-//! [`stores`] what lies there; [`faults`] is what may be made ill on purpose; [`clock`] reads the time, `news` tells the log what changed, [`figures`] tells monitoring how it goes,
-//! [`allocator`] counts allocations.
+//! [`stores`] what lies there; [`faults`] is what may be made ill on purpose; [`clock`] reads the time, `news` tells the log what changed, [`figures`] tells monitoring how it goes.
 
-pub mod allocator;
 pub mod clock;
 pub mod event_loop;
 pub mod faults;

@@ -15,11 +15,12 @@ use xxhash_rust::xxh3::xxh3_64;
 /// How many keys a filter has room for at least, and how many of the absent ones it lets pass when it is full.
 const KEYS_MIN: usize = if cfg!(debug_assertions) { 1_000 } else { 1_000_000 };
 const FALSE_KEYS: f64 = 0.05;
-const PAGE_KEYS: usize = 8_192;
-/// After each page the thread rests so many times as long as it has worked. Ten million keys take seconds of a processor, and
-/// a pod that has just started needs it to catch up.
-const REST_TIMES: u32 = 4;
-const REST_MAX: Duration = Duration::from_millis(50);
+const PAGE_KEYS: usize = 1_024;
+/// After each page the thread rests so many times as long as it has worked, since a million keys take a second or two of a
+/// processor. It is in less of a hurry while an older filter answers.
+const REST_TIMES_FIRST: u32 = 4;
+const REST_TIMES_LATER: u32 = 24;
+const REST_MAX: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
 pub struct Filter {
@@ -64,6 +65,7 @@ impl Filter {
         let next = Arc::new(AtomicBloomFilter::with_false_pos(FALSE_KEYS).expected_items(known + room));
         self.room.store(room, Relaxed);
         self.filters.write().unwrap_or_else(PoisonError::into_inner).next = Some(Arc::clone(&next));
+        let rest_times = if self.filters().ready.is_some() { REST_TIMES_LATER } else { REST_TIMES_FIRST };
         let (filters, closed, records) =
             (Arc::clone(&self.filters), Arc::clone(&self.closed), records.clone());
         let thread = std::thread::Builder::new().name("store-filter".into()).spawn(move || {
@@ -76,7 +78,7 @@ impl Filter {
                     Ok(None) => break,
                     Err(error) => return tracing::error!("the keys of a store cannot be read: {error}"),
                 }
-                std::thread::sleep((began.elapsed() * REST_TIMES).min(REST_MAX));
+                std::thread::sleep((began.elapsed() * rest_times).min(REST_MAX));
             }
             *filters.write().unwrap_or_else(PoisonError::into_inner) =
                 Filters { ready: Some(next), next: None };

@@ -39,8 +39,10 @@ pub struct Front {
     pub pods: Vec<String>,
     /// Whether the first pod that answers gets nearly all requests, since leaders gather there.
     pub ordered: bool,
-    /// For how many seconds nginx leaves out a pod after the third that has failed. It may not exist.
-    pub absent_s: usize,
+    /// For how many seconds nginx leaves out a pod after the third that has failed. It may not exist. With `None`, nginx asks
+    /// these pods only when the others fail.
+    pub absent_s: Option<usize>,
+    pub connect_within_ms: u64,
     /// The account of the worker, where nginx is started by root.
     pub worker_user: Option<String>,
     pub open_files_max: u64,
@@ -57,7 +59,8 @@ impl Front {
             listen,
             pods: pods.iter().map(SocketAddr::to_string).collect(),
             ordered: false,
-            absent_s: 1,
+            absent_s: Some(1),
+            connect_within_ms: 300,
             worker_user: worker_user(),
             open_files_max: open_files.unwrap_or(u64::MAX).min(2 * CONNECTIONS),
         }
@@ -72,9 +75,10 @@ impl Front {
             listen: SocketAddr::from((Ipv4Addr::UNSPECIFIED, CONTAINER_PORT)),
             pods: (0..pods).map(|pod| format!("kassa-{pod}:{CONTAINER_POD_PORT}")).collect(),
             ordered: false,
-            // Kubernetes refuses a connection to a service without a pod by ICMP, and Linux sends one such message a second.
-            // Any more attempts wait for their time-out.
-            absent_s: (2 * usize::from(pods).saturating_sub(CONTAINER_PODS_MIN)).max(1),
+            // Kubernetes refuses a connection to a service without a pod by ICMP, and Linux holds most such messages back.
+            // So a request that tries such a pod waits for the time-out. This lets one try in two seconds.
+            absent_s: Some((2 * usize::from(pods).saturating_sub(CONTAINER_PODS_MIN)).max(1)),
+            connect_within_ms: 100,
             worker_user: None,
             open_files_max: 2 * CONNECTIONS,
         }
@@ -96,15 +100,16 @@ impl Front {
     pub fn render(&self) -> String {
         // For between double quotes.
         let escaped = |text: &str| text.replace('\\', r"\\").replace('"', "\\\"");
-        let servers = |way: &dyn Fn(usize) -> String| {
+        let servers = |way: &dyn Fn(usize) -> Option<String>| {
             let weights = WEIGHTS.into_iter().filter(|_| self.ordered).chain(std::iter::repeat(""));
-            let lines = self.pods.iter().zip(weights).enumerate();
-            let lines = lines
-                .map(|(number, (pod, weight))| format!("        server {pod} {weight}{};\n", way(number)));
-            lines.collect::<String>()
+            let line =
+                |(number, (pod, weight))| Some(format!("        server {pod} {weight}{};\n", way(number)?));
+            self.pods.iter().zip(weights).enumerate().filter_map(line).collect::<String>()
         };
-        let left_out_s = |number| if number < CONTAINER_PODS_MIN { 1 } else { self.absent_s };
-        let first = servers(&|number| format!("max_fails=1 fail_timeout={}s", left_out_s(number)));
+        let first = servers(&|number| {
+            let left_out_s = if number < CONTAINER_PODS_MIN { 1 } else { self.absent_s? };
+            Some(format!("max_fails=1 fail_timeout={left_out_s}s"))
+        });
         // Two rounds over the pods, and one more attempt where an answer of 400 is asked for again.
         let in_doubt = (0..=2 * self.pods.len()).map(|before| {
             let before = format!("(?:[0-9-]+(?:, | : )){{{before}}}");
@@ -116,7 +121,8 @@ impl Front {
             ("@open_files@", self.open_files_max.to_string()),
             ("@connections@", CONNECTIONS.min(self.open_files_max).to_string()),
             ("@in_doubt@", in_doubt.collect()),
-            ("@pods@", first + &servers(&|_| "backup max_fails=0".to_owned())),
+            ("@pods@", first + &servers(&|_| Some("backup max_fails=0".to_owned()))),
+            ("@connect_within@", format!("{}ms", self.connect_within_ms)),
             ("@listen@", self.listen.to_string()),
             ("@error_log@", escaped(&self.error_log)),
             ("@dir@", escaped(&self.dir.display().to_string())),

@@ -21,7 +21,7 @@ const LISTED_ENTITIES_MAX: usize = 512;
 /// at once, and a round of the pod that answers must not become so long for it that heartbeats come late: the pods beside
 /// a lost disk have nobody to spare. A shard that moves asks alone, and would wait for a thousand answers.
 pub const ASKED_MIN: usize = 32;
-const ASKED_TOGETHER: usize = 768;
+const ASKED_TOGETHER: usize = 1_536;
 /// So much of what an answer may have is for each entity that was asked for.
 const ENTITY_BYTES: usize = 512;
 /// A question is repeated after at most as many times the usual wait. Each repeat doubles it: a peer that takes longer

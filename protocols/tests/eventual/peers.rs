@@ -118,7 +118,7 @@ fn a_replica_that_fetches_alone_asks_for_more_at_a_time() {
         replica.handle(NOW, OTHER, Message::Contents { round, sets: vec![next] }, &mut sets);
         count
     });
-    assert_eq!(asked, [32, 768, 768, 192]);
+    assert_eq!(asked, [32, 1_536, 1_536, 384]);
 }
 
 /// The older answer would have it begin behind a bucket that has changed since, and claim the newer edit.

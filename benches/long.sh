@@ -31,11 +31,11 @@ restart() {
   local killed
   killed=$(pid 1)
   kill -9 "$killed"
-  while [ "$(pid 1)" = "$killed" ]; do sleep 0.05; done
+  while [ "$(pid 1 2>/dev/null || echo "$killed")" = "$killed" ]; do sleep 0.05; done
   eventually ready 1
 }
 phase restart restart
-phase after sleep 10
+sleep 10
 look
 clients_end
 show_phases

@@ -20,11 +20,10 @@ const PATIENCE: Duration = Duration::from_secs(60);
 fn fill(dir: &Path, memtable_bytes: u64, files: usize) -> Model {
     let mut model = Model::default();
     let store = Store::open(dir, Options { memtable_bytes, ..Options::default() }).unwrap();
-    let current = || fs::read(dir.join("keyspaces/1/current")).unwrap();
     for n in 0..files as u64 {
-        let before = current();
         model.round(&store, n, usize::try_from(memtable_bytes).unwrap(), n == 0, true);
-        while current() == before {
+        // A flush that has begun ends before the store is closed.
+        while !dir.join(format!("keyspaces/1/tables/{n}")).exists() {
             std::thread::yield_now();
         }
     }

@@ -23,6 +23,8 @@ from pathlib import Path
 
 CONSOLES = 10
 OPENS_S = 0.4
+# A pair does not count if the host of a virtual machine took more than this share of the processor time.
+STOLEN_MAX = 0.02
 
 
 class Collector(http.server.BaseHTTPRequestHandler):
@@ -96,6 +98,12 @@ def cpu_seconds(pid):
     return ticks(pid) / os.sysconf("SC_CLK_TCK")
 
 
+def machine_ticks():
+    """Of all processors: those that the host has taken, and all."""
+    counts = [int(count) for count in Path("/proc/stat").read_text().split()[1:9]]
+    return counts[7], sum(counts)
+
+
 def ratio(firsts, seconds):
     logs = [math.log(second / first) for first, second in zip(firsts, seconds)]
     # Student's t for 95 %, to within 2 % from five pairs on.
@@ -110,13 +118,23 @@ def measure():
         work.chmod(0o755)
         first = Cluster(ends, args.first, work / "first", args.port, False)
         second = Cluster(ends, args.second, work / "second", args.port + 400, args.everything)
-        runs = {first: [], second: []}
-        # The first pair warms both up.
-        for pair in range(args.pairs + 1):
-            for cluster in [first, second][:: 1 if pair % 2 else -1]:
-                runs[cluster].append(cluster.load())
-            print(f"{pair}/{args.pairs}: {runs[first][-1][0]:,.0f} and {runs[second][-1][0]:,.0f} a second", file=sys.stderr)
-        return zip(*runs[first][1:]), zip(*runs[second][1:])
+        # One pair warms both up.
+        first.load(), second.load()
+        pairs, disturbed = [], 0
+        while len(pairs) < args.pairs:
+            before = machine_ticks()
+            pair = {cluster: cluster.load() for cluster in [first, second][:: -1 if len(pairs) % 2 else 1]}
+            stolen, passed = (now - then for now, then in zip(machine_ticks(), before))
+            if stolen <= STOLEN_MAX * passed:
+                pairs.append((pair[first], pair[second]))
+                print(f"{len(pairs)}/{args.pairs}: {pair[first][0]:,.0f} and {pair[second][0]:,.0f} a second", file=sys.stderr)
+                continue
+            disturbed += 1
+            print(f"left out: the host took {stolen / passed:.0%} of the processor time", file=sys.stderr)
+            if disturbed > 5 * args.pairs:
+                sys.exit("the host is too busy to measure anything: try again later")
+        print(f"{len(pairs)} pairs count, and {disturbed} were left out because the host was busy")
+        return [zip(*runs) for runs in zip(*pairs)]
 
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)

@@ -66,8 +66,12 @@ fn a_journal_loses_what_table_files_hold_and_nothing_else() {
 
     // Nothing can be written under this name.
     fs::create_dir(dir.join("journal.new")).unwrap();
-    assert!(Model::of(&Store::open(dir, Options::default()).unwrap()) == model);
+    let store = Store::open(dir, Options::default()).unwrap();
+    assert!(Model::of(&store) == model);
     assert_eq!(journal_bytes(), long);
+    // Now the journal has two batches that no table file has.
+    model.round(&store, 1_002, 100, true, true);
+    drop(store);
 
     // A crash has left a part of a copy.
     fs::remove_dir(dir.join("journal.new")).unwrap();
@@ -79,7 +83,7 @@ fn a_journal_loses_what_table_files_hold_and_nothing_else() {
 
     let crashed = scratch();
     Image::of(dir).restore(crashed.path());
-    assert_eq!(check(crashed.path()).unwrap().commits, 10);
+    assert_eq!(check(crashed.path()).unwrap().commits, 11);
     assert!(Model::of(&Store::open(crashed.path(), Options::default()).unwrap()) == model);
 }
 

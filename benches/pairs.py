@@ -23,8 +23,6 @@ from pathlib import Path
 
 CONSOLES = 10
 OPENS_S = 0.4
-# A pair does not count if the host of a virtual machine took more than this share of the processor time.
-STOLEN_MAX = 0.02
 
 
 class Collector(http.server.BaseHTTPRequestHandler):
@@ -125,14 +123,14 @@ def measure():
             before = machine_ticks()
             pair = {cluster: cluster.load() for cluster in [first, second][:: -1 if len(pairs) % 2 else 1]}
             stolen, passed = (now - then for now, then in zip(machine_ticks(), before))
-            if stolen <= STOLEN_MAX * passed:
+            if 100 * stolen <= args.stolen * passed:
                 pairs.append((pair[first], pair[second]))
                 print(f"{len(pairs)}/{args.pairs}: {pair[first][0]:,.0f} and {pair[second][0]:,.0f} a second", file=sys.stderr)
                 continue
             disturbed += 1
             print(f"left out: the host took {stolen / passed:.0%} of the processor time", file=sys.stderr)
             if disturbed > 5 * args.pairs:
-                sys.exit("the host is too busy to measure anything: try again later")
+                sys.exit("the host is too busy to measure anything: try again later, or raise --stolen")
         print(f"{len(pairs)} pairs count, and {disturbed} were left out because the host was busy")
         return [zip(*runs) for runs in zip(*pairs)]
 
@@ -144,6 +142,7 @@ parser.add_argument("--everything", action="store_true", help="the second has to
 parser.add_argument("--pairs", type=int, default=10, help="pairs of runs, five or more [10]")
 parser.add_argument("--clients", type=int, default=64, help="of each run [64]")
 parser.add_argument("--seconds", type=int, default=3, help="of each run [3]")
+parser.add_argument("--stolen", type=int, default=10, help="leave a pair out if the host took more percent of the CPU [10]")
 parser.add_argument("--port", type=int, default=23000, help="the first of 2,000 ports [23000]")
 args = parser.parse_args()
 if args.pairs < 5:

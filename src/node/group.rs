@@ -298,9 +298,6 @@ impl<M: Machine, T> Replicated for Group<M, T> {
     fn recovered(&mut self, now: Time) {
         self.replica.recovered(now);
         self.drain();
-        if self.replica.applied() > 0 {
-            self.machine.rebuild(&self.state);
-        }
     }
 
     fn handle(&mut self, now: Time, from: PodId, message: paxos::Message) {

@@ -32,8 +32,7 @@ impl Node {
         due.extend(orders.filter(|orders| orders.is_due).map(OrderShard::shard));
         let clears = self.is_time_to_clear(now);
         // What a copy brings is not in the log, and is acknowledged with this round.
-        let in_background =
-            due.is_empty() && !clears && !self.timelines.news || breaks::is("copy-in-background");
+        let in_background = due.is_empty() && !self.timelines.news || breaks::is("copy-in-background");
         due.extend(self.due_for_room());
         // Receipts are derived from payment's log: what a payment checkpoint covers, the order shard has.
         let paid = due.iter().filter(|shard| shard.module == Module::Payment);
@@ -120,9 +119,10 @@ impl Node {
         tables
     }
 
-    /// While shards move there is enough to do, and a pod that leaves is about to lose its disk anyway. But a new replica may wait for it.
+    /// Whether this round deletes records of shards that have left. While shards move, it does so only for a new replica that waits
+    /// for it. It never does while other tables are being written, since it would have to wait for them.
     fn is_time_to_clear(&mut self, now: Time) -> bool {
-        if self.clearing.is_empty() || now < self.clear_at {
+        if self.clearing.is_empty() || now < self.clear_at || self.log.writing.is_some() {
             return false;
         }
         let is_awaited = self.clearing.keys().any(|shard| self.is_to_hold(*shard));

@@ -34,6 +34,7 @@ impl Store {
         state.failed = true;
         self.watched
             .watch(|| self.write(&mut state, changes.into_iter(), sync))
+            .inspect_err(|_| self.suspect())
             .map_err(|source| CommitError::Database { dir: self.watched.dir().to_owned(), source })?;
         state.failed = false;
         if sync {

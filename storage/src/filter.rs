@@ -18,7 +18,7 @@ const FALSE_KEYS: f64 = 0.05;
 const PAGE_KEYS: usize = 1_024;
 /// After each page the thread rests so many times as long as it has worked, since a million keys take a second or two of a
 /// processor. It is in less of a hurry while an older filter answers.
-const REST_TIMES_FIRST: u32 = 4;
+const REST_TIMES_FIRST: u32 = 12;
 const REST_TIMES_LATER: u32 = 24;
 const REST_MAX: Duration = Duration::from_millis(100);
 

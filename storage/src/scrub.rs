@@ -3,8 +3,7 @@
 //! So the time of a start does not grow with the store. Damaged data is not used meanwhile, since fjall checks each block
 //! that it reads. The scrub finds damage in blocks that nobody reads.
 //!
-//! The file `scrubbing` is there until the scrub has ended, or the store is closed. A start that finds it reads everything first. So a pod that stops
-//! for damage refuses its disk at the next start, or at the one after it.
+//! Whoever meets damage leaves the file `suspect` in the store. A start that finds it reads everything first, and so refuses the disk.
 
 use crate::preflight::TableFile;
 use crate::watchdog::{Fault, OnFault};
@@ -15,12 +14,16 @@ use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-const FLAG: &str = "scrubbing";
-/// The pause before each file, of which most have 4 MiB. The disk has other work.
-const PAUSE: Duration = Duration::from_millis(50);
+const FLAG: &str = "suspect";
+/// The pause before each file, of which most have 4 MiB. The pod has to catch up meanwhile, and the disk has other work.
+const PAUSE: Duration = Duration::from_millis(if cfg!(debug_assertions) { 20 } else { 250 });
 
-/// Whether the scrub after the last start did not end.
-pub fn is_unfinished(dir: &Path) -> bool {
+/// Has the next start read all files. If the disk takes no more files, the next scrub finds the damage again.
+pub fn suspect(dir: &Path) {
+    let _ = File::create(dir.join(FLAG));
+}
+
+pub fn is_suspect(dir: &Path) -> bool {
     dir.join(FLAG).exists()
 }
 
@@ -32,11 +35,10 @@ pub struct Scrub {
 
 impl Scrub {
     pub fn start(dir: &Path, files: Vec<TableFile>, on_fault: OnFault) -> io::Result<Option<Self>> {
-        let flag = dir.join(FLAG);
         if files.is_empty() {
-            return if is_unfinished(dir) { fs::remove_file(flag).map(|()| None) } else { Ok(None) };
+            return if is_suspect(dir) { fs::remove_file(dir.join(FLAG)).map(|()| None) } else { Ok(None) };
         }
-        File::create(&flag)?;
+        let dir = dir.to_owned();
         let (stop, stopped) = sync_channel::<()>(0);
         let thread = std::thread::Builder::new().name("store-scrub".into()).spawn(move || {
             for file in files {
@@ -47,11 +49,10 @@ impl Scrub {
                 if let Err(error) = file.check()
                     && file.path.exists()
                 {
+                    suspect(&dir);
                     return on_fault(Fault::Scrub(error));
                 }
             }
-            // If the flag stays, the next start is only slower.
-            let _ = fs::remove_file(flag);
         })?;
         Ok(Some(Self { stop: Some(stop), thread: Some(thread) }))
     }

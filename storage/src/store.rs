@@ -123,8 +123,7 @@ impl Store {
             fs::create_dir_all(dir).map_err(OpenError::io(dir))?;
         }
         let lock = lock(dir)?;
-        let table_bytes_max =
-            if scrub::is_unfinished(dir) { u64::MAX } else { options.checked_at_start_bytes };
+        let table_bytes_max = if scrub::is_suspect(dir) { u64::MAX } else { options.checked_at_start_bytes };
         let (marker, inventory) = match Marker::read(dir)? {
             Some(marker) => (marker, preflight::inspect(dir, marker, true, table_bytes_max)?),
             None => {
@@ -211,7 +210,7 @@ impl Store {
             self.lookups.filtered.fetch_add(1, Ordering::Relaxed);
             return Ok(None);
         }
-        let value = self.records.get(key)?;
+        let value = self.records.get(key).inspect_err(|_| self.suspect())?;
         let count = if value.is_some() { &self.lookups.found } else { &self.lookups.not_found };
         count.fetch_add(1, Ordering::Relaxed);
         if value.is_some() && !may_be_there {
@@ -236,7 +235,12 @@ impl Store {
             Some(after) if after >= start => Bound::Excluded(after),
             Some(_) | None => Bound::Included(start),
         };
-        self.range(lower, end).take(limit).collect()
+        self.range(lower, end).take(limit).collect::<Result<_, _>>().inspect_err(|_| self.suspect())
+    }
+
+    /// A read or a compaction has failed, perhaps for damage that the scrub has not found yet.
+    pub(crate) fn suspect(&self) {
+        scrub::suspect(self.watched.dir());
     }
 }
 

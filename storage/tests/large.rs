@@ -11,7 +11,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 /// What has not happened by then never will.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -23,7 +23,9 @@ fn fill(dir: &Path, memtable_bytes: u64, files: usize) -> Model {
     for n in 0..files as u64 {
         model.round(&store, n, usize::try_from(memtable_bytes).unwrap(), n == 0, true);
         // A flush that has begun ends before the store is closed.
+        let began = Instant::now();
         while !dir.join(format!("keyspaces/1/tables/{n}")).exists() {
+            assert!(began.elapsed() < PATIENCE, "memtable {n} is never flushed");
             std::thread::yield_now();
         }
     }
@@ -101,7 +103,30 @@ fn damage_that_a_start_has_not_read_stops_the_store_and_the_next_start() {
 
     rot(dir, 100);
     drop(open_at_once(dir).unwrap());
-    assert!(!dir.join("scrubbing").exists(), "later starts are quick again");
+    rot(dir, 100);
+    assert!(open_at_once(dir).is_ok(), "later starts are quick again");
+}
+
+#[test]
+fn a_crash_during_a_scrub_does_not_slow_the_next_start() {
+    let (source, crashed) = (scratch(), scratch());
+    fill(source.path(), 2_048, 8);
+    let _scrubs = open_at_once(source.path()).unwrap();
+    Image::of(source.path()).restore(crashed.path());
+    rot(crashed.path(), 100);
+    assert!(open_at_once(crashed.path()).is_ok(), "it has not read the oldest file");
+}
+
+#[test]
+fn damage_that_a_read_meets_before_the_scrub_stops_the_next_start() {
+    let temporary = scratch();
+    let dir = temporary.path();
+    fill(dir, 2_048, 8);
+    rot(dir, 100);
+    let (store, _faults) = open_at_once(dir).unwrap();
+    assert!((0..SHARDS).any(|shard| store.scan(shard, &[], None, usize::MAX).is_err()));
+    drop(store);
+    assert!(matches!(open_at_once(dir).err(), Some(OpenError::Damaged(_))));
 }
 
 #[test]
@@ -119,14 +144,12 @@ fn a_scrub_passes_over_a_file_that_a_compaction_has_deleted() {
     let temporary = scratch();
     let dir = temporary.path();
     fill(dir, 2_048, 8);
+    rot(dir, 100);
     let (_store, faults) = open_at_once(dir).unwrap();
-    assert!(dir.join("scrubbing").exists());
-    // The scrub comes to it last.
-    fs::remove_file(oldest_table(dir)).unwrap();
-    while dir.join("scrubbing").exists() {
-        let fault = faults.recv_timeout(Duration::from_millis(10));
-        assert!(fault.is_err(), "{fault:?}");
-    }
+    // The scrub comes to these two last.
+    fs::remove_file(dir.join("keyspaces/1/tables/1")).unwrap();
+    let fault = faults.recv_timeout(PATIENCE).unwrap().to_string();
+    assert!(fault.contains(oldest_table(dir).to_str().unwrap()), "{fault}");
 }
 
 #[test]

@@ -64,7 +64,7 @@ impl Node {
         self.take_effects();
     }
 
-    /// The leader of the cluster group moves one shard of each module at a time, so that customers notice little.
+    /// The leader of the cluster group moves few shards at a time, so that customers notice little.
     fn plan_ahead(&mut self, now: Time) {
         let group = &self.cluster.group;
         let plan = &group.machine.plan;
@@ -76,7 +76,7 @@ impl Node {
         }
         // What a pod that stops is given may go with its disk.
         let stays = |pod| is_up(pod) && !self.pace.stops(pod);
-        let next = if has_waited { plan.next_move(stays) } else { plan.next_move_alone(is_up, stays) };
+        let next = if has_waited { plan.next_move(stays) } else { plan.next_paced_move(is_up, stays) };
         self.planned = (plan.version, if has_waited || next.is_some() { now } else { at });
         if let Some((shard, wanted)) = next {
             self.submit_unasked(Command::Place { shard, wanted });

@@ -7,6 +7,8 @@ use std::collections::BTreeMap;
 
 /// Shards that move at a time, where some wait for a pod that is away.
 const MOVES_MAX: usize = 4;
+/// A module moves one shard at a time for each so many pods: the share of pods that are busy with a move stays the same.
+const PODS_A_MOVE: usize = 3;
 
 impl Plan {
     /// The shards of which somebody is yet to come or to go.
@@ -58,27 +60,22 @@ impl Plan {
         if moving.len() >= MOVES_MAX {
             return None;
         }
-        // A pod is sent one shard of a module at a time.
-        let comes = |module: Module, pod: PodId| {
-            let newest = |it: &Holding| it.held.values().max() == it.held.get(&pod);
-            moving.iter().any(|(shard, it)| shard.module == module && it.wanted.contains(&pod) && newest(it))
-        };
-        here.iter().find_map(|(&module, pods)| {
-            Loads::new(self, &moving, module, pods).next(|pod| is_up(pod) && !comes(module, pod))
-        })
+        here.iter().find_map(|(&module, pods)| Loads::new(self, &moving, module, pods).next(&is_up))
     }
 
-    /// The same, in a module of which nothing moves. `may_take` says which pods may be given a shard.
+    /// The same, in a module that moves fewer shards than the cluster can without customers noticing. `may_take` says which
+    /// pods may be given a shard.
     #[must_use]
-    pub fn next_move_alone(
+    pub fn next_paced_move(
         &self,
         is_up: impl Fn(PodId) -> bool,
         may_take: impl Fn(PodId) -> bool,
     ) -> Option<(Shard, Vec<PodId>)> {
         let moving: BTreeMap<Shard, &Holding> = self.moving(is_up).collect();
-        let mut settled = self.pods_by_module();
-        settled.retain(|module, _| moving.keys().all(|shard| shard.module != *module));
-        settled.iter().find_map(|(&module, pods)| Loads::new(self, &moving, module, pods).next(&may_take))
+        let moves_max = (self.pods().len() / PODS_A_MOVE).max(1);
+        let mut free = self.pods_by_module();
+        free.retain(|module, _| moving.keys().filter(|shard| shard.module == *module).count() < moves_max);
+        free.iter().find_map(|(&module, pods)| Loads::new(self, &moving, module, pods).next(&may_take))
     }
 
     /// Who should hold a shard that moves instead of a pod that may not have it any more, if the move waits for that pod: it is
@@ -161,8 +158,17 @@ impl<'a> Loads<'a> {
         others.min_by_key(|&pod| (self.held(pod), pod))
     }
 
-    fn next(&self, is_free: impl Fn(PodId) -> bool) -> Option<(Shard, Vec<PodId>)> {
-        let emptiest = |wanted: &[PodId]| self.emptiest(wanted, &is_free);
+    /// Whether a shard of the module is on its way to the pod.
+    fn receives(&self, pod: PodId) -> bool {
+        let is_newest = |it: &Holding| it.held.values().max() == it.held.get(&pod);
+        self.moving
+            .iter()
+            .any(|(shard, it)| shard.module == self.module && it.wanted.contains(&pod) && is_newest(it))
+    }
+
+    /// A pod is sent one shard of a module at a time.
+    fn next(&self, may_take: impl Fn(PodId) -> bool) -> Option<(Shard, Vec<PodId>)> {
+        let emptiest = |wanted: &[PodId]| self.emptiest(wanted, |pod| may_take(pod) && !self.receives(pod));
         for (shard, wanted) in self.settled() {
             if let Some(&leaves) = wanted.iter().find(|pod| !self.pods.contains(pod))
                 && let Some(to) = emptiest(wanted)
@@ -214,10 +220,20 @@ mod tests {
     use kassa_protocols::ids::Member;
     use kassa_protocols::placement::place;
     use kassa_protocols::tables::State;
+    use std::collections::{BTreeSet, VecDeque};
     use std::sync::Arc;
 
     fn pods(pods: impl IntoIterator<Item = u8>) -> Vec<PodId> {
         pods.into_iter().map(PodId).collect()
+    }
+
+    /// Ends the move of a shard.
+    fn finish(plan: &mut Plan, view: &mut State, shard: Shard) {
+        let holding = plan.shards()[&shard].clone();
+        plan.placed(view, shard, &holding.members());
+        for pod in holding.spare() {
+            plan.left(view, shard, Member { pod, disk: holding.held[&pod] }, holding.plan);
+        }
     }
 
     /// Has the plan changed and plays all moves until none is left. Gives how many replicas came to another pod.
@@ -225,15 +241,9 @@ mod tests {
         plan.scale(view, to).expect("enough for three copies");
         let mut moved = 0;
         while let Some((shard, wanted)) = plan.next_move(|_| true) {
-            let before = plan.shards()[&shard].clone();
-            moved += wanted.iter().filter(|pod| !before.wanted.contains(pod)).count();
-            plan.place(view, shard, wanted.clone());
-            let members = plan.shards()[&shard].members();
-            plan.placed(view, shard, &members);
-            let by = plan.shards()[&shard].plan;
-            for (&pod, &disk) in before.held.iter().filter(|(pod, _)| !wanted.contains(pod)) {
-                plan.left(view, shard, Member { pod, disk }, by);
-            }
+            moved += wanted.iter().filter(|pod| !plan.shards()[&shard].wanted.contains(pod)).count();
+            plan.place(view, shard, wanted);
+            finish(plan, view, shard);
             assert!(moved < 1_000, "it goes round");
         }
         moved
@@ -301,17 +311,47 @@ mod tests {
     }
 
     #[test]
-    fn one_shard_of_each_module_moves_at_a_time() {
+    fn each_module_moves_one_shard_for_every_three_pods() {
+        for (to, at_once) in [(4, 1), (5, 1), (6, 2), (9, 3)] {
+            let mut view = State::new(Shard::CLUSTER, None, Arc::new(()));
+            let mut plan = Plan::default();
+            let of = |module| (0..24).map(move |no| (Shard::new(module, no), Holding::first(pods(0..3))));
+            plan.begin(&pods(0..to), of(Module::Payment).chain(of(Module::Stock)).collect());
+            let mut receivers = BTreeSet::new();
+            while let Some((shard, wanted)) = plan.next_paced_move(|_| true, |_| true) {
+                let receiver = *wanted.iter().max().unwrap();
+                assert!(receivers.insert((shard.module, receiver)), "a pod is sent one shard at a time");
+                plan.place(&mut view, shard, wanted);
+            }
+            let of_stock = receivers.iter().filter(|(module, _)| *module == Module::Stock).count();
+            assert_eq!((of_stock, receivers.len()), (at_once, 2 * at_once), "{to} pods");
+        }
+    }
+
+    #[test]
+    fn moves_side_by_side_move_no_more_replicas() {
         let mut view = State::new(Shard::CLUSTER, None, Arc::new(()));
         let mut plan = Plan::default();
-        let of = |module| (0..8).map(move |no| (Shard::new(module, no), Holding::first(pods(0..3))));
-        plan.begin(&pods(0..4), of(Module::Payment).chain(of(Module::Stock)).collect());
-        let mut moving = Vec::new();
-        while let Some((shard, wanted)) = plan.next_move_alone(|_| true, |_| true) {
-            plan.place(&mut view, shard, wanted);
-            moving.push(shard.module);
+        let first = place(&pods(0..3), 24, 3).into_iter().map(Holding::first);
+        plan.begin(&pods(0..9), (0..).map(|no| Shard::new(Module::Payment, no)).zip(first).collect());
+        let mut counts = Vec::new();
+        for to in [6, 3, 9, 8, 3] {
+            plan.scale(&mut view, to).expect("enough for three copies");
+            let (before, mut moving) = (plan.size.replicas, VecDeque::new());
+            loop {
+                if let Some((shard, wanted)) = plan.next_paced_move(|_| true, |_| true) {
+                    plan.place(&mut view, shard, wanted);
+                    moving.push_back(shard);
+                } else if let Some(shard) = moving.pop_front() {
+                    finish(&mut plan, &mut view, shard);
+                } else {
+                    break;
+                }
+            }
+            assert!(is_even(&plan, Module::Payment, &pods(0..to)), "{to} pods");
+            counts.push(plan.size.replicas - before);
         }
-        assert_eq!(moving, [Module::Stock, Module::Payment]);
+        assert_eq!(counts, [36, 36, 48, 8, 45]);
     }
 
     #[test]

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Ten minutes of 256 customers who fill carts and check out. Prints the rate of each minute, and the memory and disk of
 # the pods. Then it kills a pod under load, and times its return. Needs nginx and jq.
-#   [MINUTES=10] [LOAD='--orders live'] [KEEP=DIR] benches/long.sh [KASSA [PORT]]
+#   [MINUTES=10] [LOAD='--orders live'] [RESTARTS=5] [KEEP=DIR] benches/long.sh [KASSA [PORT]]
+# For checkouts alone, build with `--features large-batches`, and say LOAD='--count 30000000'.
 export KASSA_CLUSTER_LEADERS=${KASSA_CLUSTER_LEADERS:-gathered}
 . "$(dirname "$0")/../tests/faults/lib.sh"
 LOOKS_A_MINUTE=6
@@ -27,15 +28,18 @@ for number in $(seq "${MINUTES:-10}"); do
   echo "minute $number of ${MINUTES:-10}" >&2
 done
 
-restart() {
+# Until `kassa up` has started the pod again, which it does after a pause.
+kill_pod() {
   local killed
   killed=$(pid 1)
   kill -9 "$killed"
   while [ "$(pid 1 2>/dev/null || echo "$killed")" = "$killed" ]; do sleep 0.05; done
-  eventually ready 1
 }
-phase restart restart
-sleep 10
+for _ in $(seq "${RESTARTS:-5}"); do
+  kill_pod
+  phase restart eventually ready 1
+  phase 'after it' sleep 12
+done
 look
 clients_end
 show_phases

@@ -47,7 +47,7 @@ id!(/** An order's id: of a created one, its shard and a hash; of a batch, its i
 /// The largest count of stock or units: what a JSON number carries exactly, 2^53−1.
 pub const UNITS_MAX: u64 = (1 << 53) - 1;
 /// The most entities of one `batch_init`.
-pub const BATCH_MAX: u64 = 1_000_000;
+pub const BATCH_MAX: u64 = if cfg!(feature = "large-batches") { 100_000_000 } else { 1_000_000 };
 /// The longest id in bytes.
 pub const ID_BYTES_MAX: usize = 128;
 

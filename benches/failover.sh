@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # What 64 clients, which never retry, notice when the pod that leads is killed, stays dead, is slow, or is stopped.
 # Needs nginx and jq.
-#   [KILLS=40] [KEEP=DIR] [KASSA_CLUSTER_LEADERS=gathered] benches/failover.sh [KASSA [PORT]]
+#   [ROUNDS=10] [KILLS=40] [KEEP=DIR] [KASSA_CLUSTER_LEADERS=gathered] benches/failover.sh [KASSA [PORT]]
 export KASSA_CLUSTER_LEADERS=${KASSA_CLUSTER_LEADERS:-gathered}
 . "$(dirname "$0")/../tests/faults/lib.sh"
 
@@ -16,17 +16,30 @@ returns() { for _ in $(seq 60); do sleep 1 && leads && return; done; fail 'pod 0
 harm() { curl -fsX POST "http://127.0.0.1:$((port + 99))/try/$1/0" && sleep 2; }
 
 start_behind_nginx
-eventually leads
-clients_begin
-phase well sleep 8
-for fault in kill slow; do
-  phase "$fault: begins" harm "$fault"
-  phase "$fault: lasts" sleep 8
-  phase "$fault: ends" returns
-  phase well sleep 8
+for _ in $(seq "${ROUNDS:-10}"); do
+  eventually leads
+  clients_begin --overwrite
+  phase well sleep 4
+  for fault in kill slow; do
+    phase "$fault: begins" harm "$fault"
+    phase "$fault: lasts" sleep 8
+    phase "$fault: ends" returns
+    phase well sleep 4
+  done
+  clients_end >&2
+  show_phases >&2
+  cat "$work/run.json" >>"$work/rounds"
 done
-clients_end
-show_phases
+
+# Each phase is compared with the two around it in which all pods are well. Student's t is as in pairs.py.
+printf '%-14s %-22s %s\n' phase 'rate, of that in peace' 'p99, of that in peace (95 % intervals)'
+jq -rs 'def ratio: map(log) | length as $n | (add / $n) as $mean | ([$n - 1, 1] | max) as $free
+    | ((1.96 + 2.4 / $free + 3 / $free / $free) * (map(pow(. - $mean; 2)) | add / $free / $n | sqrt)) as $error
+    | [$mean, $mean - $error, $mean + $error] | map(exp);
+  map(.phases) as $rounds | (1, 2, 3, 5, 6, 7) as $at | ($at - $at % 4) as $before
+  | def of_peace(figure): $rounds | map((.[$at] | figure) * 2 / ((.[$before] | figure) + (.[$before + 4] | figure))) | ratio;
+  [$rounds[0][$at].name] + of_peace(.per_second) + of_peace(.p99_ms) | @tsv' "$work/rounds" |
+  awk -F '\t' '{ printf "%-14s %.2f (%.2f to %.2f)    %.2f (%.2f to %.2f)\n", $1, $2, $3, $4, $5, $6, $7 }'
 
 echo 'pod 0 is stopped, and clients ask pod 1:'
 shop=http://127.0.0.1:$((port + 1)) clients_begin --overwrite

@@ -2,6 +2,7 @@
 # Goes from three pods to five, and back; or to each number that you name, and back. Data moves meanwhile.
 # With ORDERS=changed the stores first get a million orders. SETTLED_S=20 stays at each size for so long.
 . "$(dirname "$0")/lib.sh"
+ASK_EVERY_S=2
 sizes=()
 for more in "${@:-5}"; do sizes+=("$more" 3); done
 clients_begin --orders "${ORDERS:-batch}"

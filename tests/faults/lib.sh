@@ -80,15 +80,16 @@ phase() {
 # With KEEP=DIR it also leaves all figures there, for benches/plot.py.
 show_phases() {
   touch "$work/pods"
-  jq -s --argjson zero "$zero" --slurpfile report "$work/report" --slurpfile pods "$work/pods" \
-    '{phases: map(.from -= $zero | .to -= $zero), samples: $report[0].samples, $pods}' "$work/phases" >"$work/run.json"
+  # A phase that is shorter than a sample gets the one that it lies in.
+  jq -s --argjson zero "$zero" --slurpfile report "$work/report" --slurpfile pods "$work/pods" '$report[0].samples as $samples
+    | map(.from -= $zero | .to -= $zero | . as {$from, $to}
+      | [$samples[] | select(.at_s >= ([$from, $to - 1] | min) and .at_s < $to)] as $own
+      | . + ($own | {per_second: (map(.per_second) | add / length), p99_ms: (map(.p99_ms) | sort[length / 2 | floor]), max_ms: (map(.max_ms) | max)}))
+    | {phases: ., $samples, $pods}' "$work/phases" >"$work/run.json"
+  rm "$work/phases"
   if [ -n "${KEEP:-}" ]; then mkdir -p "$KEEP" && cp "$work/run.json" "$KEEP"; fi
   printf '%-14s %8s %12s %8s %12s\n' phase seconds 'checkouts/s' 'p99, ms' 'longest, ms'
-  # A phase that is shorter than a sample gets the one that it lies in.
-  jq -r '.samples as $samples | .phases[] as {$name, $from, $to}
-    | [$samples[] | select(.at_s >= ([$from, $to - 1] | min) and .at_s < $to)]
-    | [$name, $to - $from, (map(.per_second) | add / length),
-       (map(.p99_ms) | sort[length / 2 | floor]), (map(.max_ms) | max)] | @tsv' "$work/run.json" |
+  jq -r '.phases[] | [.name, .to - .from, .per_second, .p99_ms, .max_ms] | @tsv' "$work/run.json" |
     awk -F '\t' '{ printf "%-14s %8.1f %12.0f %8.0f %12.0f\n", $1, $2, $3, $4, $5 }'
 }
 

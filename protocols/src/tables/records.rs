@@ -60,7 +60,7 @@ impl Slot {
     }
 }
 
-fn hash(key: &[u8]) -> u32 {
+pub fn hash(key: &[u8]) -> u32 {
     (xxh3_64(key) >> 32) as u32
 }
 

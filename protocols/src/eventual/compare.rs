@@ -29,8 +29,11 @@ const ENTITY_BYTES: usize = 512;
 const WAITS_MAX: u64 = 4;
 /// A store is large if so many of its buckets hold entities. A small one is listed faster than it is probed.
 pub const LARGE_BUCKETS: usize = BUCKETS as usize / 2;
-/// Probes of a comparison. The pause after each doubles, to 2.5 s in all: time for a lagging replica to catch up.
-const PROBES: u32 = 7;
+/// Probes of a comparison, over 2.5 s: time for a lagging replica to catch up.
+const PROBES: u32 = 32;
+/// The pause after a probe doubles only so often. Once the replica has caught up, it needs some more probes: under load each
+/// leaves a fifth of the buckets open.
+const PAUSE_DOUBLINGS_MAX: u32 = 2;
 /// Probes of an owner. Requests wait for it, so it does not pause.
 const OWNER_PROBES: u32 = 3;
 
@@ -298,7 +301,7 @@ impl Replica {
         let Some(comparison) = self.peers.get_mut(&pod).and_then(|peer| peer.comparison.as_mut()) else {
             return;
         };
-        let pause = Span(pause.0 << (PROBES - comparison.probes));
+        let pause = Span(pause.0 << (PROBES - comparison.probes).min(PAUSE_DOUBLINGS_MAX));
         comparison.probes -= 1;
         comparison.open = open;
         if comparison.probes == 0 && breaks::is("probed-not-listed") {

@@ -179,6 +179,12 @@ impl<M: Machine, T> Group<M, T> {
         look(&mut self.machine, &mut self.state)
     }
 
+    /// Whether a command that was submitted here is not applied yet.
+    #[must_use]
+    pub fn has_unapplied(&self) -> bool {
+        !self.queued.is_empty() || !self.proposed.is_empty()
+    }
+
     /// Whether `poll` has something to say.
     #[must_use]
     pub fn has_output(&self) -> bool {

@@ -71,7 +71,8 @@ impl Node {
         let (version, at) = self.planned;
         let is_up = |pod| self.out.is_up(pod);
         let has_waited = now.since(at) >= if plan.is_moving(is_up) { MOVE_ALONE } else { PLAN_AGAIN };
-        if !group.is_leading() || version == plan.version && !has_waited {
+        // The plan does not show a step that is not applied yet, and its shard would be placed twice.
+        if !group.is_leading() || group.has_unapplied() || version == plan.version && !has_waited {
             return;
         }
         // What a pod that stops is given may go with its disk.

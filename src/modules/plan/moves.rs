@@ -49,14 +49,11 @@ impl Plan {
     /// no data.
     #[must_use]
     pub fn next_move(&self, is_up: impl Fn(PodId) -> bool) -> Option<(Shard, Vec<PodId>)> {
+        if let Some(stuck) = self.stuck_move(&is_up) {
+            return Some(stuck);
+        }
         let here = &self.pods_by_module();
         let moving: BTreeMap<Shard, &Holding> = self.moving(&is_up).collect();
-        let stuck = moving.iter().find_map(|(&shard, holding)| {
-            Some((shard, self.without_gone(here, &moving, shard, holding, &is_up)?))
-        });
-        if stuck.is_some() {
-            return stuck;
-        }
         if moving.len() >= MOVES_MAX {
             return None;
         }
@@ -64,18 +61,29 @@ impl Plan {
     }
 
     /// The same, in a module that moves fewer shards than the cluster can without customers noticing. `may_take` says which
-    /// pods may be given a shard.
+    /// pods may be given a shard. None begins while another is stuck: [`Self::next_move`] is asked only after a pause.
     #[must_use]
     pub fn next_paced_move(
         &self,
         is_up: impl Fn(PodId) -> bool,
         may_take: impl Fn(PodId) -> bool,
     ) -> Option<(Shard, Vec<PodId>)> {
+        if self.stuck_move(&may_take).is_some() {
+            return None;
+        }
         let moving: BTreeMap<Shard, &Holding> = self.moving(is_up).collect();
         let moves_max = (self.pods().len() / PODS_A_MOVE).max(1);
         let mut free = self.pods_by_module();
         free.retain(|module, _| moving.keys().filter(|shard| shard.module == *module).count() < moves_max);
         free.iter().find_map(|(&module, pods)| Loads::new(self, &moving, module, pods).next(&may_take))
+    }
+
+    /// A move that may never end, and who should hold its shard instead.
+    fn stuck_move(&self, is_up: impl Fn(PodId) -> bool) -> Option<(Shard, Vec<PodId>)> {
+        let (here, moving) = (&self.pods_by_module(), &self.moving(&is_up).collect());
+        let instead =
+            |(shard, holding)| Some((shard, self.without_gone(here, moving, shard, holding, &is_up)?));
+        self.moving(&is_up).find_map(instead)
     }
 
     /// Who should hold a shard that moves instead of a pod that may not have it any more, if the move waits for that pod: it is
@@ -352,6 +360,19 @@ mod tests {
             counts.push(plan.size.replicas - before);
         }
         assert_eq!(counts, [36, 36, 48, 8, 45]);
+    }
+
+    #[test]
+    fn no_move_begins_beside_one_that_is_stuck() {
+        let mut view = State::new(Shard::CLUSTER, None, Arc::new(()));
+        let mut plan = Plan::default();
+        let payment = |no| Shard::new(Module::Payment, no);
+        plan.begin(&pods(0..7), (0..24).map(|no| (payment(no), Holding::first(pods(0..3)))).collect());
+        plan.place(&mut view, payment(0), pods([0, 1, 6]));
+        assert!(plan.next_paced_move(|_| true, |_| true).is_some());
+        plan.scale(&mut view, 6).expect("enough for three copies");
+        assert_eq!(plan.next_paced_move(|_| true, |_| true), None);
+        assert_eq!(plan.next_move(|_| true), Some((payment(0), pods(0..3))));
     }
 
     #[test]

@@ -30,10 +30,11 @@ impl Node {
         let mut due = std::mem::take(&mut self.due);
         let orders = self.payment.values().map(|payment| &payment.orders);
         due.extend(orders.filter(|orders| orders.is_due).map(OrderShard::shard));
-        let clears = self.is_time_to_clear(now);
         // What a copy brings is not in the log, and is acknowledged with this round.
         let in_background = due.is_empty() && !self.timelines.news || breaks::is("copy-in-background");
         due.extend(self.due_for_room());
+        // No round waits for the tables that are being written only to delete more.
+        let clears = (self.log.writing.is_none() || !due.is_empty()) && self.is_time_to_clear(now);
         // Receipts are derived from payment's log: what a payment checkpoint covers, the order shard has.
         let paid = due.iter().filter(|shard| shard.module == Module::Payment);
         let orders: Vec<Shard> = paid.map(|shard| Shard { module: Module::Order, no: shard.no }).collect();
@@ -120,9 +121,9 @@ impl Node {
     }
 
     /// Whether this round deletes records of shards that have left. While shards move, it does so only for a new replica that waits
-    /// for it. It never does while other tables are being written, since it would have to wait for them.
+    /// for it.
     fn is_time_to_clear(&mut self, now: Time) -> bool {
-        if self.clearing.is_empty() || now < self.clear_at || self.log.writing.is_some() {
+        if self.clearing.is_empty() || now < self.clear_at {
             return false;
         }
         let is_awaited = self.clearing.keys().any(|shard| self.is_to_hold(*shard));

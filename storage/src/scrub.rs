@@ -3,7 +3,7 @@
 //! So the time of a start does not grow with the store. Damaged data is not used meanwhile, since fjall checks each block
 //! that it reads. The scrub finds damage in blocks that nobody reads.
 //!
-//! Whoever meets damage leaves the file `suspect` in the store. A start that finds it reads everything first, and so refuses the disk.
+//! A scrub, read or commit that fails leaves the file `suspect` in the store. A start that finds it reads everything first, and so refuses the disk.
 
 use crate::preflight::TableFile;
 use crate::watchdog::{Fault, OnFault};

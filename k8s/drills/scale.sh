@@ -11,6 +11,8 @@ sleep "${SETTLED_S:-0}"
 for pods in "${sizes[@]}"; do
   began=$SECONDS
   kube scale statefulset kassa --replicas="$pods" >/dev/null
+  # Watching costs the node less than asking again and again.
+  kube wait --for=delete --timeout="${READY_WITHIN_S}s" "pod/kassa-$pods" >/dev/null || fail "kassa-$pods does not leave"
   until_true settled "$pods"
   echo "$pods pods after $((SECONDS - began)) s, from second $((began - zero)) of the load"
   sleep "${SETTLED_S:-0}"

@@ -12,9 +12,12 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// How many keys a filter has room for at least, and how many of the absent ones it lets pass when it is full.
+/// How many keys a filter has room for at least.
 const KEYS_MIN: usize = if cfg!(debug_assertions) { 1_000 } else { 1_000_000 };
-const FALSE_KEYS: f64 = 0.05;
+/// With so many, a full filter lets one in 18 absent keys pass.
+const BITS_A_KEY: usize = 6;
+/// Enough for eight million keys. With twice as many, a quarter of the absent ones are looked up.
+const BYTES_MAX: usize = 6 << 20;
 const PAGE_KEYS: usize = 1_024;
 /// After each page the thread rests so many times as long as it has worked, since a million keys take a second or two of a
 /// processor. It is in less of a hurry while an older filter answers.
@@ -62,7 +65,7 @@ impl Filter {
         }
         let known = records.approximate_len();
         let room = KEYS_MIN.max(known);
-        let next = Arc::new(AtomicBloomFilter::with_false_pos(FALSE_KEYS).expected_items(known + room));
+        let next = Arc::new(empty_filter(known + room));
         self.room.store(room, Relaxed);
         self.filters.write().unwrap_or_else(PoisonError::into_inner).next = Some(Arc::clone(&next));
         let rest_times = if self.filters().ready.is_some() { REST_TIMES_LATER } else { REST_TIMES_FIRST };
@@ -102,6 +105,10 @@ impl Filter {
     }
 }
 
+fn empty_filter(keys: usize) -> AtomicBloomFilter {
+    AtomicBloomFilter::with_num_bits((keys * BITS_A_KEY).min(8 * BYTES_MAX)).expected_items(keys)
+}
+
 /// Inserts the next keys, and gives the last of them. An iterator keeps each memtable in memory that is flushed while it
 /// lives, so none reads the whole store.
 fn insert_page(
@@ -120,5 +127,19 @@ impl Drop for Filter {
     fn drop(&mut self) {
         self.closed.store(true, Relaxed);
         self.wait();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_filter_of_a_huge_store_is_small_and_forgets_nothing() {
+        let filter = empty_filter(1_000_000_000);
+        assert_eq!(filter.num_bits(), 8 * BYTES_MAX);
+        assert!(!filter.contains_hash(7));
+        filter.insert_hash(7);
+        assert!(filter.contains_hash(7));
     }
 }

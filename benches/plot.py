@@ -41,7 +41,8 @@ for plot, title in zip(plots, titles):
         plot.axvspan(phase["from"], phase["to"], color="0.93", linewidth=0)
     if plot is not plots[0]:
         plot.legend(loc="upper left", bbox_to_anchor=(1, 1), frameon=False)
-for phase in run["phases"]:
+# The names of very short phases would cover each other.
+for phase in filter(lambda it: it["to"] - it["from"] > run["samples"][-1]["at_s"] / 100, run["phases"]):
     middle = (phase["from"] + phase["to"]) / 2
     plots[0].text(middle, 1.03, phase["name"], transform=plots[0].get_xaxis_transform(), rotation=35, fontsize=8)
 plots[-1].set_xlabel("seconds")

@@ -44,6 +44,8 @@ pub struct Steps {
     held_back: Vec<Frame>,
     /// Each pod crashes in the middle of every other checkpoint of payment: how many it has begun. `None`: it does not.
     pub crashes: Option<[u32; PODS]>,
+    /// Whether the tables of a background checkpoint stay unwritten until the next checkpoint needs them.
+    pub tables_are_slow: bool,
     /// Bytes of the largest message between pods since a test set it to 0; `None`: not measured.
     pub largest_message: Option<usize>,
     /// What leaders have had others accept since a test set it to nothing, each entry once; `None`: not noted.
@@ -84,6 +86,7 @@ impl Steps {
             stalled: Vec::new(),
             held_back: Vec::new(),
             crashes: None,
+            tables_are_slow: false,
             largest_message: None,
             accepted: None,
             seen: HashSet::new(),
@@ -160,7 +163,9 @@ impl Steps {
                 }
             }
             disk.apply(commit);
-            self.arriving[n].extend(disk.finish_tables().map(Input::Written));
+            if !self.tables_are_slow {
+                self.arriving[n].extend(disk.finish_tables().map(Input::Written));
+            }
         }
         self.replies.extend(round.replies);
         let from_it = |(to, messages)| (n, to, messages);

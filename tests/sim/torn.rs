@@ -1,15 +1,17 @@
 //! Pods that crash between the log record of a checkpoint and its tables.
 
-use crate::scenario::Replication;
+use crate::scenario::{Replication, Scenario};
 use crate::steps::{PODS, Steps};
 use kassa_contract::money::Money;
-use kassa_contract::request::{Op, UserId};
+use kassa_contract::request::{Answer, Op, Outcome, UserId};
 
 /// So many that each pod writes several checkpoints.
 const PAYMENTS: u32 = 600;
 /// What a client waits before it asks another pod, in rounds.
 const ROUNDS: u32 = 2_000;
 const TRIES: usize = 30;
+/// Edits before a crash, at most: with so many the log grows from one checkpoint to the next.
+const EDITS_MAX: u64 = 60;
 
 /// Asks one pod after the other until one answers: those that crash lose their clients.
 fn add_one(steps: &mut Steps, user: &UserId, key: u128) {
@@ -37,5 +39,35 @@ fn a_checkpoint_that_is_half_written_loses_nothing() {
     assert!(checkpoints.iter().all(|&count| count > 3), "{checkpoints:?}");
     for pod in 0..PODS {
         assert_eq!(steps.credit(pod, &user), Money::whole(PAYMENTS));
+    }
+}
+
+/// With one replica, no other pod can give back what a crash takes.
+#[test]
+fn an_edit_is_in_the_log_though_its_round_begins_a_checkpoint() {
+    let steady = Scenario::steady(Replication::Paxos, Replication::Paxos);
+    let mut steps = Steps::of(&Scenario { shards: 1, copies: 1, order_edits_max: 1_000, ..steady });
+    let (user, item) = (steps.user(0), steps.item(1, 1));
+    for edits in 1..=EDITS_MAX {
+        let order = steps.order(&user);
+        steps.tables_are_slow = true;
+        // An edit in each round, since a checkpoint follows the round that has made the log too long.
+        let mut clients = Vec::new();
+        for _ in 0..edits {
+            clients.push(steps.ask(0, Op::AddItem { order: order.clone(), item: item.clone(), units: 1 }));
+            steps.step();
+        }
+        for client in clients {
+            let outcome = steps.replies.remove(&client).unwrap_or_else(|| steps.outcome(client));
+            assert!(matches!(outcome, Outcome::Done(_)), "{outcome:?}");
+        }
+        for pod in 0..PODS {
+            steps.disks[pod].interrupt_tables(0);
+            steps.restart(pod);
+        }
+        steps.tables_are_slow = false;
+        steps.run(500);
+        let Answer::Order(view) = steps.done(0, Op::FindOrder(order)) else { panic!("no order") };
+        assert_eq!(view.items, [(item.clone(), edits)]);
     }
 }

@@ -199,16 +199,18 @@ impl<'a> Loads<'a> {
         self.spread_leaders()
     }
 
-    /// A leadership that goes on its way to the pod that has the fewest, perhaps by way of others.
+    /// A leadership that goes on its way to a pod that has the fewest, perhaps by way of others. The search begins at all
+    /// such pods, since there may be no way to some of them.
     fn spread_leaders(&self) -> Option<(Shard, Vec<PodId>)> {
-        let least = self.pods.iter().copied().min_by_key(|&pod| self.led(pod))?;
-        let mut reached = vec![least];
+        let least = self.pods.iter().map(|&pod| self.led(pod)).min()?;
+        let mut reached: Vec<PodId> =
+            self.pods.iter().copied().filter(|&pod| self.led(pod) == least).collect();
         let mut next = 0;
         while let Some(&to) = reached.get(next) {
             next += 1;
             for (shard, wanted) in self.settled().filter(|(_, wanted)| wanted.contains(&to)) {
                 let from = wanted[0];
-                if self.led(from) > self.led(least) + 1 {
+                if self.led(from) > least + 1 {
                     let others = wanted.iter().copied().filter(|pod| *pod != to);
                     return Some((shard, std::iter::once(to).chain(others).collect()));
                 }
@@ -360,6 +362,18 @@ mod tests {
             counts.push(plan.size.replicas - before);
         }
         assert_eq!(counts, [36, 36, 48, 8, 45]);
+    }
+
+    #[test]
+    fn leaders_are_spread_where_groups_of_pods_share_no_shard() {
+        let mut view = State::new(Shard::CLUSTER, None, Arc::new(()));
+        let mut plan = Plan::default();
+        // Pods 0, 1, 3 and 4 lead one shard each, and pod 5 leads three.
+        let first = [[0, 1, 2], [1, 0, 2], [2, 0, 1], [2, 0, 1], [3, 4, 5], [4, 3, 5]];
+        let holdings = first.into_iter().chain([[5, 3, 4]; 3]).map(|wanted| Holding::first(pods(wanted)));
+        plan.begin(&pods(0..6), (0..).map(|no| Shard::new(Module::Payment, no)).zip(holdings).collect());
+        assert_eq!(settle(&mut plan, &mut view, 6), 0, "no data moves");
+        assert!(is_even(&plan, Module::Payment, &pods(0..6)));
     }
 
     #[test]

@@ -91,6 +91,7 @@ impl<M: Machine, T> Group<M, T> {
             handover: if config.gathered { config.timing.election } else { usual.handover },
             // Pods repeat their reports to the cluster group until they hear that these are chosen.
             untold_max: if shard == Shard::CLUSTER { 0 } else { config.limits.untold_max },
+            paces_catch_up: config.gathered,
             ..usual
         };
         let config = paxos::Config {

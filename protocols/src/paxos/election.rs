@@ -109,6 +109,7 @@ impl Replica {
         // Whoever was given a copy here asks the next leader for what it lacks.
         for peer in &mut self.peers {
             peer.wants_from = None;
+            peer.sent_max = None;
         }
         if led_or_stood {
             self.stand_at = now + self.election_timeout(now) + self.stagger();

@@ -17,6 +17,11 @@ use bytes::Bytes;
 const PEER_IN_FLIGHT_MAX: u64 = 128;
 /// Entries that a peer does not know as chosen take this part of a history at the most: half of what a checkpoint leaves.
 const UNTOLD_PART: usize = 8;
+/// A paced member gets so many entries for each one that is chosen meanwhile, and at least so many with a heartbeat.
+const CATCH_UP_TIMES: u64 = 3;
+const CATCH_UP_MIN: u64 = 16;
+/// A heartbeat also allows this part of what it lacks, so that a large backlog ends under light load.
+const CATCH_UP_PART: u64 = 100;
 
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Leader {
@@ -30,8 +35,17 @@ pub(super) struct Leader {
     pub own: u64,
     pub clock: ShardClock,
     pub heartbeat_at: Time,
+    /// The commit index at the last heartbeat, where catching up is paced.
+    pub paced_from: u64,
     pub reads: Reads,
     pub handover: Handover,
+}
+
+impl Peer {
+    /// Whether its leader sends it old entries at a set pace.
+    pub fn is_paced(&self, committed: u64) -> bool {
+        self.sent_max.is_some() && self.sent + PEER_IN_FLIGHT_MAX < committed
+    }
 }
 
 impl Replica {
@@ -47,6 +61,7 @@ impl Replica {
             own: applied,
             clock: ShardClock::start(stamp, now),
             heartbeat_at: now + self.config.timing.heartbeat,
+            paced_from: applied,
             reads: Reads::default(),
             handover: Handover::default(),
         });
@@ -145,6 +160,9 @@ impl Replica {
                 || peer.sent < leader.last && peer.sent - peer.acked < PEER_IN_FLIGHT_MAX)
         {
             let index = peer.sent + 1;
+            if peer.is_paced(self.committed) && peer.sent_max < Some(index) {
+                return;
+            }
             // Forgotten: the peer needs a snapshot, asks for it, and then says where it is.
             let Some(entry) = self.log.get(index) else { return };
             bytes += entry.weight_bytes();
@@ -300,6 +318,7 @@ impl Replica {
             self.stand_soon(now);
             return;
         }
+        self.pace_catch_up();
         for i in 0..self.peers.len() {
             let peer = &mut self.peers[i];
             if peer.sent > peer.acked && now.since(peer.progress_at) >= timing.retry {
@@ -317,6 +336,23 @@ impl Replica {
             }
         }
         self.hand_over(now);
+    }
+
+    /// Sets how far members may catch up until the next heartbeat. There is no limit if nothing was chosen since the
+    /// last one: then nobody buys, or the shard waits for that member.
+    fn pace_catch_up(&mut self) {
+        let Role::Leader(leader) = &mut self.role else { return };
+        if !self.config.timing.paces_catch_up {
+            return;
+        }
+        let chosen = self.committed - std::mem::replace(&mut leader.paced_from, self.committed);
+        for peer in &mut self.peers {
+            let part = self.committed.saturating_sub(peer.sent) / CATCH_UP_PART;
+            let allowed = (CATCH_UP_TIMES * chosen).max(CATCH_UP_MIN).max(part);
+            // A member applies nothing before it has the `Lead`.
+            let may_wait = peer.voter && peer.acked >= leader.lead_at && chosen > 0;
+            peer.sent_max = may_wait.then_some(peer.sent + allowed);
+        }
     }
 
     /// A peer's link came up: what is on its way to it, anew.

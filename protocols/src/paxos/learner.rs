@@ -96,8 +96,10 @@ impl Replica {
         let ballot = self.promised;
         let applied = self.log.applied();
         self.peer_applied(from, index.saturating_sub(1));
+        let is_paced = self.peers.iter().any(|peer| peer.id == from && peer.is_paced(self.committed));
         match self.log.chosen_from(index, CATCH_UP_BYTES_MAX) {
-            Some(entries) if entries.is_empty() => {}
+            // A paced member gets these entries as proposals.
+            Some(entries) if entries.is_empty() || is_paced => {}
             Some(entries) => {
                 // Chosen is chosen: it rests on a majority's disks, not on this one's.
                 self.out.send_early.push((from, Message::Chosen { ballot, from: index, entries, applied }));

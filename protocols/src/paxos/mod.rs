@@ -104,6 +104,8 @@ pub struct Timing {
     /// A busy leader tells a peer what is chosen only once it is so many entries. The peer applies them in a quarter
     /// less time than one by one, since the shard is in the processor's cache then. Else the next heartbeat tells it.
     pub untold_max: u64,
+    /// Whether a member that is far behind catches up slowly, because it takes its processor time from the others.
+    pub paces_catch_up: bool,
 }
 
 impl Default for Timing {
@@ -115,6 +117,7 @@ impl Default for Timing {
             retry: Span::from_millis(200),
             handover: Span::from_millis(2_000),
             untold_max: 0,
+            paces_catch_up: false,
         }
     }
 }

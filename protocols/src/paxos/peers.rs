@@ -18,6 +18,8 @@ pub(super) struct Peer {
     pub told: u64,
     /// Sent since a proposal last told it a higher commit index.
     pub untold_bytes: usize,
+    /// While it is far behind, it is sent no entry after this one until the next heartbeat.
+    pub sent_max: Option<u64>,
     pub applied: u64,
     /// Whether it has said how far it is, since this replica leads.
     pub has_said: bool,

@@ -35,4 +35,5 @@ mod cluster;
 mod golden;
 mod majorities;
 mod oracle;
+mod paced;
 mod random;

@@ -28,7 +28,8 @@ impl Run {
         let learners = rng.random_range(0..=2);
         let handover = Span::from_millis(rng.random_range(300..3_000));
         let write_all = rng.random_bool(0.2);
-        let timing = Timing { handover, untold_max: [0, 2, 32][(seed % 3) as usize], ..Timing::default() };
+        let (untold_max, paces_catch_up) = ([0, 2, 32][(seed % 3) as usize], seed % 2 == 1);
+        let timing = Timing { handover, untold_max, paces_catch_up, ..Timing::default() };
         let mut cluster = Cluster::new(voters, learners, write_all, timing);
         for id in cluster.ids() {
             cluster.start(id);

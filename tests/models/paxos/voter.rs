@@ -27,6 +27,7 @@ const TIMING: Timing = Timing {
     retry: Span(0),
     handover: Span(u64::MAX),
     untold_max: 0,
+    paces_catch_up: false,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -16,12 +16,13 @@ impl Node {
     }
 
     /// Whether this pod would keep a shard's clients waiting if it took over from a leader that is fit. The leader sees only
-    /// that the log keeps up, and the new owner of orders answers nothing before it has fetched all of them.
+    /// that this shard's log keeps up. Other shards may be far behind, and the new owner of orders answers nothing before
+    /// it has fetched all of them.
     pub(super) fn would_hold_up(&self, shard: Shard, leader: PodId) -> bool {
         let payment = self.payment.get(&shard.no).filter(|_| shard.module == Module::Payment);
         let orders = payment.map(|payment| &payment.orders.replica);
-        orders.is_some_and(|orders| !orders.has_caught_up() || orders.fetches())
-            && self.pace.unfitness(leader) == 0
+        let lacks_orders = orders.is_some_and(|orders| !orders.has_caught_up() || orders.fetches());
+        (lacks_orders || self.applies_backlog()) && self.pace.unfitness(leader) == 0
     }
 
     /// Says of each shard who is to lead it.

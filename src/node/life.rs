@@ -7,6 +7,9 @@
 //! load balancer that left out all of them would serve nobody. Nor does a slow disk: such a pod refuses clients
 //! itself (`pace`), and nginx asks another one.
 //!
+//! While a pod applies what it has missed, its rounds take several times as long. So it refuses clients then, and takes
+//! no leadership that is offered.
+//!
 //! A pod that is to stop tells the others, who then lead its shards (`pace`). It may end once they do.
 
 use super::payment::PaymentShard;
@@ -20,7 +23,7 @@ use std::fmt;
 const LACKS_MAX: u64 = 64;
 
 /// What a replica has to get before it has caught up.
-enum Lacks {
+pub(super) enum Lacks {
     /// Nobody has told it how far the shard is.
     Word,
     Entries(u64),
@@ -77,6 +80,21 @@ impl Node {
             behind.retain(|&shard| self.lacks(shard).is_some());
             self.behind = behind;
         }
+        self.has_caught_up |= self.behind.is_empty();
+    }
+
+    /// Whether this pod still applies what others have chosen before its start. They lead, so they can serve its clients.
+    pub(super) fn applies_backlog(&self) -> bool {
+        // A new pod learns the cluster's own records, and serves meanwhile.
+        let lacks_entries =
+            |&shard: &Shard| shard != Shard::CLUSTER && matches!(self.lacks(shard), Some(Lacks::Entries(_)));
+        !self.has_caught_up && self.behind.iter().any(lacks_entries)
+    }
+
+    /// Whether other pods would answer clients much sooner.
+    #[must_use]
+    pub fn refuses_clients(&self) -> bool {
+        self.pace.lagging().contains(&self.config.me) || self.applies_backlog()
     }
 
     /// This pod has just started, or was away for longer than the logs of others reach: each replica has to show
@@ -123,7 +141,7 @@ pub(super) fn is_learning(group: &dyn Replicated) -> bool {
     !replica.is_member() && group.holding().wanted.contains(&replica.member().pod)
 }
 
-fn lacks(group: &dyn Replicated) -> Option<Lacks> {
+pub(super) fn lacks(group: &dyn Replicated) -> Option<Lacks> {
     if is_learning(group) {
         return Some(Lacks::Records);
     }

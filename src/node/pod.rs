@@ -53,6 +53,8 @@ pub struct Node {
     pub(super) timelines: DiskTimelines,
     /// Shards that have not caught up since the pod started, or last had to copy one.
     pub(super) behind: BTreeSet<Shard>,
+    /// Whether all shards have caught up once since the pod started.
+    pub(super) has_caught_up: bool,
     /// Shards to be checkpointed with this round, whatever the log says.
     pub(super) due: Vec<Shard>,
     pub(super) log: Log,
@@ -113,6 +115,7 @@ impl Node {
             lost: Lost::default(),
             timelines,
             behind: BTreeSet::new(),
+            has_caught_up: false,
             due: Vec::new(),
             log: Log::new(written(tables.as_ref())),
             newest: Logged::default(),

@@ -174,6 +174,7 @@ impl EventLoop {
                 // An error means that it is waited for no longer.
                 let _ = self.leaving.take().map(|done| done.send(()));
             }
+            self.handle.readiness().stand_aside(self.node.refuses_clients());
             self.look(now);
             self.rounds += 1;
             let took = began.elapsed();
@@ -420,7 +421,6 @@ impl EventLoop {
         self.links.expect(&self.node.peers());
         let status = self.status();
         self.news.tell(&status);
-        self.handle.readiness().stand_aside(status.aside);
         if self.news.readiness_changed(&status) {
             self.handle.readiness().publish(status.not_ready.clone());
         }

@@ -9,8 +9,10 @@ use crate::scenario::{Replication, Scenario};
 use crate::setting::talks;
 use crate::steps::Steps;
 use crate::world::World;
+use kassa_contract::request::Op;
 use kassa_protocols::ids::{Module, Shard, ShardNo};
 use kassa_protocols::tables::Disk as _;
+use kassa_protocols::time::Span;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
@@ -106,4 +108,30 @@ fn a_pod_that_returns_leads_payment_only_once_it_has_the_orders() {
     steps.loses_orders = false;
     steps.run(15_000);
     assert_eq!(steps.payment_leader(), preferred);
+}
+
+#[test]
+fn a_pod_that_returns_refuses_clients_and_leads_nothing_until_it_has_applied_its_backlog() {
+    let steady = Scenario::steady(Replication::Paxos, Replication::Quorum);
+    let history_bytes_max = 4 << 20;
+    let mut steps = Steps::of(&Scenario { shards: 1, gathered: true, history_bytes_max, ..steady });
+    steps.round = Span::from_millis(10);
+    let item = steps.item(1, 1);
+    let add = |steps: &mut Steps| steps.done(1, Op::AddStock { item: item.clone(), units: 1 });
+    steps.link(0, false);
+    for _ in 0..4_000 {
+        add(&mut steps);
+    }
+    steps.link(0, true);
+    steps.restart(0);
+    // Payment has no backlog. Its leader offers it after a quarter of a second.
+    let (began, second) = (steps.now, Span::from_millis(1_000));
+    while steps.now.since(began) < second {
+        add(&mut steps);
+    }
+    assert!(steps.nodes[0].refuses_clients());
+    assert_eq!(steps.payment_leader(), 1);
+    steps.run(2_000);
+    assert!(!steps.nodes[0].refuses_clients());
+    assert_eq!(steps.payment_leader(), 0);
 }

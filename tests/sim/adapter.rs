@@ -11,8 +11,6 @@ use kassa_protocols::time::{Span, Time};
 use kassa_protocols::timeline::Timelines;
 use std::collections::BTreeMap;
 
-/// A replica that was away for a second needs a copy.
-const HISTORY_BYTES_MAX: usize = 1_536;
 /// Of a copy a few records go in a part, and a few parts at a time.
 const COPY_PART_BYTES: usize = 512;
 const COPY_WINDOW: u32 = 3;
@@ -94,7 +92,7 @@ pub fn recover(
             journal_entries_max: 50,
             orders_asked_min: 1,
             orders_large_buckets: 4,
-            history_bytes_max: HISTORY_BYTES_MAX,
+            history_bytes_max: scenario.history_bytes_max,
             copy_part_bytes: COPY_PART_BYTES,
             copy_window: COPY_WINDOW,
             order_edits_max: scenario.order_edits_max,

@@ -15,6 +15,8 @@ const FEW_EDITS: usize = 2;
 /// Log bytes with which checkpoints and cuts happen all the time, and such with which most shards have none.
 pub const SHORT_LOG: usize = 8 << 10;
 const LONG_LOG: usize = 4 << 20;
+/// A replica that was away for a second needs a copy.
+const SHORT_HISTORY: usize = 1_536;
 /// nginx gives a pod up after that.
 pub const NGINX_TIMEOUT_US: u64 = 2_000_000;
 
@@ -80,6 +82,8 @@ pub struct Scenario {
     pub faults_end_us: u64,
     /// How long a pod's log gets before a shard is checkpointed: where it is long, few ever are.
     pub log_bytes_max: usize,
+    /// What a shard keeps of its log for replicas that lag.
+    pub history_bytes_max: usize,
     /// Bytes that a link may have queued, if they are counted: one that is owed more is reset.
     pub backlog_bytes_max: Option<usize>,
 }
@@ -144,6 +148,7 @@ impl Scenario {
             think_us: 5_000,
             faults_end_us: 12_000_000,
             log_bytes_max: SHORT_LOG,
+            history_bytes_max: SHORT_HISTORY,
             backlog_bytes_max: None,
         }
     }
@@ -201,6 +206,7 @@ impl Scenario {
             think_us: rng.random_range(0..150_000),
             faults_end_us: rng.random_range(4_000_000..10_000_000),
             log_bytes_max: SHORT_LOG,
+            history_bytes_max: SHORT_HISTORY,
             backlog_bytes_max: None,
         };
         if apart.random_ratio(1, 8) {

@@ -9,6 +9,7 @@
 use super::checkpoint::CLEAR_EVERY;
 use super::config::Setup;
 use super::group::Group;
+use super::life::{Lacks, lacks};
 use super::message::{Call, CallId, CallKind, Message, Stamp};
 use super::orders::{self, OrderShard};
 use super::outbox::store_of;
@@ -56,6 +57,7 @@ impl Node {
         let fetching = self.payment.values().filter(|payment| payment.orders.replica.fetches()).count();
         for payment in self.payment.values_mut() {
             payment.orders.replica.share(fetching);
+            payment.orders.replica.lags = matches!(lacks(&payment.group), Some(Lacks::Entries(_)));
             payment.fetch_orders_first(now);
             payment.change_members(now);
             payment.surround(now, &self.out);

@@ -4,6 +4,7 @@
 //! Under load some buckets always differ, because an edit or a receipt is on its way. Listing them costs time in
 //! proportion to the store. So a replica of a large store *probes* first: it asks only which buckets differ, and asks
 //! again for those. A bucket that was equal once since the comparison began is done. Only the rest is listed.
+//! A replica that lags neither probes nor answers probes, except those of an owner: all of its buckets would differ.
 
 use super::types::{BUCKETS, Compare, Compared, Event, Message, Record, Sets, bucket_of};
 use super::{Owner, Replica};
@@ -203,6 +204,9 @@ impl Replica {
         let wait_max = Span(self.config.timing.resend.0 * WAITS_MAX);
         let Some(peer) = self.peers.get_mut(&pod) else { return };
         match &mut peer.comparison {
+            Some(comparison) if self.lags && comparison.probes > 0 && comparison.ballot.is_none() => {
+                comparison.again_at = now + self.config.timing.collect;
+            }
             Some(comparison) if now >= comparison.again_at => {
                 comparison.wait = wait_max.min(Span(comparison.wait.0 * 2));
                 comparison.again_at = now + comparison.wait;
@@ -240,6 +244,9 @@ impl Replica {
             // Before the promise it could still acknowledge an older owner's edit, and after a newer one
             // the requester is no owner any more.
             self.out.send.push((from, Message::NotUnder { round, promised: self.promised }));
+            return;
+        }
+        if self.lags && is_probe && ballot.is_none() {
             return;
         }
         let mut entities = Vec::new();

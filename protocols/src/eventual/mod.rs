@@ -134,6 +134,8 @@ pub struct Replica {
     /// Whether all that some owner held, in this life of the replica, is here; and the newest one of whom that is true.
     caught_up: bool,
     has: Ballot,
+    /// Whether many items that each replica derives by itself are still to come here.
+    pub lags: bool,
     /// The newest edit when the members last changed, or this owner took over.
     changed_at: u64,
     /// How many entities it may ask for at a time.
@@ -204,6 +206,7 @@ impl Replica {
             owner: Owner::Other,
             caught_up: false,
             has: Ballot::ZERO,
+            lags: false,
             changed_at: 0,
             asked_max: config.asked_min,
             out: Effects::new(),

@@ -16,6 +16,10 @@ const OTHER: PodId = PodId(1);
 const NOW: Time = Time(1);
 
 fn replica(sets: &mut Union) -> Replica {
+    replica_with(LARGE_BUCKETS, sets)
+}
+
+fn replica_with(large_buckets: usize, sets: &mut Union) -> Replica {
     let (shard, timing) = (Shard::new(Module::Order, 0), Timing::default());
     let config = Config {
         shard,
@@ -24,7 +28,7 @@ fn replica(sets: &mut Union) -> Replica {
         timing,
         journal_entries_max: JOURNAL_ENTRIES_MAX,
         asked_min: ASKED_MIN,
-        large_buckets: LARGE_BUCKETS,
+        large_buckets,
         answer_bytes_max: usize::MAX,
     };
     let mut replica = Replica::new(config, Durable::default());
@@ -133,5 +137,23 @@ fn a_replica_that_waits_for_the_owner_ignores_an_overtaken_answer() {
         let compared = Compared { round, seq, owning: None, entities, more: Vec::new() };
         replica.handle(NOW, OTHER, Message::Compared(compared), &mut sets);
         assert_eq!(said(&mut replica), None);
+    }
+}
+
+/// Else both sides would list their whole stores when the probes run out.
+#[test]
+fn probes_wait_while_a_replica_lags() {
+    let mut sets = Union::default();
+    let mut replica = replica_with(0, &mut sets);
+    let mut now = NOW + Span::from_millis(60_000);
+    replica.tick(now, &mut sets);
+    let Some(Message::Compare(probe)) = said(&mut replica) else { panic!("it compares") };
+    for lags in [true, false] {
+        replica.lags = lags;
+        now = now + Span::from_millis(1_000);
+        replica.tick(now, &mut sets);
+        assert_eq!(matches!(said(&mut replica), Some(Message::Compare(_))), !lags, "it probes");
+        replica.handle(now, OTHER, Message::Compare(probe.clone()), &mut sets);
+        assert_eq!(matches!(said(&mut replica), Some(Message::Compared(_))), !lags, "it answers");
     }
 }

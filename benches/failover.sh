@@ -20,25 +20,27 @@ for _ in $(seq "${ROUNDS:-10}"); do
   eventually leads
   clients_begin --overwrite
   phase well sleep 4
-  for fault in kill slow; do
+  # A pod that has returned stays slower for a while, so the kill comes last.
+  for fault in slow kill; do
     phase "$fault: begins" harm "$fault"
     phase "$fault: lasts" sleep 8
     phase "$fault: ends" returns
     if [ "$fault" = kill ]; then phase 'kill: after' sleep 4; fi
+    phase well sleep 4
   done
-  phase well sleep 4
   clients_end >&2
   show_phases >&2
   cat "$work/run.json" >>"$work/rounds"
 done
 
-# Each phase is compared with the first and the last of its round, in which all pods are well. Student's t is as in pairs.py.
+# Each phase is compared with the two around its fault, in which all pods are well. Student's t is as in pairs.py.
 printf '%-14s %-22s %s\n' phase 'rate, of that in peace' 'p99, of that in peace (95 % intervals)'
 jq -rs 'def ratio: map(log) | length as $n | (add / $n) as $mean | ([$n - 1, 1] | max) as $free
     | ((1.96 + 2.4 / $free + 3 / $free / $free) * (map(pow(. - $mean; 2)) | add / $free / $n | sqrt)) as $error
     | [$mean, $mean - $error, $mean + $error] | map(exp);
-  map(.phases) as $rounds | range(1; 8) as $at
-  | def of_peace(figure): $rounds | map((.[$at] | figure) * 2 / ((first | figure) + (last | figure))) | ratio;
+  map(.phases) as $rounds | (1, 2, 3, 5, 6, 7, 8) as $at
+  | def peace(figure): ((.[4] | figure) + (if $at < 4 then first else last end | figure)) / 2;
+  def of_peace(figure): $rounds | map((.[$at] | figure) / peace(figure)) | ratio;
   [$rounds[0][$at].name] + of_peace(.per_second) + of_peace(.p99_ms) | @tsv' "$work/rounds" |
   awk -F '\t' '{ printf "%-14s %.2f (%.2f to %.2f)    %.2f (%.2f to %.2f)\n", $1, $2, $3, $4, $5, $6, $7 }'
 

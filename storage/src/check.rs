@@ -26,7 +26,7 @@ pub fn check_and_read(dir: &Path, shard: u16, keys: &[&[u8]]) -> Result<Report, 
         Some(marker) => marker,
         None => return Err(store::unmarked(dir)?),
     };
-    let inventory = preflight::inspect(dir, marker, false, u64::MAX)?;
+    let inventory = preflight::inspect(dir, marker, false, u64::MAX, None)?;
     let copy = Copy::of(dir, &inventory)?;
     let mut report = Report {
         journals: inventory.journals.len() as u64,

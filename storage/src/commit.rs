@@ -39,6 +39,7 @@ impl Store {
         state.failed = false;
         if sync {
             self.watched.synced.store(state.commit, Ordering::Release);
+            self.watched.watch(|| self.keys.save(self.watched.dir(), &self.records, state.commit));
         }
         Ok(())
     }

@@ -3,6 +3,7 @@
 use crate::error::{Damage, OpenError, ReadError};
 use crate::failpoint;
 use crate::filter::Filter;
+use crate::filter::saved::{self, Saved};
 use crate::marker::{self, Marker};
 use crate::preflight::{self, Inventory};
 use crate::record::{HEADER_KEY, Header, RECORDS, RECORDS_ID, SHARD_BYTES, full_key};
@@ -123,15 +124,22 @@ impl Store {
             fs::create_dir_all(dir).map_err(OpenError::io(dir))?;
         }
         let lock = lock(dir)?;
-        let table_bytes_max = if scrub::is_suspect(dir) { u64::MAX } else { options.checked_at_start_bytes };
+        let (table_bytes_max, mut filter) = if scrub::is_suspect(dir) {
+            (u64::MAX, None)
+        } else {
+            (options.checked_at_start_bytes, Saved::read(dir))
+        };
         let (marker, inventory) = match Marker::read(dir)? {
-            Some(marker) => (marker, preflight::inspect(dir, marker, true, table_bytes_max)?),
+            Some(marker) => {
+                (marker, preflight::inspect(dir, marker, true, table_bytes_max, filter.as_mut())?)
+            }
             None => {
                 clear_unfinished(dir, options.must_exist)?;
                 Default::default()
             }
         };
-        Ok(Inspected { dir: dir.to_owned(), options, lock, marker, inventory })
+        let filter = filter.filter(|filter| filter.is_continued_by(&inventory));
+        Ok(Inspected { dir: dir.to_owned(), options, lock, marker, inventory, filter })
     }
 }
 
@@ -142,12 +150,13 @@ pub struct Inspected {
     lock: File,
     marker: Marker,
     inventory: Inventory,
+    filter: Option<Saved>,
 }
 
 impl Inspected {
     /// Opens the store, or makes it.
     pub fn open(self) -> Result<Store, OpenError> {
-        let Self { dir, options, lock, marker, inventory } = self;
+        let Self { dir, options, lock, marker, inventory, filter } = self;
         let dir = dir.as_path();
         let database = |source| OpenError::Database { dir: dir.to_owned(), source };
         preflight::shorten_journal(dir, &inventory)?;
@@ -157,7 +166,12 @@ impl Inspected {
         }
         let read = |source| OpenError::Read { dir: dir.to_owned(), source };
         let header = read_newest(&records, marker, &inventory).map_err(read)?;
-        let keys = Filter::default();
+        if filter.is_none() {
+            // Writing the marker below makes this durable.
+            saved::remove(dir).map_err(OpenError::io(dir))?;
+        }
+        let keys = Filter::new(filter);
+        keys.save(dir, &records, header.commit);
         keys.renew(&records).map_err(OpenError::io(dir))?;
 
         let journal = marker::newest_journal(dir).map_err(OpenError::io(dir))?.unwrap_or(0);
@@ -214,6 +228,7 @@ impl Store {
         let count = if value.is_some() { &self.lookups.found } else { &self.lookups.not_found };
         count.fetch_add(1, Ordering::Relaxed);
         if value.is_some() && !may_be_there {
+            self.suspect();
             return Err(ReadError::Forgotten);
         }
         Ok(value.map(|value| Bytes::copy_from_slice(&value)))

@@ -20,6 +20,7 @@
 
 use super::file::Window;
 use crate::error::{Damage, OpenError};
+use crate::filter::saved::Saved;
 use crate::record::{HEADER_BYTES, HEADER_KEY, Header, RECORDS_ID};
 use std::io;
 use xxhash_rust::xxh3::Xxh3;
@@ -55,8 +56,8 @@ struct Unreadable {
 }
 
 /// What the journals read so far hold.
-#[derive(Debug, Default)]
-pub struct Chain {
+#[derive(Default)]
+pub struct Chain<'a> {
     /// The first batch of all.
     pub first: Option<Header>,
     pub last: Option<Batch>,
@@ -64,6 +65,8 @@ pub struct Chain {
     pub flushed_seqno: u64,
     /// Where the newest of these begins in its journal.
     pub flushed_at: u64,
+    /// It gets all keys, also those of a torn batch: a key too many costs only a lookup.
+    pub filter: Option<&'a mut Saved>,
 }
 
 /// The end of the newest journal, where a crash tore it.
@@ -78,13 +81,13 @@ pub fn read_journal(
     window: &mut Window,
     newest: bool,
     synced: u64,
-    chain: &mut Chain,
+    chain: &mut Chain<'_>,
 ) -> Result<(u64, Option<TornTail>), OpenError> {
     let path = window.path.clone();
     let failed = |error| OpenError::io(&path)(error);
     let mut at = 0;
     loop {
-        match read_batch(window, at).map_err(failed)? {
+        match read_batch(window, at, chain.filter.as_deref_mut()).map_err(failed)? {
             Ok(batch) => {
                 chain.append(batch).map_err(|what| Damage::new(&path, at, what))?;
                 if batch.seqno <= chain.flushed_seqno {
@@ -123,7 +126,7 @@ pub fn read_journal(
     }
 }
 
-impl Chain {
+impl Chain<'_> {
     fn append(&mut self, batch: Batch) -> Result<(), String> {
         let Header { commit, seqno_floor, previous_seqno, .. } = batch.header;
         if batch.seqno < seqno_floor || batch.seqno - seqno_floor > SEQNO_SLACK {
@@ -153,7 +156,7 @@ struct Behind {
 }
 
 /// Searches for whole batches from behind `from`, where one that follows `chain` is unreadable, to `end`.
-fn batches_behind(window: &mut Window, from: u64, end: u64, chain: &Chain) -> io::Result<Option<Behind>> {
+fn batches_behind(window: &mut Window, from: u64, end: u64, chain: &Chain<'_>) -> io::Result<Option<Behind>> {
     let mut found: Option<Behind> = None;
     let mut at = from + 1;
     while at < end {
@@ -162,7 +165,7 @@ fn batches_behind(window: &mut Window, from: u64, end: u64, chain: &Chain) -> io
             bytes.first() == Some(&START) && bytes.get(START_BYTES) == Some(&ITEM)
         };
         if looks_so
-            && let Ok(batch) = read_batch(window, at)?
+            && let Ok(batch) = read_batch(window, at, None)?
             && chain.last.is_none_or(|last| batch.header.commit > last.header.commit)
         {
             let Header { commit, synced, .. } = batch.header;
@@ -197,7 +200,11 @@ fn written_in_full(window: &mut Window, from: u64, end: u64, unreadable: &Unread
 }
 
 /// The batch at `start`, if there is a whole one.
-fn read_batch(window: &mut Window, start: u64) -> io::Result<Result<Batch, Unreadable>> {
+fn read_batch(
+    window: &mut Window,
+    start: u64,
+    mut filter: Option<&mut Saved>,
+) -> io::Result<Result<Batch, Unreadable>> {
     let no = |at, what| Ok(Err(Unreadable { at, what, lacks_magic: false }));
     let bytes = window.bytes(start, START_BYTES)?;
     let (Some(&tag), Some(count), Some(seqno)) = (bytes.first(), u32_at(bytes, 1), u64_at(bytes, 5)) else {
@@ -229,6 +236,9 @@ fn read_batch(window: &mut Window, start: u64) -> io::Result<Result<Batch, Unrea
             if header.is_none() {
                 return no(at, "a batch begins without a header");
             }
+        }
+        if let Some(filter) = filter.as_deref_mut().filter(|_| item.is_value) {
+            filter.insert(window.bytes(key_at, usize::from(item.key_bytes))?);
         }
         window.each(key_at, end, |piece| hasher.update(piece))?;
         at = end;

@@ -24,6 +24,7 @@ pub use tree::TableFile;
 
 use crate::error::{Damage, OpenError};
 use crate::failpoint;
+use crate::filter::saved::Saved;
 use crate::marker::{Marker, journal_number};
 use crate::record::{META_ID, RECORDS_ID};
 use file::Window;
@@ -35,7 +36,8 @@ use tree::{Tree, check_folders, check_tree, read_small};
 /// What the files hold.
 #[derive(Debug, Default)]
 pub struct Inventory {
-    /// The number of the newest batch; `None` if no journal holds one.
+    /// The numbers of the oldest and the newest batch in the journals; `None` if these hold none.
+    pub first_commit: Option<u64>,
     pub commit: Option<u64>,
     /// The sequence number of the newest batch; 0 for none.
     pub seqno: u64,
@@ -62,12 +64,13 @@ pub struct Files {
 const VERSION: &[u8] = b"FJL\x03";
 
 /// Reads the files of the store in `dir`, of its tables about `table_bytes_max`. With `repair`, syncs the journals first and
-/// cuts a torn tail.
+/// cuts a torn tail. The keys in the journals go into `filter`.
 pub fn inspect(
     dir: &Path,
     marker: Marker,
     repair: bool,
     table_bytes_max: u64,
+    filter: Option<&mut Saved>,
 ) -> Result<Inventory, OpenError> {
     let version_path = dir.join("version");
     if read_small(&version_path, VERSION.len() as u64)? != VERSION {
@@ -82,7 +85,7 @@ pub fn inspect(
     let paths = journals_of(dir, marker)?;
     let count = paths.len();
     let mut journals = Vec::with_capacity(count);
-    let mut chain = Chain { flushed_seqno: records.seqno_max, ..Chain::default() };
+    let mut chain = Chain { flushed_seqno: records.seqno_max, filter, ..Chain::default() };
     let mut torn = None;
     for (index, path) in paths.into_iter().enumerate() {
         let newest = index + 1 == count;
@@ -105,6 +108,7 @@ pub fn inspect(
     }
     check_tables_reach(dir, &chain, &records)?;
     Ok(Inventory {
+        first_commit: chain.first.map(|first| first.commit),
         commit: chain.last.map(|last| last.header.commit),
         seqno: chain.last.map_or(records.seqno_max, |last| last.seqno),
         journals,
@@ -150,7 +154,7 @@ fn journals_of(dir: &Path, marker: Marker) -> Result<Vec<PathBuf>, OpenError> {
 }
 
 /// Whether journals and table files fit together without a gap.
-fn check_tables_reach(dir: &Path, chain: &Chain, records: &Tree) -> Result<(), OpenError> {
+fn check_tables_reach(dir: &Path, chain: &Chain<'_>, records: &Tree) -> Result<(), OpenError> {
     let missing =
         |what: String| Err(Damage::new(dir, 0, format!("acknowledged data is missing: {what}")).into());
     let (Some(first), Some(last)) = (chain.first, chain.last) else {

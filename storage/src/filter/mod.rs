@@ -1,11 +1,16 @@
 //! A Bloom filter of a store's keys. Most lookups are for keys that are not there.
 //!
-//! A thread makes the filter from the keys in the store: after a start, and again when it is full. Keys that are written
-//! meanwhile go into the old filter and the new one. Until the first one is ready, any key may be there.
+//! A thread makes the filter from the keys in the store: when a start finds none on the disk, and again when it is full. Keys that
+//! are written meanwhile go into the old filter and the new one. Until the first one is ready, any key may be there.
 
+pub mod saved;
+
+use crate::marker::newest_journal;
 use fastbloom::AtomicBloomFilter;
 use fjall::{Keyspace, UserKey};
+use saved::Saved;
 use std::ops::Bound;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::thread::JoinHandle;
@@ -14,6 +19,8 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// How many keys a filter has room for at least.
 const KEYS_MIN: usize = if cfg!(debug_assertions) { 1_000 } else { 1_000_000 };
+/// A filter of fewer keys is made so quickly that it is not saved.
+const KEYS_SAVED_MIN: usize = if cfg!(debug_assertions) { 500 } else { 50_000 };
 /// With so many, a full filter lets one in 18 absent keys pass.
 const BITS_A_KEY: usize = 6;
 /// Enough for eight million keys. With twice as many, a quarter of the absent ones are looked up.
@@ -38,9 +45,44 @@ pub struct Filter {
 struct Filters {
     ready: Option<Arc<AtomicBloomFilter>>,
     next: Option<Arc<AtomicBloomFilter>>,
+    /// The newest journal at the time when `ready` was saved.
+    saved_with: Mutex<Option<u64>>,
 }
 
 impl Filter {
+    pub fn new(saved: Option<Saved>) -> Self {
+        let filter = Self::default();
+        if let Some(saved) = saved {
+            filter.room.store(saved.room, Relaxed);
+            filter.filters.write().unwrap_or_else(PoisonError::into_inner).ready =
+                Some(Arc::new(saved.filter));
+        }
+        filter
+    }
+
+    /// Saves the filter, unless the newest journal continues the one on the disk. Batch `commit` is the last one, and is synced.
+    /// A failure costs only time at the next start.
+    pub fn save(&self, dir: &Path, records: &Keyspace, commit: u64) {
+        let filters = self.filters();
+        let Some(ready) = filters.ready.as_ref().filter(|_| records.approximate_len() >= KEYS_SAVED_MIN)
+        else {
+            return;
+        };
+        let journal = newest_journal(dir).ok().flatten();
+        let mut saved_with = filters.saved_with.lock().unwrap_or_else(PoisonError::into_inner);
+        if std::mem::replace(&mut *saved_with, journal) == journal {
+            return;
+        }
+        // While the next filter is being made, the room is that one's.
+        let (ready, room) =
+            (Arc::clone(ready), if filters.next.is_some() { 0 } else { self.room.load(Relaxed) });
+        drop(saved_with);
+        drop(filters);
+        if let Err(error) = saved::write(dir, &ready, commit, room) {
+            tracing::warn!("the filter of keys in {} was not saved: {error}", dir.display());
+        }
+    }
+
     fn filters(&self) -> RwLockReadGuard<'_, Filters> {
         self.filters.read().unwrap_or_else(PoisonError::into_inner)
     }
@@ -84,7 +126,7 @@ impl Filter {
                 std::thread::sleep((began.elapsed() * rest_times).min(REST_MAX));
             }
             *filters.write().unwrap_or_else(PoisonError::into_inner) =
-                Filters { ready: Some(next), next: None };
+                Filters { ready: Some(next), ..Filters::default() };
         })?;
         self.wait();
         *self.thread.lock().unwrap_or_else(PoisonError::into_inner) = Some(thread);

@@ -1,0 +1,197 @@
+//! The filter on the disk, so that a large store has one as soon as it is open.
+//!
+//! The file knows all keys up to one batch that was synced. The journals have the later ones. So it is written again
+//! whenever a journal begins or loses its beginning. It is never synced: if it is damaged or too old, a new filter is made.
+
+use crate::preflight::Inventory;
+use fastbloom::AtomicBloomFilter;
+use std::fs::{self, File};
+use std::io::{self, BufWriter, Write};
+use std::path::Path;
+use xxhash_rust::xxh3::{Xxh3, xxh3_64};
+
+/// Little-endian words of 64 bits: the batch, the room, the number of hashes, the filter's bits, and a checksum.
+pub const FILE: &str = "filter";
+const TEMPORARY: &str = "filter.new";
+
+pub struct Saved {
+    /// The filter knows the keys of all batches up to this one.
+    commit: u64,
+    pub(super) room: usize,
+    pub(super) filter: AtomicBloomFilter,
+}
+
+impl Saved {
+    /// The filter of the store in `dir`, if there is a whole one.
+    pub fn read(dir: &Path) -> Option<Self> {
+        let bytes = fs::read(dir.join(FILE)).ok()?;
+        let (body, expected) = bytes.split_last_chunk()?;
+        let mut checksum = checksum();
+        checksum.update(body);
+        if checksum.digest() != u64::from_le_bytes(*expected) {
+            return None;
+        }
+        let mut words = body.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word));
+        let (commit, room, hashes) = (words.next()?, words.next()?, words.next()?);
+        let filter = AtomicBloomFilter::from_vec(words.collect()).hashes(hashes.try_into().ok()?);
+        Some(Self { commit, room: room.try_into().ok()?, filter })
+    }
+
+    /// Adds a key that a journal has.
+    pub fn insert(&mut self, key: &[u8]) {
+        let is_new = !self.filter.insert_hash(xxh3_64(key));
+        self.room = self.room.saturating_sub(is_new.into());
+    }
+
+    /// Whether the journals have all batches that came after this filter. A filter that is ahead of them is another store's.
+    pub fn is_continued_by(&self, journals: &Inventory) -> bool {
+        let (Some(first), Some(last)) = (journals.first_commit, journals.commit) else { return false };
+        (first - 1..=last).contains(&self.commit)
+    }
+}
+
+/// Replaces the file in `dir` by a filter that knows all batches up to `commit`.
+pub(super) fn write(dir: &Path, filter: &AtomicBloomFilter, commit: u64, room: usize) -> io::Result<()> {
+    let mut file = BufWriter::with_capacity(256 << 10, File::create(dir.join(TEMPORARY))?);
+    let mut checksum = checksum();
+    for word in [commit, room as u64, filter.num_hashes().into()].into_iter().chain(filter.iter()) {
+        checksum.update(&word.to_le_bytes());
+        file.write_all(&word.to_le_bytes())?;
+    }
+    file.write_all(&checksum.digest().to_le_bytes())?;
+    file.flush()?;
+    fs::rename(dir.join(TEMPORARY), dir.join(FILE))
+}
+
+/// Deletes a filter that does not fit, before new batches get the numbers that it names.
+pub fn remove(dir: &Path) -> io::Result<()> {
+    fs::remove_file(dir.join(FILE)).or_else(|error| match error.kind() {
+        io::ErrorKind::NotFound => Ok(()),
+        _ => Err(error),
+    })
+}
+
+/// The checksum begins with a sample filter. So a file does not pass if another version of `fastbloom` sets other bits.
+fn checksum() -> Xxh3 {
+    let sample = AtomicBloomFilter::with_num_bits(960).hashes(4);
+    for key in 0..8 {
+        sample.insert_hash(xxh3_64(&[key]));
+    }
+    let mut checksum = Xxh3::new();
+    sample.iter().for_each(|word| checksum.update(&word.to_le_bytes()));
+    checksum
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::marker::newest_journal;
+    use crate::{Options, Store};
+    use std::ops::Range;
+    use std::sync::atomic::Ordering::Relaxed;
+
+    /// Enough for a filter to be saved.
+    const FIRST: Range<u32> = 0..60_000;
+    const LATER: Range<u32> = 60_000..60_200;
+    /// Only a filter that was saved still knows these.
+    const DELETED: Range<u32> = 0..200;
+
+    fn write(store: &Store, keys: Range<u32>, value: Option<&[u8]>) {
+        let keys: Vec<[u8; 4]> = keys.map(u32::to_be_bytes).collect();
+        store.commit(keys.iter().map(|key| (1, &key[..], value)), true).unwrap();
+    }
+
+    /// A store whose saved filter lacks the `LATER` keys.
+    fn store_in(dir: &Path) -> Store {
+        let store = Store::open(dir, Options { memtable_bytes: 1 << 20, ..Options::default() }).unwrap();
+        store.keys.wait();
+        write(&store, FIRST, Some(b"value"));
+        store.keys.wait();
+        write(&store, DELETED, None);
+        let saved = fs::read(dir.join(FILE)).unwrap();
+        write(&store, LATER, Some(b"value"));
+        assert!(saved == fs::read(dir.join(FILE)).unwrap(), "the journal continues it");
+        store
+    }
+
+    /// Writes over one record until `done`.
+    fn churn(store: &Store, done: impl Fn(u32) -> bool) {
+        for mebibytes in (0..).take_while(|mebibytes| !done(*mebibytes)) {
+            assert!(mebibytes < 1_000);
+            write(store, 200..201, Some(&vec![7; 1 << 20]));
+        }
+    }
+
+    /// Opens the store, which must know all its keys.
+    fn starts_with_saved_filter(dir: &Path) -> bool {
+        let store = Store::open(dir, Options::default()).unwrap();
+        store.keys.wait();
+        let has = |key: u32| store.get(1, &key.to_be_bytes()).unwrap().is_some();
+        assert!((DELETED.end..LATER.end).all(has));
+        assert!(!DELETED.into_iter().any(has));
+        store.lookups.not_found.load(Relaxed) == DELETED.len() as u64
+    }
+
+    #[test]
+    fn a_start_adds_the_keys_of_the_journal_to_the_saved_filter() {
+        let dir = tempfile::tempdir().unwrap();
+        drop(store_in(dir.path()));
+        assert!(starts_with_saved_filter(dir.path()));
+    }
+
+    #[test]
+    fn the_filter_is_saved_again_when_a_journal_is_shortened_and_an_older_one_is_not_used() {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        churn(&store_in(dir), |mebibytes| mebibytes == 20);
+        let older = fs::read(dir.join(FILE)).unwrap();
+        assert!(starts_with_saved_filter(dir));
+        assert!(starts_with_saved_filter(dir));
+        fs::write(dir.join(FILE), older).unwrap();
+        assert!(!starts_with_saved_filter(dir));
+    }
+
+    #[test]
+    fn the_filter_is_saved_again_when_a_journal_begins() {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        let store = store_in(dir);
+        churn(&store, |_| !dir.join("0.jnl").exists());
+        write(&store, LATER, Some(b"again"));
+        drop(store);
+        assert_eq!(newest_journal(dir).unwrap(), Some(1));
+        assert!(starts_with_saved_filter(dir));
+    }
+
+    #[test]
+    fn a_damaged_filter_is_not_used() {
+        let dir = tempfile::tempdir().unwrap();
+        drop(store_in(dir.path()));
+        let mut bytes = fs::read(dir.path().join(FILE)).unwrap();
+        bytes[512..1_024].fill(0);
+        fs::write(dir.path().join(FILE), bytes).unwrap();
+        assert!(!starts_with_saved_filter(dir.path()));
+    }
+
+    #[test]
+    fn a_filter_that_is_ahead_of_its_store_is_deleted() {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        write(&Store::open(dir, Options::default()).unwrap(), DELETED, Some(b"value"));
+        super::write(dir, &AtomicBloomFilter::with_num_bits(64).hashes(1), 2, 1_000).unwrap();
+        drop(Store::open(dir, Options::default()).unwrap());
+        assert!(!dir.join(FILE).exists());
+    }
+
+    #[test]
+    fn a_filter_that_has_forgotten_a_key_is_not_used_again() {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        drop(store_in(dir));
+        let store = Store::open(dir, Options::default()).unwrap();
+        store.keys.forget();
+        assert!(FIRST.into_iter().any(|key| store.get(1, &key.to_be_bytes()).is_err()));
+        drop(store);
+        assert!(!starts_with_saved_filter(dir));
+    }
+}

@@ -3,7 +3,8 @@
 use crate::error::CommitError;
 use crate::record::{HEADER_KEY, Header, SHARD_BYTES, full_key};
 use crate::store::{State, Store};
-use fjall::{OwnedWriteBatch, PersistMode};
+use fjall::{AbstractTree, OwnedWriteBatch, PersistMode};
+use std::ops::Range;
 use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
 use xxhash_rust::xxh3::xxh3_64;
@@ -42,6 +43,19 @@ impl Store {
             self.watched.watch(|| self.keys.save(self.watched.dir(), &self.records, state.commit));
         }
         Ok(())
+    }
+
+    /// Drops the table files that hold nothing but records of `shards`. Some records stay, and **older values of theirs may
+    /// show again**, also deleted ones. So the caller deletes all that it finds there, before it uses these shards again.
+    /// On an error it aborts the process at once.
+    pub fn drop_files(&self, shards: Range<u16>) -> Result<(), CommitError> {
+        let _no_commit = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        // The file with the newest header stays, so the preflight still finds that the tables reach the journals.
+        let dropped = self.records.tree.drop_range(full_key(shards.start, &[])..full_key(shards.end, &[]));
+        dropped.map_err(|source| CommitError::Database {
+            dir: self.watched.dir().to_owned(),
+            source: source.into(),
+        })
     }
 
     fn write<'a>(

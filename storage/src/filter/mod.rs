@@ -17,8 +17,10 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// How many keys a filter has room for at least.
-const KEYS_MIN: usize = if cfg!(debug_assertions) { 1_000 } else { 1_000_000 };
+/// A store with fewer keys has a small filter, with room for so many more.
+const KEYS_FEW: usize = if cfg!(debug_assertions) { 1_000 } else { 250_000 };
+/// Any other store has room for so many at once. Each step between the two would read all keys again.
+const KEYS_MANY: usize = 32 * KEYS_FEW;
 /// A filter of fewer keys is made so quickly that it is not saved.
 const KEYS_SAVED_MIN: usize = if cfg!(debug_assertions) { 500 } else { 50_000 };
 /// With so many, a full filter lets one in 18 absent keys pass.
@@ -29,7 +31,7 @@ const PAGE_KEYS: usize = 1_024;
 /// After each page the thread rests so many times as long as it has worked, since a million keys take a second or two of a
 /// processor. It is in less of a hurry while an older filter answers.
 const REST_TIMES_FIRST: u32 = 12;
-const REST_TIMES_LATER: u32 = 24;
+const REST_TIMES_LATER: u32 = 48;
 const REST_MAX: Duration = Duration::from_millis(100);
 
 #[derive(Default)]
@@ -106,7 +108,7 @@ impl Filter {
             return Ok(());
         }
         let known = records.approximate_len();
-        let room = KEYS_MIN.max(known);
+        let room = if known < KEYS_FEW { KEYS_FEW } else { KEYS_MANY.max(2 * known) - known };
         let next = Arc::new(empty_filter(known + room));
         self.room.store(room, Relaxed);
         self.filters.write().unwrap_or_else(PoisonError::into_inner).next = Some(Arc::clone(&next));

@@ -45,6 +45,8 @@ const OTHERS_MIN: usize = 2;
 /// For so long must a pod have been slow before it lags: longer than a stall of its disk, or than a busy machine
 /// lets one process wait.
 const LAGS_AFTER: Span = Span::from_millis(500);
+/// The same while shards move. A pod that takes in a shard is slow for a second or two, and then it is the next pod's turn.
+const LAGS_AFTER_IN_MOVES: Span = Span::from_millis(3_000);
 /// For so long must it have kept up before it no longer does: leaders move only now and then.
 const WELL_AFTER: Span = Span::from_millis(2_000);
 
@@ -255,18 +257,20 @@ impl Pace {
     fn judge(&mut self, now: Time, mine: Vec<(PodId, Span)>) -> bool {
         let waits = self.waits(now, mine);
         let busiest = waits.keys().copied().min_by_key(|&pod| self.unfitness(pod)).filter(|_| self.gathered);
+        let moves = now < self.uneven_until;
+        let lags_after = if moves { LAGS_AFTER_IN_MOVES } else { LAGS_AFTER };
         let mut changed = false;
         for pod in self.peers.keys().copied().chain([self.me]).collect::<Vec<_>>() {
             let others = waits.iter().filter(|(other, _)| **other != pod).map(|(_, wait)| *wait);
             let others = if others.clone().count() < OTHERS_MIN { None } else { median(others) };
-            let is_uneven = now < self.uneven_until || busiest == Some(pod);
+            let is_uneven = moves || busiest == Some(pod);
             let lags_times = if is_uneven { UNEVEN_TIMES * LAGS_TIMES } else { LAGS_TIMES };
             let lags = self.lagging.contains(&pod);
             let (contrary, after) = match (waits.get(&pod), others) {
                 (Some(wait), Some(others)) if lags => {
                     (wait.0 < (WELL_TIMES * others.0).max(WAIT_MIN.0), WELL_AFTER)
                 }
-                (Some(wait), Some(others)) => (wait.0 > (lags_times * others.0).max(WAIT_MIN.0), LAGS_AFTER),
+                (Some(wait), Some(others)) => (wait.0 > (lags_times * others.0).max(WAIT_MIN.0), lags_after),
                 // Nothing to compare it by: it may be all that there is.
                 (None, _) | (_, None) => (lags, Span(0)),
             };
@@ -371,6 +375,21 @@ mod tests {
             beats(&mut pace, 3, &mut now, Span::from_millis(1_000), |_, _| Some(FAST));
             assert_eq!(lagging(&pace), [0; 0]);
         }
+    }
+
+    #[test]
+    fn while_shards_move_a_pod_lags_only_if_it_is_slow_for_longer_than_one_move() {
+        let (mut pace, mut now) = of(3);
+        let mut after_a_move = |slow: u8| {
+            pace.follow(now, &[PodId(1), PodId(2)], true);
+            let wait = move |o: u8, x: u8| Some(if o == slow || x == slow { SLOW } else { FAST });
+            beats(&mut pace, 3, &mut now, Span::from_millis(2_000), wait);
+            lagging(&pace)
+        };
+        for receiver in 0..3 {
+            assert_eq!(after_a_move(receiver), [0; 0]);
+        }
+        assert_eq!(after_a_move(2), [2]);
     }
 
     #[test]

@@ -11,6 +11,9 @@
 //! [`moves`] chooses the next move.
 
 mod moves;
+mod schedule;
+
+pub use schedule::Schedule;
 
 use super::machine::{decode, encode};
 use bytes::{BufMut, Bytes, BytesMut};

@@ -148,6 +148,8 @@ pub struct Limits {
     pub copy_part_bytes: usize,
     /// Parts of a copy sent and not acknowledged.
     pub copy_window: u32,
+    /// A change of size moves one shard of a module at a time, as long as it will end within this time.
+    pub resize_aim: Span,
 }
 
 impl Limits {
@@ -200,6 +202,8 @@ impl Default for Limits {
             // more than 20 ms on a link of 1 Gbit/s; enough to keep one busy over a round trip.
             copy_part_bytes: 256 << 10,
             copy_window: 8,
+            // With the time in which pods start or stop, that is a minute.
+            resize_aim: Span::from_millis(45_000),
         }
     }
 }

@@ -79,7 +79,8 @@ impl Node {
         }
         // What a pod that stops is given may go with its disk.
         let stays = |pod| is_up(pod) && !self.pace.stops(pod);
-        let next = if has_waited { plan.next_move(stays) } else { plan.next_paced_move(is_up, stays) };
+        let late = self.schedule.late(now, self.config.limits.resize_aim);
+        let next = if has_waited { plan.next_move(stays) } else { plan.next_paced_move(is_up, stays, &late) };
         self.planned = (plan.version, if has_waited || next.is_some() { now } else { at });
         if let Some((shard, wanted)) = next {
             self.submit_unasked(Command::Place { shard, wanted });
@@ -196,6 +197,7 @@ impl Node {
             return;
         }
         self.followed = plan.version;
+        self.schedule.follow(now, plan);
         let holdings: Vec<(Shard, Holding)> =
             plan.shards().iter().map(|(&shard, it)| (shard, it.clone())).collect();
         for (shard, holding) in holdings {

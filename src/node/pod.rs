@@ -20,6 +20,7 @@ use super::trail::{Stage, Trail};
 use super::{Input, Round};
 use crate::modules::cluster::Cluster;
 use crate::modules::machine::Machine;
+use crate::modules::plan::Schedule;
 use bytes::Bytes;
 use kassa_contract::request::{NotScaled, Op, Outcome, Refusal, Request};
 use kassa_protocols::ids::{Module, PodId, Shard, ShardNo};
@@ -66,6 +67,7 @@ pub struct Node {
     pub(super) members_at: Time,
     /// The version of the plan that the last step of this pod was made for, and when.
     pub(super) planned: (u64, Time),
+    pub(super) schedule: Schedule,
     /// The version of the plan for which this pod last said what has come or gone, and when.
     pub(super) reported: (u64, Time),
     /// The version of the plan that this pod's shards are of.
@@ -123,6 +125,7 @@ impl Node {
             look_over_at: now,
             members_at: now,
             planned: (0, now),
+            schedule: Schedule::default(),
             reported: (0, now),
             followed: 0,
             clearing: BTreeMap::new(),

@@ -95,6 +95,8 @@ pub fn recover(
             history_bytes_max: scenario.history_bytes_max,
             copy_part_bytes: COPY_PART_BYTES,
             copy_window: COPY_WINDOW,
+            // Changes of size are late soon, so most moves run side by side.
+            resize_aim: Span::from_millis(500),
             order_edits_max: scenario.order_edits_max,
             ..Limits::default()
         },

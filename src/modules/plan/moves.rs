@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 /// Shards that move at a time, where some wait for a pod that is away.
 const MOVES_MAX: usize = 4;
-/// A module moves one shard at a time for each so many pods: the share of pods that are busy with a move stays the same.
+/// A module that is late moves one shard at a time for each so many pods.
 const PODS_A_MOVE: usize = 3;
 
 impl Plan {
@@ -42,6 +42,18 @@ impl Plan {
         u16::try_from(left).unwrap_or(u16::MAX)
     }
 
+    /// For each module that is to move replicas: about how many. Moves under way count as done.
+    pub(super) fn surplus(&self) -> BTreeMap<Module, usize> {
+        let none = BTreeMap::new();
+        let surplus = |(module, pods): (Module, Vec<PodId>)| {
+            let held = Loads::new(self, &none, module, &pods).held;
+            let share = held.values().sum::<usize>().div_ceil(pods.len().max(1));
+            let kept = |pod| if pods.contains(pod) { share } else { 0 };
+            (module, held.iter().map(|(pod, held)| held.saturating_sub(kept(pod))).sum())
+        };
+        self.pods_by_module().into_iter().map(surplus).filter(|(_, surplus)| *surplus > 0).collect()
+    }
+
     /// The next shard that should move, and who should hold it then; `is_up` says who can be sent anything.
     ///
     /// First come moves that may never end, since they wait for a pod that is not wanted any more and may be gone for good. Then
@@ -60,21 +72,25 @@ impl Plan {
         here.iter().find_map(|(&module, pods)| Loads::new(self, &moving, module, pods).next(&is_up))
     }
 
-    /// The same, in a module that moves fewer shards than the cluster can without customers noticing. `may_take` says which
+    /// The same, in a module that moves no shard, or that is `late` and moves few. `may_take` says which
     /// pods may be given a shard. None begins while another is stuck: [`Self::next_move`] is asked only after a pause.
     #[must_use]
     pub fn next_paced_move(
         &self,
         is_up: impl Fn(PodId) -> bool,
         may_take: impl Fn(PodId) -> bool,
+        late: &[Module],
     ) -> Option<(Shard, Vec<PodId>)> {
         if self.stuck_move(&may_take).is_some() {
             return None;
         }
         let moving: BTreeMap<Shard, &Holding> = self.moving(is_up).collect();
-        let moves_max = (self.pods().len() / PODS_A_MOVE).max(1);
+        let moves_max =
+            |module| if late.contains(&module) { (self.pods().len() / PODS_A_MOVE).max(1) } else { 1 };
         let mut free = self.pods_by_module();
-        free.retain(|module, _| moving.keys().filter(|shard| shard.module == *module).count() < moves_max);
+        free.retain(|module, _| {
+            moving.keys().filter(|shard| shard.module == *module).count() < moves_max(*module)
+        });
         free.iter().find_map(|(&module, pods)| Loads::new(self, &moving, module, pods).next(&may_take))
     }
 
@@ -321,20 +337,20 @@ mod tests {
     }
 
     #[test]
-    fn each_module_moves_one_shard_for_every_three_pods() {
+    fn a_module_that_is_late_moves_one_shard_for_every_three_pods_and_another_only_one() {
         for (to, at_once) in [(4, 1), (5, 1), (6, 2), (9, 3)] {
             let mut view = State::new(Shard::CLUSTER, None, Arc::new(()));
             let mut plan = Plan::default();
             let of = |module| (0..24).map(move |no| (Shard::new(module, no), Holding::first(pods(0..3))));
             plan.begin(&pods(0..to), of(Module::Payment).chain(of(Module::Stock)).collect());
             let mut receivers = BTreeSet::new();
-            while let Some((shard, wanted)) = plan.next_paced_move(|_| true, |_| true) {
+            while let Some((shard, wanted)) = plan.next_paced_move(|_| true, |_| true, &[Module::Stock]) {
                 let receiver = *wanted.iter().max().unwrap();
                 assert!(receivers.insert((shard.module, receiver)), "a pod is sent one shard at a time");
                 plan.place(&mut view, shard, wanted);
             }
             let of_stock = receivers.iter().filter(|(module, _)| *module == Module::Stock).count();
-            assert_eq!((of_stock, receivers.len()), (at_once, 2 * at_once), "{to} pods");
+            assert_eq!((of_stock, receivers.len()), (at_once, at_once + 1), "{to} pods");
         }
     }
 
@@ -349,7 +365,7 @@ mod tests {
             plan.scale(&mut view, to).expect("enough for three copies");
             let (before, mut moving) = (plan.size.replicas, VecDeque::new());
             loop {
-                if let Some((shard, wanted)) = plan.next_paced_move(|_| true, |_| true) {
+                if let Some((shard, wanted)) = plan.next_paced_move(|_| true, |_| true, &[Module::Payment]) {
                     plan.place(&mut view, shard, wanted);
                     moving.push_back(shard);
                 } else if let Some(shard) = moving.pop_front() {
@@ -383,9 +399,9 @@ mod tests {
         let payment = |no| Shard::new(Module::Payment, no);
         plan.begin(&pods(0..7), (0..24).map(|no| (payment(no), Holding::first(pods(0..3)))).collect());
         plan.place(&mut view, payment(0), pods([0, 1, 6]));
-        assert!(plan.next_paced_move(|_| true, |_| true).is_some());
+        assert!(plan.next_paced_move(|_| true, |_| true, &[Module::Payment]).is_some());
         plan.scale(&mut view, 6).expect("enough for three copies");
-        assert_eq!(plan.next_paced_move(|_| true, |_| true), None);
+        assert_eq!(plan.next_paced_move(|_| true, |_| true, &[Module::Payment]), None);
         assert_eq!(plan.next_move(|_| true), Some((payment(0), pods(0..3))));
     }
 

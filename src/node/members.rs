@@ -142,6 +142,25 @@ impl Node {
         }
     }
 
+    /// Whether this pod has no replica of a data shard, and its tables still have records of earlier ones.
+    #[must_use]
+    pub fn has_only_leftovers(&self) -> bool {
+        self.stock.is_empty() && self.payment.is_empty() && !self.clearing.is_empty()
+    }
+
+    /// The tables of such a pod have lost files. That may have uncovered older records of any shard.
+    pub fn clear_all(&mut self) {
+        assert!(self.has_only_leftovers(), "a replica has lost records");
+        if breaks::is("uncovered-kept") {
+            return;
+        }
+        for &shard in self.cluster.group.machine.plan.shards().keys() {
+            let orders =
+                (shard.module == Module::Payment).then_some(Shard { module: Module::Order, ..shard });
+            self.clearing.extend(orders.into_iter().chain([shard]).map(|shard| (shard, None)));
+        }
+    }
+
     /// Makes this pod's replica of a shard.
     fn begin_shard(&mut self, now: Time, shard: Shard, holding: Holding) {
         let (config, no) = (&self.config, shard.no);

@@ -66,6 +66,7 @@ pub use message::{CallId, Message, Part};
 pub use outbox::store_of;
 pub use pod::Node;
 pub use replace::Replace;
+pub use replicated::META;
 
 use bytes::Bytes;
 use kassa_contract::request::{Outcome, Request};

@@ -199,6 +199,21 @@ mod tests {
     }
 
     #[test]
+    fn no_data_shard_is_taken_for_a_replica_once_files_were_dropped() {
+        let directory = tempfile::tempdir().unwrap();
+        let tables = open(directory.path()).tables;
+        let shards = [Shard::new(Module::Order, 3), Shard::new(Module::Stock, 0), USERS, Shard::CLUSTER];
+        for shard in shards {
+            tables
+                .of(shard.module)
+                .commit([(number(shard), node::META, Some(&b"replica"[..]))], true)
+                .unwrap();
+        }
+        tables.drop_data_files().unwrap();
+        assert_eq!(shards.map(|shard| tables.get(shard, node::META).is_some()), [false, false, false, true]);
+    }
+
+    #[test]
     fn reads_see_what_is_being_written() {
         let directory = tempfile::tempdir().unwrap();
         let tables = open(directory.path()).tables;

@@ -103,10 +103,15 @@ pub fn recover(
         seed: u64::from(pod.0) << 32 | now.0,
     };
     let mut node = Node::new(config, &disk.handle(), now);
+    let had_only_leftovers = node.has_only_leftovers();
     for (position, record) in disk.records() {
         node.recover(position, &record).expect("a record that was written decodes");
     }
     node.recovered(now);
     assert!(node.is_of_one_moment(), "the stores of {pod} hold less than it has told");
+    if had_only_leftovers && node.has_only_leftovers() {
+        disk.drop_files();
+        node.clear_all();
+    }
     node
 }

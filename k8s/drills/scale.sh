@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Goes from three pods to five, and back; or to each number that you name, and back. Data moves meanwhile.
 # With ORDERS=changed the stores first get a million orders. SETTLED_S=20 stays at each size for so long.
+# GROWN_S=60 stays longer at the larger sizes: the first pods take so long to delete the shards that have left them.
 . "$(dirname "$0")/lib.sh"
 ASK_EVERY_S=2
 sizes=()
@@ -15,6 +16,6 @@ for pods in "${sizes[@]}"; do
   kube wait --for=delete --timeout="${READY_WITHIN_S}s" "pod/kassa-$pods" >/dev/null || fail "kassa-$pods does not leave"
   until_true settled "$pods"
   echo "$pods pods after $((SECONDS - began)) s, from second $((began - zero)) of the load"
-  sleep "${SETTLED_S:-0}"
+  if [ "$pods" = 3 ]; then sleep "${SETTLED_S:-0}"; else sleep "${GROWN_S:-${SETTLED_S:-0}}"; fi
 done
 clients_end "pods: 3 ${sizes[*]}"

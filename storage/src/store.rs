@@ -138,7 +138,7 @@ impl Store {
                 Default::default()
             }
         };
-        let filter = filter.filter(|filter| filter.is_continued_by(&inventory));
+        let filter = filter.filter(|filter| filter.is_continued_by(inventory.first_commit, inventory.commit));
         Ok(Inspected { dir: dir.to_owned(), options, lock, marker, inventory, filter })
     }
 }

@@ -32,6 +32,7 @@ impl Model {
         // All shards of a module, and that of the cluster group.
         for shard in (0..SHARDS_MAX).chain([u16::MAX - 1]) {
             for (key, value) in store.scan(shard, b"", None, usize::MAX).unwrap() {
+                assert_eq!(store.get(shard, &key).unwrap().as_ref(), Some(&value), "the filter knows it");
                 tables.insert((shard, key.to_vec()), value.to_vec());
             }
         }
@@ -91,6 +92,11 @@ impl Image {
         let journals = self.0.iter().filter(|(path, ..)| path.extension().is_some_and(|end| end == "jnl"));
         journals.max_by_key(|(path, ..)| path.clone()).unwrap()
     }
+}
+
+/// The filter of keys holds nothing of its own. A start that finds it damaged reads the keys again.
+fn is_made_anew(path: &Path) -> bool {
+    path == Path::new("filter")
 }
 
 fn write(path: &Path, bytes: &[u8], len: u64) {
@@ -209,7 +215,10 @@ impl<'a> Harm<'a> {
                     file.write_all_at(&[old], at as u64).unwrap();
                     continue;
                 }
-                assert!(at >= bytes.len() || may_be_left_over(path), "{what}: it does not matter");
+                assert!(
+                    at >= bytes.len() || may_be_left_over(path) || is_made_anew(path),
+                    "{what}: it does not matter"
+                );
                 self.image.restore(&self.dir);
                 harmless += usize::from(at < bytes.len());
                 if harmless == 2 {
@@ -223,7 +232,11 @@ impl<'a> Harm<'a> {
         for (path, ..) in &self.image.0 {
             fs::remove_file(self.dir.join(path)).unwrap();
             let refused = self.is_refused(path, &format!("{} missing", path.display()));
-            assert!(refused || may_be_left_over(path), "{}: it is not missed", path.display());
+            assert!(
+                refused || may_be_left_over(path) || is_made_anew(path),
+                "{}: it is not missed",
+                path.display()
+            );
             self.image.restore(&self.dir);
         }
     }

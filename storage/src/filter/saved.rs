@@ -3,7 +3,6 @@
 //! The file knows all keys up to one batch that was synced. The journals have the later ones. So it is written again
 //! whenever a journal begins or loses its beginning. It is never synced: if it is damaged or too old, a new filter is made.
 
-use crate::preflight::Inventory;
 use fastbloom::AtomicBloomFilter;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
@@ -43,24 +42,31 @@ impl Saved {
         self.room = self.room.saturating_sub(is_new.into());
     }
 
-    /// Whether the journals have all batches that came after this filter. A filter that is ahead of them is another store's.
-    pub fn is_continued_by(&self, journals: &Inventory) -> bool {
-        let (Some(first), Some(last)) = (journals.first_commit, journals.commit) else { return false };
-        (first - 1..=last).contains(&self.commit)
+    /// Whether journals with the batches from `first` to `last` have all that came after this filter. A filter that is ahead of
+    /// them is another store's.
+    pub fn is_continued_by(&self, first: Option<u64>, last: Option<u64>) -> bool {
+        first.zip(last).is_some_and(|(first, last)| (first - 1..=last).contains(&self.commit))
     }
 }
 
 /// Replaces the file in `dir` by a filter that knows all batches up to `commit`.
 pub(super) fn write(dir: &Path, filter: &AtomicBloomFilter, commit: u64, room: usize) -> io::Result<()> {
-    let mut file = BufWriter::with_capacity(256 << 10, File::create(dir.join(TEMPORARY))?);
+    let temporary = dir.join(TEMPORARY);
+    let written =
+        write_words(&temporary, filter, commit, room).and_then(|()| fs::rename(&temporary, dir.join(FILE)));
+    // The disk may be full.
+    written.inspect_err(|_| drop(fs::remove_file(&temporary)))
+}
+
+fn write_words(path: &Path, filter: &AtomicBloomFilter, commit: u64, room: usize) -> io::Result<()> {
+    let mut file = BufWriter::with_capacity(256 << 10, File::create(path)?);
     let mut checksum = checksum();
     for word in [commit, room as u64, filter.num_hashes().into()].into_iter().chain(filter.iter()) {
         checksum.update(&word.to_le_bytes());
         file.write_all(&word.to_le_bytes())?;
     }
     file.write_all(&checksum.digest().to_le_bytes())?;
-    file.flush()?;
-    fs::rename(dir.join(TEMPORARY), dir.join(FILE))
+    file.flush()
 }
 
 /// Deletes a filter that does not fit, before new batches get the numbers that it names.

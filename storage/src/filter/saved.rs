@@ -71,10 +71,10 @@ fn write_words(path: &Path, filter: &AtomicBloomFilter, commit: u64, room: usize
 
 /// Deletes a filter that does not fit, before new batches get the numbers that it names.
 pub fn remove(dir: &Path) -> io::Result<()> {
-    fs::remove_file(dir.join(FILE)).or_else(|error| match error.kind() {
-        io::ErrorKind::NotFound => Ok(()),
-        _ => Err(error),
-    })
+    match fs::remove_file(dir.join(FILE)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
 }
 
 /// The checksum begins with a sample filter. So a file does not pass if another version of `fastbloom` sets other bits.

@@ -195,8 +195,7 @@ fn dropping_the_files_of_some_shards_leaves_the_others_whole() {
     for key in 0..KEYS {
         let value = image::filler(key.into(), 16 << 10);
         let key = key.to_be_bytes();
-        let records = [(0, &value[..100]), (1, &value[..]), (2, &value[..100])];
-        store.commit(records.map(|(shard, value)| (shard, &key[..], Some(value))), true).unwrap();
+        store.commit([0, 1, 2].map(|shard| (shard, &key[..], Some(&value[..]))), true).unwrap();
     }
     // The first files hold records of all shards. A compaction sorts them.
     let began = Instant::now();

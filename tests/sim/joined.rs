@@ -63,7 +63,8 @@ fn a_pod_that_comes_back_deletes_what_dropped_files_have_uncovered() {
     let replaced = BTreeMap::from([(pod_id(3), Replacement { disk: DiskId(40), count: 1 })]);
     let mut node = adapter::start(pod_id(3), replaced, &scenario(), &disk, NOW);
     assert!(!is_empty(PAYMENT));
-    for now in (0..1_000).step_by(10).map(|ms| NOW + Span::from_millis(ms)) {
+    for ms in (0..1_000).step_by(10) {
+        let now = NOW + Span::from_millis(ms);
         node.tick(now);
         node.flush(now).commit.inspect(|commit| disk.apply(commit));
         disk.finish_tables().inspect(|&position| node.step(now, Input::Written(position)));

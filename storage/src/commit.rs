@@ -47,7 +47,7 @@ impl Store {
 
     /// Drops the table files that hold nothing but records of `shards`. Some records stay, and **older values of theirs may
     /// show again**, also deleted ones. So the caller deletes all that it finds there, before it uses these shards again.
-    /// On an error it aborts the process at once.
+    /// On an error the caller aborts the process at once.
     pub fn drop_files(&self, shards: Range<u16>) -> Result<(), CommitError> {
         let _no_commit = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         // The file with the newest header stays, so the preflight still finds that the tables reach the journals.

@@ -55,7 +55,7 @@ impl Default for Options {
             pod: 0,
             must_exist: false,
             cache_bytes: 4 * MIB,
-            memtable_bytes: 6 * MIB,
+            memtable_bytes: 5 * MIB,
             journals_bytes: 128 * MIB,
             open_files_max: 900,
             stall_max: Duration::from_secs(10),
@@ -71,7 +71,7 @@ impl Default for Options {
 const TABLE_FILE_BYTES: u64 = 4 * MIB;
 /// Keys come in no order, so a record is written about `LEVEL_RATIO` times in each level. The first level is large, and each
 /// further one little larger than the one before: compaction then grows slowly with the store.
-const FIRST_LEVEL_FILES: u8 = 10;
+const FIRST_LEVEL_FILES: u8 = 12;
 const LEVEL_RATIO: f32 = 4.0;
 
 /// Of so many keys that the filter does not know, one is looked up all the same: a key that it forgot would lose money.

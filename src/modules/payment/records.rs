@@ -64,6 +64,7 @@ const EDITED: Answer = Answer::PaymentStatus(false);
 /// or both.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrderPayments {
+    /// It has to come first: see [`is_overwritten`].
     pub incarnation: Incarnation,
     pub payments: Vec<Payment>,
     /// The order was removed: nothing is paid for it any more.
@@ -196,5 +197,6 @@ pub fn order_batches(records: Vec<(Bytes, Bytes)>) -> Vec<BatchRecord> {
 pub fn is_overwritten(batches: &[BatchRecord], key: &[u8], stored: &[u8]) -> bool {
     let index = order_of_key(key).and_then(|(_, order)| order.index());
     let newest = index.and_then(|index| newest_covering(batches, index));
-    newest.is_some_and(|batch| order_payments(stored).incarnation < batch.incarnation)
+    // The record begins with its order's life, and the rest takes long to decode.
+    newest.is_some_and(|batch| decode::<Incarnation>(stored) < batch.incarnation)
 }

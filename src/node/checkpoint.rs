@@ -23,6 +23,8 @@ use kassa_protocols::time::{Span, Time};
 /// replica waits for that; and else, so that customers do not notice.
 pub(super) const CLEAR_EVERY: Span = Span::from_millis(20);
 const CLEAR_SLOWLY: Span = Span::from_millis(100);
+/// A copy may arrive faster than the tables take it. A shard with so many times `dirty_max` records in memory waits for them.
+const DIRTY_TIMES_MAX: usize = 2;
 
 impl Node {
     /// What this round writes, if it does.
@@ -30,7 +32,7 @@ impl Node {
         let mut due = std::mem::take(&mut self.due);
         let orders = self.payment.values().map(|payment| &payment.orders);
         due.extend(orders.filter(|orders| orders.is_due).map(OrderShard::shard));
-        // What a copy brings is not in the log, and is acknowledged with this round.
+        // What a copy has brought is not in the log, and its end is acknowledged with this round.
         let in_background = due.is_empty() && !self.timelines.news || breaks::is("copy-in-background");
         due.extend(self.due_for_room());
         // No round waits for the tables that are being written only to delete more.
@@ -91,6 +93,7 @@ impl Node {
         if self.log.writing.is_some()
             && self.log.bytes() <= limits.log_bytes_max
             && held() <= limits.records_bytes_max
+            && self.states().all(|state| state.dirty() <= DIRTY_TIMES_MAX * limits.dirty_max)
         {
             return Vec::new();
         }

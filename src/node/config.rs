@@ -140,6 +140,8 @@ pub struct Limits {
     pub journal_entries_max: usize,
     /// Orders that a replica asks another one for at a time, where all replicas of a pod ask at once.
     pub orders_asked_min: usize,
+    /// So many orders that a replica fetches at once are logged. More go to its tables alone.
+    pub orders_logged_max: usize,
     /// An order shard with orders in so many buckets probes before it lists them.
     pub orders_large_buckets: usize,
     /// Record bytes of a copy that this pod takes in, all shards together: beyond it the copy is given up.
@@ -196,6 +198,7 @@ impl Default for Limits {
             history_bytes_max: 2 * paxos::HISTORY_BYTES_MAX,
             journal_entries_max: eventual::JOURNAL_ENTRIES_MAX,
             orders_asked_min: eventual::ASKED_MIN,
+            orders_logged_max: 128,
             orders_large_buckets: eventual::LARGE_BUCKETS,
             copies_bytes_max: 1 << 30,
             // Together 2 MiB: far below what a link may have queued, and nothing beside it waits for

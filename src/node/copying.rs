@@ -166,8 +166,8 @@ impl Node {
         }
     }
 
-    /// A part of a copy for this pod. The last one has all of it installed, and checkpointed with this
-    /// round, so that records and position are one batch, which is on disk before the answer leaves.
+    /// A part of a copy for this pod. Only the last one makes the round wait for the tables: all records and the position
+    /// are on the disk before its answer leaves. Earlier parts count for nothing, so they are written in the background.
     pub(super) fn part_arrived(&mut self, now: Time, from: PodId, part: Part) {
         let Part { shard, copy, no, .. } = part;
         let position = part.position.as_deref().copied();
@@ -182,7 +182,6 @@ impl Node {
             group.copy_arrives(now);
             if let Some(records) = records {
                 group.take_part(no == 0, records);
-                self.due.push(shard);
             }
         }
         self.fall_behind();

@@ -30,6 +30,7 @@ use crate::modules::plan::Holding;
 use crate::modules::receipt::Generation;
 use bytes::Bytes;
 use kassa_contract::request::{Answer, Op, OrderId, OrderView, Outcome, Refusal, UserId};
+use kassa_protocols::breaks;
 use kassa_protocols::eventual;
 use kassa_protocols::ids::{Ballot, Incarnation, Member, Module, OpId, PodId, Shard, ShardNo};
 use kassa_protocols::members::Members;
@@ -42,9 +43,6 @@ use std::sync::Arc;
 /// While a replica is away its edits are unknown, and no order can be folded: one takes so many times the usual edits
 /// then. It is read and written whole.
 const UNFOLDED_TIMES: usize = 4;
-
-/// Orders that come at once from which on the shard is checkpointed: they would be written twice, to the log and to the tables.
-const LOGGED_MAX: usize = 128;
 
 const META: &[u8] = super::replicated::META;
 
@@ -88,6 +86,7 @@ pub enum NotTaken {
 pub struct OrderShard {
     no: ShardNo,
     edits_max: usize,
+    logged_max: usize,
     pub(super) replica: eventual::Replica,
     pub(super) state: State,
     /// Of the whole shard.
@@ -101,6 +100,8 @@ pub struct OrderShard {
     surrounded: (Members, Vec<PodId>),
     pub(super) covered: u64,
     pub oldest_needed: Option<u64>,
+    /// Whether it may have fetched orders that are not on the disk yet.
+    has_unlogged: bool,
     /// Whether it is to be checkpointed with this round.
     pub(super) is_due: bool,
 }
@@ -116,7 +117,7 @@ impl OrderShard {
             state.begin_filling();
         }
         let (covered, durable) = meta.map_or_else(|| begins(replica), |meta| (meta.position, meta.durable));
-        let edits_max = config.limits.order_edits_max;
+        let (edits_max, logged_max) = (config.limits.order_edits_max, config.limits.orders_logged_max);
         let (me, timing) = (Member { pod: config.me, disk: replica }, eventual::Timing::default());
         let config = eventual::Config {
             shard,
@@ -131,6 +132,7 @@ impl OrderShard {
         Self {
             no,
             edits_max,
+            logged_max,
             replica: eventual::Replica::new(config, durable),
             state,
             out: Effects::default(),
@@ -141,6 +143,7 @@ impl OrderShard {
             surrounded: Default::default(),
             covered,
             oldest_needed: None,
+            has_unlogged: false,
             is_due: false,
         }
     }
@@ -375,10 +378,10 @@ impl OrderShard {
         if payments.closed {
             operations.push((payments.incarnation, OpId(0), order::Operation::Closed));
         }
+        let entity = id.0.as_bytes();
         if operations.is_empty() {
             return;
         }
-        let entity = id.0.as_bytes();
         let (replica, mut store) = self.parts(&[]);
         let merged = store.merge_operations(entity, operations);
         replica.derived(entity, merged);
@@ -393,10 +396,28 @@ impl OrderShard {
         std::mem::take(&mut self.void)
     }
 
+    /// Many fetched orders go to the tables alone, in the background. A round waits for them only when somebody counts on
+    /// them: at the end of a comparison, or before an answer that may show them.
+    fn skip_log(&mut self, fx: &mut eventual::Effects) {
+        if fx.persist.len() > self.logged_max {
+            let all = fx.persist.len();
+            fx.persist.retain(|record| !matches!(record, eventual::Record::Whole { .. }));
+            self.has_unlogged |= fx.persist.len() < all;
+        }
+        if !self.has_unlogged {
+            return;
+        }
+        let ends = fx.events.contains(&eventual::Event::Compared) && !breaks::is("compared-before-disk");
+        let answers = fx.send.iter().any(|(_, message)| matches!(message, eventual::Message::Stored { .. }));
+        if ends || answers && !breaks::is("fetched-shown-before-disk") {
+            (self.has_unlogged, self.is_due) = (false, true);
+        }
+    }
+
     fn drain(&mut self) {
-        let (shard, no, fx) = (self.shard(), self.no, std::mem::take(&mut self.replica.out));
+        let (shard, no, mut fx) = (self.shard(), self.no, std::mem::take(&mut self.replica.out));
         let replica = self.replica.member().disk;
-        self.is_due |= fx.persist.len() > LOGGED_MAX;
+        self.skip_log(&mut fx);
         for record in fx.persist {
             self.out.log(shard, Record::Order(record));
         }
@@ -421,7 +442,7 @@ impl OrderShard {
                 }
                 // An edit is answered as what it shows is, which is no earlier.
                 eventual::Event::Durable { .. } | eventual::Event::Fenced { .. } => {}
-                eventual::Event::Owning { .. } => {}
+                eventual::Event::Owning { .. } | eventual::Event::Compared => {}
             }
         }
     }

@@ -91,6 +91,7 @@ pub fn recover(
             records_bytes_max: 16 * scenario.log_bytes_max,
             journal_entries_max: 50,
             orders_asked_min: 1,
+            orders_logged_max: 1,
             orders_large_buckets: 4,
             history_bytes_max: scenario.history_bytes_max,
             copy_part_bytes: COPY_PART_BYTES,

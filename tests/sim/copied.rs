@@ -2,7 +2,7 @@
 
 use crate::adapter::{self, Held, Input, Message, Part};
 use crate::disk::Disk;
-use crate::scenario::{Replication, Scenario};
+use crate::scenario::{LONG_LOG, Replication, Scenario};
 use bytes::Bytes;
 use kassa::modules::machine::encode;
 use kassa::modules::{payment, stock};
@@ -52,7 +52,9 @@ fn nobody_reads_half_a_copy_after_a_restart() {
     let mut node = start(&disk);
     let shard = Shard::new(Module::Payment, 0);
     let no_charge = Bytes::from(vec![payment::UNFINISHED]);
-    let records = vec![(no_charge.clone(), Some(Bytes::new()))];
+    // So many are worth a checkpoint.
+    let others = (0..100).map(|n| Bytes::from(format!("~{n}")));
+    let records = others.chain([no_charge.clone()]).map(|key| (key, Some(Bytes::new()))).collect();
     let part = Message::Copy(Part { shard, copy: 1, no: 0, records, position: None });
     node.step(Time(1), Input::Frame { from: SOURCE, messages: vec![part] });
     disk.apply(&node.flush(Time(1)).commit.expect("the part is written"));
@@ -82,4 +84,23 @@ fn a_copy_is_given_up_when_the_log_goes_on() {
         held_after(vec![lead.clone(), part(0, None), create.clone(), end]),
         held_after(vec![lead, create])
     );
+}
+
+/// The receiver may lead other shards, and their clients wait for each round.
+#[test]
+fn parts_are_written_in_the_background_until_the_tables_fall_behind() {
+    let steady = Scenario::steady(Replication::Paxos, Replication::Paxos);
+    let scenario = Scenario { shards: 1, log_bytes_max: LONG_LOG, ..steady };
+    let mut node = adapter::start(PodId(2), BTreeMap::new(), &scenario, &Disk::default(), Time(0));
+    drop(node.flush(Time(0)));
+    // Each has a little more than half of what a checkpoint is worth. The node never hears that one was written.
+    let in_background = [0, 1, 2, 3, 4, 5].map(|no| {
+        let record = |n: u32| (Bytes::from(format!("~{no} {n}")), Some(Bytes::new()));
+        let records = (0..2_100).map(record).collect();
+        let part = Message::Copy(Part { shard: SHARD, copy: 1, no, records, position: None });
+        node.step(Time(1), Input::Frame { from: SOURCE, messages: vec![part] });
+        let commit = node.flush(Time(1)).commit.filter(|commit| !commit.tables.is_empty());
+        commit.map(|commit| commit.in_background)
+    });
+    assert_eq!(in_background, [None, Some(true), None, None, None, Some(true)]);
 }

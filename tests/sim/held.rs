@@ -1,10 +1,10 @@
 //! Answers wait until what they rest on is durable: those about orders, and whatever needs a majority of disks. Driven by hand, since a run that loses just the messages that matter is rare.
 
 use crate::adapter::Outcome;
-use crate::scenario::Replication;
+use crate::scenario::{LONG_LOG, Replication, Scenario};
 use crate::steps::{PODS, Steps};
 use kassa_contract::money::Money;
-use kassa_contract::request::{Answer, Op, Refusal};
+use kassa_contract::request::{Answer, Op, OrderId, Refusal};
 use std::collections::BTreeMap;
 
 fn steps() -> Steps {
@@ -62,4 +62,46 @@ fn no_answer_rests_on_disks_that_are_not_done() {
             assert!(matches!(reply, Some(Outcome::Done(_))), "{reply:?}");
         }
     }
+}
+
+/// A pod whose link comes up again, and the orders that it has missed. They are more than its peers' journals keep, so
+/// it has to fetch them. No checkpoint is due.
+fn returning() -> (Steps, usize, Vec<OrderId>) {
+    let steady = Scenario::steady(Replication::Paxos, Replication::Paxos);
+    let mut steps = Steps::of(&Scenario { shards: 1, log_bytes_max: LONG_LOG, ..steady });
+    let user = steps.user(0);
+    steps.run(5_000);
+    let away = if steps.payment_leader() == 2 { 1 } else { 2 };
+    steps.link(away, false);
+    let orders = (0..2_000).map(|_| steps.order(&user)).collect();
+    steps.link(away, true);
+    (steps, away, orders)
+}
+
+/// How many of the orders a pod shows that reaches no other.
+fn shown_alone(steps: &mut Steps, pod: usize, orders: &[OrderId]) -> usize {
+    steps.link(pod, false);
+    let asked: Vec<_> = orders.iter().map(|order| steps.ask(pod, Op::FindOrder(order.clone()))).collect();
+    steps.run(5_000);
+    asked.iter().filter(|client| matches!(steps.replies.get(client), Some(Outcome::Done(_)))).count()
+}
+
+#[test]
+fn fetched_orders_are_on_the_disk_when_the_comparison_ends() {
+    let (mut steps, pod, orders) = returning();
+    steps.run(5_000);
+    steps.restart(pod);
+    assert_eq!(shown_alone(&mut steps, pod, &orders), orders.len());
+}
+
+#[test]
+fn fetched_orders_are_on_the_disk_before_they_are_shown() {
+    let (mut steps, pod, orders) = returning();
+    let written = steps.disks[pod].bytes();
+    steps.run(100);
+    assert!(steps.disks[pod].bytes() < written + 10 * orders.len(), "no round has waited for them");
+    let shown = shown_alone(&mut steps, pod, &orders);
+    assert!((1..orders.len()).contains(&shown), "the comparison was under way: {shown}");
+    steps.restart(pod);
+    assert_eq!(shown_alone(&mut steps, pod, &orders), shown);
 }

@@ -14,7 +14,7 @@ pub const REPLICAS: usize = 3;
 const FEW_EDITS: usize = 2;
 /// Log bytes with which checkpoints and cuts happen all the time, and such with which most shards have none.
 pub const SHORT_LOG: usize = 8 << 10;
-const LONG_LOG: usize = 4 << 20;
+pub const LONG_LOG: usize = 4 << 20;
 /// A replica that was away for a second needs a copy.
 const SHORT_HISTORY: usize = 1_536;
 /// nginx gives a pod up after that.

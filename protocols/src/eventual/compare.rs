@@ -419,6 +419,7 @@ impl Replica {
         let (ballot, first, held) = (comparison.ballot, comparison.first, comparison.held);
         peer.comparison = None;
         peer.compare_at = now + timing.compare;
+        self.out.events.push(Event::Compared);
         let mut news = false;
         if let Some((seq, _)) = first
             && self.advance(from, seq)

@@ -145,6 +145,8 @@ pub enum Event {
     Void { ticket: u64 },
     /// The union of a majority is here, each at or after its promise: the owner may serve.
     Owning { ballot: Ballot },
+    /// A comparison has ended. From now on this replica, and perhaps the peer, counts on the sets that it has fetched.
+    Compared,
 }
 
 /// What a checkpoint of the sets stores with them.

@@ -263,6 +263,8 @@ impl World {
                 self.pods.get_mut(&pod).expect("a pod of the world").reads.remove(&ticket);
                 self.note(|| format!("{pod} may not tell what it read"));
             }
+            // This world logs all sets that a comparison fetches.
+            Event::Compared => {}
             Event::Owning { ballot } => {
                 for (older, op) in &self.acknowledged {
                     let held = *older > ballot || self.pods[&pod].sets.has(*op);

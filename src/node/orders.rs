@@ -23,7 +23,7 @@ use super::waiter::Requester;
 use crate::modules::batch::BatchRecord;
 use crate::modules::machine::{decode, encode};
 use crate::modules::order::{
-    self, CheckoutLines, OrderSet, OrderStore, item_of, mint_order_id, receipt_id, refund_id,
+    self, CheckoutLines, FetchedReceipts, OrderSet, OrderStore, item_of, mint_order_id, receipt_id, refund_id,
 };
 use crate::modules::payment::OrderPayments;
 use crate::modules::plan::Holding;
@@ -100,6 +100,8 @@ pub struct OrderShard {
     surrounded: (Members, Vec<PodId>),
     pub(super) covered: u64,
     pub oldest_needed: Option<u64>,
+    /// Only until a new replica has the payments.
+    pub(super) fetched: Option<FetchedReceipts>,
     /// Whether it may have fetched orders that are not on the disk yet.
     has_unlogged: bool,
     /// Whether it is to be checkpointed with this round.
@@ -116,6 +118,7 @@ impl OrderShard {
         if meta.is_none() {
             state.begin_filling();
         }
+        let fetched = meta.is_none().then(FetchedReceipts::default);
         let (covered, durable) = meta.map_or_else(|| begins(replica), |meta| (meta.position, meta.durable));
         let (edits_max, logged_max) = (config.limits.order_edits_max, config.limits.orders_logged_max);
         let (me, timing) = (Member { pod: config.me, disk: replica }, eventual::Timing::default());
@@ -143,6 +146,7 @@ impl OrderShard {
             surrounded: Default::default(),
             covered,
             oldest_needed: None,
+            fetched,
             has_unlogged: false,
             is_due: false,
         }
@@ -379,6 +383,9 @@ impl OrderShard {
             operations.push((payments.incarnation, OpId(0), order::Operation::Closed));
         }
         let entity = id.0.as_bytes();
+        if let Some(fetched) = &self.fetched {
+            operations.retain(|(life, _, operation)| !fetched.has(entity, *life, operation));
+        }
         if operations.is_empty() {
             return;
         }
@@ -417,6 +424,13 @@ impl OrderShard {
     fn drain(&mut self) {
         let (shard, no, mut fx) = (self.shard(), self.no, std::mem::take(&mut self.replica.out));
         let replica = self.replica.member().disk;
+        if let Some(fetched) = &mut self.fetched {
+            for record in &fx.persist {
+                if let eventual::Record::Whole { entity, set } = record {
+                    fetched.note(entity, set);
+                }
+            }
+        }
         self.skip_log(&mut fx);
         for record in fx.persist {
             self.out.log(shard, Record::Order(record));

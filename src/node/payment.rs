@@ -335,6 +335,9 @@ impl PaymentShard {
             }
             self.orders.receipts(&order, &payments);
         }
+        if self.group.replica.applied() > 0 {
+            self.orders.fetched = None;
+        }
     }
 
     fn outcome(&mut self, now: Time, waiter: Waiter, outcome: payment::Outcome) {

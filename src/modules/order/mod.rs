@@ -31,9 +31,10 @@
 //!
 //! # Layout
 //! `set` (the lattice and its record), `fold` (what it says), `commands` (edits), `ids`, `store` (sets in a
-//! shard's records, as the replication of sets wants them).
+//! shard's records, as the replication of sets wants them), `fetched` (receipts that a new replica need not merge again).
 
 mod commands;
+mod fetched;
 mod fold;
 mod ids;
 mod set;
@@ -42,6 +43,7 @@ mod store;
 mod tests;
 
 pub use commands::{EDITS_MAX, ITEMS_MAX, add_item, create, remove_item, view};
+pub use fetched::FetchedReceipts;
 pub use fold::{CheckoutLines, Chunk, OrderState, checkout_lines, fold};
 pub use ids::{CLOSE_ID, line_id, mint_id, mint_order_id, parse_order_id, receipt_id, refund_id};
 pub use set::{Line, OrderSet};

@@ -37,6 +37,8 @@ const PLAN_AGAIN: Span = Span::from_millis(1_000);
 const MOVE_ALONE: Span = Span::from_millis(4_000);
 /// How long a new replica waits for orders that do not come, before it fetches payments.
 const ORDERS_PATIENCE: Span = Span::from_millis(2_000);
+/// So many new replicas remember the receipts that they have fetched. A move brings one at a time, and a new disk all.
+const REMEMBERING_MAX: usize = 2;
 /// How many records of shards that have gone a round deletes from a store: usually, and while a new replica waits for it.
 const CLEARED_MAX: usize = 1_024;
 const CLEARED_AWAITED_MAX: usize = 4_096;
@@ -62,6 +64,8 @@ impl Node {
             payment.change_members(now);
             payment.surround(now, &self.out);
         }
+        let fetched = self.payment.values_mut().map(|payment| &mut payment.orders.fetched);
+        fetched.filter(|fetched| fetched.is_some()).skip(REMEMBERING_MAX).for_each(|fetched| *fetched = None);
         self.report_moves(now);
         self.take_effects();
     }

@@ -404,7 +404,10 @@ impl OrderShard {
     }
 
     /// Many fetched orders go to the tables alone, in the background. A round waits for them only when somebody counts on
-    /// them: at the end of a comparison, or before an answer that may show them.
+    /// them: at the end of a comparison, before an answer that may show them, and always on their owner.
+    ///
+    /// The last forbids: the owner fetches an order that another pod has made alone, and takes the money for it. It restarts,
+    /// and knows no such order that it could refund.
     fn skip_log(&mut self, fx: &mut eventual::Effects) {
         if fx.persist.len() > self.logged_max {
             let all = fx.persist.len();
@@ -416,7 +419,8 @@ impl OrderShard {
         }
         let ends = fx.events.contains(&eventual::Event::Compared) && !breaks::is("compared-before-disk");
         let answers = fx.send.iter().any(|(_, message)| matches!(message, eventual::Message::Stored { .. }));
-        if ends || answers && !breaks::is("fetched-shown-before-disk") {
+        let sells = self.replica.owning().is_some() && !breaks::is("fetched-sold-before-disk");
+        if ends || sells || answers && !breaks::is("fetched-shown-before-disk") {
             (self.has_unlogged, self.is_due) = (false, true);
         }
     }

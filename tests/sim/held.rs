@@ -64,13 +64,26 @@ fn no_answer_rests_on_disks_that_are_not_done() {
     }
 }
 
-/// A pod whose link comes up again, and the orders that it has missed. They are more than its peers' journals keep, so
-/// it has to fetch them. No checkpoint is due.
-fn returning() -> (Steps, usize, Vec<OrderId>) {
+/// A settled cluster in which no checkpoint becomes due.
+fn without_checkpoints() -> Steps {
     let steady = Scenario::steady(Replication::Paxos, Replication::Paxos);
     let mut steps = Steps::of(&Scenario { shards: 1, log_bytes_max: LONG_LOG, ..steady });
-    let user = steps.user(0);
     steps.run(5_000);
+    steps
+}
+
+/// How many of the requests succeed.
+fn done(steps: &mut Steps, pod: usize, requests: impl Iterator<Item = Op>) -> usize {
+    let asked: Vec<_> = requests.map(|op| steps.ask(pod, op)).collect();
+    steps.run(5_000);
+    asked.iter().filter(|client| matches!(steps.replies.get(client), Some(Outcome::Done(_)))).count()
+}
+
+/// A pod whose link comes up again, and the orders that it has missed. They are more than its peers' journals keep, so
+/// it has to fetch them.
+fn returning() -> (Steps, usize, Vec<OrderId>) {
+    let mut steps = without_checkpoints();
+    let user = steps.user(0);
     let away = if steps.payment_leader() == 2 { 1 } else { 2 };
     steps.link(away, false);
     let orders = (0..2_000).map(|_| steps.order(&user)).collect();
@@ -81,9 +94,7 @@ fn returning() -> (Steps, usize, Vec<OrderId>) {
 /// How many of the orders a pod shows that reaches no other.
 fn shown_alone(steps: &mut Steps, pod: usize, orders: &[OrderId]) -> usize {
     steps.link(pod, false);
-    let asked: Vec<_> = orders.iter().map(|order| steps.ask(pod, Op::FindOrder(order.clone()))).collect();
-    steps.run(5_000);
-    asked.iter().filter(|client| matches!(steps.replies.get(client), Some(Outcome::Done(_)))).count()
+    done(steps, pod, orders.iter().cloned().map(Op::FindOrder))
 }
 
 #[test]
@@ -104,4 +115,30 @@ fn fetched_orders_are_on_the_disk_before_they_are_shown() {
     assert!((1..orders.len()).contains(&shown), "the comparison was under way: {shown}");
     steps.restart(pod);
     assert_eq!(shown_alone(&mut steps, pod, &orders), shown);
+}
+
+#[test]
+fn an_owner_writes_fetched_orders_before_it_takes_money_for_them() {
+    let mut steps = without_checkpoints();
+    let user = steps.user(0);
+    let owner = steps.payment_leader();
+    let (away, third) = ((owner + 1) % PODS, (owner + 2) % PODS);
+    steps.link(away, false);
+    let asked: Vec<_> = (0..2_000).map(|_| steps.ask(away, Op::CreateOrder(user.clone()))).collect();
+    steps.run(5_000);
+    let created = |client| match &steps.replies[client] {
+        Outcome::Done(Answer::OrderCreated(order)) => order.clone(),
+        other => panic!("{other:?}"),
+    };
+    let orders: Vec<OrderId> = asked.iter().map(created).collect();
+    steps.link(away, true);
+    steps.run(100);
+    steps.link(away, false);
+    let status = |order: &OrderId| Op::PaymentStatus { user: user.clone(), order: order.clone() };
+    let known = |steps: &mut Steps| done(steps, owner, orders.iter().map(status));
+    let before = known(&mut steps);
+    assert!((1..orders.len()).contains(&before), "the comparison was under way: {before}");
+    steps.restart(owner);
+    steps.restart(third);
+    assert_eq!(known(&mut steps), before);
 }

@@ -31,9 +31,9 @@ minute() {
   note_cpu
 }
 
-# nginx and the clients do the same for each checkout. If they take longer, the machine has become slower.
+# nginx and the clients do the same for each checkout, so they are the yardstick: if they take longer, the machine is slower.
 show_cpu() {
-  printf '%-14s %18s %12s %12s %8s %20s\n' 'µs a checkout ' 'nginx and clients' 'event loops' 'HTTP, links' stores 'all, times the first'
+  printf '%-14s %18s %12s %12s %8s %20s\n' 'µs a checkout ' 'nginx and clients' 'event loops' 'HTTP, links' stores 'all, in yardsticks'
   jq -r '.phases[] | select(.name | startswith("minute")) | (.to - .from) * .per_second' "$work/run.json" |
     paste <(head -n -1 "$work/cpu") <(tail -n +2 "$work/cpu") - |
     awk '{ for (i = 1; i <= 4; i++) us[i] = ($(i + 4) - $i) / $9

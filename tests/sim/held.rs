@@ -72,10 +72,14 @@ fn without_checkpoints() -> Steps {
     steps
 }
 
-/// How many of the requests succeed.
+/// How many of the requests succeed within 5 s. No more time passes than their answers take.
 fn done(steps: &mut Steps, pod: usize, requests: impl Iterator<Item = Op>) -> usize {
     let asked: Vec<_> = requests.map(|op| steps.ask(pod, op)).collect();
-    steps.run(5_000);
+    for _ in 0..5_000 {
+        if asked.iter().any(|client| !steps.replies.contains_key(client)) {
+            steps.step();
+        }
+    }
     asked.iter().filter(|client| matches!(steps.replies.get(client), Some(Outcome::Done(_)))).count()
 }
 
@@ -132,7 +136,8 @@ fn an_owner_writes_fetched_orders_before_it_takes_money_for_them() {
     };
     let orders: Vec<OrderId> = asked.iter().map(created).collect();
     steps.link(away, true);
-    steps.run(100);
+    // The pages of a pod that is not the owner come after a wait of 2 s.
+    steps.run(2_200);
     steps.link(away, false);
     let status = |order: &OrderId| Op::PaymentStatus { user: user.clone(), order: order.clone() };
     let known = |steps: &mut Steps| done(steps, owner, orders.iter().map(status));

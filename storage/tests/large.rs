@@ -197,10 +197,11 @@ fn dropping_the_files_of_some_shards_leaves_the_others_whole() {
         let key = key.to_be_bytes();
         store.commit([0, 1, 2].map(|shard| (shard, &key[..], Some(&value[..]))), true).unwrap();
     }
-    // The first files hold records of all shards. A compaction sorts them.
-    let began = Instant::now();
+    // The first files hold records of all shards. A compaction sorts them, once enough further files have come.
+    let (began, more) = (Instant::now(), image::filler(0, 1 << 20));
     while count(&store)[1] > KEYS as usize * 3 / 4 {
         assert!(began.elapsed() < PATIENCE, "no file is ever dropped");
+        store.commit([(3, &b"more"[..], Some(&more[..]))], true).unwrap();
         store.drop_files(1..2).unwrap();
     }
     store.commit([], true).unwrap();

@@ -1,7 +1,7 @@
 //! The receipts that a new replica has fetched with its orders.
 //!
 //! The copy of the payments comes next, and each of them has a receipt for its order. Nearly all orders have theirs by then.
-//! Looking them up to find that out took a fifth of the processor time of a move.
+//! Looking them up to find that out took about a fifth of the processor time of a move.
 
 use super::{Operation, OrderSet, receipt_id};
 use kassa_protocols::eventual::{entity_seed, item_digest};

@@ -19,7 +19,7 @@ use crate::ids::Shard;
 use crate::time::ShardTime;
 use bytes::Bytes;
 use records::{Flags, Records, hash};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use walk::Walk;
 
@@ -59,7 +59,7 @@ pub struct State {
     /// Readers of the whole state, which are to know what changes behind them.
     walks: BTreeMap<u64, Walk>,
     /// While a shard that began empty is filled: the hashes of all keys that its checkpoints have written.
-    filled: Option<BTreeSet<u32>>,
+    filled: Option<HashSet<u32>>,
 }
 
 impl State {
@@ -82,7 +82,7 @@ impl State {
     /// The disk has nothing of this shard, and many records are about to come. They are not looked up there. The disk's own
     /// filter does not help where the shard was on this pod before: it still knows the deleted keys.
     pub fn begin_filling(&mut self) {
-        self.filled = Some(BTreeSet::new());
+        self.filled = Some(HashSet::new());
     }
     pub fn end_filling(&mut self) {
         self.filled = None;
@@ -169,8 +169,7 @@ impl State {
     /// What a checkpoint must write, so that the tables hold exactly this state. Records not touched since the last
     /// checkpoint leave memory. So do new ones: most are of orders, which are not needed again once they are paid.
     pub fn checkpoint(&mut self) -> Vec<Change> {
-        let mut changes = self.records.checkpoint();
-        changes.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+        let changes = self.records.checkpoint();
         self.filled.take_if(|filled| filled.len() + changes.len() > FILLED_MAX);
         if let Some(filled) = self.filled.as_mut().filter(|_| !breaks::is("filled-forgotten")) {
             filled.extend(changes.iter().map(|(key, _)| hash(key)));
@@ -181,19 +180,8 @@ impl State {
     /// All records under `prefix`, in key order: the tables and what is newer in memory.
     #[must_use]
     pub fn scan(&self, prefix: &[u8]) -> Vec<(Bytes, Bytes)> {
-        let mut found: BTreeMap<Bytes, Option<Bytes>> = BTreeMap::new();
-        let mut after: Option<Bytes> = None;
-        loop {
-            let page = self.stored(prefix, after.as_deref(), SCAN_PAGE);
-            let full = page.len() == SCAN_PAGE;
-            after = page.last().map(|(key, _)| key.clone());
-            found.extend(page.into_iter().map(|(key, value)| (key, Some(value))));
-            if !full {
-                break;
-            }
-        }
-        found.extend(self.records.changes(|key| key.starts_with(prefix)));
-        found.into_iter().filter_map(|(key, value)| value.map(|value| (key, value))).collect()
+        let stored = self.stored(prefix, None, usize::MAX);
+        overlay(stored, self.records.changes(|key| key.starts_with(prefix)))
     }
 
     /// Records as the last checkpoint left them; the arguments are those of [`Disk::scan`].
@@ -203,9 +191,26 @@ impl State {
     }
 }
 
+/// Stored records in key order, with changes put over them. No key is changed twice.
+#[must_use]
+pub fn overlay(stored: Vec<(Bytes, Bytes)>, changes: impl Iterator<Item = Change>) -> Vec<(Bytes, Bytes)> {
+    let mut changes: Vec<Change> = changes.collect();
+    if changes.is_empty() {
+        return stored;
+    }
+    changes.sort_unstable_by(|(a, _), (b, _)| a.cmp(b));
+    let mut records = Vec::with_capacity(stored.len() + changes.len());
+    let mut stored = stored.into_iter().peekable();
+    for (key, value) in changes {
+        records.extend(std::iter::from_fn(|| stored.next_if(|(next, _)| *next < key)));
+        stored.next_if(|(next, _)| *next == key);
+        records.extend(value.map(|value| (key, value)));
+    }
+    records.extend(stored);
+    records
+}
+
 const CHANGED: Flags = Flags { dirty: true, touched: true, fresh: false };
-/// Records read from the tables at a time.
-const SCAN_PAGE: usize = 4_096;
 /// So many hashes take less than 1 MiB. A shard that is filled with more keys looks up all of them again.
 const FILLED_MAX: usize = 100_000;
 

@@ -4,12 +4,11 @@ use crate::node::{self, META, log::STORES};
 use bytes::Bytes;
 use kassa_contract::exit::fail_stop;
 use kassa_protocols::ids::{Module, PodId, Shard};
-use kassa_protocols::tables::{Change, Disk};
+use kassa_protocols::tables::{Change, Disk, overlay};
 pub use kassa_storage::lacks_room;
 use kassa_storage::{CommitError, Inspected, Log, OpenError, Options, Store};
 use parking_lot::RwLock;
 use rustix::process::{Resource, getrlimit};
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -184,21 +183,17 @@ impl Disk for Tables {
     }
 
     fn scan(&self, shard: Shard, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<(Bytes, Bytes)> {
-        let mut found: BTreeMap<Bytes, Option<Bytes>> = changes_from(&self.pending.read(), shard, prefix)
+        let changes: Vec<Change> = changes_from(&self.pending.read(), shard, prefix)
             .take_while(|(key, _)| key.starts_with(prefix))
             .filter(|(key, _)| Some(&key[..]) > after)
             .cloned()
             .collect();
-        let deleted = found.values().filter(|value| value.is_none()).count();
+        let deleted = changes.iter().filter(|(_, value)| value.is_none()).count();
         let stored = self.of(shard.module).scan(number(shard), prefix, after, limit.saturating_add(deleted));
         let stored = stored.unwrap_or_else(|error| fail_stop(&format!("{shard}: {error}")));
-        if found.is_empty() {
-            return stored;
-        }
-        for (key, value) in stored {
-            found.entry(key).or_insert(Some(value));
-        }
-        found.into_iter().filter_map(|(key, value)| Some((key, value?))).take(limit).collect()
+        let mut found = overlay(stored, changes.into_iter());
+        found.truncate(limit);
+        found
     }
 }
 

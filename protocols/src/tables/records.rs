@@ -133,7 +133,7 @@ impl Records {
         wanted.map(move |slot| (copy(slot.key()), slot.value().map(copy)))
     }
 
-    /// Takes all changes, in no order. Only records stay that were touched, and that are not fresh.
+    /// Takes all changes, in key order. Only records stay that were touched, and that are not fresh.
     pub fn checkpoint(&mut self) -> Vec<Change> {
         let mut changes = Vec::with_capacity(std::mem::take(&mut self.dirty));
         let next = Vec::with_capacity(self.used_bytes);
@@ -142,7 +142,7 @@ impl Records {
             let clean = Flags { dirty: false, touched: false, fresh: false };
             let Flags { dirty, touched, fresh } = std::mem::replace(&mut slot.flags, clean);
             if dirty {
-                changes.push((old.slice(slot.key()), slot.value().map(|value| old.slice(value))));
+                changes.push(*slot);
             }
             let stays = touched && !fresh && slot.exists;
             if stays {
@@ -152,6 +152,10 @@ impl Records {
         });
         self.slots.shrink_to(held, |slot| widen(slot.hash));
         self.used_bytes = self.buffer.len();
-        changes
+        // The records of a copy come in key order. Sorting by place first leaves them nothing to compare but neighbours.
+        changes.sort_unstable_by_key(|slot| slot.at);
+        changes.sort_by(|a, b| old[a.key()].cmp(&old[b.key()]));
+        let change = |slot: &Slot| (old.slice(slot.key()), slot.value().map(|value| old.slice(value)));
+        changes.iter().map(change).collect()
     }
 }

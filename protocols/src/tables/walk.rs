@@ -8,9 +8,9 @@
 //! fuzzy checkpoints; Hagmann, 1986.) Nothing is held back meanwhile, and what is kept is no more than
 //! keys. The moment is the walk's last, so the log has to reach back to the end of a copy only.
 
-use super::{Change, State};
+use super::{Change, State, overlay};
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// Records read from the tables for one page at the most: a millisecond or two of the event loop.
 const PAGE_RECORDS_MAX: usize = 512;
@@ -87,14 +87,12 @@ impl State {
         let stored = self.stored(prefix, Some(after), records_max);
         let more = stored.len() == records_max;
         let upto = stored.last().filter(|_| more).map(|(key, _)| key.clone());
-        let mut found: BTreeMap<Bytes, Option<Bytes>> =
-            stored.into_iter().map(|(key, value)| (key, Some(value))).collect();
-        found.extend(self.records.changes(|key| {
-            key.starts_with(prefix) && key > &after[..] && upto.as_deref().is_none_or(|upto| key <= upto)
-        }));
-        let mut records: Vec<(Bytes, Bytes)> = Vec::new();
+        let changes = self.records.changes(|key| {
+            key > &after[..] && upto.as_deref().is_none_or(|upto| key <= upto) && key.starts_with(prefix)
+        });
+        let mut records: Vec<(Bytes, Bytes)> = Vec::with_capacity(stored.len());
         let mut bytes = 0;
-        for (key, value) in found.into_iter().filter_map(|(key, value)| Some((key, value?))) {
+        for (key, value) in overlay(stored, changes) {
             if bytes >= bytes_max
                 && let Some((last, _)) = records.last()
             {
@@ -115,6 +113,7 @@ mod tests {
     use super::*;
     use crate::ids::{Module, Shard, ShardNo};
     use proptest::prelude::*;
+    use std::collections::BTreeMap;
     use std::sync::Arc;
 
     const SHARD: Shard = Shard { module: Module::Payment, no: ShardNo(0) };

@@ -366,25 +366,20 @@ impl OrderShard {
 
     /// Writes to the order what payment has committed for it.
     pub fn receipts(&mut self, id: &OrderId, payments: &OrderPayments) {
+        let (entity, life) = (id.0.as_bytes(), payments.incarnation);
         let mut operations = Vec::new();
         for payment in &payments.payments {
             let Some(receipt) = &payment.receipt else { continue };
             let txn = receipt.txn;
-            operations.push((
-                payments.incarnation,
-                receipt_id(txn),
-                order::Operation::Receipt(receipt.clone()),
-            ));
+            if !self.fetched.as_ref().is_some_and(|fetched| fetched.has(entity, life, txn)) {
+                operations.push((life, receipt_id(txn), order::Operation::Receipt(receipt.clone())));
+            }
             if payment.refunded {
-                operations.push((payments.incarnation, refund_id(txn), order::Operation::Refunded { txn }));
+                operations.push((life, refund_id(txn), order::Operation::Refunded { txn }));
             }
         }
         if payments.closed {
-            operations.push((payments.incarnation, OpId(0), order::Operation::Closed));
-        }
-        let entity = id.0.as_bytes();
-        if let Some(fetched) = &self.fetched {
-            operations.retain(|(life, _, operation)| !fetched.has(entity, *life, operation));
+            operations.push((life, OpId(0), order::Operation::Closed));
         }
         if operations.is_empty() {
             return;

@@ -3,31 +3,30 @@
 //! The copy of the payments comes next, and each of them has a receipt for its order. Nearly all orders have theirs by then.
 //! Looking them up to find that out took about a fifth of the processor time of a move.
 
-use super::{Operation, OrderSet, receipt_id};
+use super::{OrderSet, receipt_id};
 use kassa_protocols::eventual::{entity_seed, item_digest};
 use kassa_protocols::ids::{Incarnation, TxnId};
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 
-/// So many take 2 MiB. The orders of any further receipts are looked up.
+/// So many take about 1 MiB. The orders of any further receipts are looked up.
 const RECEIPTS_MAX: usize = 100_000;
 
 /// Their digests.
 #[derive(Debug, Default)]
-pub struct FetchedReceipts(BTreeSet<u64>);
+pub struct FetchedReceipts(HashSet<u64>);
 
 impl FetchedReceipts {
     /// This record of an order has been merged.
     pub fn note(&mut self, order: &[u8], record: &[u8]) {
         if self.0.len() < RECEIPTS_MAX {
-            let set = OrderSet::from_record(record);
-            self.0.extend(set.receipt().map(|receipt| digest(order, set.incarnation, receipt.txn)));
+            self.0.extend(OrderSet::record_receipt(record).map(|(life, txn)| digest(order, life, txn)));
         }
     }
 
-    /// Whether the operation is one of these receipts, so that merging it would change nothing.
+    /// Whether the receipt of this charge is one of them, so that merging it would change nothing.
     #[must_use]
-    pub fn has(&self, order: &[u8], life: Incarnation, operation: &Operation) -> bool {
-        matches!(operation, Operation::Receipt(receipt) if self.0.contains(&digest(order, life, receipt.txn)))
+    pub fn has(&self, order: &[u8], life: Incarnation, txn: TxnId) -> bool {
+        self.0.contains(&digest(order, life, txn))
     }
 }
 
@@ -38,26 +37,26 @@ fn digest(order: &[u8], life: Incarnation, txn: TxnId) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::modules::order::Operation;
     use crate::modules::receipt::Receipt;
     use kassa_contract::money::Money;
-    use kassa_protocols::ids::{Ballot, ShardNo};
+    use kassa_protocols::ids::{Ballot, OpId, ShardNo};
 
     #[test]
     fn only_the_same_receipt_of_the_same_life_of_an_order_is_known() {
         let txn = |n| TxnId { shard: ShardNo(0), ballot: Ballot::ZERO, n };
-        let receipt = |n| {
-            let (lines, covered) = (Vec::new(), Vec::new());
-            Operation::Receipt(Receipt { txn: txn(n), generation: None, lines, total: Money::ZERO, covered })
-        };
+        let (lines, covered) = (Vec::new(), Vec::new());
+        let receipt = Receipt { txn: txn(7), generation: Some(txn(8)), lines, total: Money::ZERO, covered };
         let mut set = OrderSet::new(Incarnation(1));
-        set.merge(receipt_id(txn(7)), receipt(7));
         let mut fetched = FetchedReceipts::default();
+        set.merge(OpId(3), Operation::Created { user: "ann".into() });
+        fetched.note(b"b", &set.to_record(0));
+        set.merge(receipt_id(txn(7)), Operation::Receipt(receipt));
         fetched.note(b"a", &set.to_record(0));
 
-        assert!(fetched.has(b"a", Incarnation(1), &receipt(7)));
-        assert!(!fetched.has(b"b", Incarnation(1), &receipt(7)));
-        assert!(!fetched.has(b"a", Incarnation(2), &receipt(7)));
-        assert!(!fetched.has(b"a", Incarnation(1), &receipt(8)));
-        assert!(!fetched.has(b"a", Incarnation(1), &Operation::Refunded { txn: txn(7) }));
+        assert!(fetched.has(b"a", Incarnation(1), txn(7)));
+        assert!(!fetched.has(b"b", Incarnation(1), txn(7)));
+        assert!(!fetched.has(b"a", Incarnation(2), txn(7)));
+        assert!(!fetched.has(b"a", Incarnation(1), txn(8)));
     }
 }

@@ -6,6 +6,7 @@ use kassa_contract::money::Money;
 use kassa_contract::request::{ItemId, UserId};
 use kassa_protocols::eventual::{entity_seed, item_digest};
 use kassa_protocols::ids::{Incarnation, OpId, TxnId};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 
@@ -209,15 +210,29 @@ impl OrderSet {
         u64::from_le_bytes(digest)
     }
 
+    /// The order's life and the charge of its receipt, if the record has one. It decodes only the first fields of both.
+    ///
+    /// # Panics
+    /// If it is no record of this version, as [`OrderSet::record_digest`].
+    #[must_use]
+    pub fn record_receipt(record: &[u8]) -> Option<(Incarnation, TxnId)> {
+        let (life, _created, _closed, txn): (_, Option<(OpId, UserId)>, bool, Option<_>) = decode_set(record);
+        Some((life, txn?))
+    }
+
     /// The set in a record.
     ///
     /// # Panics
     /// If it is no record of this version, as [`OrderSet::record_digest`].
     #[must_use]
     pub fn from_record(record: &[u8]) -> Self {
-        assert_eq!(record.first(), Some(&RECORD_VERSION), "an order's record is of a version known here");
-        postcard::from_bytes(&record[HEADER_BYTES..]).expect("a record that was stored decodes")
+        decode_set(record)
     }
+}
+
+fn decode_set<T: DeserializeOwned>(record: &[u8]) -> T {
+    assert_eq!(record.first(), Some(&RECORD_VERSION), "an order's record is of a version known here");
+    postcard::from_bytes(&record[HEADER_BYTES..]).expect("a record that was stored decodes")
 }
 
 /// Another owner may have taken an edit as well, and seen another cart. The edit of the later generation wins; then an addition

@@ -5,6 +5,7 @@
 //! every checkpoint, and drops them by itself.
 
 use super::payment::PaymentShard;
+use super::replicated::Copying;
 use crate::modules::batch::BatchRecord;
 use crate::modules::payment;
 use kassa_protocols::breaks;
@@ -18,6 +19,10 @@ impl PaymentShard {
 
     /// Some more records to be dropped in the batch of a checkpoint, which is to be made up after this.
     pub(super) fn drop_overwritten(&mut self) -> Vec<Change> {
+        // The pass would begin again at the end of the copy.
+        if self.group.takes_parts() {
+            return Vec::new();
+        }
         let newest = |batches: &[BatchRecord]| batches.iter().map(|batch| batch.incarnation).max();
         let Some((batches, after)) = self.overwritten.pass.take() else {
             // This checkpoint writes the last records of what was replaced: the pass begins with the next.

@@ -150,7 +150,7 @@ pub struct Limits {
     pub copy_part_bytes: usize,
     /// Parts of a copy sent and not acknowledged.
     pub copy_window: u32,
-    /// A change of size moves one shard of a module at a time, as long as it will end within this time.
+    /// A change of size moves one shard of a module at a time and pauses, as long as it will end within this time.
     pub resize_aim: Span,
 }
 
@@ -206,7 +206,7 @@ impl Default for Limits {
             copy_part_bytes: 256 << 10,
             copy_window: 8,
             // With the time in which pods start or stop, that is a minute.
-            resize_aim: Span::from_millis(45_000),
+            resize_aim: Span::from_millis(48_000),
         }
     }
 }

@@ -81,6 +81,9 @@ impl Node {
         if !group.is_leading() || group.has_unapplied() || version == plan.version && !has_waited {
             return;
         }
+        if self.schedule.pauses(now, self.config.limits.resize_aim) {
+            return;
+        }
         // What a pod that stops is given may go with its disk.
         let stays = |pod| is_up(pod) && !self.pace.stops(pod);
         let late = self.schedule.late(now, self.config.limits.resize_aim);

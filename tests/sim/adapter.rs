@@ -96,8 +96,8 @@ pub fn recover(
             history_bytes_max: scenario.history_bytes_max,
             copy_part_bytes: COPY_PART_BYTES,
             copy_window: COPY_WINDOW,
-            // Changes of size are late soon, so most moves run side by side.
-            resize_aim: Span::from_millis(500),
+            // Some changes of size are late soon, so that moves run side by side. The others have time to pause.
+            resize_aim: Span::from_millis(if scenario.log_bytes_max == SHORT_LOG { 500 } else { 5_000 }),
             order_edits_max: scenario.order_edits_max,
             ..Limits::default()
         },

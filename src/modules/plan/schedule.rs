@@ -1,17 +1,22 @@
-//! Whether a change of size is late.
+//! Whether a change of size is late, or has time to rest.
 //!
-//! Customers notice the least if one shard moves at a time. So more move only while the change is behind its schedule, which
-//! spreads its moves evenly over the time that it should take.
+//! Customers notice the least if one shard moves at a time, with pauses between moves. So a pause is cut short, and more
+//! shards move, only while the change is behind its schedule. That spreads its moves evenly over the time that it should take.
 
 use super::Plan;
 use kassa_protocols::ids::Module;
 use kassa_protocols::time::{Span, Time};
 use std::collections::BTreeMap;
 
+/// So long a move takes for its steps alone. It has copied next to nothing, and no pause follows it.
+const QUICK: Span = Span::from_millis(300);
+
 /// Every pod keeps this in memory, so that the next leader of the cluster group goes on at the same pace.
 #[derive(Debug, Default)]
 pub struct Schedule {
     changes: BTreeMap<Module, Change>,
+    moving_since: Option<Time>,
+    pause_until: Time,
 }
 
 /// The moves of one module.
@@ -31,6 +36,18 @@ impl Schedule {
             (module, Change { began, all, left })
         });
         self.changes = changes.collect();
+        if plan.is_moving(|_| true) {
+            self.moving_since.get_or_insert(now);
+            self.pause_until = now;
+        } else if let Some(since) = self.moving_since.take() {
+            self.pause_until = now + now.since(since + QUICK);
+        }
+    }
+
+    /// Whether the next move is to wait. A pause takes about as long as the moves before it.
+    #[must_use]
+    pub fn pauses(&self, now: Time, aim: Span) -> bool {
+        now < self.pause_until && !self.changes.is_empty() && self.late(now, aim).is_empty()
     }
 
     /// The modules that have more moves left than they should by now, if a change takes `aim`.
@@ -49,25 +66,53 @@ mod tests {
     use kassa_protocols::tables::State;
     use std::sync::Arc;
 
+    const AIM: Span = Span::from_millis(36_000);
+
+    /// A plan for 36 moves, which have a second each.
+    fn from_three_pods_to_six() -> Plan {
+        let pods = |count| (0..count).map(PodId).collect::<Vec<_>>();
+        let shards = (0..24).map(|no| (Shard::new(Module::Payment, no), Holding::first(pods(3))));
+        let mut plan = Plan::default();
+        plan.begin(&pods(6), shards.collect());
+        plan
+    }
+
+    fn advance(plan: &mut Plan, moves: usize) {
+        for _ in 0..moves {
+            let (shard, wanted) = plan.next_move(|_| true).unwrap();
+            plan.shards.insert(shard, Holding::first(wanted));
+        }
+    }
+
+    #[test]
+    fn a_long_move_is_followed_by_a_pause_unless_the_change_is_late() {
+        let at = |millis| Time::default() + Span::from_millis(millis);
+        let (mut plan, mut schedule) = (from_three_pods_to_six(), Schedule::default());
+        schedule.follow(at(0), &plan);
+        advance(&mut plan, 9);
+        let mut pause_ends = |from, to| {
+            let (shard, wanted) = plan.next_move(|_| true).unwrap();
+            let holding = Holding::first(wanted);
+            plan.shards.insert(shard, Holding { is_placed: false, ..holding.clone() });
+            schedule.follow(at(from), &plan);
+            plan.shards.insert(shard, holding);
+            schedule.follow(at(to), &plan);
+            (to..).step_by(100).find(|millis| !schedule.pauses(at(*millis), AIM))
+        };
+        assert_eq!(pause_ends(0, 300), Some(300), "a quick move");
+        assert_eq!(pause_ends(300, 2_300), Some(4_000));
+        assert_eq!(pause_ends(4_000, 11_000), Some(12_100), "the 13th move is due");
+    }
+
     #[test]
     fn a_change_is_late_while_it_has_made_fewer_moves_than_its_time_asks_for() {
-        let pods = |count| (0..count).map(PodId).collect::<Vec<_>>();
         let mut view = State::new(Shard::CLUSTER, None, Arc::new(()));
-        let (mut plan, mut schedule) = (Plan::default(), Schedule::default());
-        let shards = (0..24).map(|no| (Shard::new(Module::Payment, no), Holding::first(pods(3))));
-        plan.begin(&pods(6), shards.collect());
+        let (mut plan, mut schedule) = (from_three_pods_to_six(), Schedule::default());
         let mut is_late = |seconds: u64, plan: &Plan| {
             let now = Time::default() + Span::from_millis(1_000 * seconds);
             schedule.follow(now, plan);
-            schedule.late(now, Span::from_millis(36_000)) == [Module::Payment]
+            schedule.late(now, AIM) == [Module::Payment]
         };
-        let advance = |plan: &mut Plan, moves| {
-            for _ in 0..moves {
-                let (shard, wanted) = plan.next_move(|_| true).unwrap();
-                plan.shards.insert(shard, Holding::first(wanted));
-            }
-        };
-        // Its 36 moves have a second each.
         assert!(!is_late(100, &plan));
         advance(&mut plan, 10);
         assert!(!is_late(110, &plan));

@@ -57,8 +57,8 @@ impl Plan {
     /// The next shard that should move, and who should hold it then; `is_up` says who can be sent anything.
     ///
     /// First come moves that may never end, since they wait for a pod that is not wanted any more and may be gone for good. Then
-    /// shards go away from pods that leave, then from the fullest pod to the emptiest, and last leaders are spread, which moves
-    /// no data.
+    /// shards go away from pods that leave. The highest of these is emptied first, so that it can stop early. Then shards go from
+    /// the fullest pod to the emptiest, and last leaders are spread, which moves no data.
     #[must_use]
     pub fn next_move(&self, is_up: impl Fn(PodId) -> bool) -> Option<(Shard, Vec<PodId>)> {
         if let Some(stuck) = self.stuck_move(&is_up) {
@@ -193,12 +193,12 @@ impl<'a> Loads<'a> {
     /// A pod is sent one shard of a module at a time.
     fn next(&self, may_take: impl Fn(PodId) -> bool) -> Option<(Shard, Vec<PodId>)> {
         let emptiest = |wanted: &[PodId]| self.emptiest(wanted, |pod| may_take(pod) && !self.receives(pod));
-        for (shard, wanted) in self.settled() {
-            if let Some(&leaves) = wanted.iter().find(|pod| !self.pods.contains(pod))
-                && let Some(to) = emptiest(wanted)
-            {
-                return Some((shard, swap(wanted, leaves, to)));
-            }
+        let away = self.settled().filter_map(|(shard, wanted)| {
+            let leaves = wanted.iter().copied().filter(|pod| !self.pods.contains(pod)).max()?;
+            Some((Reverse(leaves), shard, swap(wanted, leaves, emptiest(wanted)?)))
+        });
+        if let Some((_, shard, wanted)) = away.min() {
+            return Some((shard, wanted));
         }
         if self.settled().any(|(_, wanted)| wanted.iter().any(|pod| !self.pods.contains(pod))) {
             return None;
@@ -306,6 +306,23 @@ mod tests {
         again.begin(&pods(0..6), shards);
         again.rebuild(&view);
         assert_eq!((again.shards, again.size.replicas), (plan.shards, plan.size.replicas));
+    }
+
+    #[test]
+    fn pods_leave_one_after_the_other() {
+        let mut view = State::new(Shard::CLUSTER, None, Arc::new(()));
+        let mut plan = Plan::default();
+        let first = place(&pods(0..6), 24, 3).into_iter().map(Holding::first);
+        plan.begin(&pods(0..6), (0..).map(|no| Shard::new(Module::Payment, no)).zip(first).collect());
+        plan.scale(&mut view, 3).expect("enough for three copies");
+        let mut left = Vec::new();
+        while let Some((shard, wanted)) = plan.next_move(|_| true) {
+            plan.place(&mut view, shard, wanted);
+            left.extend(plan.shards()[&shard].spare());
+            finish(&mut plan, &mut view, shard);
+        }
+        left.dedup();
+        assert_eq!(left, pods([5, 4, 3]));
     }
 
     #[test]

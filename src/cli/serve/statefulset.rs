@@ -8,7 +8,7 @@ use crate::runtime::Handle;
 use anyhow::{Context, bail};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Empty};
-use hyper::client::conn::http1::handshake;
+use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::{AUTHORIZATION, HOST};
 use hyper_util::rt::TokioIo;
 use kassa_contract::fail;
@@ -50,6 +50,9 @@ pub struct StatefulSet {
     provider: Arc<CryptoProvider>,
 }
 
+/// It is kept between two questions: a TLS handshake costs the API server several times as much as an answer.
+type Connection = SendRequest<Empty<Bytes>>;
+
 #[derive(Deserialize)]
 struct Object {
     spec: Spec,
@@ -83,9 +86,9 @@ impl StatefulSet {
 
     /// Tells the cluster how many pods are wanted, whenever it knows another number.
     pub async fn follow(self, handle: Handle) {
-        let mut problem = String::new();
+        let (mut problem, mut kept) = (String::new(), None);
         loop {
-            let now = match self.replicas().await {
+            let now = match self.replicas(&mut kept).await {
                 Ok(pods) => {
                     self.tell(&handle, pods).await;
                     String::new()
@@ -118,9 +121,9 @@ impl StatefulSet {
     /// Serves on until others have all that this pod has, if it is no longer wanted.
     pub async fn leave(&self, handle: &Handle) {
         let mut heard = Instant::now();
-        let mut is_new = true;
+        let (mut is_new, mut kept) = (true, None);
         loop {
-            match self.replicas().await {
+            match self.replicas(&mut kept).await {
                 Ok(pods) if pods < self.least || self.pod < pods => return,
                 Ok(pods) => {
                     heard = Instant::now();
@@ -142,20 +145,29 @@ impl StatefulSet {
         }
     }
 
-    /// How many pods the StatefulSet asks for.
-    async fn replicas(&self) -> anyhow::Result<u8> {
-        timeout(WAIT, self.read()).await.context("the API server does not answer")?
+    /// How many pods the StatefulSet asks for. After a failure no connection is `kept`.
+    async fn replicas(&self, kept: &mut Option<Connection>) -> anyhow::Result<u8> {
+        let asking = async {
+            let mut connection = match kept.take().filter(|connection| !connection.is_closed()) {
+                Some(connection) => connection,
+                None => self.connect().await?,
+            };
+            let pods = self.read(&mut connection).await?;
+            *kept = Some(connection);
+            Ok(pods)
+        };
+        timeout(WAIT, asking).await.context("the API server does not answer")?
     }
 
-    async fn read(&self) -> anyhow::Result<u8> {
-        let file = |name: &str| {
-            let path = self.account.join(name);
-            std::fs::read_to_string(&path).with_context(|| format!("{} cannot be read", path.display()))
-        };
-        // Kubernetes replaces them from time to time.
-        let (ca, token, namespace) = (file("ca.crt")?, file("token")?, file("namespace")?);
+    /// A file of the service account. Kubernetes replaces them from time to time.
+    fn file(&self, name: &str) -> anyhow::Result<String> {
+        let path = self.account.join(name);
+        std::fs::read_to_string(&path).with_context(|| format!("{} cannot be read", path.display()))
+    }
+
+    async fn connect(&self) -> anyhow::Result<Connection> {
         let mut roots = RootCertStore::empty();
-        for certificate in CertificateDer::pem_slice_iter(ca.as_bytes()) {
+        for certificate in CertificateDer::pem_slice_iter(self.file("ca.crt")?.as_bytes()) {
             roots.add(certificate.context("the CA of the API server cannot be read")?)?;
         }
         let tls = ClientConfig::builder_with_provider(Arc::clone(&self.provider))
@@ -165,14 +177,20 @@ impl StatefulSet {
         let name = ServerName::try_from(self.host.clone())?;
         let stream = TcpStream::connect((self.host.as_str(), self.port)).await?;
         let stream = TlsConnector::from(Arc::new(tls)).connect(name, stream).await?;
-        let (mut client, connection) = handshake(TokioIo::new(stream)).await?;
-        tokio::spawn(connection);
+        let (connection, driver) = handshake(TokioIo::new(stream)).await?;
+        tokio::spawn(driver);
+        Ok(connection)
+    }
+
+    async fn read(&self, connection: &mut Connection) -> anyhow::Result<u8> {
+        let (token, namespace) = (self.file("token")?, self.file("namespace")?);
         let path = format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", namespace.trim(), self.name);
         let request = hyper::Request::get(&path)
             .header(HOST, &self.host)
             .header(AUTHORIZATION, format!("Bearer {}", token.trim()))
             .body(Empty::<Bytes>::new())?;
-        let response = client.send_request(request).await?;
+        connection.ready().await?;
+        let response = connection.send_request(request).await?;
         let status = response.status();
         if !status.is_success() {
             bail!("GET {path} gives {status}: the pod's service account must be allowed to read it");
@@ -206,7 +224,7 @@ mod tests {
     use tokio::net::TcpListener;
     use tokio_rustls::TlsAcceptor;
 
-    /// An API server that gives one answer, and the folder of a service account that knows it.
+    /// An API server that takes one connection and always gives the same answer, and the folder of a service account that knows it.
     async fn api_server(status: &'static str, body: &'static str) -> (StatefulSet, TempDir) {
         let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
         let account = tempfile::tempdir().unwrap();
@@ -229,18 +247,21 @@ mod tests {
             let (stream, _) = listener.accept().await.unwrap();
             let mut stream = TlsAcceptor::from(Arc::new(tls)).accept(stream).await.unwrap();
             let mut head = Vec::new();
-            while !head.ends_with(b"\r\n\r\n") {
-                head.push(stream.read_u8().await.unwrap());
+            while let Ok(byte) = stream.read_u8().await {
+                head.push(byte);
+                if !head.ends_with(b"\r\n\r\n") {
+                    continue;
+                }
+                let head = String::from_utf8(std::mem::take(&mut head)).unwrap();
+                assert!(
+                    head.starts_with("GET /apis/apps/v1/namespaces/shop/statefulsets/kassa HTTP/1.1"),
+                    "{head}"
+                );
+                assert!(head.contains("authorization: Bearer secret\r\n"), "{head}");
+                let answer = format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+                stream.write_all(answer.as_bytes()).await.unwrap();
+                stream.flush().await.unwrap();
             }
-            let head = String::from_utf8(head).unwrap();
-            assert!(
-                head.starts_with("GET /apis/apps/v1/namespaces/shop/statefulsets/kassa HTTP/1.1"),
-                "{head}"
-            );
-            assert!(head.contains("authorization: Bearer secret\r\n"), "{head}");
-            let answer = format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-            stream.write_all(answer.as_bytes()).await.unwrap();
-            stream.flush().await.unwrap();
         });
         let account_dir = account.path().to_owned();
         let host = "127.0.0.1".to_owned();
@@ -259,17 +280,19 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_api_server_tells_how_many_pods_are_wanted() {
+    async fn the_api_server_tells_how_many_pods_are_wanted_on_one_connection() {
         let body = r#"{"kind": "StatefulSet", "spec": {"serviceName": "fabric", "replicas": 5}}"#;
         let (set, _account) = api_server("200 OK", body).await;
-        assert_eq!(set.replicas().await.unwrap(), 5);
+        let mut kept = None;
+        assert_eq!(set.replicas(&mut kept).await.unwrap(), 5);
+        assert_eq!(set.replicas(&mut kept).await.unwrap(), 5);
     }
 
     #[tokio::test]
     async fn what_keeps_the_number_from_a_pod_is_said() {
         async fn says(status: &'static str, body: &'static str, expected: Expect) {
             let (set, _account) = api_server(status, body).await;
-            expected.assert_eq(&format!("{:#}", set.replicas().await.unwrap_err()));
+            expected.assert_eq(&format!("{:#}", set.replicas(&mut None).await.unwrap_err()));
         }
         says("403 Forbidden", "", expect!["GET /apis/apps/v1/namespaces/shop/statefulsets/kassa gives 403 Forbidden: the pod's service account must be allowed to read it"]).await;
         says(
@@ -281,6 +304,6 @@ mod tests {
         let (mut set, _account) = api_server("200 OK", "").await;
         set.account = "/nowhere".into();
         expect!["/nowhere/ca.crt cannot be read: No such file or directory (os error 2)"]
-            .assert_eq(&format!("{:#}", set.replicas().await.unwrap_err()));
+            .assert_eq(&format!("{:#}", set.replicas(&mut None).await.unwrap_err()));
     }
 }

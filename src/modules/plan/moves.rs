@@ -195,7 +195,10 @@ impl<'a> Loads<'a> {
         let emptiest = |wanted: &[PodId]| self.emptiest(wanted, |pod| may_take(pod) && !self.receives(pod));
         let away = self.settled().filter_map(|(shard, wanted)| {
             let leaves = wanted.iter().copied().filter(|pod| !self.pods.contains(pod)).max()?;
-            Some((Reverse(leaves), shard, swap(wanted, leaves, emptiest(wanted)?)))
+            let to = emptiest(wanted)?;
+            // A shard that is on empty pods already has few good places to go, so it goes while they have room.
+            let beside = wanted.iter().filter(|pod| self.pods.contains(pod)).map(|&pod| self.held(pod));
+            Some(((Reverse(leaves), self.held(to), beside.sum::<usize>()), shard, swap(wanted, leaves, to)))
         });
         if let Some((_, shard, wanted)) = away.min() {
             return Some((shard, wanted));

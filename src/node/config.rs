@@ -205,8 +205,8 @@ impl Default for Limits {
             // more than 20 ms on a link of 1 Gbit/s; enough to keep one busy over a round trip.
             copy_part_bytes: 256 << 10,
             copy_window: 8,
-            // With the time in which pods start or stop, that is a minute.
-            resize_aim: Span::from_millis(48_000),
+            // With the time in which pods start, that is less than a minute.
+            resize_aim: Span::from_millis(54_000),
         }
     }
 }

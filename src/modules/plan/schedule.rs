@@ -17,6 +17,8 @@ pub struct Schedule {
     changes: BTreeMap<Module, Change>,
     moving_since: Option<Time>,
     pause_until: Time,
+    /// Whether pods are to stop once their shards have moved.
+    pods_leave: bool,
 }
 
 /// The moves of one module.
@@ -36,6 +38,7 @@ impl Schedule {
             (module, Change { began, all, left })
         });
         self.changes = changes.collect();
+        self.pods_leave = plan.known().any(|pod| !plan.is_wanted(pod) && plan.holds(pod));
         if plan.is_moving(|_| true) {
             self.moving_since.get_or_insert(now);
             self.pause_until = now;
@@ -50,10 +53,12 @@ impl Schedule {
         now < self.pause_until && !self.changes.is_empty() && self.late(now, aim).is_empty()
     }
 
-    /// The modules that have more moves left than they should by now, if a change takes `aim`.
+    /// The modules that have more moves left than they should by now, if a change takes `aim`. Pods that leave get a seventh of
+    /// that time to stop.
     #[must_use]
     pub fn late(&self, now: Time, aim: Span) -> Vec<Module> {
-        let is_late = |it: &Change| it.left * aim.0 > it.all * aim.0.saturating_sub(now.since(it.began).0);
+        let aim = if self.pods_leave { aim.0 - aim.0 / 7 } else { aim.0 };
+        let is_late = |it: &Change| it.left * aim > it.all * aim.saturating_sub(now.since(it.began).0);
         self.changes.iter().filter(|(_, change)| is_late(change)).map(|(&module, _)| module).collect()
     }
 }
@@ -126,5 +131,8 @@ mod tests {
         plan.scale(&mut view, 3).unwrap();
         assert!(!is_late(600, &plan), "the next change has a schedule of its own");
         assert!(is_late(601, &plan));
+        advance(&mut plan, 14);
+        assert!(!is_late(611, &plan));
+        assert!(is_late(613, &plan), "pods that leave need time to stop");
     }
 }

@@ -123,15 +123,16 @@ impl Node {
         tables
     }
 
-    /// Whether this round deletes records of shards that have left. While shards move, it does so only for a new replica that waits
-    /// for it.
+    /// Whether this round deletes records of shards that have left. While shards move, and in the pauses between moves, it does so
+    /// only for a new replica that waits for it.
     fn is_time_to_clear(&mut self, now: Time) -> bool {
         if self.clearing.is_empty() || now < self.clear_at {
             return false;
         }
         let is_awaited = self.clearing.keys().any(|shard| self.is_to_hold(*shard));
         self.clear_at = now + if is_awaited { CLEAR_EVERY } else { CLEAR_SLOWLY };
-        is_awaited || !self.cluster.group.machine.plan.is_moving(|pod| self.out.is_up(pod))
+        let moves = self.cluster.group.machine.plan.is_moving(|pod| self.out.is_up(pod));
+        is_awaited || !moves && !self.schedule.pauses(now, self.config.limits.resize_aim)
     }
 
     /// All shards with the oldest log position that each needs, and its records in memory.

@@ -31,12 +31,14 @@ until_true() {
 
 ready() { kube wait --for=condition=Ready --timeout=1s "${@/#/pod/}"; }
 
+status_of() { kube get --raw "/api/v1/namespaces/kassa/pods/kassa-$1:8100/proxy/status"; }
+
 # Whether so many pods are there, and hold all the data that they are to have.
 settled() {
   local last=kassa-$(($1 - 1)) status
   # Any pod that leads nothing there says null; one of them leads.
   for pod in $(seq 0 $(($1 - 1))); do
-    status=$(kube get --raw "/api/v1/namespaces/kassa/pods/kassa-$pod:8100/proxy/status") || return 1
+    status=$(status_of "$pod") || return 1
     grep -q "\"pods\":$1,[^}]*\"moving\":0" <<<"$status" || return 1
     ! grep -q '"left_to_move":[1-9]' <<<"$status" || return 1
   done
@@ -49,6 +51,8 @@ clients_begin() {
   kube delete pod clients --ignore-not-found --now >/dev/null 2>&1
   local more
   image=$(kube get statefulset kassa --output 'jsonpath={.spec.template.spec.containers[0].image}')
+  # Live orders never run out.
+  [[ " $* " == *' live '* ]] || set -- --count 1000000 "$@"
   more=$(printf ', "%s"' "$@")
   kube apply --filename - >/dev/null <<EOF
 apiVersion: v1
@@ -64,7 +68,7 @@ spec:
       imagePullPolicy: IfNotPresent
       # Or it starves while a pod starts on a small node, and takes its own wait for that of a request.
       resources: {requests: {cpu: 300m}}
-      args: [bench, --json, --overwrite, --url, http://nginx, --clients, "${CLIENTS:-64}", --seconds, "900", --count, "1000000"${more#, \"\"}]
+      args: [bench, --json, --overwrite, --url, http://nginx, --clients, "${CLIENTS:-64}", --seconds, "900"$more]
       securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 EOF
   until_true ready clients

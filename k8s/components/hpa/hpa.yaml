@@ -12,7 +12,9 @@ spec:
       resource: {name: cpu, target: {type: Utilization, averageUtilization: 70}}
   behavior:
     # A pod that comes is sent its share of the data before it takes load off the others, and one that leaves sends it back.
+    # That takes processor time. Without the window, the move of a pod that leaves would bring the pod back.
     scaleUp:
+      stabilizationWindowSeconds: 180
       policies: [{type: Pods, value: 1, periodSeconds: 300}]
     scaleDown:
       stabilizationWindowSeconds: 600

@@ -224,7 +224,10 @@ mod tests {
     use tokio::net::TcpListener;
     use tokio_rustls::TlsAcceptor;
 
-    /// An API server that takes one connection and always gives the same answer, and the folder of a service account that knows it.
+    /// The API server closes a connection after so many answers. It ends if a pod closes one earlier.
+    const ANSWERS: usize = 2;
+
+    /// An API server that always gives the same answer, and the folder of a service account that knows it.
     async fn api_server(status: &'static str, body: &'static str) -> (StatefulSet, TempDir) {
         let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
         let account = tempfile::tempdir().unwrap();
@@ -244,23 +247,24 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         tokio::spawn(async move {
-            let (stream, _) = listener.accept().await.unwrap();
-            let mut stream = TlsAcceptor::from(Arc::new(tls)).accept(stream).await.unwrap();
-            let mut head = Vec::new();
-            while let Ok(byte) = stream.read_u8().await {
-                head.push(byte);
-                if !head.ends_with(b"\r\n\r\n") {
-                    continue;
+            let acceptor = TlsAcceptor::from(Arc::new(tls));
+            loop {
+                let (stream, _) = listener.accept().await.unwrap();
+                let mut stream = acceptor.accept(stream).await.unwrap();
+                for _ in 0..ANSWERS {
+                    let mut head = Vec::new();
+                    while !head.ends_with(b"\r\n\r\n") {
+                        let Ok(byte) = stream.read_u8().await else { return };
+                        head.push(byte);
+                    }
+                    let head = String::from_utf8(head).unwrap();
+                    let line = "GET /apis/apps/v1/namespaces/shop/statefulsets/kassa HTTP/1.1";
+                    assert!(head.starts_with(line), "{head}");
+                    assert!(head.contains("authorization: Bearer secret\r\n"), "{head}");
+                    let answer = format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+                    stream.write_all(answer.as_bytes()).await.unwrap();
+                    stream.flush().await.unwrap();
                 }
-                let head = String::from_utf8(std::mem::take(&mut head)).unwrap();
-                assert!(
-                    head.starts_with("GET /apis/apps/v1/namespaces/shop/statefulsets/kassa HTTP/1.1"),
-                    "{head}"
-                );
-                assert!(head.contains("authorization: Bearer secret\r\n"), "{head}");
-                let answer = format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-                stream.write_all(answer.as_bytes()).await.unwrap();
-                stream.flush().await.unwrap();
             }
         });
         let account_dir = account.path().to_owned();
@@ -280,11 +284,19 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_api_server_tells_how_many_pods_are_wanted_on_one_connection() {
+    async fn a_pod_keeps_its_connection_until_the_api_server_closes_it() {
         let body = r#"{"kind": "StatefulSet", "spec": {"serviceName": "fabric", "replicas": 5}}"#;
         let (set, _account) = api_server("200 OK", body).await;
         let mut kept = None;
-        assert_eq!(set.replicas(&mut kept).await.unwrap(), 5);
+        for _ in 0..ANSWERS {
+            assert_eq!(set.replicas(&mut kept).await.unwrap(), 5);
+        }
+        let closing = async {
+            while !kept.as_ref().unwrap().is_closed() {
+                tokio::task::yield_now().await;
+            }
+        };
+        timeout(WAIT, closing).await.unwrap();
         assert_eq!(set.replicas(&mut kept).await.unwrap(), 5);
     }
 

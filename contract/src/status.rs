@@ -1,5 +1,6 @@
 //! What a pod says of itself, as its `/status` has it.
 
+use kassa_protocols::breaks;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -94,6 +95,7 @@ impl Status {
         let here = plan.held.get(&self.pod).copied().unwrap_or_default();
         match share {
             _ if !self.not_ready.is_empty() => "not ready",
+            Some(_) if !plan.is_needed(self.pod) => "not needed",
             Some(_) if self.pod >= plan.pods => "leaving",
             Some(share) if plan.left_to_move.is_some_and(|left| left > 0) && here + 2 < share => "joining",
             _ if self.drained => "drained",
@@ -113,7 +115,7 @@ impl PlanStatus {
     /// Whether the pod is to hold data, or has some that others do not have yet, or a majority may need its vote.
     #[must_use]
     pub fn is_needed(&self, pod: u8) -> bool {
-        let holds = self.held.get(&pod).is_some_and(|held| *held > 0);
+        let holds = self.held.get(&pod).is_some_and(|held| *held > 0) && !breaks::is("stops-with-data");
         pod < self.pods || holds || self.deciding.contains(&pod)
     }
 }

@@ -41,7 +41,7 @@ mod tests {
             PlanStatus { pods: 4, moving: 1, held, left_to_move: Some(30), ..PlanStatus::default() };
         let mut pods = [pod];
         let state = |pods: &[Seen], pod| state(pods, &Status { pod, ..Status::default() });
-        assert_eq!([0, 3, 4].map(|pod| state(&pods, pod)), ["ready", "joining", "leaving"]);
+        assert_eq!([0, 3, 4, 5].map(|pod| state(&pods, pod)), ["ready", "joining", "leaving", "not needed"]);
         let told = left(&pods).expect("something moves");
         assert!(told.contains("30 shards") && told.contains("0:48 1:48 2:40 3:2 4:6"), "{told}");
         pods[0].status.as_mut().unwrap().plan.left_to_move = Some(0);

@@ -77,7 +77,11 @@ fn pods_learn_of_a_further_peer_by_restarts_in_turn() {
     let scale = || told(&mut four.operate(0, &["scale", "4", "--wait"]));
     assert!(matches!(scale(), (Some(3), said) if said.contains("peers")));
     (0..3).for_each(|pod| restart(&four, pod));
-    let _new = four.start(3);
+    let new = four.start(3);
+    new.wait_ready();
+    sell(four.http(3));
+    let status = good(four.operator(3), "GET", "/status");
+    assert!(!status.contains(r#""module":"payment""#), "it sells before it holds any data: {status}");
     assert_eq!(scale(), (Some(0), String::new()));
     sell(four.http(3));
 

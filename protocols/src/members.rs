@@ -106,7 +106,7 @@ impl Members {
     #[must_use]
     pub fn overlap(&self, others: &Self) -> bool {
         let shared = self.iter().filter(|member| others.contains(*member)).count();
-        self.count + others.count - 2 * shared <= 1
+        self.count + others.count - 2 * shared <= 1 || breaks::is("two-at-once")
     }
 
     /// The next change on the way to the members that are `wanted`; none if they are reached, or one of them is yet to
@@ -158,6 +158,9 @@ impl Members {
         }
         let mut missing = wanted.iter().filter(|member| !self.contains(*member));
         let next = self.with(missing.find(|member| has_caught_up(*member))?);
+        if breaks::is("two-at-once") && wanted.contains(me) {
+            return Some(*wanted);
+        }
         let keeps_up = |member: &Member| *member == me || presence(*member) == Presence::KeepsUp;
         let there = self.iter().filter(keeps_up).count();
         if there == self.count || there >= next.majority() || breaks::is("needed-at-once") {

@@ -322,7 +322,7 @@ impl Plan {
         let held: Vec<(Shard, Holding)> = held.map(|(&shard, it)| (shard, it.clone())).collect();
         let needed = held.iter().filter(|(_, it)| it.wanted.contains(&pod) || !it.is_placed).count();
         let needed = needed.max(self.degraded_by(pod).count());
-        if needed > 0 {
+        if needed > 0 && !breaks::is("forgets-needed") {
             return Err(NotForgotten::IsNeeded { pod, shards: needed });
         }
         let count = u16::try_from(held.len()).unwrap_or(u16::MAX);

@@ -235,7 +235,9 @@ impl Node {
             }
             if here != mine {
                 // A restart has to know which shards are here before it reads the log.
-                self.due.push(Shard::CLUSTER);
+                if !breaks::is("plan-not-written") {
+                    self.due.push(Shard::CLUSTER);
+                }
                 continue;
             }
             if shard.module == Module::Payment
@@ -343,7 +345,9 @@ impl<M: Machine, T> Group<M, T> {
         if !self.is_leading() {
             return;
         }
-        let has_caught_up = |member: Member| self.replica.keeps_up(now, member.pod) && is_ready(member);
+        let keeps_up = |member: Member| self.replica.keeps_up(now, member.pod) || breaks::is("joins-behind");
+        let has_caught_up =
+            |member| keeps_up(member) && (is_ready(member) || breaks::is("joins-without-orders"));
         let me = self.replica.member();
         let presence = |member: Member| self.replica.presence(now, member.pod);
         let next = self.replica.members().towards(&self.holding.members(), me, presence, has_caught_up);
@@ -398,6 +402,7 @@ impl PaymentShard {
         let me = self.group.replica.member();
         let decides = !self.blocking.decisions.is_empty()
             || self.group.machine.prepared().keys().any(|txn| txn.ballot.by == me);
-        self.group.has_left() && self.orders.replica.is_told() && !decides
+        let is_told = self.orders.replica.is_told() || breaks::is("leaves-with-edits");
+        self.group.has_left() && is_told && (!decides || breaks::is("leaves-with-decisions"))
     }
 }

@@ -4,10 +4,10 @@
 //! forgets what the lost disk had acknowledged, and has the runtime cut the links to that disk before anything else is
 //! taken in. The leaders of the pod's shards then have the lost disk go and the new one come (`members`). A round that applies a replacement checkpoints the cluster
 //! group, so that nothing which rests on it leaves before it is known for good. A pod that learns so that its own
-//! disk was replaced takes part in nothing any more: in the new epoch its votes would stand for another disk.
+//! disk was replaced takes part in nothing any more: its votes would stand for another disk.
 //!
-//! A pod on a new disk joins with an epoch for each shard, and says how far it has come, to all others for people
-//! to see, until the cluster group has noted that it is whole.
+//! A pod on a new disk begins a new replica of each of its shards. It tells all others how far it has come, so that
+//! operators can see it, until the cluster group has noted that it is whole.
 
 use super::cluster::Waiter;
 use super::life::is_learning;

@@ -7,7 +7,7 @@ use crate::faults::{Fault, Kind};
 use crate::run::{lead, until};
 use crate::scenario::{Replication, Scenario};
 use crate::setting::talks;
-use crate::steps::Steps;
+use crate::steps::{self, Steps};
 use crate::world::World;
 use kassa_contract::request::Op;
 use kassa_protocols::ids::{Module, Shard, ShardNo};
@@ -100,12 +100,12 @@ fn a_pod_that_returns_leads_payment_only_once_it_has_the_orders() {
     let preferred = steps.payment_leader();
     steps.link(preferred, false);
     steps.run(2_000);
-    steps.loses_orders = true;
+    steps.loses = Box::new(steps::orders);
     steps.link(preferred, true);
     steps.restart(preferred);
     steps.run(5_000);
     assert_ne!(steps.payment_leader(), preferred);
-    steps.loses_orders = false;
+    steps.loses = Box::new(steps::nothing);
     steps.run(15_000);
     assert_eq!(steps.payment_leader(), preferred);
 }

@@ -2,7 +2,7 @@
 
 use crate::adapter::Outcome;
 use crate::scenario::{LONG_LOG, Replication, Scenario};
-use crate::steps::{PODS, Steps};
+use crate::steps::{self, PODS, Steps};
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, Op, OrderId, Refusal};
 use std::collections::BTreeMap;
@@ -16,7 +16,7 @@ fn what_shows_an_edit_waits_until_it_is_durable() {
     let mut steps = steps();
     let user = steps.user(0);
     let (order, item) = (steps.order(&user), steps.item(1, 0));
-    steps.loses_orders = true;
+    steps.loses = Box::new(steps::orders);
     let edit = steps.ask(0, Op::AddItem { order: order.clone(), item: item.clone(), units: 2 });
     steps.run(50);
     let view = steps.ask(0, Op::FindOrder(order.clone()));
@@ -25,7 +25,7 @@ fn what_shows_an_edit_waits_until_it_is_durable() {
     steps.run(300);
     assert_eq!(steps.replies, BTreeMap::new(), "the edit is on one disk");
 
-    steps.loses_orders = false;
+    steps.loses = Box::new(steps::nothing);
     steps.run(3_000);
     for shows in [edit, view] {
         let reply = &steps.replies[&shows];

@@ -26,6 +26,7 @@ mod growth;
 mod held;
 mod joined;
 mod late;
+mod leaving;
 mod long;
 mod lost;
 mod net;

@@ -22,6 +22,16 @@ const PATIENCE: Span = Span::from_millis(30_000);
 
 type Frame = (usize, PodId, Vec<Message>);
 
+/// Whether a message from one pod to another is lost.
+type Loses = dyn Fn(usize, usize, &Message) -> bool;
+
+pub const fn nothing(_from: usize, _to: usize, _message: &Message) -> bool {
+    false
+}
+pub const fn orders(from: usize, to: usize, message: &Message) -> bool {
+    from != to && matches!(message, Message::Order { .. })
+}
+
 pub struct Steps {
     scenario: Scenario,
     pub now: Time,
@@ -36,9 +46,8 @@ pub struct Steps {
     pub cut_off: Option<usize>,
     on_the_way: Vec<Frame>,
     /// For so many rounds a pod does nothing.
-    pub paused: [u32; PODS],
-    /// Whether pods lose what they say of orders to each other.
-    pub loses_orders: bool,
+    pub paused: Vec<u32>,
+    pub loses: Box<Loses>,
     /// Pods whose disks are not done with anything: what is to leave after that is held back.
     pub stalled: Vec<usize>,
     held_back: Vec<Frame>,
@@ -61,15 +70,16 @@ impl Steps {
 
     /// A cluster that is up, and has elected its leaders.
     pub fn of(scenario: &Scenario) -> Self {
-        let disks: Vec<Disk> = (0..PODS).map(|_| Disk::default()).collect();
+        let pods = scenario.pods;
+        let disks: Vec<Disk> = (0..pods).map(|_| Disk::default()).collect();
         let now = Time(0);
         let node = |n: usize| adapter::start(pod_id(n), BTreeMap::new(), scenario, &disks[n], now);
-        let nodes = (0..PODS).map(node).collect();
+        let nodes = (0..pods).map(node).collect();
         let links = |n: usize| {
-            let others = (0..PODS).filter(move |&other| other != n);
+            let others = (0..pods).filter(move |&other| other != n);
             others.map(|other| Input::Link { peer: pod_id(other), up: true }).collect()
         };
-        let arriving = (0..PODS).map(links).collect();
+        let arriving = (0..pods).map(links).collect();
         let mut steps = Self {
             scenario: scenario.clone(),
             now,
@@ -81,8 +91,8 @@ impl Steps {
             asked: 0,
             cut_off: None,
             on_the_way: Vec::new(),
-            paused: [0; PODS],
-            loses_orders: false,
+            paused: vec![0; pods],
+            loses: Box::new(nothing),
             stalled: Vec::new(),
             held_back: Vec::new(),
             crashes: None,
@@ -105,7 +115,7 @@ impl Steps {
             said.splice(0..0, std::mem::take(&mut self.on_the_way));
         }
         let mut crashed = Vec::new();
-        for n in 0..PODS {
+        for n in 0..self.nodes.len() {
             if self.paused[n] > 0 {
                 self.paused[n] -= 1;
             } else if self.step_pod(n, &mut said) {
@@ -114,9 +124,7 @@ impl Steps {
         }
         for (from, to, mut messages) in said {
             let itself = to == pod_id(from);
-            if self.loses_orders && !itself {
-                messages.retain(|message| !matches!(message, Message::Order { .. }));
-            }
+            messages.retain(|message| !(self.loses)(from, usize::from(to.0), message));
             if let Some(largest) = self.largest_message.as_mut().filter(|_| !itself) {
                 let bytes = |message| postcard::to_stdvec(message).map_or(0, |encoded| encoded.len());
                 *largest = messages.iter().map(bytes).max().unwrap_or(0).max(*largest);
@@ -188,7 +196,7 @@ impl Steps {
         self.nodes[n] = adapter::start(it, BTreeMap::new(), &self.scenario, &self.disks[n], self.now);
         self.arriving[n].clear();
         self.on_the_way.retain(|(from, to, _)| *from != n && *to != it);
-        for other in (0..PODS).filter(|&other| other != n) {
+        for other in (0..self.nodes.len()).filter(|&other| other != n) {
             self.arriving[other].retain(|input| !matches!(input, Input::Frame { from, .. } if *from == it));
             self.arriving[other].extend([false, true].map(|up| Input::Link { peer: it, up }));
             self.arriving[n].push(Input::Link { peer: pod_id(other), up: true });
@@ -200,7 +208,7 @@ impl Steps {
     pub fn link(&mut self, n: usize, up: bool) {
         self.cut_off = (!up).then_some(n);
         self.on_the_way.clear();
-        for other in (0..PODS).filter(|&other| other != n) {
+        for other in (0..self.nodes.len()).filter(|&other| other != n) {
             self.arriving[other].push(Input::Link { peer: pod_id(n), up });
             self.arriving[n].push(Input::Link { peer: pod_id(other), up });
         }

@@ -67,7 +67,8 @@ impl Replica {
 
     /// Each replica answers, member or not, since the candidate may know of members whom this log does not name yet.
     pub(super) fn on_prepare(&mut self, now: Time, from: PodId, ballot: Ballot, index: u64) {
-        if from != ballot.pod() || !self.heed(from, ballot) {
+        let is_silent = breaks::is("only-members-promise") && !self.is_member();
+        if from != ballot.pod() || is_silent || !self.heed(from, ballot) {
             return;
         }
         if ballot > self.promised {

@@ -1,6 +1,7 @@
 //! Which shard moves next, and where: a pure function of the plan.
 
 use super::{Holding, Plan};
+use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -99,7 +100,7 @@ impl Plan {
         let (here, moving) = (&self.pods_by_module(), &self.moving(&is_up).collect());
         let instead =
             |(shard, holding)| Some((shard, self.without_gone(here, moving, shard, holding, &is_up)?));
-        self.moving(&is_up).find_map(instead)
+        self.moving(&is_up).find_map(instead).filter(|_| !breaks::is("stuck-move-kept"))
     }
 
     /// Who should hold a shard that moves instead of a pod that may not have it any more, if the move waits for that pod: it is
@@ -179,7 +180,7 @@ impl<'a> Loads<'a> {
     /// The pod with the fewest shards that may have this one as well.
     fn emptiest(&self, wanted: &[PodId], is_free: impl Fn(PodId) -> bool) -> Option<PodId> {
         let others = self.pods.iter().copied().filter(|pod| !wanted.contains(pod) && is_free(*pod));
-        others.min_by_key(|&pod| (self.held(pod), pod))
+        others.min_by_key(|&pod| (if breaks::is("lowest-pod-takes") { 0 } else { self.held(pod) }, pod))
     }
 
     /// Whether a shard of the module is on its way to the pod.

@@ -7,6 +7,7 @@ use super::payment::PaymentShard;
 use super::pod::Node;
 use super::stock::StockShard;
 use super::trail::Stage;
+use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, PodId, Shard, ShardNo};
 use kassa_protocols::time::{Span, Time};
 
@@ -63,11 +64,11 @@ impl Node {
         let is_put_off = matches!(response, Response::AskAgain(_) | Response::Stale);
         self.out.mark(trace, if is_put_off { Stage::PutOffBy(from) } else { Stage::AnsweredBy(from) });
         self.heard.insert(shard, (stamp, now));
-        // A pod that names itself is not ready yet: that is no news, and must not be asked in a circle.
-        if let Response::AskAgain(Some(leader)) = response
-            && leader != from
+        // A replica that names nobody may be the leader, and busy with an earlier attempt.
+        if let Response::AskAgain(leader) = response
+            && (leader.is_some() || !self.routes.replicas(shard).contains(&from))
         {
-            self.routes.hint(now, shard, leader);
+            self.routes.redirect(now, shard, from, leader);
         }
         let actions = self.with_map(|ingress, map| ingress.told(now, id, response, map));
         self.act(now, actions);
@@ -77,6 +78,23 @@ impl Node {
         let leader = self.routes.leader(call.shard);
         let response = Response::AskAgain(leader);
         self.out.post(from, Message::Response { id: call.id, stamp: Stamp::default(), response });
+    }
+
+    pub(super) fn coordinates_not(&mut self, to: PodId, shard: ShardNo, payment: ShardNo) {
+        let leader = self.routes.leader(Shard { module: Module::Stock, no: shard });
+        self.out.post(to, Message::NotCoordinator { shard, payment, leader });
+    }
+
+    /// If this pod leads the shard, it tells those `peers` that are to have no replica. Else they might wait for a dead pod.
+    pub(super) fn announce(&mut self, shard: Shard, peers: &[PodId]) {
+        let Some(group) = self.group(shard).filter(|_| shard != Shard::CLUSTER) else { return };
+        if group.replica().leader() != Some(self.config.me) || breaks::is("leader-not-announced") {
+            return;
+        }
+        let wanted = group.holding().wanted.clone();
+        for &peer in peers.iter().filter(|peer| !wanted.contains(peer)) {
+            self.out.post(peer, Message::Leads(shard));
+        }
     }
 
     pub(super) fn with_map<R>(&mut self, f: impl FnOnce(&mut Ingress, &Map<'_>) -> R) -> R {
@@ -95,6 +113,12 @@ impl Node {
         }
     }
 
+    /// Repeats the calls that `peer` has not answered.
+    pub(super) fn call_again(&mut self, now: Time, peer: PodId) {
+        let lost = self.ingress.due(now, Span(u64::MAX), |_, to| to == Some(peer));
+        self.send_calls(now, lost);
+    }
+
     /// Sends calls to the leaders of their shards. Without an answer they are sent again, and to other pods.
     pub(super) fn send_calls(&mut self, now: Time, ids: Vec<CallId>) {
         for id in ids {
@@ -104,6 +128,7 @@ impl Node {
             }
             self.ingress.stamp(now, id, self.stamp(now, shard));
             let (attempts, waited) = self.ingress.attempts(now, id);
+            let guess = || self.routes.guess(shard, attempts, |pod| self.out.is_up(pod));
             let mut to = self.routes.leader(shard);
             // A leader that seems to be there is slow rather than out of reach.
             let slow = to.is_some_and(|leader| self.out.is_up(leader));
@@ -111,12 +136,12 @@ impl Node {
                 self.config.timing.anywhere_after.0 * if slow { PATIENCE_WITH_THE_SLOW } else { 1 };
             if waited.0 >= patience && self.ingress.relax(now, id) {
                 let here = self.payment.contains_key(&shard.no);
-                to = if here { Some(self.config.me) } else { self.routes.guess(shard, attempts) };
+                to = if here { Some(self.config.me) } else { guess() };
             }
             let to = match to {
                 Some(to) => to,
                 None if self.holds(shard) && waited < self.config.timing.ask_again => continue,
-                None => match self.routes.guess(shard, attempts) {
+                None => match guess() {
                     Some(to) => to,
                     None => continue,
                 },

@@ -74,6 +74,8 @@ pub enum Message {
     Operator(Bytes),
     /// Why the sender stops itself, likewise.
     Failed(String),
+    /// A leader → the pods without a replica of its shard: ask me.
+    Leads(Shard),
 }
 
 /// What a pod says of its own will to lead.

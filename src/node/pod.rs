@@ -211,12 +211,10 @@ impl Node {
                     self.stock_leader_changed(now, no);
                 }
             }
-        }
-        if up {
             self.inquire_of(now, peer);
+            self.shards().into_iter().for_each(|shard| self.announce(shard, &[peer]));
         }
-        let lost = self.ingress.due(now, Span(u64::MAX), |_, to| to == Some(peer));
-        self.send_calls(now, lost);
+        self.call_again(now, peer);
     }
 
     /// Messages to this pod itself that rest on nothing undurable.
@@ -229,23 +227,6 @@ impl Node {
             if self.touched.is_empty() {
                 break;
             }
-        }
-    }
-
-    fn coordinates_not(&mut self, to: PodId, shard: ShardNo, payment: ShardNo) {
-        let leader = self.routes.leader(Shard { module: Module::Stock, no: shard });
-        self.out.post(to, Message::NotCoordinator { shard, payment, leader });
-    }
-
-    /// A stock shard is not led where a payment shard took it to be, but here, if anybody knows.
-    fn not_coordinated(&mut self, now: Time, stock: ShardNo, payment: ShardNo, leader: Option<PodId>) {
-        let shard = Shard { module: Module::Stock, no: stock };
-        if let Some(leader) = leader {
-            return self.routes.hint(now, shard, leader);
-        }
-        self.routes.forget_hint(shard);
-        if let Some(payment) = self.payment.get_mut(&payment) {
-            payment.outgoing.not_serving(now, stock);
         }
     }
 
@@ -299,10 +280,16 @@ impl Node {
                     payment.heard(now, from, message);
                 }
             }
-            // A new name is followed at once.
             Message::NotCoordinator { shard, payment, leader } => {
-                self.not_coordinated(now, shard, payment, leader.filter(|&leader| leader != from));
+                self.routes.redirect(now, Shard { module: Module::Stock, no: shard }, from, leader);
+                // Another pod's name is followed at once, as a change of leader.
+                if leader.is_none_or(|leader| leader == from)
+                    && let Some(payment) = self.payment.get_mut(&payment)
+                {
+                    payment.outgoing.not_serving(now, shard);
+                }
             }
+            Message::Leads(shard) => self.routes.hint(now, shard, from),
             Message::Doubt { payment, stock, txns, asked_by } => {
                 self.doubt(from, payment, stock, txns, asked_by)
             }
@@ -327,7 +314,11 @@ impl Node {
             Message::Operator(_) | Message::Failed(_) => {}
             Message::Pong(sent) => self.pace.answered(now, from, sent),
             Message::Refilling(refill) => self.heard_refill(from, *refill),
-            Message::Timelines(theirs) => self.heard_timelines(from, &theirs),
+            Message::Timelines(theirs) => {
+                self.heard_timelines(from, &theirs);
+                // This comes first on a link. What the peer answered before the link was up is lost.
+                self.call_again(now, from);
+            }
             Message::Synced { run, position } => self.timelines.heard(from, run, position),
         }
         if let Some(shard) = touched {
@@ -379,7 +370,9 @@ impl Node {
             return;
         }
         // What waited for a leader goes on.
+        let peers = self.peers();
         for shard in &changed {
+            self.announce(*shard, &peers);
             if shard.module == Module::Stock {
                 self.stock_leader_changed(now, shard.no);
             }

@@ -176,6 +176,7 @@ impl Node {
             | Message::Synced { .. }
             | Message::Decided(_)
             | Message::Inquire { .. }
+            | Message::Leads(_)
             | Message::Outcomes { .. } => return,
         };
         self.disks.records += records as u64;

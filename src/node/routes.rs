@@ -1,7 +1,7 @@
 //! Who leads which shard, as far as this pod knows.
 //!
-//! A pod that holds a replica of a shard knows from its protocol; for others it keeps hints: what it was
-//! told, else the first of the replica set. A wrong hint costs a hop.
+//! A pod that holds a replica of a shard knows the leader from its protocol. For other shards it keeps hints: a new leader
+//! announces itself, and a pod that is asked in vain names the leader. Without a hint it guesses. A wrong hint costs a hop.
 
 use super::config::Config;
 use crate::modules::plan::Holding;
@@ -103,11 +103,12 @@ impl Routes {
         }
     }
 
-    /// This pod holds the shard no more: what its replica knew last is a hint like any other.
+    /// This pod holds the shard no more: what its replica knew last is a hint, unless it has a newer one.
     pub fn leave(&mut self, now: Time, shard: Shard) {
         if let Some(leader) = self.leaders.remove(&shard).filter(|leader| *leader != self.me) {
-            self.hint(now, shard, leader);
+            self.hints.entry(shard).or_insert((leader, now));
         }
+        self.changed.push(shard);
     }
 
     /// What another pod said of a shard that this pod holds no replica of.
@@ -115,6 +116,18 @@ impl Routes {
         if self.hints.get(&shard).is_none_or(|(known, _)| *known != leader) {
             self.hints.insert(shard, (leader, now));
             self.changed.push(shard);
+        }
+    }
+
+    /// The pod `by` does not serve the shard, and may name the `leader`. If it names itself, it is not ready yet.
+    pub fn redirect(&mut self, now: Time, shard: Shard, by: PodId, leader: Option<PodId>) {
+        // This pod has heard of another leader since it asked.
+        if self.leader(shard).is_some_and(|known| known != by) {
+            return;
+        }
+        match leader.filter(|&leader| leader != by || self.replicas(shard).contains(&by)) {
+            Some(leader) => self.hint(now, shard, leader),
+            None => drop(self.hints.remove(&shard)),
         }
     }
 
@@ -128,14 +141,11 @@ impl Routes {
     #[must_use]
     pub fn leader_or_guess(&self, shard: Shard, now: Time) -> Option<PodId> {
         let turn = u32::try_from(now.0 / GUESS_TURN.0 % 64).unwrap_or(0);
-        let guess = || self.guess(shard, turn).filter(|_| !self.replicas(shard).contains(&self.me));
+        let guess = || self.guess(shard, turn, |_| true).filter(|_| !self.replicas(shard).contains(&self.me));
         self.leader(shard).or_else(guess)
     }
 
-    /// What was hinted is wrong, or its pod is gone.
-    pub fn forget_hint(&mut self, shard: Shard) {
-        self.hints.remove(&shard);
-    }
+    /// The pod is gone.
     pub fn forget_hints_of(&mut self, pod: PodId) {
         self.hints.retain(|_, (leader, _)| *leader != pod);
     }
@@ -144,14 +154,50 @@ impl Routes {
         self.hints.retain(|_, (leader, since)| is_up(*leader) || now.since(*since) < HINT_AT_ONE_DOWN);
     }
 
-    /// Where to ask when the leader is not known: the `attempt`-th replica, round and round.
+    /// Where to ask when the leader is not known: the `attempt`-th replica, round and round. Those that are up come first.
     #[must_use]
-    pub fn guess(&self, shard: Shard, attempt: u32) -> Option<PodId> {
-        let replicas = self.replicas(shard);
+    pub fn guess(&self, shard: Shard, attempt: u32, is_up: impl Fn(PodId) -> bool) -> Option<PodId> {
+        let mut replicas = self.replicas(shard);
+        replicas.sort_by_key(|&pod| !is_up(pod));
         replicas.get(attempt as usize % replicas.len().max(1)).copied()
     }
 
     pub fn take_changed(&mut self) -> Vec<Shard> {
         std::mem::take(&mut self.changed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SHARD: Shard = Shard::new(Module::Payment, 0);
+    const NOW: Time = Time(0);
+
+    /// Pod 0, for a shard on pods 1 to 3.
+    fn routes() -> Routes {
+        let (stock, cluster, leaders, hints, changed) = Default::default();
+        let payment = vec![[1, 2, 3].map(PodId).to_vec()];
+        Routes { me: PodId(0), payment, stock, cluster, leaders, hints, changed }
+    }
+
+    #[test]
+    fn only_the_pod_that_is_taken_for_the_leader_corrects_a_hint() {
+        let after = |hint, by, named: Option<u8>| {
+            let mut routes = routes();
+            routes.hint(NOW, SHARD, PodId(hint));
+            routes.redirect(NOW, SHARD, PodId(by), named.map(PodId));
+            routes.leader(SHARD).map(|pod| pod.0)
+        };
+        assert_eq!(after(1, 1, Some(2)), Some(2));
+        assert_eq!(after(1, 1, Some(1)), Some(1), "it will serve in a moment");
+        assert_eq!([after(1, 2, Some(3)), after(1, 2, None)], [Some(1); 2], "late answers");
+        assert_eq!([after(4, 4, None), after(0, 0, Some(0))], [None; 2], "the shard has left them");
+    }
+
+    #[test]
+    fn a_replica_that_is_down_is_guessed_last() {
+        let guesses = [0, 1, 2].map(|attempt| routes().guess(SHARD, attempt, |pod| pod != PodId(1)));
+        assert_eq!(guesses, [2, 3, 1].map(|pod| Some(PodId(pod))));
     }
 }

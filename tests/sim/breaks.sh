@@ -10,7 +10,7 @@ trap 'rm -rf "$logs"' EXIT
 # A failure that is wanted is not to be kept for the next run.
 export PROPTEST_DISABLE_FAILURE_PERSISTENCE=1 RUST_BACKTRACE=0
 
-row='^| `\([a-z-]*\)` |.*| \(sim [0-9]*\|blocking [0-9]*\|sluggish\|stopped\|torn\|held\|joined\|leaving\|copied\|late\|promised\|restored\|folds\|growth\|modules\|paxos\|eventual\|checkout\) |$'
+row='^| `\([a-z-]*\)` |.*| \(sim [0-9]*\|blocking [0-9]*\|sluggish\|stopped\|torn\|held\|joined\|leaving\|rerouted\|copied\|late\|promised\|restored\|folds\|growth\|modules\|paxos\|eventual\|checkout\) |$'
 sed -n "s/$row/\1 \2/p" "$readme" >"$logs/table"
 grep -rhoE 'breaks::is\("[a-z-]+"\)' src contract/src protocols/src | sed 's/.*"\(.*\)".*/\1/' | sort -u >"$logs/placed"
 if ! diff <(cut -d' ' -f1 "$logs/table" | sort -u) "$logs/placed"; then
@@ -32,11 +32,11 @@ tests_of() {
   local program
   program=$(realpath "${programs[$1]:-${programs[sim]}}")
   case $1 in
-    modules | checkout | sluggish | stopped | torn | held | joined | leaving | copied | late | promised | restored | folds | growth) "$program" "$1::" ;;
+    modules | checkout | sluggish | stopped | torn | held | joined | leaving | rerouted | copied | late | promised | restored | folds | growth) "$program" "$1::" ;;
     *) (cd protocols && "$program") ;;
   esac
 }
-for which in modules checkout sluggish stopped torn held joined leaving copied late promised restored folds growth eventual paxos; do
+for which in modules checkout sluggish stopped torn held joined leaving rerouted copied late promised restored folds growth eventual paxos; do
   [ -x "${programs[$which]:-${programs[sim]}}" ] || { echo "no program for $which"; exit 1; }
   if ! tests_of "$which" >"$logs/out" 2>&1; then
     cat "$logs/out"

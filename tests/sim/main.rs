@@ -34,6 +34,7 @@ mod pod;
 mod promised;
 mod removed;
 mod replicas;
+mod rerouted;
 mod restored;
 mod run;
 mod scenario;

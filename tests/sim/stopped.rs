@@ -41,7 +41,7 @@ impl World {
         }
     }
 
-    fn is_ready(&self, pod: usize) -> bool {
+    pub fn is_ready(&self, pod: usize) -> bool {
         self.pods[pod].status().is_some_and(|status| status.not_ready.is_empty())
     }
 }

@@ -64,10 +64,7 @@ impl Node {
         let is_put_off = matches!(response, Response::AskAgain(_) | Response::Stale);
         self.out.mark(trace, if is_put_off { Stage::PutOffBy(from) } else { Stage::AnsweredBy(from) });
         self.heard.insert(shard, (stamp, now));
-        // A replica that names nobody may be the leader, and busy with an earlier attempt.
-        if let Response::AskAgain(leader) = response
-            && (leader.is_some() || !self.routes.replicas(shard).contains(&from))
-        {
+        if let Response::AskAgain(leader) = response {
             self.routes.redirect(now, shard, from, leader);
         }
         let actions = self.with_map(|ingress, map| ingress.told(now, id, response, map));
@@ -85,14 +82,15 @@ impl Node {
         self.out.post(to, Message::NotCoordinator { shard, payment, leader });
     }
 
-    /// If this pod leads the shard, it tells those `peers` that are to have no replica. Else they might wait for a dead pod.
+    /// If this pod leads the shard, it tells those `peers` that may have no replica. Else they might wait for a dead pod.
     pub(super) fn announce(&mut self, shard: Shard, peers: &[PodId]) {
         let Some(group) = self.group(shard).filter(|_| shard != Shard::CLUSTER) else { return };
         if group.replica().leader() != Some(self.config.me) || breaks::is("leader-not-announced") {
             return;
         }
-        let wanted = group.holding().wanted.clone();
-        for &peer in peers.iter().filter(|peer| !wanted.contains(peer)) {
+        let members = group.replica().members().iter().map(|member| member.pod);
+        let staying: Vec<PodId> = members.filter(|pod| group.holding().wanted.contains(pod)).collect();
+        for &peer in peers.iter().filter(|peer| !staying.contains(peer)) {
             self.out.post(peer, Message::Leads(shard));
         }
     }

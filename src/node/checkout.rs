@@ -39,7 +39,7 @@ impl PaymentShard {
     /// This pod coordinates no longer: whoever waits asks the next leader.
     pub(super) fn drop_checkouts(&mut self) {
         for requester in self.coordinator.take().into_iter().flat_map(Coordinator::into_requesters) {
-            self.elsewhere(requester);
+            self.ask_again(requester);
         }
         for waiter in self.blocking.leave() {
             self.void(waiter);
@@ -50,7 +50,7 @@ impl PaymentShard {
     pub(super) fn checkout(&mut self, now: Time, requester: Requester, order: OrderRef, deadline: Time) {
         let key = requester.key.expect("a checkout is a mutation");
         if self.coordinator.as_ref().is_some_and(|coordinator| coordinator.is_active(&order.order)) {
-            return self.respond(requester, Response::AskAgain(None));
+            return self.ask_again(requester);
         }
         let paid = self.group.look(|payments, view| {
             payments.order(view, &order).is_ok_and(|payments| payments.charge().is_some())

@@ -125,9 +125,9 @@ impl PaymentShard {
             .post(requester.from, Message::Response { id: requester.id, stamp: self.stamp(), response });
     }
 
-    pub(super) fn elsewhere(&mut self, requester: Requester) {
-        let leader = self.group.leader().filter(|_| !self.group.is_leading());
-        self.respond(requester, Response::AskAgain(leader));
+    /// The requester is to repeat its call at the leader, which may be this pod.
+    pub(super) fn ask_again(&mut self, requester: Requester) {
+        self.respond(requester, Response::AskAgain(self.group.leader()));
     }
 
     /// A call of a pod, for a client of its own.
@@ -135,7 +135,7 @@ impl PaymentShard {
         let mut requester = Requester { from, id: call.id, trace: call.trace, key: None };
         if !self.group.replica.is_member() {
             // What is not here yet must not be taken for what never was.
-            return self.elsewhere(requester);
+            return self.ask_again(requester);
         }
         if let CallKind::Anywhere(operation) = call.kind {
             if !self.is_serving() {
@@ -145,7 +145,7 @@ impl PaymentShard {
             call.kind = CallKind::Op(operation);
         }
         if !self.is_serving() {
-            return self.elsewhere(requester);
+            return self.ask_again(requester);
         }
         let deadline = now + kassa_protocols::time::Span::from_millis(u64::from(call.remaining_ms));
         let request = match &call.kind {
@@ -172,7 +172,7 @@ impl PaymentShard {
             match self.admission.judge(call.stamp, request, time, (from, call.id)) {
                 Verdict::Admitted => requester.key = Some(key),
                 Verdict::Repeated => return,
-                Verdict::Pending => return self.respond(requester, Response::AskAgain(None)),
+                Verdict::Pending => return self.ask_again(requester),
                 Verdict::Refused(refusal) => return self.then(requester, Outcome::Refused(refusal)),
                 Verdict::Stale => return self.respond(requester, Response::Stale),
                 Verdict::Unknown => return self.tell(requester, Outcome::Unknown),
@@ -216,14 +216,14 @@ impl PaymentShard {
             Op::AddItem { order, .. } | Op::RemoveItem { order, .. } => {
                 let Some(order) = self.find_order(requester, order, incarnation) else { return };
                 if self.is_settling(&order.order) {
-                    return self.respond(requester, Response::AskAgain(None));
+                    return self.ask_again(requester);
                 }
                 return self.edit(now, requester, &order, operation);
             }
             Op::Checkout(order) => {
                 let Some(order) = self.order_even_removed(requester, order, incarnation) else { return };
                 if self.blocking.is_in_doubt(&order.order) {
-                    return self.respond(requester, Response::AskAgain(None));
+                    return self.ask_again(requester);
                 }
                 return self.checkout(now, requester, order, deadline);
             }
@@ -254,8 +254,8 @@ impl PaymentShard {
             | Waiter::Then(requester, _)
             | Waiter::Repeat { requester, .. }
             | Waiter::Find { requester, .. }
-            | Waiter::Owner { requester, .. } => self.elsewhere(requester),
-            Waiter::Refuse(checkout, _) => self.elsewhere(checkout.requester),
+            | Waiter::Owner { requester, .. } => self.ask_again(requester),
+            Waiter::Refuse(checkout, _) => self.ask_again(checkout.requester),
             // Its requesters are those of its checkout, which is void as well.
             Waiter::Charge(_) => {}
             Waiter::Fold(order) => drop(self.folding.remove(&order)),
@@ -309,7 +309,7 @@ impl PaymentShard {
             }
         }
         for requester in self.orders.take_void() {
-            self.elsewhere(requester);
+            self.ask_again(requester);
         }
         self.post_checkouts(now, routes);
         copies
@@ -361,7 +361,7 @@ impl PaymentShard {
                     && requester.key.is_some()
                     && !self.is_paid(order)
                 {
-                    self.respond(requester, Response::AskAgain(None));
+                    self.ask_again(requester);
                 } else {
                     self.tell(requester, *outcome);
                 }

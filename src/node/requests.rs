@@ -44,7 +44,7 @@ impl PaymentShard {
             Ok(()) => {}
             Err(NotTaken::Unfolded) => {
                 self.fold(order);
-                self.respond(requester, Response::AskAgain(None));
+                self.ask_again(requester);
             }
             Err(NotTaken::Refused(refusal)) => self.orders.hold(requester, Held::Judged(refusal)),
             Err(NotTaken::Overloaded) => self.respond(requester, Response::Outcome(Outcome::Overloaded)),
@@ -108,7 +108,7 @@ impl PaymentShard {
         }
         if batch.as_ref().map_or(Incarnation(0), |batch| batch.incarnation) < incarnation {
             // Asked under a batch that this shard has not logged yet: its leader is about to.
-            self.respond(requester, Response::AskAgain(None));
+            self.ask_again(requester);
             return None;
         }
         match self.orders.owner(id, batch.as_ref()) {
@@ -138,10 +138,10 @@ impl PaymentShard {
         };
         let batch = self.group.machine.order_batch(id).cloned();
         if batch.as_ref().map_or(Incarnation(0), |batch| batch.incarnation) != *incarnation {
-            return self.respond(requester, Response::AskAgain(None));
+            return self.ask_again(requester);
         }
         let Some(user) = self.orders.owner(id, batch.as_ref()) else {
-            return self.respond(requester, Response::AskAgain(None));
+            return self.ask_again(requester);
         };
         let order = OrderRef { user, order: id.clone(), incarnation: *incarnation };
         if matches!(request.op, Op::FindOrder(_)) {
@@ -156,14 +156,12 @@ impl PaymentShard {
             (may_edit, payments.has_edited(view, &order, request.key))
         });
         if !may_edit {
-            return self.respond(requester, Response::AskAgain(None));
+            return self.ask_again(requester);
         }
         match self.orders.edit(now, requester, batch.as_ref(), operation, known) {
             Ok(()) => {}
             // A copy that may lack what others have can take an edit, but not refuse one; and only an owner folds.
-            Err(NotTaken::Refused(_) | NotTaken::Unfolded) => {
-                self.respond(requester, Response::AskAgain(None))
-            }
+            Err(NotTaken::Refused(_) | NotTaken::Unfolded) => self.ask_again(requester),
             Err(NotTaken::Overloaded) => self.respond(requester, Response::Outcome(Outcome::Overloaded)),
         }
     }

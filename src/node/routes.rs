@@ -8,7 +8,7 @@ use crate::modules::plan::Holding;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::placement::place_two;
 use kassa_protocols::time::{Span, Time};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How long one replica is guessed to lead before the next one is.
 const GUESS_TURN: Span = Span::from_millis(250);
@@ -25,6 +25,8 @@ pub struct Routes {
     leaders: BTreeMap<Shard, PodId>,
     /// Each with when it was first given.
     hints: BTreeMap<Shard, (PodId, Time)>,
+    /// Shards whose members change. A new replica here may not hear their leader.
+    moving: BTreeSet<Shard>,
     /// Shards whose leader changed since the last call of `take_changed`.
     changed: Vec<Shard>,
 }
@@ -41,6 +43,7 @@ impl Routes {
             cluster: config.pods.clone(),
             leaders: BTreeMap::new(),
             hints: BTreeMap::new(),
+            moving: BTreeSet::new(),
             changed: Vec::new(),
         }
     }
@@ -71,6 +74,11 @@ impl Routes {
             Module::Cluster => return,
         };
         of_module[usize::from(shard.no.0)] = pods;
+        if holding.is_placed {
+            self.moving.remove(&shard);
+        } else {
+            self.moving.insert(shard);
+        }
     }
 
     /// The pods that hold the shard, the one that prefers to lead first. Order and payment shards of one
@@ -125,7 +133,10 @@ impl Routes {
         if self.leader(shard).is_some_and(|known| known != by) {
             return;
         }
-        match leader.filter(|&leader| leader != by || self.replicas(shard).contains(&by)) {
+        // Pods that the shard has left may name each other in a circle.
+        let replicas = self.replicas(shard);
+        match leader.filter(|leader| replicas.contains(leader) || replicas.contains(&by)) {
+            leader if leader == self.leader(shard) => {}
             Some(leader) => self.hint(now, shard, leader),
             None => drop(self.hints.remove(&shard)),
         }
@@ -136,12 +147,12 @@ impl Routes {
         self.leaders.get(&shard).or_else(|| self.hints.get(&shard).map(|(leader, _)| leader)).copied()
     }
 
-    /// The leader; else, of a shard that this pod holds no replica of, one replica after the other as time
-    /// goes on.
+    /// The leader. If no replica here is sure to learn it: one replica after the other, as time goes on.
     #[must_use]
     pub fn leader_or_guess(&self, shard: Shard, now: Time) -> Option<PodId> {
         let turn = u32::try_from(now.0 / GUESS_TURN.0 % 64).unwrap_or(0);
-        let guess = || self.guess(shard, turn, |_| true).filter(|_| !self.replicas(shard).contains(&self.me));
+        let will_learn = || self.replicas(shard).contains(&self.me) && !self.moving.contains(&shard);
+        let guess = || self.guess(shard, turn, |_| true).filter(|_| !will_learn());
         self.leader(shard).or_else(guess)
     }
 
@@ -176,9 +187,9 @@ mod tests {
 
     /// Pod 0, for a shard on pods 1 to 3.
     fn routes() -> Routes {
-        let (stock, cluster, leaders, hints, changed) = Default::default();
+        let (stock, cluster, leaders, hints, moving, changed) = Default::default();
         let payment = vec![[1, 2, 3].map(PodId).to_vec()];
-        Routes { me: PodId(0), payment, stock, cluster, leaders, hints, changed }
+        Routes { me: PodId(0), payment, stock, cluster, leaders, hints, moving, changed }
     }
 
     #[test]
@@ -192,7 +203,18 @@ mod tests {
         assert_eq!(after(1, 1, Some(2)), Some(2));
         assert_eq!(after(1, 1, Some(1)), Some(1), "it will serve in a moment");
         assert_eq!([after(1, 2, Some(3)), after(1, 2, None)], [Some(1); 2], "late answers");
-        assert_eq!([after(4, 4, None), after(0, 0, Some(0))], [None; 2], "the shard has left them");
+        assert_eq!(after(1, 1, None), None, "it is deposed, and cut off");
+        assert_eq!(after(1, 1, Some(4)), Some(4), "it has a newer plan");
+        assert_eq!([after(4, 4, Some(5)), after(0, 0, Some(0))], [None; 2], "the shard has left them");
+    }
+
+    #[test]
+    fn a_new_replica_guesses_and_a_member_waits_for_the_election() {
+        let (mut routes, placed) = (routes(), Holding::first([1, 2, 0].map(PodId).to_vec()));
+        routes.hold(SHARD, &Holding { is_placed: false, ..placed.clone() });
+        assert_eq!(routes.leader_or_guess(SHARD, NOW), Some(PodId(1)));
+        routes.hold(SHARD, &placed);
+        assert_eq!(routes.leader_or_guess(SHARD, NOW), None);
     }
 
     #[test]

@@ -95,13 +95,15 @@ impl StockShard {
     fn respond(&mut self, to: PodId, id: CallId, response: Response) {
         self.group.out.post(to, Message::Response { id, stamp: self.stamp(), response });
     }
+    fn ask_again(&mut self, to: PodId, id: CallId) {
+        self.respond(to, id, Response::AskAgain(self.group.leader()));
+    }
 
     /// A call of a pod, for a client of its own.
     pub fn asked(&mut self, from: PodId, call: Call) {
         let id = call.id;
         if !self.group.is_leading() {
-            let leader = self.group.leader();
-            return self.respond(from, id, Response::AskAgain(leader));
+            return self.ask_again(from, id);
         }
         let request = match call.kind {
             CallKind::Op(operation) => operation.request,
@@ -132,7 +134,7 @@ impl StockShard {
         let time = self.group.time();
         match self.admission.judge(call.stamp, &attempt, time, (from, id)) {
             Verdict::Repeated => {}
-            Verdict::Pending => self.respond(from, id, Response::AskAgain(None)),
+            Verdict::Pending => self.ask_again(from, id),
             Verdict::Admitted => self.submit(command, Waiter::Requester { from, id, key: Some(key) }),
             Verdict::Refused(refusal) => self.read(Command::Nothing, Waiter::Then { from, id, refusal }),
             Verdict::Stale => self.respond(from, id, Response::Stale),
@@ -160,10 +162,9 @@ impl StockShard {
                 if let Some(key) = key {
                     self.admission.answered(key);
                 }
-                let leader = self.group.leader().filter(|_| !self.group.is_leading());
-                self.respond(from, id, Response::AskAgain(leader));
+                self.ask_again(from, id);
             }
-            Waiter::Then { from, id, .. } => self.respond(from, id, Response::AskAgain(None)),
+            Waiter::Then { from, id, .. } => self.ask_again(from, id),
             Waiter::Reserve { from, txn, .. } => self.not_coordinator(from, txn.shard),
             Waiter::Resolve { from, watermark, .. } => self.not_coordinator(from, watermark.shard),
             Waiter::Doubt => {}
@@ -313,7 +314,8 @@ impl StockShard {
             let asked_by = routes.me();
             let txns = txns.to_vec();
             let message = Message::Doubt { payment, stock: self.no, txns, asked_by };
-            match routes.leader(shard) {
+            // A pod that the shard has left would drop the question.
+            match routes.leader(shard).filter(|leader| routes.replicas(shard).contains(leader)) {
                 Some(leader) => self.group.out.post_again(leader, message),
                 None => {
                     for replica in routes.replicas(shard) {

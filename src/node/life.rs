@@ -8,7 +8,7 @@
 //! itself (`pace`), and nginx asks another one.
 //!
 //! While a pod applies what it has missed, its rounds take several times as long. So it refuses clients then, and takes
-//! no leadership that is offered.
+//! no leadership that is offered. It also refuses clients until it has heard what it has missed.
 //!
 //! A pod that is to stop tells the others, who then lead its shards (`pace`). It may end once they do.
 
@@ -17,10 +17,13 @@ use super::pod::Node;
 use super::replicated::Replicated;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, PodId, Shard};
+use kassa_protocols::time::{Span, Time};
 use std::fmt;
 
 /// A replica that lacks no more than so many entries has them within a round trip.
 const LACKS_MAX: u64 = 64;
+/// A pod that starts hears within this time how much it has missed. If it does not, it may be cut off, and serves what it can.
+const HEARS_WITHIN: Span = Span::from_millis(500);
 
 /// What a replica has to get before it has caught up.
 pub(super) enum Lacks {
@@ -93,8 +96,11 @@ impl Node {
 
     /// Whether other pods would answer clients much sooner.
     #[must_use]
-    pub fn refuses_clients(&self) -> bool {
-        self.pace.lagging().contains(&self.config.me) || self.applies_backlog()
+    pub fn refuses_clients(&self, now: Time) -> bool {
+        let is_unknown =
+            |&shard: &Shard| shard != Shard::CLUSTER && matches!(self.lacks(shard), Some(Lacks::Word));
+        let may_have_backlog = now.since(self.started) < HEARS_WITHIN && self.behind.iter().any(is_unknown);
+        self.pace.lagging().contains(&self.config.me) || may_have_backlog || self.applies_backlog()
     }
 
     /// This pod has just started, or was away for longer than the logs of others reach: each replica has to show

@@ -56,6 +56,8 @@ pub struct Node {
     pub(super) behind: BTreeSet<Shard>,
     /// Whether all shards have caught up once since the pod started.
     pub(super) has_caught_up: bool,
+    /// When the pod began to take part.
+    pub(super) started: Time,
     /// Shards to be checkpointed with this round, whatever the log says.
     pub(super) due: Vec<Shard>,
     pub(super) log: Log,
@@ -118,6 +120,7 @@ impl Node {
             timelines,
             behind: BTreeSet::new(),
             has_caught_up: false,
+            started: now,
             due: Vec::new(),
             log: Log::new(written(tables.as_ref())),
             newest: Logged::default(),

@@ -40,6 +40,7 @@ impl Node {
         if !breaks::is("standstill-before-first-round") {
             self.ingress.standstill.runs(now);
         }
+        self.started = now;
         self.learn_timelines(heard);
         let id = self.config.seed;
         self.timelines.own().begin(id);

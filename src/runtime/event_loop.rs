@@ -142,6 +142,7 @@ struct EventLoop {
 
 impl EventLoop {
     fn run(mut self) {
+        self.handle.readiness().stand_aside(self.node.refuses_clients(self.clock.now()));
         self.handle.readiness().open();
         let mut events = Vec::new();
         let mut idle = false;
@@ -175,7 +176,7 @@ impl EventLoop {
                 // An error means that it is waited for no longer.
                 let _ = self.leaving.take().map(|done| done.send(()));
             }
-            self.handle.readiness().stand_aside(self.node.refuses_clients());
+            self.handle.readiness().stand_aside(self.node.refuses_clients(now));
             self.look(now);
             self.rounds += 1;
             let took = began.elapsed();

@@ -129,9 +129,26 @@ fn a_pod_that_returns_refuses_clients_and_leads_nothing_until_it_has_applied_its
     while steps.now.since(began) < second {
         add(&mut steps);
     }
-    assert!(steps.nodes[0].refuses_clients());
+    assert!(steps.nodes[0].refuses_clients(steps.now));
     assert_eq!(steps.payment_leader(), 1);
     steps.run(2_000);
-    assert!(!steps.nodes[0].refuses_clients());
+    assert!(!steps.nodes[0].refuses_clients(steps.now));
     assert_eq!(steps.payment_leader(), 0);
+}
+
+#[test]
+fn a_pod_that_starts_refuses_clients_until_it_hears_its_leaders_or_has_waited() {
+    let mut steps = Steps::of(&Scenario::steady(Replication::Paxos, Replication::Quorum));
+    let mut refuses_after = |is_linked, ms| {
+        steps.link(2, false);
+        steps.run(1_000);
+        steps.restart(2);
+        steps.link(2, is_linked);
+        steps.run(ms);
+        steps.nodes[2].refuses_clients(steps.now)
+    };
+    assert!(refuses_after(true, 0));
+    assert!(!refuses_after(true, 100));
+    assert!(refuses_after(false, 100));
+    assert!(!refuses_after(false, 600));
 }

@@ -206,7 +206,7 @@ impl Default for Limits {
             copy_part_bytes: 256 << 10,
             copy_window: 8,
             // With the time in which pods start, that is less than a minute.
-            resize_aim: Span::from_millis(54_000),
+            resize_aim: Span::from_millis(52_000),
         }
     }
 }

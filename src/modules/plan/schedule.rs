@@ -10,6 +10,8 @@ use std::collections::BTreeMap;
 
 /// So long a move takes for its steps alone. It has copied next to nothing, and no pause follows it.
 const QUICK: Span = Span::from_millis(300);
+/// A pause takes so many times as long as the copying before it.
+const PAUSE_TIMES: u64 = 4;
 
 /// Every pod keeps this in memory, so that the next leader of the cluster group goes on at the same pace.
 #[derive(Debug, Default)]
@@ -43,11 +45,11 @@ impl Schedule {
             self.moving_since.get_or_insert(now);
             self.pause_until = now;
         } else if let Some(since) = self.moving_since.take() {
-            self.pause_until = now + now.since(since + QUICK);
+            self.pause_until = now + Span(PAUSE_TIMES * now.since(since + QUICK).0);
         }
     }
 
-    /// Whether the next move is to wait. A pause takes about as long as the moves before it.
+    /// Whether the next move is to wait.
     #[must_use]
     pub fn pauses(&self, now: Time, aim: Span) -> bool {
         now < self.pause_until && !self.changes.is_empty() && self.late(now, aim).is_empty()
@@ -105,7 +107,7 @@ mod tests {
             (to..).step_by(100).find(|millis| !schedule.pauses(at(*millis), AIM))
         };
         assert_eq!(pause_ends(0, 300), Some(300), "a quick move");
-        assert_eq!(pause_ends(300, 2_300), Some(4_000));
+        assert_eq!(pause_ends(300, 1_200), Some(3_600));
         assert_eq!(pause_ends(4_000, 11_000), Some(12_100), "the 13th move is due");
     }
 

@@ -13,7 +13,7 @@ const PODS_A_MOVE: usize = 3;
 
 impl Plan {
     /// The shards of which somebody is yet to come or to go.
-    fn moving(&self, is_up: impl Fn(PodId) -> bool) -> impl Iterator<Item = (Shard, &Holding)> {
+    pub(super) fn moving(&self, is_up: impl Fn(PodId) -> bool) -> impl Iterator<Item = (Shard, &Holding)> {
         let shards = self.shards.iter().map(|(&shard, holding)| (shard, holding));
         shards.filter(move |(_, holding)| holding.is_moving(&is_up))
     }

@@ -17,7 +17,7 @@ const PAUSE_TIMES: u64 = 4;
 #[derive(Debug, Default)]
 pub struct Schedule {
     changes: BTreeMap<Module, Change>,
-    moving_since: Option<Time>,
+    moving_since: BTreeMap<Module, Time>,
     pause_until: Time,
     /// Whether pods are to stop once their shards have moved.
     pods_leave: bool,
@@ -41,11 +41,13 @@ impl Schedule {
         });
         self.changes = changes.collect();
         self.pods_leave = plan.known().any(|pod| !plan.is_wanted(pod) && plan.holds(pod));
-        if plan.is_moving(|_| true) {
-            self.moving_since.get_or_insert(now);
-            self.pause_until = now;
-        } else if let Some(since) = self.moving_since.take() {
-            self.pause_until = now + Span(PAUSE_TIMES * now.since(since + QUICK).0);
+        let since = |module| (module, self.moving_since.get(&module).copied().unwrap_or(now));
+        let moving = plan.moving(|_| true).map(|(shard, _)| since(shard.module)).collect();
+        let before = std::mem::replace(&mut self.moving_since, moving);
+        // The moves of payment and stock overlap, so a pause cannot wait until both have ended.
+        for (_, &since) in before.iter().filter(|(module, _)| !self.moving_since.contains_key(module)) {
+            let pause = Span(PAUSE_TIMES * now.since(since + QUICK).0);
+            self.pause_until = self.pause_until.max(now + pause);
         }
     }
 
@@ -97,6 +99,9 @@ mod tests {
         let (mut plan, mut schedule) = (from_three_pods_to_six(), Schedule::default());
         schedule.follow(at(0), &plan);
         advance(&mut plan, 9);
+        // Stock moves all the time.
+        let stock = Holding::first((0..3).map(PodId).collect());
+        plan.shards.insert(Shard::new(Module::Stock, 0), Holding { is_placed: false, ..stock });
         let mut pause_ends = |from, to| {
             let (shard, wanted) = plan.next_move(|_| true).unwrap();
             let holding = Holding::first(wanted);

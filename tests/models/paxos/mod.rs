@@ -233,6 +233,8 @@ const ALONE: Bounds = Bounds {
 /// Two would-be leaders, of which one takes over from the other.
 const TAKEOVER: Bounds =
     Bounds { name: "takeover", standing: 2, stands: 1, commands: 1, learning: false, ..ALONE };
+/// A member comes, and another one goes.
+const CHANGE: Bounds = Bounds { name: "members change", commands: 0, changes: 2, learning: false, ..ALONE };
 
 const SMALL: &[Bounds] = &[
     ALONE,
@@ -241,7 +243,9 @@ const SMALL: &[Bounds] = &[
     Bounds { name: "crash", commands: 0, crashes: 1, unsynced: 1, ..TAKEOVER },
     Bounds { name: "reads", commands: 0, reads: 1, ..TAKEOVER },
     Bounds { name: "learning", commands: 0, learning: true, ..TAKEOVER },
-    Bounds { name: "a member comes", commands: 0, changes: 1, learning: false, ..ALONE },
+    CHANGE,
+    Bounds { name: "change, command", commands: 1, ..CHANGE },
+    Bounds { name: "change, crash", crashes: 1, unsynced: 1, ..CHANGE },
     // The successor's `Lead` takes the place of the first command; the second one lies beyond it.
     Bounds { name: "cut off", commands: 0, stands: 2, cut_off_with: 2, ..TAKEOVER },
 ];
@@ -254,18 +258,7 @@ const FULL: &[Bounds] = &[
     Bounds { name: "three, command", stands: 2, ..TAKEOVER },
     Bounds { name: "crash, command", crashes: 1, unsynced: 1, ..TAKEOVER },
     Bounds { name: "crash, unsynced", commands: 0, crashes: 1, unsynced: 2, ..TAKEOVER },
-    Bounds { name: "members change", commands: 0, changes: 2, learning: false, ..ALONE },
     Bounds { name: "comes, takeover", commands: 0, changes: 1, ..TAKEOVER },
-    Bounds { name: "comes, command", changes: 1, learning: false, ..ALONE },
-    Bounds {
-        name: "comes, crash",
-        commands: 0,
-        changes: 1,
-        crashes: 1,
-        unsynced: 1,
-        learning: false,
-        ..ALONE
-    },
     Bounds { name: "two crashes", commands: 0, crashes: 2, unsynced: 1, ..TAKEOVER },
     Bounds { name: "reads, command", reads: 1, ..TAKEOVER },
     Bounds { name: "reads, crash", commands: 0, reads: 1, crashes: 1, unsynced: 1, ..TAKEOVER },

@@ -3,6 +3,7 @@
 use super::Bounds;
 use crate::world::{Out, Pod, is_idle};
 use bytes::Bytes;
+use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, Module, PodId, Shard};
 use kassa_protocols::members::Members;
 use kassa_protocols::paxos::{
@@ -376,6 +377,7 @@ impl Pod for Voter {
                 // A leader cannot go.
                 let (comes, goes) = (PodId(REPLICAS).into(), PodId(u8::from(self.me.0 == 0)).into());
                 let next = if members.contains(comes) { members.without(goes) } else { members.with(comes) };
+                let next = if breaks::is("two-at-once") { next.without(goes) } else { next };
                 self.step(out, |replica, now| {
                     replica.change(now, next);
                 });

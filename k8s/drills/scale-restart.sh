@@ -13,4 +13,4 @@ until_true moves from
 # It is terminating already, and has an hour for that.
 kube delete pod kassa-4 --now >/dev/null
 until_true settled 3
-clients_end 'restarts and a kill while data moves'
+clients_end 'restarts and a kill while data moves' 1000

@@ -78,10 +78,14 @@ fn pods_learn_of_a_further_peer_by_restarts_in_turn() {
     assert!(matches!(scale(), (Some(3), said) if said.contains("peers")));
     (0..3).for_each(|pod| restart(&four, pod));
     let new = four.start(3);
+    assert_eq!(told(&mut four.operate(0, &["scale", "4", "--payment-pods", "3"])), (Some(0), String::new()));
     new.wait_ready();
     sell(four.http(3));
     let status = good(four.operator(3), "GET", "/status");
-    assert!(!status.contains(r#""module":"payment""#), "it sells before it holds any data: {status}");
+    assert!(
+        !status.contains(r#""module":"payment""#),
+        "it sells without users and orders of its own: {status}"
+    );
     assert_eq!(scale(), (Some(0), String::new()));
     sell(four.http(3));
 

@@ -41,8 +41,9 @@ const AGAIN_MS: std::ops::Range<u64> = 20..120;
 /// One attempt; nginx and the pods say 504 earlier, unless they are stopped.
 const ATTEMPT_WAIT: Duration = Duration::from_secs(13);
 const LOAD_WAIT: Duration = Duration::from_secs(62);
-/// Scenes are read back so many at a time.
+/// Scenes are read back so many at a time: beside the clients, and after them.
 const READERS: usize = 4;
+const READERS_AFTERWARDS: usize = 64;
 /// Looks whether it is calm enough.
 const CALM_POLL: Duration = Duration::from_millis(50);
 /// Answers under old keys that are kept of each scene, to be asked for again at the very end.
@@ -139,6 +140,11 @@ impl Load {
             // Those of the new scene are the next to be free.
             tokio::task::yield_now().await;
         }
+    }
+
+    /// The clients have ended, so more scenes can be read back at a time.
+    pub fn add_readers(&self) {
+        self.readers.add_permits(READERS_AFTERWARDS - READERS);
     }
 
     /// One scene from the first request to the verdict.

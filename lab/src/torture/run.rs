@@ -317,6 +317,7 @@ impl Run<'_> {
             ));
         }
         after.requests_end_after_ms = Some(millis(stops.elapsed()));
+        self.load.add_readers();
         let (mut open, mut last_read) = (self.load.open_scenes.get(), Instant::now());
         while open > 0 && !self.is_over() {
             self.bar.set_message(format!("{open} scenes are still to be read back and judged"));

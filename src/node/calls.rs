@@ -82,6 +82,24 @@ impl Node {
         self.out.post(to, Message::NotCoordinator { shard, payment, leader });
     }
 
+    /// The pod `from` does not serve a stock shard that a payment shard here has asked it for.
+    pub(super) fn not_coordinated(
+        &mut self,
+        now: Time,
+        from: PodId,
+        shard: ShardNo,
+        payment: ShardNo,
+        leader: Option<PodId>,
+    ) {
+        self.routes.redirect(now, Shard { module: Module::Stock, no: shard }, from, leader);
+        // Another pod's name is followed at once, as a change of leader.
+        if leader.is_none_or(|leader| leader == from)
+            && let Some(payment) = self.payment.get_mut(&payment)
+        {
+            payment.outgoing.not_serving(now, shard);
+        }
+    }
+
     /// If this pod leads the shard, it tells those `peers` that may have no replica. Else they might wait for a dead pod.
     pub(super) fn announce(&mut self, shard: Shard, peers: &[PodId]) {
         let Some(group) = self.group(shard).filter(|_| shard != Shard::CLUSTER) else { return };

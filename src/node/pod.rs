@@ -27,6 +27,7 @@ use kassa_protocols::ids::{Module, PodId, Shard, ShardNo};
 use kassa_protocols::members::Members;
 use kassa_protocols::tables::{Disk, State};
 use kassa_protocols::time::{Span, Time};
+use kassa_protocols::timeline::Timelines;
 use kassa_protocols::{breaks, eventual, paxos};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -220,6 +221,12 @@ impl Node {
         self.call_again(now, peer);
     }
 
+    /// The first message has come on the link from `peer`. What it answered before that link was up is lost.
+    fn linked_by(&mut self, now: Time, peer: PodId, timelines: &Timelines) {
+        self.heard_timelines(peer, timelines);
+        self.call_again(now, peer);
+    }
+
     /// Messages to this pod itself that rest on nothing undurable.
     fn local(&mut self, now: Time) {
         loop {
@@ -284,13 +291,7 @@ impl Node {
                 }
             }
             Message::NotCoordinator { shard, payment, leader } => {
-                self.routes.redirect(now, Shard { module: Module::Stock, no: shard }, from, leader);
-                // Another pod's name is followed at once, as a change of leader.
-                if leader.is_none_or(|leader| leader == from)
-                    && let Some(payment) = self.payment.get_mut(&payment)
-                {
-                    payment.outgoing.not_serving(now, shard);
-                }
+                self.not_coordinated(now, from, shard, payment, leader);
             }
             Message::Leads(shard) => self.routes.hint(now, shard, from),
             Message::Doubt { payment, stock, txns, asked_by } => {
@@ -317,11 +318,7 @@ impl Node {
             Message::Operator(_) | Message::Failed(_) => {}
             Message::Pong(sent) => self.pace.answered(now, from, sent),
             Message::Refilling(refill) => self.heard_refill(from, *refill),
-            Message::Timelines(theirs) => {
-                self.heard_timelines(from, &theirs);
-                // This comes first on a link. What the peer answered before the link was up is lost.
-                self.call_again(now, from);
-            }
+            Message::Timelines(theirs) => self.linked_by(now, from, &theirs),
             Message::Synced { run, position } => self.timelines.heard(from, run, position),
         }
         if let Some(shard) = touched {

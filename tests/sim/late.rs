@@ -1,7 +1,7 @@
 //! What a leader proposed while it was cut off, and a later one finds, has no effect any more: its successor has
 //! answered the same requests meanwhile.
 
-use crate::adapter::{ClientId, Outcome};
+use crate::adapter::{ClientId, Message, Outcome};
 use crate::scenario::Replication;
 use crate::steps::{PODS, Steps};
 use kassa_contract::money::Money;
@@ -156,6 +156,10 @@ fn a_refused_removal_is_not_taken_by_another_replica() {
     let owner = steps.payment_leader();
     let (alone, other) = ((owner + 1) % PODS, (owner + 2) % PODS);
     steps.cut_off = Some(alone);
+    // The owner's answer would end the request before this pod tries its own replica again.
+    steps.loses = Box::new(move |from, to, message| {
+        from == alone && to != alone && matches!(message, Message::Call(_) | Message::Relay { .. })
+    });
     let remove = Op::RemoveItem { order: order.clone(), item: item.clone(), units: 1 };
     steps.ask_as(alone, remove.clone(), KEY);
     steps.run(2_000);

@@ -13,14 +13,20 @@ READY_WITHIN_S=300
 
 fail() { echo "FAILED: $*" >&2; exit 1; }
 
+command -v curl >/dev/null || fail 'the drills need curl; install it'
+
 work=$(mktemp -d)
+# Each start of kubectl takes processor time from the pods of a small node. So frequent questions go through one proxy.
+"${KUBECTL[@]}" proxy --unix-socket "$work/api" >/dev/null 2>&1 &
+proxy=$!
 clean_up() {
+  kill "$proxy" 2>/dev/null || true
   kube delete pod clients --ignore-not-found --now >/dev/null 2>&1 || true
   rm -rf "$work"
 }
 trap clean_up EXIT
 
-# Waits until a command succeeds. Each kubectl takes processor time from the pods of a small node, so it asks rarely.
+# Waits until a command succeeds.
 until_true() {
   local until=$((SECONDS + READY_WITHIN_S))
   until "$@" >/dev/null 2>&1; do
@@ -31,7 +37,7 @@ until_true() {
 
 ready() { kube wait --for=condition=Ready --timeout=1s "${@/#/pod/}"; }
 
-status_of() { kube get --raw "/api/v1/namespaces/kassa/pods/kassa-$1:8100/proxy/status"; }
+status_of() { curl -fs --max-time 10 --unix-socket "$work/api" "http://localhost/api/v1/namespaces/kassa/pods/kassa-$1:8100/proxy/status"; }
 
 # Whether so many pods are there, and hold all the data that they are to have.
 settled() {

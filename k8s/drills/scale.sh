@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Goes from three pods to five, and back; or to each number that you name, and back. Data moves meanwhile.
+# Prints the time and the rate of each phase.
 # With ORDERS=changed the stores first get a million orders. SETTLED_S=20 stays at each size for so long.
 # GROWN_S=60 stays longer at the larger sizes: the first pods take so long to delete the shards that have left them.
 . "$(dirname "$0")/lib.sh"
-ASK_EVERY_S=2
 
 # Whether so many pods differ by at most one replica of each module.
 is_even() {
@@ -15,19 +15,41 @@ is_even() {
   done
 }
 
+scale_to() {
+  kube scale statefulset kassa --replicas="$1" >/dev/null
+  # Watching costs the node less than asking again and again.
+  kube wait --for=delete --timeout="${READY_WITHIN_S}s" "pod/kassa-$1" >/dev/null || fail "kassa-$1 does not leave"
+  until_true settled "$1"
+}
+
+# phase NAME COMMAND…: gives a name to the seconds of the load in which the command runs.
+phase() {
+  local from=$((SECONDS - zero))
+  echo "second $from: $1"
+  "${@:2}"
+  echo "$1:$from:$((SECONDS - zero))" >>"$work/phases"
+}
+
+# The clients report one sample for each second.
+show_phases() {
+  printf '%-12s %8s %12s\n' phase seconds checkouts/s
+  awk -F : '/"at_s"/ { second = int($2) } /"per_second"/ { rate[second] = $2 }
+    NR > FNR && $3 > $2 {
+      sum = 0
+      for (second = $2; second < $3; second++) sum += rate[second]
+      printf "%-12s %8d %12.0f\n", $1, $3 - $2, sum / ($3 - $2)
+    }' "$work/log" "$work/phases"
+}
+
 sizes=()
 for more in "${@:-5}"; do sizes+=("$more" 3); done
 clients_begin --orders "${ORDERS:-batch}"
 zero=$SECONDS
-sleep "${SETTLED_S:-0}"
+phase '3 pods' sleep "${SETTLED_S:=0}"
 for pods in "${sizes[@]}"; do
-  began=$SECONDS
-  kube scale statefulset kassa --replicas="$pods" >/dev/null
-  # Watching costs the node less than asking again and again.
-  kube wait --for=delete --timeout="${READY_WITHIN_S}s" "pod/kassa-$pods" >/dev/null || fail "kassa-$pods does not leave"
-  until_true settled "$pods"
-  echo "$pods pods after $((SECONDS - began)) s, from second $((began - zero)) of the load"
-  if [ "$pods" = 3 ]; then sleep "${SETTLED_S:-0}"; else sleep "${GROWN_S:-${SETTLED_S:-0}}"; fi
+  phase "to $pods pods" scale_to "$pods"
+  phase "$pods pods" sleep $((pods == 3 ? SETTLED_S : ${GROWN_S:-$SETTLED_S}))
   is_even "$pods" || fail "shards are not spread evenly over $pods pods"
 done
 clients_end "pods: 3 ${sizes[*]}" 1000
+show_phases

@@ -24,6 +24,7 @@
 //! table files after the start, `check` what `kassa check` says;
 //! [`failpoint`] crashes the process where a test wants it to.
 
+mod background;
 mod check;
 mod commit;
 mod error;

@@ -1,5 +1,6 @@
 //! Opening a store, and reading from it.
 
+use crate::background::Background;
 use crate::error::{Damage, OpenError, ReadError};
 use crate::failpoint;
 use crate::filter::Filter;
@@ -8,8 +9,8 @@ use crate::marker::{self, Marker};
 use crate::preflight::{self, Inventory};
 use crate::record::{HEADER_KEY, Header, RECORDS, RECORDS_ID, SHARD_BYTES, full_key};
 use crate::report::Report;
-use crate::scrub::{self, Scrub};
-use crate::watchdog::{OnFault, Watchdog, Watched};
+use crate::scrub;
+use crate::watchdog::{self, OnFault, Watched};
 use bytes::Bytes;
 use fjall::compaction::Leveled;
 use fjall::config::PartitioningPolicy;
@@ -82,8 +83,8 @@ const JITTER_STEPS: u64 = 8;
 
 /// One store. Shared by `Arc`; commits from several threads run one after the other.
 pub struct Store {
-    watchdog: Option<Watchdog>,
-    _scrub: Option<Scrub>,
+    watchdog: Option<Background>,
+    _scrub: Option<Background>,
     pub(crate) watched: Arc<Watched>,
     pub(crate) state: Mutex<State>,
     pub(crate) records: Keyspace,
@@ -179,8 +180,8 @@ impl Inspected {
         marker.write(dir).map_err(OpenError::io(dir))?;
         let watched = Arc::new(Watched::new(dir.to_owned(), marker, options.stall_max));
         let scrub =
-            Scrub::start(dir, inventory.unchecked, options.on_fault.clone()).map_err(OpenError::io(dir))?;
-        let watchdog = Watchdog::start(watched.clone(), options.on_fault).map_err(OpenError::io(dir))?;
+            scrub::start(dir, inventory.unchecked, options.on_fault.clone()).map_err(OpenError::io(dir))?;
+        let watchdog = watchdog::start(watched.clone(), options.on_fault).map_err(OpenError::io(dir))?;
         let state = State { commit: header.commit, previous_seqno: inventory.seqno, failed: false };
         let (watchdog, state) = (Some(watchdog), Mutex::new(state));
         Ok(Store {

@@ -4,15 +4,14 @@
 //! flush has failed for good. Nothing inside the process could tell such a wait from a slow disk but
 //! its length.
 
+use crate::background::Background;
 use crate::error::OpenError;
 use crate::failpoint;
 use crate::marker::{Marker, newest_journal};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 /// What the watchdog or the scrub found. The process must abort at once.
@@ -128,51 +127,30 @@ impl Waiting {
     }
 }
 
-/// The running thread; ends when dropped.
-#[derive(Debug)]
-pub struct Watchdog {
-    stop: Option<SyncSender<()>>,
-    thread: Option<JoinHandle<()>>,
-}
-
-impl Watchdog {
-    pub fn start(watched: Arc<Watched>, on_fault: OnFault) -> io::Result<Self> {
-        let (stop, stopped) = sync_channel::<()>(0);
-        let thread = std::thread::Builder::new().name("store-watchdog".into()).spawn(move || {
-            let reported = AtomicBool::new(false);
-            let report = |fault| {
-                if !reported.swap(true, Ordering::Relaxed) {
-                    on_fault(fault);
-                }
-            };
-            let mut seen = 0;
-            let (mut waiting, mut looked) = (Waiting::default(), Instant::now());
-            while stopped.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout) {
-                let passed = std::mem::replace(&mut looked, Instant::now()).elapsed();
-                let waited = waiting.look(watched.running.load(Ordering::Acquire), passed);
-                if waited >= watched.stall_max {
-                    report(Fault::CommitStalled { dir: watched.dir.clone(), waited });
-                }
-                let synced = watched.synced.load(Ordering::Acquire);
-                if synced != std::mem::replace(&mut seen, synced)
-                    && let Err(source) = watched.update_marker(false)
-                {
-                    report(Fault::Marker { dir: watched.dir.clone(), source });
-                }
+pub fn start(watched: Arc<Watched>, on_fault: OnFault) -> io::Result<Background> {
+    Background::start("store-watchdog", move |stop| {
+        let reported = AtomicBool::new(false);
+        let report = |fault| {
+            if !reported.swap(true, Ordering::Relaxed) {
+                on_fault(fault);
             }
-        })?;
-        Ok(Self { stop: Some(stop), thread: Some(thread) })
-    }
-}
-
-impl Drop for Watchdog {
-    fn drop(&mut self) {
-        self.stop = None;
-        if let Some(thread) = self.thread.take() {
-            // A panic in the callback has been reported by the thread itself.
-            let _ = thread.join();
+        };
+        let mut seen = 0;
+        let (mut waiting, mut looked) = (Waiting::default(), Instant::now());
+        while !stop.comes_within(LOOK_EVERY) {
+            let passed = std::mem::replace(&mut looked, Instant::now()).elapsed();
+            let waited = waiting.look(watched.running.load(Ordering::Acquire), passed);
+            if waited >= watched.stall_max {
+                report(Fault::CommitStalled { dir: watched.dir.clone(), waited });
+            }
+            let synced = watched.synced.load(Ordering::Acquire);
+            if synced != std::mem::replace(&mut seen, synced)
+                && let Err(source) = watched.update_marker(false)
+            {
+                report(Fault::Marker { dir: watched.dir.clone(), source });
+            }
         }
-    }
+    })
 }
 
 #[cfg(test)]
@@ -185,8 +163,7 @@ mod tests {
         let marker = Marker { journal: 0, commit: 0 };
         let watched = Arc::new(Watched::new(dir.path().to_owned(), marker, Duration::from_millis(1)));
         let (sender, faults) = std::sync::mpsc::channel();
-        let watchdog =
-            Watchdog::start(watched.clone(), Arc::new(move |fault| sender.send(fault).unwrap())).unwrap();
+        let watchdog = start(watched.clone(), Arc::new(move |fault| sender.send(fault).unwrap())).unwrap();
         watched.begin();
         watched.end();
         watched.begin();

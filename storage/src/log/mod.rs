@@ -7,11 +7,12 @@
 mod read;
 mod sector;
 
+use crate::background::Background;
 use crate::error::{CommitError, OpenError};
 use crate::marker::{self, Marker};
 use crate::report::{Report, ShardReport};
 use crate::store::{self, Options};
-use crate::watchdog::{Watchdog, Watched};
+use crate::watchdog::{self, Watched};
 use bytes::Bytes;
 use read::{Contents, read};
 use sector::{Header, PART_BYTES, SECTOR_BYTES};
@@ -38,7 +39,7 @@ pub struct Log {
     buffer: Vec<u8>,
     failed: bool,
     watched: Arc<Watched>,
-    _watchdog: Watchdog,
+    _watchdog: Background,
     _lock: File,
 }
 
@@ -65,7 +66,7 @@ impl InspectedLog {
             let marker = Marker { journal: segments.len() as u64, commit: position };
             marker.write(&dir)?;
             let watched = Arc::new(Watched::new(dir.clone(), marker, options.stall_max));
-            let _watchdog = Watchdog::start(Arc::clone(&watched), options.on_fault)?;
+            let _watchdog = watchdog::start(Arc::clone(&watched), options.on_fault)?;
             let (buffer, failed) = (Vec::new(), false);
             Ok(Log {
                 file,

@@ -1,5 +1,6 @@
 //! The group commit: the one place that writes.
 
+use crate::compaction;
 use crate::error::CommitError;
 use crate::record::{HEADER_KEY, Header, SHARD_BYTES, full_key};
 use crate::store::{State, Store};
@@ -31,6 +32,7 @@ impl Store {
         if state.failed {
             return Err(CommitError::Failed);
         }
+        std::thread::sleep(compaction::delay(&self.records));
         // Cleared at the end alone, so that an early return or a panic counts as a failure.
         state.failed = true;
         self.watched

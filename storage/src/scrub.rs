@@ -3,7 +3,7 @@
 //! So the time of a start does not grow with the store. Damaged data is not used meanwhile, since fjall checks each block
 //! that it reads. The scrub finds damage in blocks that nobody reads.
 //!
-//! A scrub, read or commit that fails leaves the file `suspect` in the store. A start that finds it reads everything first, and so
+//! A scrub, read, commit or compaction that fails leaves the file `suspect` in the store. A start that finds it reads everything first, and so
 //! refuses the disk. Nor does it trust the saved filter of keys.
 
 use crate::background::Background;

@@ -1,6 +1,7 @@
 //! Opening a store, and reading from it.
 
 use crate::background::Background;
+use crate::compaction;
 use crate::error::{Damage, OpenError, ReadError};
 use crate::failpoint;
 use crate::filter::Filter;
@@ -12,7 +13,6 @@ use crate::report::Report;
 use crate::scrub;
 use crate::watchdog::{self, OnFault, Watched};
 use bytes::Bytes;
-use fjall::compaction::Leveled;
 use fjall::config::PartitioningPolicy;
 use fjall::{Database, Keyspace, KeyspaceCreateOptions, PersistMode, Readable};
 use rustix::fs::{FlockOperation, flock};
@@ -36,6 +36,8 @@ pub struct Options {
     pub cache_bytes: u64,
     /// A memtable; there may be two for a while, and at most five.
     pub memtable_bytes: u64,
+    /// A table file that a compaction writes. The levels grow with it, and so does the time of a compaction.
+    pub table_file_bytes: u64,
     /// Journals kept beyond this are made dispensable by flushing what they alone hold. At least 64 MiB.
     pub journals_bytes: u64,
     /// Table files that are kept open. Journals and what is being written come on top.
@@ -57,6 +59,7 @@ impl Default for Options {
             must_exist: false,
             cache_bytes: 4 * MIB,
             memtable_bytes: 5 * MIB,
+            table_file_bytes: 4 * MIB,
             journals_bytes: 128 * MIB,
             open_files_max: 900,
             stall_max: Duration::from_secs(10),
@@ -69,12 +72,6 @@ impl Default for Options {
     }
 }
 
-const TABLE_FILE_BYTES: u64 = 4 * MIB;
-/// Keys come in no order, so a record is written about `LEVEL_RATIO` times in each level. The first level is large, and each
-/// further one little larger than the one before: compaction then grows slowly with the store.
-const FIRST_LEVEL_FILES: u8 = 12;
-const LEVEL_RATIO: f32 = 4.0;
-
 /// Of so many keys that the filter does not know, one is looked up all the same: a key that it forgot would lose money.
 const CHECK_ONE_IN: u64 = 1_024;
 
@@ -85,6 +82,7 @@ const JITTER_STEPS: u64 = 8;
 pub struct Store {
     watchdog: Option<Background>,
     _scrub: Option<Background>,
+    _compaction: Background,
     pub(crate) watched: Arc<Watched>,
     pub(crate) state: Mutex<State>,
     pub(crate) records: Keyspace,
@@ -181,12 +179,14 @@ impl Inspected {
         let watched = Arc::new(Watched::new(dir.to_owned(), marker, options.stall_max));
         let scrub =
             scrub::start(dir, inventory.unchecked, options.on_fault.clone()).map_err(OpenError::io(dir))?;
+        let compaction = compaction::start(dir, &db, &records, &options).map_err(OpenError::io(dir))?;
         let watchdog = watchdog::start(watched.clone(), options.on_fault).map_err(OpenError::io(dir))?;
         let state = State { commit: header.commit, previous_seqno: inventory.seqno, failed: false };
         let (watchdog, state) = (Some(watchdog), Mutex::new(state));
         Ok(Store {
             watchdog,
             _scrub: scrub,
+            _compaction: compaction,
             watched,
             state,
             records,
@@ -254,7 +254,7 @@ impl Store {
         self.range(lower, end).take(limit).collect::<Result<_, _>>().inspect_err(|_| self.suspect())
     }
 
-    /// A read or a compaction has failed, perhaps for damage that the scrub has not found yet.
+    /// A read or a commit has failed, perhaps for damage that the scrub has not found yet.
     pub(crate) fn suspect(&self) {
         scrub::suspect(self.watched.dir());
     }
@@ -379,25 +379,17 @@ fn open_database(dir: &Path, options: &Options) -> Result<(Database, Keyspace), 
     let db = Database::builder(dir)
         .cache_size(options.cache_bytes)
         .max_journaling_size(options.journals_bytes.max(64 * MIB))
-        // Flushes and compactions of one small keyspace; more threads would only take turns.
+        // For flushes.
         .worker_threads(1)
         .max_cached_files(Some(options.open_files_max))
         .open()?;
     // Journals rotate at the first flush above 64 MB, so other flush points are other rotation points.
     let jitter = options.memtable_bytes / JITTER_STEPS * (u64::from(options.pod) % JITTER_STEPS) / 4;
-    // The one worker flushes memtables as well, and commits wait once four of them do: so no single compaction
-    // may take long. With fjall's 64 MiB one of them rewrites up to 256 MiB.
-    let leveled = Arc::new(
-        Leveled::default()
-            .with_table_target_size(TABLE_FILE_BYTES)
-            .with_l0_threshold(FIRST_LEVEL_FILES)
-            .with_level_ratio_policy(vec![LEVEL_RATIO]),
-    );
     // The filters of a large store do not fit into the cache, and a lookup is not to read a whole one.
     let keyspace = KeyspaceCreateOptions::default()
         .max_memtable_size(options.memtable_bytes + jitter)
         .filter_block_partitioning_policy(PartitioningPolicy::new([false, true]));
-    let records = db.keyspace(RECORDS, || keyspace.compaction_strategy(leveled))?;
+    let records = db.keyspace(RECORDS, || keyspace.compaction_strategy(compaction::never()))?;
     assert_eq!(records.id(), RECORDS_ID, "keyspaces are numbered as they are created");
     Ok((db, records))
 }

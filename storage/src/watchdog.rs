@@ -5,7 +5,7 @@
 //! its length.
 
 use crate::background::Background;
-use crate::error::OpenError;
+use crate::error::{CommitError, OpenError};
 use crate::failpoint;
 use crate::marker::{Marker, newest_journal};
 use std::io;
@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// What the watchdog or the scrub found. The process must abort at once.
+/// What a thread of the store has found. The process must abort at once.
 #[derive(Debug, thiserror::Error)]
 pub enum Fault {
     #[error("a commit in {} has not returned for {} ms: stopping; mend the disk, then start this pod again", dir.display(), waited.as_millis())]
@@ -23,6 +23,8 @@ pub enum Fault {
     Marker { dir: PathBuf, source: io::Error },
     #[error(transparent)]
     Scrub(OpenError),
+    #[error(transparent)]
+    Compaction(CommitError),
 }
 
 /// Is called on a thread of the store, and must end the process.

@@ -1,4 +1,4 @@
-//! A start of a large store reads little of it: its journal is shortened, and older table files are read later.
+//! A large store keeps up with its compactions. A start reads little of it: its journal is shortened, and older table files are read later.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail by a panic, in its helpers too")]
 
@@ -7,11 +7,13 @@ mod image;
 use image::{Image, LOG, Model, SHARDS, scratch};
 use kassa_storage::{Fault, OpenError, Options, ReadError, Store, check};
 use std::fs::{self, OpenOptions};
+use std::io::Write;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant, SystemTime};
+use xxhash_rust::xxh3::xxh3_64;
 
 /// What has not happened by then never will.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -23,14 +25,18 @@ fn fill(dir: &Path, memtable_bytes: u64, files: usize) -> Model {
     for n in 0..files as u64 {
         model.round(&store, n, usize::try_from(memtable_bytes).unwrap(), n == 0, true);
         // A flush that has begun ends before the store is closed.
-        let began = Instant::now();
-        while !dir.join(format!("keyspaces/1/tables/{n}")).exists() {
-            assert!(began.elapsed() < PATIENCE, "memtable {n} is never flushed");
-            std::thread::yield_now();
-        }
+        await_table(dir, n);
     }
     model.round(&store, 1_000, 100, true, true);
     model
+}
+
+fn await_table(dir: &Path, n: u64) {
+    let began = Instant::now();
+    while !dir.join(format!("keyspaces/1/tables/{n}")).exists() {
+        assert!(began.elapsed() < PATIENCE, "memtable {n} is never flushed");
+        std::thread::yield_now();
+    }
 }
 
 /// Opens a store whose start reads only its newest table file.
@@ -56,6 +62,51 @@ fn rot(dir: &Path, at: usize) {
     let (file, mut byte) = (OpenOptions::new().read(true).write(true).open(path).unwrap(), [0]);
     file.read_exact_at(&mut byte, at as u64).unwrap();
     file.write_all_at(&[byte[0] ^ (1 << (at % 8))], at as u64).unwrap();
+}
+
+/// With files of the usual size this would be 4 GiB.
+#[test]
+fn a_store_of_many_levels_goes_on_taking_commits() {
+    const BATCHES: u64 = 500;
+    const KEYS: u64 = 32;
+    let temporary = scratch();
+    let on_fault = Arc::new(|fault| {
+        // A commit that hangs cannot be ended, and the test's own output would be lost.
+        writeln!(std::io::stderr(), "{fault}").unwrap();
+        std::process::exit(1);
+    });
+    let small = Options { memtable_bytes: 8 << 10, table_file_bytes: 8 << 10, ..Options::default() };
+    let store = Store::open(temporary.path(), Options { stall_max: PATIENCE, on_fault, ..small }).unwrap();
+    let record = |n: u64| (xxh3_64(&n.to_be_bytes()).to_be_bytes(), image::filler(n, 512));
+    for batch in 0..BATCHES {
+        let records: Vec<_> = (batch * KEYS..(batch + 1) * KEYS).map(record).collect();
+        store.commit(records.iter().map(|(key, value)| (0, &key[..], Some(&value[..]))), true).unwrap();
+    }
+    drop(store);
+    let store = Store::open(temporary.path(), Options::default()).unwrap();
+    for (key, value) in (0..BATCHES * KEYS).map(record) {
+        assert_eq!(store.get(0, &key).unwrap().unwrap(), value);
+    }
+}
+
+#[test]
+fn damage_that_a_compaction_meets_stops_the_store_and_the_next_start() {
+    let temporary = scratch();
+    let dir = temporary.path();
+    let mut model = fill(dir, 2_048, 8);
+    let (sender, faults) = channel();
+    let on_fault = Arc::new(move |fault| drop(sender.send(fault)));
+    let store = Store::open(dir, Options { on_fault, ..Options::default() }).unwrap();
+    rot(dir, 100);
+    // The first file has gone to the last level, and twelve more fill level 0.
+    for n in 8..=12 {
+        model.round(&store, n, 2_048, false, true);
+        await_table(dir, n);
+    }
+    assert!(matches!(faults.recv_timeout(PATIENCE), Ok(Fault::Compaction(_))));
+    drop(store);
+    date_manifest(dir, SystemTime::now() + PATIENCE);
+    assert!(matches!(open_at_once(dir).err(), Some(OpenError::Damaged(_))));
 }
 
 #[test]

@@ -67,3 +67,36 @@ pub fn start(dir: &Path, db: &Database, records: &Keyspace, options: &Options) -
         }
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Store;
+    use xxhash_rust::xxh3::xxh3_64;
+
+    const KEYS: u64 = 32;
+    /// fjall takes no more writes with so many files in level 0.
+    const HALT_FILES: usize = 30;
+
+    /// With files of the usual size it would hold 2 GiB.
+    #[test]
+    fn a_store_of_many_levels_never_halts() {
+        const FLUSHES: u64 = 400;
+        let directory = tempfile::tempdir().unwrap();
+        let open =
+            || Store::open(directory.path(), Options { table_file_bytes: 12 << 10, ..Options::default() });
+        let record = |n: u64| (xxh3_64(&n.to_be_bytes()).to_be_bytes(), n.to_be_bytes().repeat(64));
+        let store = open().unwrap();
+        for flush in 0..FLUSHES {
+            let records: Vec<_> = (flush * KEYS..(flush + 1) * KEYS).map(record).collect();
+            store.commit(records.iter().map(|(key, value)| (0, &key[..], Some(&value[..]))), false).unwrap();
+            store.records.rotate_memtable_and_wait().unwrap();
+            assert!(store.records.tree.l0_run_count() < HALT_FILES, "after {flush} flushes");
+        }
+        drop(store);
+        let store = open().unwrap();
+        for (key, value) in (0..FLUSHES * KEYS).map(record) {
+            assert_eq!(store.get(0, &key).unwrap().unwrap(), value);
+        }
+    }
+}

@@ -1,4 +1,4 @@
-//! A large store keeps up with its compactions. A start reads little of it: its journal is shortened, and older table files are read later.
+//! A start of a large store reads little of it: its journal is shortened, and older table files are read later.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail by a panic, in its helpers too")]
 
@@ -7,13 +7,11 @@ mod image;
 use image::{Image, LOG, Model, SHARDS, scratch};
 use kassa_storage::{Fault, OpenError, Options, ReadError, Store, check};
 use std::fs::{self, OpenOptions};
-use std::io::Write;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant, SystemTime};
-use xxhash_rust::xxh3::xxh3_64;
 
 /// What has not happened by then never will.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -62,31 +60,6 @@ fn rot(dir: &Path, at: usize) {
     let (file, mut byte) = (OpenOptions::new().read(true).write(true).open(path).unwrap(), [0]);
     file.read_exact_at(&mut byte, at as u64).unwrap();
     file.write_all_at(&[byte[0] ^ (1 << (at % 8))], at as u64).unwrap();
-}
-
-/// With files of the usual size this would be 4 GiB.
-#[test]
-fn a_store_of_many_levels_goes_on_taking_commits() {
-    const BATCHES: u64 = 500;
-    const KEYS: u64 = 32;
-    let temporary = scratch();
-    let on_fault = Arc::new(|fault| {
-        // A commit that hangs cannot be ended, and the test's own output would be lost.
-        writeln!(std::io::stderr(), "{fault}").unwrap();
-        std::process::exit(1);
-    });
-    let small = Options { memtable_bytes: 8 << 10, table_file_bytes: 8 << 10, ..Options::default() };
-    let store = Store::open(temporary.path(), Options { stall_max: PATIENCE, on_fault, ..small }).unwrap();
-    let record = |n: u64| (xxh3_64(&n.to_be_bytes()).to_be_bytes(), image::filler(n, 512));
-    for batch in 0..BATCHES {
-        let records: Vec<_> = (batch * KEYS..(batch + 1) * KEYS).map(record).collect();
-        store.commit(records.iter().map(|(key, value)| (0, &key[..], Some(&value[..]))), true).unwrap();
-    }
-    drop(store);
-    let store = Store::open(temporary.path(), Options::default()).unwrap();
-    for (key, value) in (0..BATCHES * KEYS).map(record) {
-        assert_eq!(store.get(0, &key).unwrap().unwrap(), value);
-    }
 }
 
 #[test]

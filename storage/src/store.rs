@@ -385,10 +385,11 @@ fn open_database(dir: &Path, options: &Options) -> Result<(Database, Keyspace), 
         .open()?;
     // Journals rotate at the first flush above 64 MB, so other flush points are other rotation points.
     let jitter = options.memtable_bytes / JITTER_STEPS * (u64::from(options.pod) % JITTER_STEPS) / 4;
-    // The filters of a large store do not fit into the cache, and a lookup is not to read a whole one.
+    // The filters and indexes of a large store do not fit into the cache, and a lookup is not to read a whole one.
     let keyspace = KeyspaceCreateOptions::default()
         .max_memtable_size(options.memtable_bytes + jitter)
-        .filter_block_partitioning_policy(PartitioningPolicy::new([false, true]));
+        .filter_block_partitioning_policy(PartitioningPolicy::new([false, true]))
+        .index_block_partitioning_policy(PartitioningPolicy::new([false, false, true]));
     let records = db.keyspace(RECORDS, || keyspace.compaction_strategy(compaction::never()))?;
     assert_eq!(records.id(), RECORDS_ID, "keyspaces are numbered as they are created");
     Ok((db, records))

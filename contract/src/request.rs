@@ -354,7 +354,7 @@ impl Op {
 /// The index that a batch id names: plain decimal without a leading zero, below [`BATCH_MAX`].
 #[must_use]
 pub fn batch_index(id: &str) -> Option<u64> {
-    let plain = !id.is_empty() && id.len() <= 7 && id.bytes().all(|b| b.is_ascii_digit());
+    let plain = !id.is_empty() && id.bytes().all(|b| b.is_ascii_digit());
     if !plain || (id.len() > 1 && id.starts_with('0')) {
         return None;
     }

@@ -58,7 +58,7 @@ impl Default for Options {
             pod: 0,
             must_exist: false,
             cache_bytes: 4 * MIB,
-            memtable_bytes: 5 * MIB,
+            memtable_bytes: 4 * MIB,
             table_file_bytes: 4 * MIB,
             journals_bytes: 128 * MIB,
             open_files_max: 900,

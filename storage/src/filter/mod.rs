@@ -20,10 +20,10 @@ use xxhash_rust::xxh3::xxh3_64;
 /// A store with fewer keys has a small filter, with room for so many more.
 const KEYS_FEW: usize = if cfg!(debug_assertions) { 1_000 } else { 50_000 };
 /// Any other store has room for so many at once. Each step between the two would read all keys again.
-const KEYS_MANY: usize = if cfg!(debug_assertions) { 32_000 } else { 8_000_000 };
+const KEYS_MANY: usize = if cfg!(debug_assertions) { 32_000 } else { 16_000_000 };
 /// A filter of fewer keys is made so quickly that it is not saved.
 const KEYS_SAVED_MIN: usize = if cfg!(debug_assertions) { 500 } else { 50_000 };
-/// With so many, a full filter lets one in 18 absent keys pass.
+/// With so many, a full filter below [`BYTES_MAX`] lets one in 18 absent keys pass.
 const BITS_A_KEY: usize = 6;
 /// Enough for eight million keys. With twice as many, a quarter of the absent ones are looked up.
 const BYTES_MAX: usize = 6 << 20;

@@ -7,8 +7,7 @@
 use crate::background::Background;
 use crate::error::CommitError;
 use crate::scrub;
-use crate::store::Options;
-use crate::watchdog::Fault;
+use crate::watchdog::{Fault, OnFault};
 use fjall::compaction::Leveled;
 use fjall::{AbstractTree, Database, Keyspace};
 use std::io;
@@ -40,14 +39,20 @@ pub fn never() -> Arc<Leveled> {
     Arc::new(Leveled::default().with_l0_threshold(u8::MAX))
 }
 
-pub fn start(dir: &Path, db: &Database, records: &Keyspace, options: &Options) -> io::Result<Background> {
+pub fn start(
+    dir: &Path,
+    db: &Database,
+    records: &Keyspace,
+    file_bytes: u64,
+    on_fault: OnFault,
+) -> io::Result<Background> {
     let leveled = Leveled::default()
-        .with_table_target_size(options.table_file_bytes)
+        .with_table_target_size(file_bytes)
         .with_l0_threshold(FIRST_LEVEL_FILES)
         .with_level_ratio_policy(vec![LEVEL_RATIO]);
     let (leveled, tree, readers) =
         (Arc::new(leveled), records.tree.clone(), db.supervisor.snapshot_tracker.clone());
-    let (dir, on_fault) = (dir.to_owned(), Arc::clone(&options.on_fault));
+    let dir = dir.to_owned();
     Background::start("store-compact", move |stop| {
         let (mut files, mut steps, mut pause) = (tree.l0_run_count(), 0, LOOK_EVERY);
         while !stop.comes_within(pause) {
@@ -71,7 +76,7 @@ pub fn start(dir: &Path, db: &Database, records: &Keyspace, options: &Options) -
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Store;
+    use crate::{Options, Store};
     use xxhash_rust::xxh3::xxh3_64;
 
     const KEYS: u64 = 32;

@@ -179,7 +179,9 @@ impl Inspected {
         let watched = Arc::new(Watched::new(dir.to_owned(), marker, options.stall_max));
         let scrub =
             scrub::start(dir, inventory.unchecked, options.on_fault.clone()).map_err(OpenError::io(dir))?;
-        let compaction = compaction::start(dir, &db, &records, &options).map_err(OpenError::io(dir))?;
+        let compaction =
+            compaction::start(dir, &db, &records, options.table_file_bytes, options.on_fault.clone())
+                .map_err(OpenError::io(dir))?;
         let watchdog = watchdog::start(watched.clone(), options.on_fault).map_err(OpenError::io(dir))?;
         let state = State { commit: header.commit, previous_seqno: inventory.seqno, failed: false };
         let (watchdog, state) = (Some(watchdog), Mutex::new(state));

@@ -14,12 +14,11 @@ mod walk;
 pub use difference::Difference;
 pub use walk::Page;
 
-use crate::breaks;
 use crate::ids::Shard;
 use crate::time::ShardTime;
 use bytes::Bytes;
-use records::{Flags, Records, hash};
-use std::collections::{BTreeMap, HashSet};
+use records::{Flags, Records};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use walk::Walk;
 
@@ -58,8 +57,6 @@ pub struct State {
     watched: Option<u8>,
     /// Readers of the whole state, which are to know what changes behind them.
     walks: BTreeMap<u64, Walk>,
-    /// While a shard that began empty is filled: the hashes of all keys that its checkpoints have written.
-    filled: Option<HashSet<u32>>,
 }
 
 impl State {
@@ -75,17 +72,7 @@ impl State {
             changed: Vec::new(),
             watched,
             walks: BTreeMap::new(),
-            filled: None,
         }
-    }
-
-    /// The disk has nothing of this shard, and many records are about to come. They are not looked up there. The disk's own
-    /// filter does not help where the shard was on this pod before: it still knows the deleted keys.
-    pub fn begin_filling(&mut self) {
-        self.filled = Some(HashSet::new());
-    }
-    pub fn end_filling(&mut self) {
-        self.filled = None;
     }
 
     /// The value of a record.
@@ -104,8 +91,7 @@ impl State {
     }
 
     fn load(&mut self, key: &[u8]) -> Option<Bytes> {
-        let is_absent = self.filled.as_ref().is_some_and(|filled| !filled.contains(&hash(key)));
-        let value = if is_absent { None } else { self.disk.get(self.shard, key) };
+        let value = self.disk.get(self.shard, key);
         self.records.put(
             key,
             value.as_deref(),
@@ -169,12 +155,7 @@ impl State {
     /// What a checkpoint must write, so that the tables hold exactly this state. Records not touched since the last
     /// checkpoint leave memory. So do new ones: most are of orders, which are not needed again once they are paid.
     pub fn checkpoint(&mut self) -> Vec<Change> {
-        let changes = self.records.checkpoint();
-        self.filled.take_if(|filled| filled.len() + changes.len() > FILLED_MAX);
-        if let Some(filled) = self.filled.as_mut().filter(|_| !breaks::is("filled-forgotten")) {
-            filled.extend(changes.iter().map(|(key, _)| hash(key)));
-        }
-        changes
+        self.records.checkpoint()
     }
 
     /// All records under `prefix`, in key order: the tables and what is newer in memory.
@@ -211,8 +192,6 @@ pub fn overlay(stored: Vec<(Bytes, Bytes)>, changes: impl Iterator<Item = Change
 }
 
 const CHANGED: Flags = Flags { dirty: true, touched: true, fresh: false };
-/// So many hashes take less than 1 MiB. A shard that is filled with more keys looks up all of them again.
-const FILLED_MAX: usize = 100_000;
 
 #[cfg(test)]
 mod tests {
@@ -237,23 +216,6 @@ mod tests {
         state.delete(key());
         assert_eq!(state.get(b"key"), None);
         assert_eq!(state.checkpoint(), [(key(), None)]);
-    }
-
-    #[test]
-    fn a_shard_that_is_filled_looks_up_only_what_it_has_written() {
-        let tables = Tables::default();
-        let mut state = State::new(Shard::new(Module::Order, 0), None, tables.disk());
-        state.begin_filling();
-        // No real disk has this one: it shows whether the state looks.
-        tables.write(vec![(Bytes::from("planted"), Some(Bytes::new()))]);
-        state.install(Bytes::from("key"), Some(Bytes::from("value")));
-        tables.write(state.checkpoint());
-        assert_eq!(state.held(), 0);
-        assert_eq!((state.get(b"key"), state.get(b"planted")), (Some(Bytes::from("value")), None));
-
-        (0..FILLED_MAX).for_each(|n| state.set(n.to_be_bytes(), []));
-        tables.write(state.checkpoint());
-        assert!(state.get(b"planted").is_some() && state.get(&7_usize.to_be_bytes()).is_some());
     }
 
     #[test]

@@ -12,17 +12,13 @@ use super::outbox::store_of;
 use super::pod::Node;
 use super::replicated::Held;
 use super::timelines;
-use super::{Commit, Tables};
+use super::{CLEAR, Commit, Tables};
 use bytes::Bytes;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, Shard};
 use kassa_protocols::tables::Change;
-use kassa_protocols::time::{Span, Time};
+use kassa_protocols::time::Time;
 
-/// How often some of what earlier replicas have left is deleted, beside all else that there is to write: if a new
-/// replica waits for that; and else, so that customers do not notice.
-pub(super) const CLEAR_EVERY: Span = Span::from_millis(20);
-const CLEAR_SLOWLY: Span = Span::from_millis(100);
 /// A copy may arrive faster than the tables take it. A shard with so many times `dirty_max` records in memory waits for them.
 const DIRTY_TIMES_MAX: usize = 2;
 
@@ -35,8 +31,7 @@ impl Node {
         // What a copy has brought is not in the log, and its end is acknowledged with this round.
         let in_background = due.is_empty() && !self.timelines.news || breaks::is("copy-in-background");
         due.extend(self.due_for_room());
-        // No round waits for the tables that are being written only to delete more.
-        let clears = (self.log.writing.is_none() || !due.is_empty()) && self.is_time_to_clear(now);
+        let cleared = self.shards_to_clear(&due);
         // Receipts are derived from payment's log: what a payment checkpoint covers, the order shard has.
         let paid = due.iter().filter(|shard| shard.module == Module::Payment);
         let orders: Vec<Shard> = paid.map(|shard| Shard { module: Module::Order, no: shard.no }).collect();
@@ -49,7 +44,7 @@ impl Node {
             due.iter().for_each(|shard| self.out.forget_logs(*shard));
         }
         let position = self.log.next;
-        let tables = self.checkpoints(&due, position, clears);
+        let tables = self.checkpoints(&due, position, &cleared);
         let (logged, urgent) = self.out.take_logged();
         if logged.records.is_empty() && tables.is_empty() && !self.timelines.is_overdue(now) {
             return None;
@@ -101,16 +96,15 @@ impl Node {
         worth_a_checkpoint(&limits, is_log_long, self.needed())
     }
 
-    fn checkpoints(&mut self, due: &[Shard], position: u64, clears: bool) -> Tables {
+    fn checkpoints(&mut self, due: &[Shard], position: u64, cleared: &[Shard]) -> Tables {
         let mut tables = Vec::new();
         for store in STORES {
             let mut changes: Vec<(Shard, Change)> = Vec::new();
-            for &shard in due.iter().filter(|shard| store_of(shard.module) == store) {
+            let is_here = |shard: &&Shard| store_of(shard.module) == store;
+            for &shard in due.iter().filter(is_here) {
                 changes.extend(self.checkpoint(shard, position).into_iter().map(|change| (shard, change)));
             }
-            if clears {
-                changes.extend(self.clear(store));
-            }
+            changes.extend(cleared.iter().filter(is_here).map(|&shard| (shard, CLEAR)));
             if store == timelines::SHARD.module {
                 changes.extend(self.timelines.take_news().map(|change| (timelines::SHARD, change)));
             }
@@ -123,16 +117,17 @@ impl Node {
         tables
     }
 
-    /// Whether this round deletes records of shards that have left. While shards move, and in the pauses between moves, it does so
-    /// only for a new replica that waits for it.
-    fn is_time_to_clear(&mut self, now: Time) -> bool {
-        if self.clearing.is_empty() || now < self.clear_at {
-            return false;
+    /// The shards that have left this pod, and whose records this round deletes. No round waits for tables only to do that.
+    ///
+    /// The plan on the disk has to say first that they have left. This forbids: the orders of a shard are cleared, and the pod
+    /// dies before it writes the plan. Its next start takes the payments without their orders for a whole replica.
+    fn shards_to_clear(&mut self, due: &[Shard]) -> Vec<Shard> {
+        let writes_plan = due.contains(&Shard::CLUSTER) && !breaks::is("cleared-before-plan");
+        if writes_plan || due.is_empty() && self.log.writing.is_some() {
+            return Vec::new();
         }
-        let is_awaited = self.clearing.keys().any(|shard| self.is_to_hold(*shard));
-        self.clear_at = now + if is_awaited { CLEAR_EVERY } else { CLEAR_SLOWLY };
-        let moves = self.cluster.group.machine.plan.is_moving(|pod| self.out.is_up(pod));
-        is_awaited || !moves && !self.schedule.pauses(now, self.config.limits.resize_aim)
+        self.clearing.retain(|&shard| !self.tables.scan(shard, &[], None, 1).is_empty());
+        self.clearing.iter().copied().collect()
     }
 
     /// All shards with the oldest log position that each needs, and its records in memory.

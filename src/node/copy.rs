@@ -24,10 +24,6 @@ const EXPIRED_MAX: usize = 4_096;
 impl<M: Machine, T> Group<M, T> {
     /// Deletes what has come of a copy that never ended.
     pub(super) fn forget_parts(&mut self) {
-        // Finding nothing takes long where the shard was on this pod before: the tables still have its deleted keys.
-        if !std::mem::take(&mut self.has_parts) {
-            return;
-        }
         for (key, _) in self.state.scan(&[]) {
             if key != META {
                 self.state.install(key, None);
@@ -102,7 +98,6 @@ impl<M: Machine, T> Copying for Group<M, T> {
         if first {
             self.forget_parts();
         }
-        self.has_parts = true;
         for (key, stored) in records {
             self.state.install(key, stored);
         }

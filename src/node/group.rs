@@ -60,8 +60,6 @@ pub struct Group<M: Machine, T> {
     /// Up to where in the log this shard's records are covered, and the oldest that is not.
     pub(super) covered: u64,
     pub oldest_needed: Option<u64>,
-    /// Whether the state may have the beginning of a copy.
-    pub(super) has_parts: bool,
     /// Of the whole shard, this group's and its service's.
     pub out: Effects,
     /// For reads that do not go through the leader.
@@ -80,7 +78,6 @@ impl<M: Machine, T> Group<M, T> {
     ) -> Self {
         let replica = holding.held.get(&config.me).copied().unwrap_or_default();
         let meta: Option<Meta> = tables.get(shard, META).map(|stored| decode(&stored));
-        let has_parts = meta.is_some();
         let (covered, durable) = meta.map_or_else(|| begins(replica), |meta| (meta.position, meta.durable));
         let write_quorum = match protocol {
             Protocol::Paxos => 0,
@@ -127,7 +124,6 @@ impl<M: Machine, T> Group<M, T> {
             outputs: VecDeque::new(),
             covered,
             oldest_needed: None,
-            has_parts,
             out: Effects::default(),
             tail: Tail::new(),
         }

@@ -6,13 +6,11 @@
 //! its replica until it has heard of that, and until a majority of the members has its edits of orders. Then it says so,
 //! and clears its tables. A new disk comes to its shards in the same way.
 
-use super::checkpoint::CLEAR_EVERY;
 use super::config::Setup;
 use super::group::Group;
 use super::life::{Lacks, lacks};
 use super::message::{Call, CallId, CallKind, Message, Stamp};
 use super::orders::{self, OrderShard};
-use super::outbox::store_of;
 use super::payment::PaymentShard;
 use super::pod::Node;
 use super::replicated::{Copying, META, Meta, Replicated};
@@ -23,7 +21,7 @@ use crate::modules::plan::Holding;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Member, Module, Shard};
 use kassa_protocols::members::Members;
-use kassa_protocols::tables::{Change, Disk};
+use kassa_protocols::tables::Disk;
 use kassa_protocols::time::{Span, Time};
 use std::sync::Arc;
 
@@ -39,9 +37,6 @@ const MOVE_ALONE: Span = Span::from_millis(4_000);
 const ORDERS_PATIENCE: Span = Span::from_millis(2_000);
 /// So many new replicas remember the receipts that they have fetched. A move brings one at a time, and a new disk all.
 const REMEMBERING_MAX: usize = 2;
-/// How many records of shards that have gone a round deletes from a store: usually, and while a new replica waits for it.
-const CLEARED_MAX: usize = 1_024;
-const CLEARED_AWAITED_MAX: usize = 4_096;
 
 impl Node {
     pub(super) fn tick_members(&mut self, now: Time) {
@@ -145,26 +140,7 @@ impl Node {
             if stale.is_empty() && mine.is_some() {
                 self.begin_shard(now, shard, holding);
             }
-            self.clearing.extend(stale.into_iter().map(|shard| (shard, None)));
-        }
-    }
-
-    /// Whether this pod has no replica of a data shard, and its tables still have records of earlier ones.
-    #[must_use]
-    pub fn has_only_leftovers(&self) -> bool {
-        self.stock.is_empty() && self.payment.is_empty() && !self.clearing.is_empty()
-    }
-
-    /// The tables of such a pod have lost files. That may have uncovered older records of any shard.
-    pub fn clear_all(&mut self) {
-        assert!(self.has_only_leftovers(), "a replica has lost records");
-        if breaks::is("uncovered-kept") {
-            return;
-        }
-        for &shard in self.cluster.group.machine.plan.shards().keys() {
-            let orders =
-                (shard.module == Module::Payment).then_some(Shard { module: Module::Order, ..shard });
-            self.clearing.extend(orders.into_iter().chain([shard]).map(|shard| (shard, None)));
+            self.clearing.extend(stale);
         }
     }
 
@@ -189,31 +165,6 @@ impl Node {
             }
             Module::Order | Module::Cluster => unreachable!("the plan has none"),
         }
-    }
-
-    /// Deletes from a store some of what earlier replicas have left there. Shards that this pod is to hold again go first.
-    pub(super) fn clear(&mut self, store: Module) -> Vec<(Shard, Change)> {
-        let mut changes = Vec::new();
-        let mut clear = Vec::new();
-        let awaited: Vec<Shard> = self.clearing.keys().copied().filter(|it| self.is_to_hold(*it)).collect();
-        let cleared_max = if awaited.is_empty() { CLEARED_MAX } else { CLEARED_AWAITED_MAX };
-        let is_next = |shard: &Shard| {
-            store_of(shard.module) == store && (awaited.is_empty() || awaited.contains(shard))
-        };
-        for (&shard, after) in self.clearing.iter_mut().filter(|(shard, _)| is_next(shard)) {
-            // From the beginning it would read all that it has deleted.
-            let page = self.tables.scan(shard, &[], after.as_deref(), cleared_max);
-            match page.last() {
-                Some((last, _)) => *after = Some(last.clone()),
-                None => clear.push(shard),
-            }
-            changes.extend(page.into_iter().map(|(key, _)| (shard, (key, None))));
-            if changes.len() >= cleared_max {
-                break;
-            }
-        }
-        self.clearing.retain(|shard, _| !clear.contains(shard));
-        changes
     }
 
     /// Takes note of who should hold which shard.
@@ -277,21 +228,12 @@ impl Node {
         self.copies.arriving.remove(&shard);
         self.behind.remove(&shard);
         self.routes.leave(now, shard);
-        // Only once the plan on the disk says so: half of a replica must not be taken for a whole one.
-        self.clear_at = now + CLEAR_EVERY;
-        self.clearing.insert(shard, None);
+        self.clearing.insert(shard);
         if shard.module == Module::Payment {
             let orders = Shard { module: Module::Order, no: shard.no };
             self.out.forget_logs(orders);
-            self.clearing.insert(orders, None);
+            self.clearing.insert(orders);
         }
-    }
-
-    /// Whether this pod should hold the shard, or the payments that these orders go with.
-    pub(super) fn is_to_hold(&self, shard: Shard) -> bool {
-        let module = if shard.module == Module::Order { Module::Payment } else { shard.module };
-        let holding = self.cluster.group.machine.plan.shards().get(&Shard { module, ..shard });
-        holding.is_some_and(|holding| self.own_replica(holding).is_some())
     }
 
     /// Begins the replicas that should be here and are not, once nothing is left of earlier ones.
@@ -299,8 +241,8 @@ impl Node {
         let holdings = self.cluster.group.machine.plan.shards().iter();
         let missing = holdings.filter(|(shard, holding)| {
             let orders = Shard { module: Module::Order, no: shard.no };
-            let is_clear = !self.clearing.contains_key(shard)
-                && (shard.module != Module::Payment || !self.clearing.contains_key(&orders));
+            let is_clear = !self.clearing.contains(shard)
+                && (shard.module != Module::Payment || !self.clearing.contains(&orders));
             is_clear && self.group(**shard).is_none() && self.own_replica(holding).is_some()
         });
         let missing: Vec<(Shard, Holding)> =

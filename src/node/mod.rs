@@ -104,6 +104,10 @@ pub enum Input {
 /// Changes of records, by store.
 pub type Tables = Vec<(Module, Vec<(Shard, Change)>)>;
 
+/// The change that deletes all records of its shard. No record has this key. It is the only change of that shard in its commit,
+/// and reads may see it only once it is on the disk.
+pub const CLEAR: Change = (Bytes::new(), None);
+
 /// What a round has to make durable, in this order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Commit {

@@ -114,10 +114,7 @@ impl OrderShard {
         let shard = Shard { module: Module::Order, no };
         let meta: Option<Meta> = tables.get(shard, META).map(|stored| decode(&stored));
         let replica = holding.held.get(&config.me).copied().unwrap_or_default();
-        let mut state = State::new(shard, None, Arc::clone(tables));
-        if meta.is_none() {
-            state.begin_filling();
-        }
+        let state = State::new(shard, None, Arc::clone(tables));
         let fetched = meta.is_none().then(FetchedReceipts::default);
         let (covered, durable) = meta.map_or_else(|| begins(replica), |meta| (meta.position, meta.durable));
         let (edits_max, logged_max) = (config.limits.order_edits_max, config.limits.orders_logged_max);
@@ -473,9 +470,6 @@ impl OrderShard {
 
     /// The sets as of now, behind the log record at `position`.
     pub fn checkpoint(&mut self, position: u64) -> Vec<Change> {
-        if self.replica.has_caught_up() {
-            self.state.end_filling();
-        }
         let mut changes = self.state.checkpoint();
         let (key, record) = meta(position, self.replica.member().disk, self.replica.durable());
         changes.push((key, Some(record)));

@@ -21,7 +21,6 @@ use super::{Input, Round};
 use crate::modules::cluster::Cluster;
 use crate::modules::machine::Machine;
 use crate::modules::plan::Schedule;
-use bytes::Bytes;
 use kassa_contract::request::{NotScaled, Op, Outcome, Refusal, Request};
 use kassa_protocols::ids::{Module, PodId, Shard, ShardNo};
 use kassa_protocols::members::Members;
@@ -75,9 +74,8 @@ pub struct Node {
     pub(super) reported: (u64, Time),
     /// The version of the plan that this pod's shards are of.
     pub(super) followed: u64,
-    /// Shards of which the tables have something and this pod no replica: it goes, some at a time, up to this key so far.
-    pub(super) clearing: BTreeMap<Shard, Option<Bytes>>,
-    pub(super) clear_at: Time,
+    /// Shards of which the tables may have records, and this pod has no replica.
+    pub(super) clearing: BTreeSet<Shard>,
     pub(super) tables: Arc<dyn Disk>,
     /// Reads that a quorum has settled.
     pub(super) reads_settled: u64,
@@ -132,8 +130,7 @@ impl Node {
             schedule: Schedule::default(),
             reported: (0, now),
             followed: 0,
-            clearing: BTreeMap::new(),
-            clear_at: now,
+            clearing: BTreeSet::new(),
             tables: Arc::clone(tables),
             reads_settled: 0,
             recovering: true,

@@ -63,13 +63,12 @@ impl Recovered {
     /// # Errors
     /// If a thread cannot be started.
     pub fn start(
-        mut self,
+        self,
         handle: Handle,
         inbox: Receiver<Event>,
         links: Links,
         Directory { disk, refuse, lock }: Directory,
     ) -> io::Result<JoinHandle<()>> {
-        self.drop_leftovers();
         let (replies, batches) = mpsc::unbounded_channel();
         tokio::spawn(hand_out(batches, handle.board().clone()));
         let news = News::new(self.me);

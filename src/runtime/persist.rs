@@ -6,9 +6,9 @@ use super::clock::span;
 use super::faults::SlowDisk;
 use super::stores::{JOURNAL, Stores, Tables, number};
 use crate::failpoint::{hit, hit_in};
-use crate::node::Commit;
 use crate::node::counts::Histogram;
 use crate::node::log::STORES;
+use crate::node::{CLEAR, Commit};
 use crossbeam_channel::{Receiver, Sender, bounded};
 use kassa_contract::status::Cost;
 use kassa_storage::{CommitError, Log};
@@ -139,6 +139,10 @@ fn write_pending(tables: &Tables, disk: &SlowDisk) -> Written {
         hit_in(module, "before-checkpoint");
         let began = Instant::now();
         disk.delay();
+        let (cleared, changes): (Vec<_>, Vec<_>) = changes.iter().partition(|(_, change)| *change == CLEAR);
+        if !cleared.is_empty() {
+            tables.of(*module).clear(&cleared.iter().map(|(shard, _)| number(*shard)).collect::<Vec<_>>())?;
+        }
         let changes =
             changes.iter().map(|(shard, (key, value))| (number(*shard), &key[..], value.as_deref()));
         tables.of(*module).commit(changes, true)?;
@@ -199,18 +203,22 @@ mod tests {
     }
 
     #[test]
-    fn no_data_shard_is_taken_for_a_replica_once_files_were_dropped() {
+    fn a_cleared_shard_has_only_later_records() {
         let directory = tempfile::tempdir().unwrap();
-        let tables = open(directory.path()).tables;
-        let shards = [Shard::new(Module::Order, 3), Shard::new(Module::Stock, 0), USERS, Shard::CLUSTER];
-        for shard in shards {
-            tables
-                .of(shard.module)
-                .commit([(number(shard), node::META, Some(&b"replica"[..]))], true)
-                .unwrap();
+        let mut writer = Writer::start(open(directory.path()), SlowDisk::default()).unwrap();
+        let commits = [
+            changes(Shard::CLUSTER, &[("other", Some(""))]),
+            changes(USERS, &[("old", Some(""))]),
+            vec![(Module::Payment, vec![(USERS, CLEAR)])],
+            changes(USERS, &[("new", Some(""))]),
+        ];
+        for (position, tables) in (1..).zip(commits) {
+            writer.persist(commit(position, tables, true)).unwrap();
         }
-        tables.drop_data_files().unwrap();
-        assert_eq!(shards.map(|shard| tables.get(shard, node::META).is_some()), [false, false, false, true]);
+        writer.close();
+        let tables = open(directory.path()).tables;
+        assert_eq!(tables.scan(USERS, &[], None, 9), [("new".into(), Bytes::new())]);
+        assert!(tables.get(Shard::CLUSTER, b"other").is_some());
     }
 
     #[test]

@@ -3,7 +3,6 @@
 use super::clock::Clock;
 use super::stores::Stores;
 use crate::node::{self, Node};
-use kassa_contract::exit::fail_stop;
 use kassa_protocols::ids::{PodId, Replacement};
 use kassa_protocols::tables::Disk;
 use kassa_protocols::time::Time;
@@ -28,8 +27,6 @@ pub struct Recovered {
     pub(super) node: Node,
     pub(super) me: PodId,
     pub(super) stores: Stores,
-    /// By the tables alone, without the log.
-    had_only_leftovers: bool,
 }
 
 impl Recovered {
@@ -41,7 +38,6 @@ impl Recovered {
         let me = config.me;
         let tables: Arc<dyn Disk> = stores.tables.clone();
         let mut node = Node::new(config, &tables, clock.now());
-        let had_only_leftovers = node.has_only_leftovers();
         // A log that was copied at another moment than the tables may lack what they need.
         if let Some((position, newest)) = stores.records.last() {
             let is_whole = node.goes_with(*position, newest);
@@ -56,19 +52,7 @@ impl Recovered {
         if !node.is_of_one_moment() {
             return Err(RecoverError::Mixed);
         }
-        Ok(Self { node, me, stores, had_only_leftovers })
-    }
-
-    /// A pod that has left the cluster and comes back must delete its old shards before it can get them again. It drops
-    /// whole table files here, which is much faster than deleting their records.
-    pub(super) fn drop_leftovers(&mut self) {
-        if !self.had_only_leftovers || !self.node.has_only_leftovers() {
-            return;
-        }
-        if let Err(error) = self.stores.tables.drop_data_files() {
-            fail_stop(&error.to_string());
-        }
-        self.node.clear_all();
+        Ok(Self { node, me, stores })
     }
 
     /// The disks that were replaced, as far as this pod knows; and whether its own was.

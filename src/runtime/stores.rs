@@ -1,12 +1,12 @@
 //! The pod's log and the tables of its modules, and how a shard finds its place in them.
 
-use crate::node::{self, META, log::STORES};
+use crate::node;
 use bytes::Bytes;
 use kassa_contract::exit::fail_stop;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::tables::{Change, Disk, overlay};
 pub use kassa_storage::lacks_room;
-use kassa_storage::{CommitError, Inspected, Log, OpenError, Options, Store};
+use kassa_storage::{Inspected, Log, OpenError, Options, Store};
 use parking_lot::RwLock;
 use rustix::process::{Resource, getrlimit};
 use std::path::{Path, PathBuf};
@@ -131,18 +131,6 @@ impl Tables {
             Module::Stock => &self.stock,
             Module::Payment | Module::Cluster => &self.payment,
         }
-    }
-
-    /// Drops the table files of all data shards. Some of their records stay, and older ones may show again.
-    ///
-    /// First each shard loses the record that names its replica. This forbids: a replica has just begun, and the pod dies before
-    /// the plan on its disk says so. It drops files, learns the plan again, and dies before it has deleted anything. Its next
-    /// start takes the shard for a whole replica, with the records that the drop has uncovered.
-    pub(super) fn drop_data_files(&self) -> Result<(), CommitError> {
-        STORES.into_iter().try_for_each(|store| {
-            self.of(store).commit((0..SHARDS_MAX).map(|shard| (shard, META, None)), true)?;
-            self.of(store).drop_files(0..SHARDS_MAX)
-        })
     }
 }
 

@@ -3,7 +3,6 @@
 use crate::error::OpenError;
 use crate::marker::Marker;
 use crate::preflight::{self, Inventory};
-use crate::record::full_key;
 use crate::report::Report;
 use crate::store::{self, Options};
 use std::fs::{self, File};
@@ -35,8 +34,7 @@ pub fn check_and_read(dir: &Path, shard: u16, keys: &[&[u8]]) -> Result<Report, 
         torn_bytes: inventory.torn.as_ref().map_or(0, |torn| torn.bytes),
         ..Report::default()
     };
-    let keys: Vec<Vec<u8>> = keys.iter().map(|key| full_key(shard, key)).collect();
-    store::count(&copy.dir, &Options::default(), marker, &inventory, &keys, &mut report)?;
+    store::count(&copy.dir, &Options::default(), marker, &inventory, (shard, keys), &mut report)?;
     Ok(report)
 }
 

@@ -2,10 +2,9 @@
 
 use crate::compaction;
 use crate::error::CommitError;
-use crate::record::{HEADER_KEY, Header, SHARD_BYTES, full_key};
+use crate::record::{GENERATIONS_KEY, HEADER_KEY, Header, PREFIX_BYTES};
 use crate::store::{State, Store};
-use fjall::{AbstractTree, OwnedWriteBatch, PersistMode};
-use std::ops::Range;
+use fjall::{OwnedWriteBatch, PersistMode};
 use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
 use xxhash_rust::xxh3::xxh3_64;
@@ -14,7 +13,7 @@ use xxhash_rust::xxh3::xxh3_64;
 pub type Change<'a> = (u16, &'a [u8], Option<&'a [u8]>);
 
 /// fjall stores the length of a key in 16 bits.
-const KEY_BYTES_MAX: usize = u16::MAX as usize - SHARD_BYTES;
+const KEY_BYTES_MAX: usize = u16::MAX as usize - PREFIX_BYTES;
 
 impl Store {
     /// Commits one batch, all or nothing, in which no key occurs twice. With `sync` it is on the disk when this returns.
@@ -22,13 +21,43 @@ impl Store {
     ///
     /// # Panics
     ///
-    /// If a key is longer than 65,533 bytes or a shard's number is 65,535.
+    /// If a key is longer than 65,529 bytes or a shard's number is 65,535.
     pub fn commit<'a>(
         &self,
         changes: impl IntoIterator<Item = Change<'a>>,
         sync: bool,
     ) -> Result<(), CommitError> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let changes = changes.into_iter().map(|(shard, key, value)| {
+            assert!(shard != u16::MAX, "shard 65,535 is kept for the header");
+            assert!(key.len() <= KEY_BYTES_MAX, "a key of {} bytes is too long", key.len());
+            (self.generations.prefix(shard).full_key(key), value)
+        });
+        self.commit_full_keys(&mut state, changes, sync)
+    }
+
+    /// Deletes all records of these shards, all or nothing. It costs one synced commit, however large they are.
+    /// On an error the caller aborts the process at once.
+    pub fn clear(&self, shards: &[u16]) -> Result<(), CommitError> {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut generations = self.generations.get();
+        shards.iter().for_each(|&shard| generations.advance(shard));
+        let record = generations.encode();
+        self.commit_full_keys(
+            &mut state,
+            std::iter::once((GENERATIONS_KEY.into(), Some(&record[..]))),
+            true,
+        )?;
+        self.generations.set(generations);
+        Ok(())
+    }
+
+    fn commit_full_keys<'a>(
+        &self,
+        state: &mut State,
+        changes: impl Iterator<Item = (Vec<u8>, Option<&'a [u8]>)>,
+        sync: bool,
+    ) -> Result<(), CommitError> {
         if state.failed {
             return Err(CommitError::Failed);
         }
@@ -36,7 +65,7 @@ impl Store {
         // Cleared at the end alone, so that an early return or a panic counts as a failure.
         state.failed = true;
         self.watched
-            .watch(|| self.write(&mut state, changes.into_iter(), sync))
+            .watch(|| self.write(state, changes, sync))
             .inspect_err(|_| self.suspect())
             .map_err(|source| CommitError::Database { dir: self.watched.dir().to_owned(), source })?;
         state.failed = false;
@@ -47,23 +76,10 @@ impl Store {
         Ok(())
     }
 
-    /// Drops the table files that hold nothing but records of `shards`. Some records stay, and **older values of theirs may
-    /// show again**, also deleted ones. So the caller deletes all that it finds there, before it uses these shards again.
-    /// On an error the caller aborts the process at once.
-    pub fn drop_files(&self, shards: Range<u16>) -> Result<(), CommitError> {
-        let _no_commit = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        // The file with the newest header stays, so the preflight still finds that the tables reach the journals.
-        let dropped = self.records.tree.drop_range(full_key(shards.start, &[])..full_key(shards.end, &[]));
-        dropped.map_err(|source| CommitError::Database {
-            dir: self.watched.dir().to_owned(),
-            source: source.into(),
-        })
-    }
-
     fn write<'a>(
         &self,
         state: &mut State,
-        changes: impl Iterator<Item = Change<'a>>,
+        changes: impl Iterator<Item = (Vec<u8>, Option<&'a [u8]>)>,
         sync: bool,
     ) -> Result<(), fjall::Error> {
         let header = Header {
@@ -77,16 +93,13 @@ impl Store {
             .durability(sync.then_some(PersistMode::SyncData));
         // The header comes first: the preflight looks for it there.
         writes.insert(&self.records, HEADER_KEY, header.encode());
-        for (shard, key, value) in changes {
-            assert!(shard != u16::MAX, "shard 65,535 is kept for the header");
-            assert!(key.len() <= KEY_BYTES_MAX, "a key of {} bytes is too long", key.len());
+        for (key, value) in changes {
             match value {
                 Some(value) => {
-                    let key = full_key(shard, key);
                     self.keys.insert(xxh3_64(&key));
                     writes.insert(&self.records, key, value);
                 }
-                None => writes.remove(&self.records, full_key(shard, key)),
+                None => writes.remove(&self.records, key),
             }
         }
         writes.commit()?;

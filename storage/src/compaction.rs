@@ -6,10 +6,12 @@
 
 use crate::background::Background;
 use crate::error::CommitError;
+use crate::generations::{Durable, Generations};
+use crate::record::Prefix;
 use crate::scrub;
 use crate::watchdog::{Fault, OnFault};
 use fjall::compaction::Leveled;
-use fjall::{AbstractTree, Database, Keyspace};
+use fjall::{AbstractTree, AnyTree, Database, Keyspace, LsmError};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -43,6 +45,7 @@ pub fn start(
     dir: &Path,
     db: &Database,
     records: &Keyspace,
+    generations: Arc<Durable>,
     file_bytes: u64,
     on_fault: OnFault,
 ) -> io::Result<Background> {
@@ -61,9 +64,11 @@ pub fn start(
                 steps = STEPS_A_FLUSH;
             }
             let before = tree.current_version().id();
-            if steps > 0
-                && let Err(error) = tree.compact(leveled.clone(), readers.get_seqno_safe_to_gc())
-            {
+            let mut done = drop_cleared_files(&tree, &generations.get());
+            if steps > 0 && done.is_ok() {
+                done = tree.compact(leveled.clone(), readers.get_seqno_safe_to_gc());
+            }
+            if let Err(error) = done {
                 scrub::suspect(&dir);
                 return on_fault(Fault::Compaction(CommitError::Database { dir, source: error.into() }));
             }
@@ -71,6 +76,16 @@ pub fn start(
             pause = if tree.current_version().id() == before { LOOK_EVERY } else { Duration::ZERO };
         }
     })
+}
+
+/// Drops the files of one cleared shard that hold nothing else, without reading them.
+fn drop_cleared_files(tree: &AnyTree, generations: &Generations) -> Result<(), LsmError> {
+    let cleared = tree.current_version().iter_tables().find_map(|file| {
+        let keys = &file.metadata.key_range;
+        let (first, last) = (Prefix::of(keys.min())?, Prefix::of(keys.max())?);
+        (first.shard == last.shard && generations.is_cleared(last)).then_some(first)
+    });
+    cleared.map_or(Ok(()), |first| tree.drop_range(first.encode()..generations.prefix(first.shard).encode()))
 }
 
 #[cfg(test)]
@@ -103,5 +118,88 @@ mod tests {
         for (key, value) in (0..FLUSHES * KEYS).map(record) {
             assert_eq!(store.get(0, &key).unwrap().unwrap(), value);
         }
+    }
+
+    /// Writes one file with records of shards 0 to 2, which do not compress.
+    fn flush(store: &Store, number: u64) {
+        let value =
+            |n: u64| (0..64).flat_map(|i| xxh3_64(&(64 * n + i).to_be_bytes()).to_be_bytes()).collect();
+        let records: Vec<(u16, [u8; 8], Vec<u8>)> = (3 * number * KEYS..3 * (number + 1) * KEYS)
+            .map(|n| ((n % 3) as u16, n.to_le_bytes(), value(n)))
+            .collect();
+        store
+            .commit(records.iter().map(|(shard, key, value)| (*shard, &key[..], Some(&value[..]))), false)
+            .unwrap();
+        store.records.rotate_memtable_and_wait().unwrap();
+    }
+
+    fn wait_until(what: &str, holds: impl Fn() -> bool) {
+        let began = std::time::Instant::now();
+        while !holds() {
+            assert!(began.elapsed().as_secs() < 60, "never: {what}");
+            std::thread::sleep(LOOK_EVERY);
+        }
+    }
+
+    /// How many records the files still have of the first generation of shard 1.
+    fn leftovers(store: &Store) -> usize {
+        store.records.prefix(Prefix { shard: 1, generation: 0 }.encode()).count()
+    }
+
+    fn counts(store: &Store) -> [u64; 3] {
+        [0, 1, 2].map(|shard| store.records(shard).map(Result::unwrap).count() as u64)
+    }
+
+    #[test]
+    fn an_idle_store_drops_the_files_of_a_cleared_shard() {
+        let directory = tempfile::tempdir().unwrap();
+        let options = Options { table_file_bytes: 16 << 10, ..Options::default() };
+        let store = Store::open(directory.path(), options).unwrap();
+        let mut files = 0;
+        while files < FIRST_LEVEL_FILES.into() || store.records.tree.l0_run_count() > 0 {
+            flush(&store, files);
+            files += 1;
+            wait_until("level 0 has room", || store.records.tree.l0_run_count() < FIRST_LEVEL_FILES.into());
+        }
+        let (before, reader) = (leftovers(&store), store.records(1));
+        store.clear(&[1]).unwrap();
+        wait_until("files are dropped", || leftovers(&store) < before / 3);
+        assert_eq!(reader.map(Result::unwrap).count(), before);
+        drop(store);
+        let store = Store::open(directory.path(), Options::default()).unwrap();
+        assert_eq!(counts(&store), [files * KEYS, 0, files * KEYS]);
+    }
+
+    #[test]
+    fn a_compaction_drops_the_old_records_of_a_shard_that_is_used_again() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = Store::open(directory.path(), Options::default()).unwrap();
+        flush(&store, 0);
+        store.clear(&[1]).unwrap();
+        assert_eq!(store.get(1, &1_u64.to_le_bytes()).unwrap(), None);
+        drop(store);
+        assert!(crate::check(directory.path()).unwrap().shards.into_keys().eq([0, 2]));
+        let store = Store::open(directory.path(), Options::default()).unwrap();
+        assert!(leftovers(&store) > 0);
+        let files = u64::from(FIRST_LEVEL_FILES);
+        (1..=files).for_each(|number| flush(&store, number));
+        wait_until("records are dropped", || leftovers(&store) == 0);
+        assert_eq!(counts(&store), [files + 1, files, files + 1].map(|files| files * KEYS));
+    }
+
+    #[test]
+    fn commits_wait_longer_the_further_compaction_is_behind() {
+        let directory = tempfile::tempdir().unwrap();
+        let db = Database::builder(directory.path()).open().unwrap();
+        let options = || fjall::KeyspaceCreateOptions::default().compaction_strategy(never());
+        let records = db.keyspace("records", options).unwrap();
+        let mut delays = Vec::new();
+        while records.tree.l0_run_count() < HALT_FILES - 1 {
+            records.insert("key", "value").unwrap();
+            records.rotate_memtable_and_wait().unwrap();
+            delays.push(delay(&records));
+        }
+        assert!(delays.is_sorted() && delays[usize::from(FIRST_LEVEL_FILES)].is_zero(), "{delays:?}");
+        assert!((Duration::from_secs(1)..Options::default().stall_max).contains(&delay(&records)));
     }
 }

@@ -21,7 +21,8 @@
 //! `log` is the log. `store` opens and reads, `filter` knows absent keys, `commit` is the one place that writes, `watchdog` reports commits that
 //! hang, `record` is the form of records, `marker` the store's own small file, `preflight` the reading
 //! of journals, manifests and table files before fjall is let near them, `scrub` the reading of a large store's older
-//! table files after the start, `compaction` their merging, `check` what `kassa check` says;
+//! table files after the start, `compaction` their merging, `generations` the clearing of shards,
+//! `check` what `kassa check` says;
 //! [`failpoint`] crashes the process where a test wants it to.
 
 mod background;
@@ -31,6 +32,7 @@ mod compaction;
 mod error;
 pub mod failpoint;
 mod filter;
+mod generations;
 mod log;
 mod marker;
 mod preflight;

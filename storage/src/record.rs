@@ -12,6 +12,8 @@ pub const RECORDS_ID: u64 = 1;
 
 /// The key of the header, behind all records: no shard has the number 65,535.
 pub const HEADER_KEY: [u8; 2] = [0xff; 2];
+/// The key of the generations of all shards.
+pub const GENERATIONS_KEY: [u8; 3] = [0xff; 3];
 
 /// What each batch begins with.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -48,15 +50,35 @@ impl Header {
     }
 }
 
-/// A record's full key: shard, then key, so that a shard's records lie together.
-pub fn full_key(shard: u16, key: &[u8]) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(SHARD_BYTES + key.len());
-    bytes.extend_from_slice(&shard.to_be_bytes());
-    bytes.extend_from_slice(key);
-    bytes
+/// What a record's key begins with in the store, so that a shard's records lie together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Prefix {
+    pub shard: u16,
+    /// How often the shard had been cleared when the record was written.
+    pub generation: u32,
 }
 
-pub const SHARD_BYTES: usize = 2;
+pub const PREFIX_BYTES: usize = 6;
+
+impl Prefix {
+    /// `None` for the store's own records, whose keys are shorter.
+    pub fn of(full_key: &[u8]) -> Option<Self> {
+        full_key.first_chunk().copied().map(Self::decode)
+    }
+
+    pub const fn decode([high, low, generation @ ..]: [u8; PREFIX_BYTES]) -> Self {
+        Self { shard: u16::from_be_bytes([high, low]), generation: u32::from_be_bytes(generation) }
+    }
+
+    pub fn encode(self) -> [u8; PREFIX_BYTES] {
+        let [_, _, bytes @ ..] = (u64::from(self.shard) << 32 | u64::from(self.generation)).to_be_bytes();
+        bytes
+    }
+
+    pub fn full_key(self, key: &[u8]) -> Vec<u8> {
+        [&self.encode(), key].concat()
+    }
+}
 
 #[cfg(test)]
 mod tests {
@@ -71,8 +93,10 @@ mod tests {
         }
 
         #[test]
-        fn keys_order_as_shard_and_key(a: (u16, Vec<u8>), b: (u16, Vec<u8>)) {
-            prop_assert_eq!(full_key(a.0, &a.1).cmp(&full_key(b.0, &b.1)), a.cmp(&b));
+        fn keys_order_as_shard_generation_and_key(a: (u16, u32, Vec<u8>), b: (u16, u32, Vec<u8>)) {
+            let full_key = |it: &(u16, u32, Vec<u8>)| Prefix { shard: it.0, generation: it.1 }.full_key(&it.2);
+            prop_assert_eq!(full_key(&a).cmp(&full_key(&b)), a.cmp(&b));
+            prop_assert_eq!(Prefix::of(&full_key(&a)), Some(Prefix { shard: a.0, generation: a.1 }));
         }
     }
 }

@@ -6,9 +6,10 @@ use crate::error::{Damage, OpenError, ReadError};
 use crate::failpoint;
 use crate::filter::Filter;
 use crate::filter::saved::{self, Saved};
+use crate::generations::{Durable, Generations};
 use crate::marker::{self, Marker};
 use crate::preflight::{self, Inventory};
-use crate::record::{HEADER_KEY, Header, RECORDS, RECORDS_ID, SHARD_BYTES, full_key};
+use crate::record::{HEADER_KEY, Header, PREFIX_BYTES, Prefix, RECORDS, RECORDS_ID};
 use crate::report::Report;
 use crate::scrub;
 use crate::watchdog::{self, OnFault, Watched};
@@ -87,6 +88,7 @@ pub struct Store {
     pub(crate) state: Mutex<State>,
     pub(crate) records: Keyspace,
     pub(crate) keys: Filter,
+    pub(crate) generations: Arc<Durable>,
     pub lookups: Lookups,
     pub(crate) db: Database,
     /// Held until all else is closed.
@@ -159,12 +161,14 @@ impl Inspected {
         let dir = dir.as_path();
         let database = |source| OpenError::Database { dir: dir.to_owned(), source };
         preflight::shorten_journal(dir, &inventory)?;
-        let (db, records) = open_database(dir, &options).map_err(database)?;
+        let generations = Arc::<Durable>::default();
+        let (db, records) = open_database(dir, &options, generations.clone()).map_err(database)?;
         if marker == Marker::default() {
             failpoint::hit("store.made");
         }
         let read = |source| OpenError::Read { dir: dir.to_owned(), source };
         let header = read_newest(&records, marker, &inventory).map_err(read)?;
+        generations.set(Generations::read(&records).map_err(read)?);
         if filter.is_none() {
             // Writing the marker below makes this durable.
             saved::remove(dir).map_err(OpenError::io(dir))?;
@@ -179,9 +183,15 @@ impl Inspected {
         let watched = Arc::new(Watched::new(dir.to_owned(), marker, options.stall_max));
         let scrub =
             scrub::start(dir, inventory.unchecked, options.on_fault.clone()).map_err(OpenError::io(dir))?;
-        let compaction =
-            compaction::start(dir, &db, &records, options.table_file_bytes, options.on_fault.clone())
-                .map_err(OpenError::io(dir))?;
+        let compaction = compaction::start(
+            dir,
+            &db,
+            &records,
+            generations.clone(),
+            options.table_file_bytes,
+            options.on_fault.clone(),
+        )
+        .map_err(OpenError::io(dir))?;
         let watchdog = watchdog::start(watched.clone(), options.on_fault).map_err(OpenError::io(dir))?;
         let state = State { commit: header.commit, previous_seqno: inventory.seqno, failed: false };
         let (watchdog, state) = (Some(watchdog), Mutex::new(state));
@@ -193,6 +203,7 @@ impl Inspected {
             state,
             records,
             keys,
+            generations,
             lookups: Lookups::default(),
             db,
             _lock: lock,
@@ -203,24 +214,36 @@ impl Inspected {
 impl Store {
     /// All records of `shard` as of now, in key order.
     pub fn records(&self, shard: u16) -> impl Iterator<Item = Result<(Bytes, Bytes), ReadError>> + use<> {
-        self.range(Bound::Included(full_key(shard, &[])), full_key(shard + 1, &[]))
+        self.range(shard, &[], None)
     }
 
     fn range(
         &self,
-        from: Bound<Vec<u8>>,
-        end: Vec<u8>,
+        shard: u16,
+        prefix: &[u8],
+        after: Option<&[u8]>,
     ) -> impl Iterator<Item = Result<(Bytes, Bytes), ReadError>> + use<> {
+        // The snapshot comes first: it keeps the files of a shard that is cleared meanwhile.
+        let (snapshot, shard) = (self.db.snapshot(), self.generations.prefix(shard));
+        let start = shard.full_key(prefix);
+        let end = end_of_prefix(&start);
+        let from = match after.map(|after| shard.full_key(after)) {
+            Some(after) if after >= end => None,
+            Some(after) if after >= start => Some(Bound::Excluded(after)),
+            Some(_) | None => Some(Bound::Included(start)),
+        };
+        let found = from.map(|from| snapshot.range(&self.records, (from, Bound::Excluded(end))));
         // Copied: what fjall returns may hold on to a block of a table file.
-        self.db.snapshot().range(&self.records, (from, Bound::Excluded(end))).map(|guard| {
+        found.into_iter().flatten().map(|guard| {
             let (key, value) = guard.into_inner()?;
-            Ok((Bytes::copy_from_slice(&key[SHARD_BYTES..]), Bytes::copy_from_slice(&value)))
+            Ok((Bytes::copy_from_slice(&key[PREFIX_BYTES..]), Bytes::copy_from_slice(&value)))
         })
     }
 
     /// The value of `key` in `shard`, as last committed.
     pub fn get(&self, shard: u16, key: &[u8]) -> Result<Option<Bytes>, ReadError> {
-        let key = full_key(shard, key);
+        let prefix = self.generations.prefix(shard);
+        let key = prefix.full_key(key);
         let hash = xxh3_64(&key);
         let may_be_there = self.keys.may_contain(hash);
         if !may_be_there && !hash.is_multiple_of(CHECK_ONE_IN) {
@@ -234,6 +257,8 @@ impl Store {
             self.suspect();
             return Err(ReadError::Forgotten);
         }
+        // If the shard was cleared meanwhile, compaction may have uncovered an older value.
+        let value = value.filter(|_| self.generations.prefix(shard) == prefix);
         Ok(value.map(|value| Bytes::copy_from_slice(&value)))
     }
 
@@ -246,14 +271,7 @@ impl Store {
         after: Option<&[u8]>,
         limit: usize,
     ) -> Result<Vec<(Bytes, Bytes)>, ReadError> {
-        let start = full_key(shard, prefix);
-        let end = end_of_prefix(&start);
-        let lower = match after.map(|after| full_key(shard, after)) {
-            Some(after) if after >= end => return Ok(Vec::new()),
-            Some(after) if after >= start => Bound::Excluded(after),
-            Some(_) | None => Bound::Included(start),
-        };
-        self.range(lower, end).take(limit).collect::<Result<_, _>>().inspect_err(|_| self.suspect())
+        self.range(shard, prefix, after).take(limit).collect::<Result<_, _>>().inspect_err(|_| self.suspect())
     }
 
     /// A read or a commit has failed, perhaps for damage that the scrub has not found yet.
@@ -308,23 +326,27 @@ pub fn count(
     options: &Options,
     marker: Marker,
     inventory: &Inventory,
-    wanted: &[Vec<u8>],
+    (shard, wanted): (u16, &[&[u8]]),
     report: &mut Report,
 ) -> Result<(), OpenError> {
-    let (db, records) =
-        open_database(dir, options).map_err(|source| OpenError::Database { dir: dir.to_owned(), source })?;
+    let (db, records) = open_database(dir, options, Arc::default())
+        .map_err(|source| OpenError::Database { dir: dir.to_owned(), source })?;
     let mut read = || {
         report.commits = read_newest(&records, marker, inventory)?.commit;
+        let generations = Generations::read(&records)?;
         for key in wanted {
+            let key = generations.prefix(shard).full_key(key);
             report.wanted.push(records.get(key)?.map(|value| Bytes::copy_from_slice(&value)));
         }
         for guard in db.snapshot().range(&records, ..HEADER_KEY) {
             let (key, value) = guard.into_inner()?;
-            let (shard, key) =
-                key.split_first_chunk().ok_or_else(|| ReadError::Missing("the shard of a record".into()))?;
-            let shard = report.shards.entry(u16::from_be_bytes(*shard)).or_default();
-            shard.records += 1;
-            shard.bytes += (key.len() + value.len()) as u64;
+            let prefix =
+                Prefix::of(&key).ok_or_else(|| ReadError::Missing("the shard of a record".into()))?;
+            if !generations.is_cleared(prefix) {
+                let shard = report.shards.entry(prefix.shard).or_default();
+                shard.records += 1;
+                shard.bytes += (key.len() - PREFIX_BYTES + value.len()) as u64;
+            }
         }
         Ok(())
     };
@@ -377,13 +399,18 @@ fn no_marker(dir: &Path) -> Damage {
     Damage::new(&dir.join(marker::FILE), 0, "it is missing, and the store is not empty")
 }
 
-fn open_database(dir: &Path, options: &Options) -> Result<(Database, Keyspace), fjall::Error> {
+fn open_database(
+    dir: &Path,
+    options: &Options,
+    generations: Arc<Durable>,
+) -> Result<(Database, Keyspace), fjall::Error> {
     let db = Database::builder(dir)
         .cache_size(options.cache_bytes)
         .max_journaling_size(options.journals_bytes.max(64 * MIB))
         // For flushes.
         .worker_threads(1)
         .max_cached_files(Some(options.open_files_max))
+        .with_compaction_filter_factories(Arc::new(move |_| Some(generations.clone())))
         .open()?;
     // Journals rotate at the first flush above 64 MB, so other flush points are other rotation points.
     let jitter = options.memtable_bytes / JITTER_STEPS * (u64::from(options.pod) % JITTER_STEPS) / 4;
@@ -448,7 +475,9 @@ mod tests {
     fn a_filter_that_has_forgotten_a_key_is_noticed() {
         let directory = tempfile::tempdir().unwrap();
         let store = Store::open(directory.path(), Options::default()).unwrap();
-        let is_checked = |key: &u32| xxh3_64(&full_key(1, &key.to_be_bytes())).is_multiple_of(CHECK_ONE_IN);
+        let is_checked = |key: &u32| {
+            xxh3_64(&store.generations.prefix(1).full_key(&key.to_be_bytes())).is_multiple_of(CHECK_ONE_IN)
+        };
         let key = (0..).find(is_checked).unwrap().to_be_bytes();
         store.commit([(1, &key[..], Some(&b"value"[..]))], false).unwrap();
         assert_eq!(store.get(1, &key).unwrap().as_deref(), Some(&b"value"[..]));

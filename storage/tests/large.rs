@@ -208,31 +208,3 @@ fn no_byte_of_a_table_file_is_used_wrongly_before_the_scrub_has_come_to_it() {
     }
     assert!(refused > 100 && failed > 500, "{refused} starts and {failed} scans failed");
 }
-
-#[test]
-fn dropping_the_files_of_some_shards_leaves_the_others_whole() {
-    const KEYS: u32 = 2_000;
-    let (source, crashed) = (scratch(), scratch());
-    let store =
-        Store::open(source.path(), Options { memtable_bytes: 1 << 20, ..Options::default() }).unwrap();
-    let count = |store: &Store| [0, 1, 2].map(|shard| store.records(shard).map(Result::unwrap).count());
-    for key in 0..KEYS {
-        let value = image::filler(key.into(), 16 << 10);
-        let key = key.to_be_bytes();
-        store.commit([0, 1, 2].map(|shard| (shard, &key[..], Some(&value[..]))), true).unwrap();
-    }
-    // The first files hold records of all shards. A compaction sorts them, once enough further files have come.
-    let (began, more) = (Instant::now(), image::filler(0, 1 << 20));
-    while count(&store)[1] > KEYS as usize * 3 / 4 {
-        assert!(began.elapsed() < PATIENCE, "no file is ever dropped");
-        store.commit([(3, &b"more"[..], Some(&more[..]))], true).unwrap();
-        store.drop_files(1..2).unwrap();
-    }
-    store.commit([], true).unwrap();
-    Image::of(source.path()).restore(crashed.path());
-    for store in [store, Store::open(crashed.path(), Options::default()).unwrap()] {
-        let [before, dropped, behind] = count(&store);
-        assert_eq!([before, behind], [KEYS as usize; 2]);
-        assert!(dropped < KEYS as usize);
-    }
-}

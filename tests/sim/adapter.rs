@@ -6,7 +6,7 @@ use kassa::node::config::{Config, Limits, Protocol, Timing};
 pub use kassa::node::{ClientId, Commit, Held, Input, Message, Node, Part, Replace, Waiting};
 pub use kassa_contract::request::{Outcome, Request};
 pub use kassa_contract::status::Status;
-use kassa_protocols::ids::{DiskId, PodId, Replacement};
+use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard};
 use kassa_protocols::time::{Span, Time};
 use kassa_protocols::timeline::Timelines;
 use std::collections::BTreeMap;
@@ -104,15 +104,14 @@ pub fn recover(
         seed: u64::from(pod.0) << 32 | now.0,
     };
     let mut node = Node::new(config, &disk.handle(), now);
-    let had_only_leftovers = node.has_only_leftovers();
+    for no in node.status().shards.iter().filter(|it| it.module == "payment").map(|it| it.shard) {
+        let has = |module| disk.handle().get(Shard::new(module, no), kassa::node::META).is_some();
+        assert!(has(Module::Order) || !has(Module::Payment), "{pod} has payments without their orders");
+    }
     for (position, record) in disk.records() {
         node.recover(position, &record).expect("a record that was written decodes");
     }
     node.recovered(now);
     assert!(node.is_of_one_moment(), "the stores of {pod} hold less than it has told");
-    if had_only_leftovers && node.has_only_leftovers() {
-        disk.drop_files();
-        node.clear_all();
-    }
     node
 }

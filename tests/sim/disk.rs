@@ -5,8 +5,7 @@
 //! Tables that are written in the background are read at once, and any crash may take them back, store by store.
 
 use bytes::Bytes;
-use kassa::node::{Commit, META, Tables};
-use kassa::runtime::stores::SHARDS_MAX;
+use kassa::node::{CLEAR, Commit, Tables};
 use kassa_protocols::ids::{Module, Shard};
 use kassa_protocols::tables;
 use rand::RngExt;
@@ -33,8 +32,6 @@ struct Contents {
     /// How many of the newest log records are not durable yet.
     unsynced: usize,
     tables: BTreeMap<Shard, Table>,
-    /// Deleted records, which older table files still have.
-    deleted: BTreeMap<(Shard, Bytes), Bytes>,
     /// The commit whose tables are not durable yet, and what they have replaced.
     writing: Option<(u64, Tables)>,
     /// A broken sector was met: the preflight at the next start finds it.
@@ -44,18 +41,19 @@ struct Contents {
 impl Contents {
     /// Gives the changes that take these back.
     fn change(&mut self, changes: &[(Shard, tables::Change)]) -> Vec<(Shard, tables::Change)> {
-        let changes = changes.iter().map(|(shard, (key, value))| {
+        let mut undo = Vec::new();
+        for (shard, change) in changes {
             let table = self.tables.entry(*shard).or_default();
-            let old = match value {
-                Some(value) => table.insert(key.clone(), value.clone()),
-                None => table.remove(key),
-            };
-            if let (None, Some(old)) = (value, &old) {
-                self.deleted.insert((*shard, key.clone()), old.clone());
+            let mut note = |key, old| undo.push((*shard, (key, old)));
+            match change {
+                _ if *change == CLEAR => {
+                    std::mem::take(table).into_iter().for_each(|(key, old)| note(key, Some(old)))
+                }
+                (key, Some(value)) => note(key.clone(), table.insert(key.clone(), value.clone())),
+                (key, None) => note(key.clone(), table.remove(key)),
             }
-            (*shard, (key.clone(), old))
-        });
-        changes.collect()
+        }
+        undo
     }
 }
 
@@ -131,23 +129,6 @@ impl Disk {
     /// Writes records of a shard's table.
     pub fn write(&self, shard: Shard, changes: Vec<tables::Change>) {
         self.stores().change(&changes.into_iter().map(|change| (shard, change)).collect::<Vec<_>>());
-    }
-
-    /// Drops table files of all data shards: every second record goes, and deleted ones show again.
-    pub fn drop_files(&self) {
-        let is_data = |shard: &Shard| shard.module != Module::Cluster && shard.no.0 < SHARDS_MAX;
-        let mut stores = self.stores();
-        for (_, table) in stores.tables.iter_mut().filter(|(shard, _)| is_data(shard)) {
-            *table = std::mem::take(table).into_iter().step_by(2).collect();
-        }
-        for ((shard, key), value) in std::mem::take(&mut stores.deleted) {
-            if is_data(&shard) {
-                stores.tables.entry(shard).or_default().insert(key, value);
-            }
-        }
-        for (_, table) in stores.tables.iter_mut().filter(|(shard, _)| is_data(shard)) {
-            table.remove(META);
-        }
     }
 
     /// Power fails: of the log records that are not durable, some prefix survives.

@@ -51,14 +51,12 @@ fn a_replica_that_comes_has_a_checkpoint_before_it_says_anything() {
     assert!(written.any(|(shard, _)| *shard == Shard::CLUSTER), "a restart would forget what it promised");
 }
 
-/// It drops table files for the sake of one shard. A replica of another one would begin with records that were long deleted.
 #[test]
-fn a_pod_that_comes_back_deletes_what_dropped_files_have_uncovered() {
+fn a_pod_that_comes_back_deletes_the_shards_that_have_left_it() {
     let disk = Disk::default();
     for shard in [STOCK, PAYMENT] {
         disk.write(shard, vec![("old".into(), Some("record".into()))]);
     }
-    disk.write(PAYMENT, vec![("old".into(), None)]);
     let is_empty = |shard| disk.handle().scan(shard, &[], None, 1).is_empty();
     let replaced = BTreeMap::from([(pod_id(3), Replacement { disk: DiskId(40), count: 1 })]);
     let mut node = adapter::start(pod_id(3), replaced, &scenario(), &disk, NOW);

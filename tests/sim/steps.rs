@@ -161,6 +161,14 @@ impl Steps {
         let round = node.flush(self.now);
         if let Some(commit) = &round.commit {
             let mut written = commit.tables.iter().flat_map(|(_, changes)| changes);
+            if written.clone().any(|(_, change)| *change == kassa::node::CLEAR) {
+                // A start has to succeed wherever a crash ends this commit.
+                for steps in LOGGED..Disk::steps(commit) {
+                    let torn = disk.copy();
+                    torn.apply_partly(commit, steps);
+                    adapter::start(pod_id(n), BTreeMap::new(), &self.scenario, &torn, self.now);
+                }
+            }
             if let Some(checkpoints) = &mut self.crashes
                 && written.any(|(shard, _)| *shard == PAYMENT)
             {

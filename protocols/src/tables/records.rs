@@ -60,7 +60,7 @@ impl Slot {
     }
 }
 
-pub fn hash(key: &[u8]) -> u32 {
+fn hash(key: &[u8]) -> u32 {
     (xxh3_64(key) >> 32) as u32
 }
 

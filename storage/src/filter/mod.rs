@@ -19,14 +19,14 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// A store with fewer keys has a small filter, with room for so many more.
 const KEYS_FEW: usize = if cfg!(debug_assertions) { 1_000 } else { 50_000 };
-/// Any other store has room for so many at once. Each step between the two would read all keys again.
-const KEYS_MANY: usize = if cfg!(debug_assertions) { 32_000 } else { 16_000_000 };
+/// Any other store has room for one of these. Each step reads all keys again, so there are few.
+const KEYS_STEPS: [usize; 2] = if cfg!(debug_assertions) { [8_000, 32_000] } else { [4_000_000, 24_000_000] };
 /// A filter of fewer keys is made so quickly that it is not saved.
 const KEYS_SAVED_MIN: usize = if cfg!(debug_assertions) { 500 } else { 50_000 };
 /// With so many, a full filter below [`BYTES_MAX`] lets one in 18 absent keys pass.
 const BITS_A_KEY: usize = 6;
-/// Enough for eight million keys. With twice as many, a quarter of the absent ones are looked up.
-const BYTES_MAX: usize = 6 << 20;
+/// Enough for 16 million keys. With twice as many, a quarter of the absent ones are looked up.
+const BYTES_MAX: usize = 12 << 20;
 const PAGE_KEYS: usize = 1_024;
 /// After each page the thread rests so many times as long as it has worked, since a million keys take a second or two of a
 /// processor. It is in less of a hurry while an older filter answers.
@@ -108,7 +108,12 @@ impl Filter {
             return Ok(());
         }
         let known = records.approximate_len();
-        let room = if known < KEYS_FEW { KEYS_FEW } else { KEYS_MANY.max(2 * known) - known };
+        if self.filters().ready.as_ref().is_some_and(|ready| is_as_good_as_new(ready, known)) {
+            self.room.store(known / 8, Relaxed);
+            return Ok(());
+        }
+        let step = KEYS_STEPS.into_iter().find(|keys| 2 * known <= *keys).unwrap_or(2 * known);
+        let room = if known < KEYS_FEW { KEYS_FEW } else { step - known };
         let next = Arc::new(empty_filter(known + room));
         self.room.store(room, Relaxed);
         self.filters.write().unwrap_or_else(PoisonError::into_inner).next = Some(Arc::clone(&next));
@@ -153,6 +158,14 @@ fn empty_filter(keys: usize) -> AtomicBloomFilter {
     AtomicBloomFilter::with_num_bits((keys * BITS_A_KEY).min(8 * BYTES_MAX)).expected_items(keys)
 }
 
+/// Whether a new filter for so many keys would be no larger, and would lose few deleted ones. Making it takes as much memory again.
+fn is_as_good_as_new(filter: &AtomicBloomFilter, keys: usize) -> bool {
+    let bits = filter.num_bits();
+    let density = || f64::from(filter.iter().map(u64::count_ones).sum::<u32>()) / bits as f64;
+    bits == 8 * BYTES_MAX
+        && density() <= fastbloom::expected_density(filter.num_hashes(), bits, keys + keys / 4)
+}
+
 /// Inserts the next keys, and gives the last of them. An iterator keeps each memtable in memory that is flushed while it
 /// lives, so none reads the whole store.
 fn insert_page(
@@ -177,6 +190,17 @@ impl Drop for Filter {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_filter_is_made_anew_only_to_grow_or_to_lose_deleted_keys() {
+        let [small, largest] = [10_000, 24_000_000].map(empty_filter);
+        for hash in (0..10_000_u32).map(|key| xxh3_64(&key.to_le_bytes())) {
+            small.insert_hash(hash);
+            largest.insert_hash(hash);
+        }
+        assert!(is_as_good_as_new(&largest, 10_000));
+        assert!(!is_as_good_as_new(&largest, 7_000) && !is_as_good_as_new(&small, 10_000));
+    }
 
     #[test]
     fn the_filter_of_a_huge_store_is_small_and_forgets_nothing() {

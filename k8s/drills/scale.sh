@@ -2,7 +2,7 @@
 # Goes from three pods to five, and back; or to each number that you name, and back. Data moves meanwhile.
 # Prints the time and the rate of each phase.
 # With ORDERS=changed the stores first get a million orders. SETTLED_S=20 stays at each size for so long.
-# GROWN_S=60 stays longer at the larger sizes: the first pods take so long to delete the shards that have left them.
+# GROWN_S=40 stays for another time at the larger sizes. A long drill on a fast machine runs out of orders.
 . "$(dirname "$0")/lib.sh"
 
 # Whether so many pods differ by at most one replica of each module.

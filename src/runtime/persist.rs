@@ -140,12 +140,13 @@ fn write_pending(tables: &Tables, disk: &SlowDisk) -> Written {
         let began = Instant::now();
         disk.delay();
         let (cleared, changes): (Vec<_>, Vec<_>) = changes.iter().partition(|(_, change)| *change == CLEAR);
-        if !cleared.is_empty() {
-            tables.of(*module).clear(&cleared.iter().map(|(shard, _)| number(*shard)).collect::<Vec<_>>())?;
-        }
         let changes =
             changes.iter().map(|(shard, (key, value))| (number(*shard), &key[..], value.as_deref()));
         tables.of(*module).commit(changes, true)?;
+        // After the store's position has moved: a copy of it that lacks a shard must not pass beside an older log.
+        if !cleared.is_empty() {
+            tables.of(*module).clear(&cleared.iter().map(|(shard, _)| number(*shard)).collect::<Vec<_>>())?;
+        }
         times.push((module.name(), began.elapsed()));
         hit_in(module, "after-checkpoint");
     }

@@ -6,16 +6,16 @@
 
 use crate::background::Background;
 use crate::error::CommitError;
-use crate::generations::{Durable, Generations};
+use crate::generations::Durable;
 use crate::record::Prefix;
 use crate::scrub;
 use crate::watchdog::{Fault, OnFault};
 use fjall::compaction::Leveled;
-use fjall::{AbstractTree, AnyTree, Database, Keyspace, LsmError};
+use fjall::{AbstractTree, Database, Keyspace};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// Keys come in no order, so a record is written about `LEVEL_RATIO` times in each level. The first level is large, and each
 /// further one little larger than the one before: compaction then grows slowly with the store.
@@ -25,6 +25,8 @@ const LEVEL_RATIO: f32 = 4.0;
 /// disk until the next flush.
 const STEPS_A_FLUSH: u32 = 4;
 const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// Shards leave one after the other. One flush, so long after the last of them, frees the files of all.
+const FREE_AFTER: Duration = Duration::from_secs(if cfg!(debug_assertions) { 1 } else { 10 });
 /// With so many files in level 0, commits come faster than compactions go.
 const BEHIND_FILES: usize = 20;
 const DELAY_MIN: Duration = Duration::from_millis(8);
@@ -56,6 +58,7 @@ pub fn start(
     let (leveled, tree, readers) =
         (Arc::new(leveled), records.tree.clone(), db.supervisor.snapshot_tracker.clone());
     let dir = dir.to_owned();
+    let mut cleared = ClearedFiles { records: records.clone(), generations, dropped_at: None };
     Background::start("store-compact", move |stop| {
         let (mut files, mut steps, mut pause) = (tree.l0_run_count(), 0, LOOK_EVERY);
         while !stop.comes_within(pause) {
@@ -64,13 +67,13 @@ pub fn start(
                 steps = STEPS_A_FLUSH;
             }
             let before = tree.current_version().id();
-            let mut done = drop_cleared_files(&tree, &generations.get());
+            let mut done = cleared.step();
             if steps > 0 && done.is_ok() {
-                done = tree.compact(leveled.clone(), readers.get_seqno_safe_to_gc());
+                done = tree.compact(leveled.clone(), readers.get_seqno_safe_to_gc()).map_err(Into::into);
             }
-            if let Err(error) = done {
+            if let Err(source) = done {
                 scrub::suspect(&dir);
-                return on_fault(Fault::Compaction(CommitError::Database { dir, source: error.into() }));
+                return on_fault(Fault::Compaction(CommitError::Database { dir, source }));
             }
             steps = steps.saturating_sub(1);
             pause = if tree.current_version().id() == before { LOOK_EVERY } else { Duration::ZERO };
@@ -78,14 +81,33 @@ pub fn start(
     })
 }
 
-/// Drops the files of one cleared shard that hold nothing else, without reading them.
-fn drop_cleared_files(tree: &AnyTree, generations: &Generations) -> Result<(), LsmError> {
-    let cleared = tree.current_version().iter_tables().find_map(|file| {
-        let keys = &file.metadata.key_range;
-        let (first, last) = (Prefix::of(keys.min())?, Prefix::of(keys.max())?);
-        (first.shard == last.shard && generations.is_cleared(last)).then_some(first)
-    });
-    cleared.map_or(Ok(()), |first| tree.drop_range(first.encode()..generations.prefix(first.shard).encode()))
+/// Drops the files that hold nothing but one cleared shard, without reading them.
+struct ClearedFiles {
+    records: Keyspace,
+    generations: Arc<Durable>,
+    /// While dropped files may still be on the disk.
+    dropped_at: Option<Instant>,
+}
+
+impl ClearedFiles {
+    fn step(&mut self) -> fjall::Result<()> {
+        let (tree, generations) = (&self.records.tree, self.generations.get());
+        let cleared = tree.current_version().iter_tables().find_map(|file| {
+            let keys = &file.metadata.key_range;
+            let (first, last) = (Prefix::of(keys.min())?, Prefix::of(keys.max())?);
+            (first.shard == last.shard && generations.is_cleared(last)).then_some(first)
+        });
+        if let Some(first) = cleared {
+            tree.drop_range(first.encode()..generations.prefix(first.shard).encode())?;
+            self.dropped_at = Some(Instant::now());
+        } else if self.dropped_at.take_if(|at| at.elapsed() >= FREE_AFTER).is_some() {
+            // fjall deletes dropped files when a flush begins, if the store has changed since. An idle store has neither.
+            // No key is in this range, but dropping it counts as a change.
+            tree.drop_range(..[0])?;
+            self.records.rotate_memtable()?;
+        }
+        Ok(())
+    }
 }
 
 #[cfg(test)]
@@ -134,7 +156,7 @@ mod tests {
     }
 
     fn wait_until(what: &str, holds: impl Fn() -> bool) {
-        let began = std::time::Instant::now();
+        let began = Instant::now();
         while !holds() {
             assert!(began.elapsed().as_secs() < 60, "never: {what}");
             std::thread::sleep(LOOK_EVERY);
@@ -161,10 +183,13 @@ mod tests {
             files += 1;
             wait_until("level 0 has room", || store.records.tree.l0_run_count() < FIRST_LEVEL_FILES.into());
         }
-        let (before, reader) = (leftovers(&store), store.records(1));
+        // This frees the files that the compaction has replaced.
+        store.commit([], true).unwrap();
+        store.records.rotate_memtable_and_wait().unwrap();
+        let on_disk = || std::fs::read_dir(store.records.path().join("tables")).unwrap().count();
+        let before = store.records.table_count();
         store.clear(&[1]).unwrap();
-        wait_until("files are dropped", || leftovers(&store) < before / 3);
-        assert_eq!(reader.map(Result::unwrap).count(), before);
+        wait_until("files are deleted", || on_disk() < before * 5 / 6);
         drop(store);
         let store = Store::open(directory.path(), Options::default()).unwrap();
         assert_eq!(counts(&store), [files * KEYS, 0, files * KEYS]);

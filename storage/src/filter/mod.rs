@@ -19,8 +19,8 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// A store with fewer keys has a small filter, with room for so many more.
 const KEYS_FEW: usize = if cfg!(debug_assertions) { 1_000 } else { 50_000 };
-/// Any other store has room for one of these. Each step reads all keys again, so there are few.
-const KEYS_STEPS: [usize; 2] = if cfg!(debug_assertions) { [8_000, 32_000] } else { [4_000_000, 24_000_000] };
+/// Any other store has room for so many at once. Each step between the two would read all keys again.
+const KEYS_MANY: usize = if cfg!(debug_assertions) { 32_000 } else { 24_000_000 };
 /// A filter of fewer keys is made so quickly that it is not saved.
 const KEYS_SAVED_MIN: usize = if cfg!(debug_assertions) { 500 } else { 50_000 };
 /// With so many, a full filter below [`BYTES_MAX`] lets one in 18 absent keys pass.
@@ -112,8 +112,7 @@ impl Filter {
             self.room.store(known / 8, Relaxed);
             return Ok(());
         }
-        let step = KEYS_STEPS.into_iter().find(|keys| 2 * known <= *keys).unwrap_or(2 * known);
-        let room = if known < KEYS_FEW { KEYS_FEW } else { step - known };
+        let room = if known < KEYS_FEW { KEYS_FEW } else { KEYS_MANY.max(2 * known) - known };
         let next = Arc::new(empty_filter(known + room));
         self.room.store(room, Relaxed);
         self.filters.write().unwrap_or_else(PoisonError::into_inner).next = Some(Arc::clone(&next));

@@ -19,12 +19,14 @@ look() {
   done >>"$work/pods"
 }
 # Notes the processor time so far, in µs: of nginx and the clients, of the event loops, of HTTP and links, and of the stores.
+# Some threads of the stores end, so theirs is what the others leave of the whole.
 note_cpu() {
   for process in $(pgrep -P "$(cat "$data/nginx/pid")") "$clients" $(pid 0) $(pid 1) $(pid 2); do
+    sed 's/(.*)/whole/' "/proc/$process/stat"
     cat /proc/"$process"/task/*/stat 2>/dev/null || true
   done | awk -v tick="$((1000000 / $(getconf CLK_TCK)))" '
-    { us[$2 ~ /loop/ ? 2 : $2 ~ /kassa-io/ ? 3 : $2 ~ /fjall|store|tables/ ? 4 : 1] += ($14 + $15) * tick }
-    END { printf "%.0f %.0f %.0f %.0f\n", us[1], us[2], us[3], us[4] }' >>"$work/cpu"
+    { us[$2 ~ /loop/ ? 2 : $2 ~ /kassa-io/ ? 3 : $2 ~ /fjall|store|tables/ ? 4 : $2 == "whole" ? 5 : 1] += ($14 + $15) * tick }
+    END { printf "%.0f %.0f %.0f %.0f\n", us[1], us[2], us[3], us[5] - us[1] - us[2] - us[3] }' >>"$work/cpu"
 }
 minute() {
   for _ in $(seq "$LOOKS_A_MINUTE"); do sleep $((60 / LOOKS_A_MINUTE)) && look; done

@@ -3,16 +3,13 @@
 # Prints the time and the rate of each phase. Needs nginx and jq.
 #   [ORDERS=1000000] [KEEP=DIR] benches/scale.sh [KASSA [PORT]]
 . "$(dirname "$0")/../tests/faults/lib.sh"
-SETTLED_S=20
-# The first pods take so long to delete the shards that have left them.
-DELETING_S=60
+SETTLED_S=30
 
 start_behind_nginx
 clients_begin --clients 48 --orders changed --count "${ORDERS:-1000000}"
 phase '3 pods' sleep "$SETTLED_S"
 for pods in 5 3; do
   phase "to $pods pods" "$kassa" scale "$pods" --wait --data "$data"
-  if [ "$pods" = 5 ]; then phase deleting sleep "$DELETING_S"; fi
   phase "$pods pods" sleep "$SETTLED_S"
   is_even "$pods" || fail "shards or leaders are not spread evenly over $pods pods"
 done

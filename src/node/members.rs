@@ -82,7 +82,11 @@ impl Node {
         // What a pod that stops is given may go with its disk.
         let stays = |pod| is_up(pod) && !self.pace.stops(pod);
         let late = self.schedule.late(now, self.config.limits.resize_aim);
-        let next = if has_waited { plan.next_move(stays) } else { plan.next_paced_move(is_up, stays, &late) };
+        let next = if has_waited {
+            plan.next_move(stays)
+        } else {
+            plan.next_paced_move(is_up, stays, &late, self.pace.gathered)
+        };
         self.planned = (plan.version, if has_waited || next.is_some() { now } else { at });
         if let Some((shard, wanted)) = next {
             self.submit_unasked(Command::Place { shard, wanted });

@@ -3,9 +3,10 @@
 //! A commit is a log record, then tables, store by store, each durable before the next begins. A log record with `sync` makes
 //! itself and all before it durable; any other may be lost when the power fails, and then so are those after it.
 //! Tables that are written in the background are read at once, and any crash may take them back, store by store.
+//! A store clears shards in a write of its own, after its records. Reads see that write only once it is durable.
 
 use bytes::Bytes;
-use kassa::node::{CLEAR, Commit, Tables};
+use kassa::node::{CLEAR, Commit};
 use kassa_protocols::ids::{Module, Shard};
 use kassa_protocols::tables;
 use rand::RngExt;
@@ -15,6 +16,7 @@ use std::ops::Bound;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 type Table = BTreeMap<Bytes, Bytes>;
+type Changes = Vec<(Shard, tables::Change)>;
 
 /// So many log records go at once when they are cut: a node finds more of them than it needs.
 const CUT_TOGETHER: u64 = 8;
@@ -32,23 +34,52 @@ struct Contents {
     /// How many of the newest log records are not durable yet.
     unsynced: usize,
     tables: BTreeMap<Shard, Table>,
-    /// The commit whose tables are not durable yet, and what they have replaced.
-    writing: Option<(u64, Tables)>,
+    /// The commit whose tables are not durable yet, and its writes.
+    writing: Option<(u64, Vec<Unsynced>)>,
     /// A broken sector was met: the preflight at the next start finds it.
     rotten: bool,
 }
 
+/// A write to the tables that is not durable yet: what changes for reads when it becomes so, and when it is lost.
+#[derive(Clone)]
+struct Unsynced {
+    if_kept: Changes,
+    if_lost: Changes,
+}
+
+/// The writes of a commit to the tables, in order. Each is atomic.
+fn writes(commit: &Commit) -> impl Iterator<Item = Changes> {
+    let stores = commit.tables.iter().map(|(_, changes)| changes.iter().cloned());
+    let parts = stores.map(|changes| changes.partition(|(_, change)| *change != CLEAR));
+    parts.flat_map(<[Changes; 2]>::from).filter(|changes| !changes.is_empty())
+}
+
 impl Contents {
-    /// Gives the changes that take these back.
-    fn change(&mut self, changes: &[(Shard, tables::Change)]) -> Vec<(Shard, tables::Change)> {
+    fn begin_write(&mut self, changes: Changes) -> Unsynced {
+        if changes[0].1 == CLEAR {
+            Unsynced { if_kept: changes, if_lost: Vec::new() }
+        } else {
+            Unsynced { if_kept: Vec::new(), if_lost: self.change(&changes) }
+        }
+    }
+
+    /// So many writes become durable, and the rest is lost. Gives the position of their commit.
+    fn end_writes(&mut self, kept: usize) -> Option<u64> {
+        let (position, writes) = self.writing.take()?;
+        for (no, write) in writes.iter().enumerate() {
+            self.change(if no < kept { &write.if_kept } else { &write.if_lost });
+        }
+        Some(position)
+    }
+
+    /// Gives the changes that take these back, unless they clear a shard.
+    fn change(&mut self, changes: &[(Shard, tables::Change)]) -> Changes {
         let mut undo = Vec::new();
         for (shard, change) in changes {
             let table = self.tables.entry(*shard).or_default();
             let mut note = |key, old| undo.push((*shard, (key, old)));
             match change {
-                _ if *change == CLEAR => {
-                    std::mem::take(table).into_iter().for_each(|(key, old)| note(key, Some(old)))
-                }
+                _ if *change == CLEAR => table.clear(),
                 (key, Some(value)) => note(key.clone(), table.insert(key.clone(), value.clone())),
                 (key, None) => note(key.clone(), table.remove(key)),
             }
@@ -78,19 +109,21 @@ impl Disk {
 
     /// Writes one commit, durably if it asks for that.
     pub fn apply(&self, commit: &Commit) {
-        self.apply_partly(commit, Self::steps(commit));
+        self.apply_partly(commit, usize::MAX);
     }
 
     /// How many things one commit writes, one after the other: a crash may come between any two.
-    pub const fn steps(commit: &Commit) -> usize {
-        LOGGED + commit.tables.len()
+    pub fn steps(commit: &Commit) -> usize {
+        LOGGED + writes(commit).count()
     }
 
     /// Leaves a commit where the crash found it, after so many steps.
     pub fn apply_partly(&self, commit: &Commit, steps: usize) {
         let mut stores = self.stores();
         if steps > 0 {
-            stores.writing.take_if(|_| !commit.tables.is_empty());
+            if !commit.tables.is_empty() {
+                stores.end_writes(usize::MAX);
+            }
             let last = stores.log.last_key_value().map(|(last, _)| *last);
             assert!(
                 last.is_none_or(|last| last < commit.position),
@@ -106,24 +139,31 @@ impl Disk {
         if steps >= LOGGED && commit.sync {
             stores.unsynced = 0;
         }
-        let tables = commit.tables.iter().take(steps.saturating_sub(LOGGED));
-        let replaced: Tables = tables.map(|(store, changes)| (*store, stores.change(changes))).collect();
-        if commit.in_background && !replaced.is_empty() {
-            stores.writing = Some((commit.position, replaced));
+        let writes = writes(commit).take(steps.saturating_sub(LOGGED));
+        let writes: Vec<_> = writes.map(|changes| stores.begin_write(changes)).collect();
+        if !writes.is_empty() {
+            stores.writing = Some((commit.position, writes));
+            if !commit.in_background {
+                stores.end_writes(usize::MAX);
+            }
         }
     }
 
     /// Makes the tables durable that are being written. Gives the position of their commit.
     pub fn finish_tables(&self) -> Option<u64> {
-        self.stores().writing.take().map(|(position, _)| position)
+        self.stores().end_writes(usize::MAX)
     }
 
-    /// The process ends: of the tables that are being written, only those of so many stores stay.
-    pub fn interrupt_tables(&self, kept: usize) {
+    /// The process ends: of the writes to tables that are under way, some prefix stays.
+    pub fn interrupt_tables(&self, rng: &mut ChaCha8Rng) {
         let mut stores = self.stores();
-        for (_, replaced) in stores.writing.take().into_iter().flat_map(|(_, tables)| tables).skip(kept) {
-            stores.change(&replaced);
-        }
+        let writes = stores.writing.as_ref().map_or(0, |(_, writes)| writes.len());
+        stores.end_writes(rng.random_range(0..=writes));
+    }
+
+    /// The same, and none of them stays.
+    pub fn lose_tables(&self) {
+        self.stores().end_writes(0);
     }
 
     /// Writes records of a shard's table.
@@ -197,6 +237,7 @@ mod tests {
     use super::*;
     use kassa_protocols::tables::Disk as _;
     use rand::SeedableRng;
+    use std::collections::BTreeSet;
 
     const ITEM: Shard = Shard::new(Module::Stock, 1);
 
@@ -248,6 +289,23 @@ mod tests {
         disk.apply(&Commit { position: 21, cut_below: Some(20), ..commit });
         assert_eq!(disk.get(ITEM, b"a").as_deref(), Some(&b"1"[..]));
         assert_eq!(log(&disk), (16..=21).collect::<Vec<_>>());
+    }
+
+    #[test]
+    fn a_shard_is_cleared_after_the_records_of_its_store() {
+        let other = Shard::new(Module::Stock, 2);
+        let changes = vec![(ITEM, CLEAR), (other, ("a".into(), Some("2".into())))];
+        let commit = Commit { tables: vec![(Module::Stock, changes)], in_background: true, ..put(2, true) };
+        let crashed = (0..64).map(|seed| {
+            let disk = Disk::default();
+            let found = || [ITEM, other].map(|shard| disk.get(shard, b"a").is_some());
+            disk.apply(&write(1, "a", "1"));
+            disk.apply(&commit);
+            assert_eq!(found(), [true, true]);
+            disk.interrupt_tables(&mut ChaCha8Rng::seed_from_u64(seed));
+            found()
+        });
+        assert_eq!(crashed.collect::<BTreeSet<_>>(), [[true, false], [true, true], [false, true]].into());
     }
 
     #[test]

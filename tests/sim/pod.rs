@@ -250,7 +250,7 @@ impl Pod {
         if let Some(Round { stage: Stage::Persisting, commit: Some(commit), .. }) = self.round.take() {
             self.disk.apply_partly(&commit, rng.random_range(0..=Disk::steps(&commit)));
         }
-        self.disk.interrupt_tables(rng.random_range(0..=2));
+        self.disk.interrupt_tables(rng);
         if power {
             self.disk.crash(rng);
         }

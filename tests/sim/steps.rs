@@ -166,6 +166,7 @@ impl Steps {
                 for steps in LOGGED..Disk::steps(commit) {
                     let torn = disk.copy();
                     torn.apply_partly(commit, steps);
+                    torn.finish_tables();
                     adapter::start(pod_id(n), BTreeMap::new(), &self.scenario, &torn, self.now);
                 }
             }

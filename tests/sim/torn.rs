@@ -62,7 +62,7 @@ fn an_edit_is_in_the_log_though_its_round_begins_a_checkpoint() {
             assert!(matches!(outcome, Outcome::Done(_)), "{outcome:?}");
         }
         for pod in 0..PODS {
-            steps.disks[pod].interrupt_tables(0);
+            steps.disks[pod].lose_tables();
             steps.restart(pod);
         }
         steps.tables_are_slow = false;

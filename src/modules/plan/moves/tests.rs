@@ -48,6 +48,14 @@ fn is_even(plan: &Plan, module: Module, here: &[PodId]) -> bool {
         && others.all(|pod| of_module.held(pod) == 0)
 }
 
+/// A plan with 24 payment shards on the first `holders` of `members` pods.
+fn payment_on(holders: u8, members: u8) -> (Plan, State) {
+    let mut plan = Plan::default();
+    let first = place(&pods(0..holders), 24, 3).into_iter().map(Holding::first);
+    plan.begin(&pods(0..members), (0..).map(|no| Shard::new(Module::Payment, no)).zip(first).collect());
+    (plan, State::new(Shard::CLUSTER, None, Arc::new(())))
+}
+
 #[test]
 fn few_replicas_move_and_all_pods_have_as_many() {
     let mut view = State::new(Shard::CLUSTER, None, Arc::new(()));
@@ -69,10 +77,7 @@ fn few_replicas_move_and_all_pods_have_as_many() {
 
 #[test]
 fn pods_leave_one_after_the_other() {
-    let mut view = State::new(Shard::CLUSTER, None, Arc::new(()));
-    let mut plan = Plan::default();
-    let first = place(&pods(0..6), 24, 3).into_iter().map(Holding::first);
-    plan.begin(&pods(0..6), (0..).map(|no| Shard::new(Module::Payment, no)).zip(first).collect());
+    let (mut plan, mut view) = payment_on(6, 6);
     plan.scale(&mut view, 3).expect("enough for three copies");
     let mut left = Vec::new();
     while let Some((shard, wanted)) = plan.next_move(|_| true) {
@@ -132,10 +137,7 @@ fn a_module_that_is_late_moves_one_shard_for_every_three_pods_and_another_only_o
 
 #[test]
 fn moves_side_by_side_move_no_more_replicas() {
-    let mut view = State::new(Shard::CLUSTER, None, Arc::new(()));
-    let mut plan = Plan::default();
-    let first = place(&pods(0..3), 24, 3).into_iter().map(Holding::first);
-    plan.begin(&pods(0..9), (0..).map(|no| Shard::new(Module::Payment, no)).zip(first).collect());
+    let (mut plan, mut view) = payment_on(3, 9);
     let mut counts = Vec::new();
     for to in [6, 3, 9, 8, 3] {
         plan.scale(&mut view, to).expect("enough for three copies");
@@ -226,11 +228,7 @@ fn a_pod_that_is_gone_for_good_while_its_shards_move_holds_up_nothing() {
 
 #[test]
 fn a_pod_that_dies_while_it_leaves_holds_up_nothing() {
-    let mut view = State::new(Shard::CLUSTER, None, Arc::new(()));
-    let mut plan = Plan::default();
-    let first = place(&pods(0..4), 24, 3).into_iter().map(Holding::first);
-    let shards = (0..).map(|no| Shard::new(Module::Payment, no)).zip(first).collect();
-    plan.begin(&pods(0..4), shards);
+    let (mut plan, mut view) = payment_on(4, 4);
     plan.scale(&mut view, 3).expect("enough for three copies");
     let is_up = |pod: PodId| pod.0 < 3;
     while let Some((shard, wanted)) = plan.next_move(is_up) {
@@ -246,10 +244,7 @@ fn a_pod_that_dies_while_it_leaves_holds_up_nothing() {
 #[test]
 fn the_pod_where_leaders_gather_gets_its_shards_first_if_it_is_to_hold_all() {
     let takers = |to, gathered| {
-        let mut view = State::new(Shard::CLUSTER, None, Arc::new(()));
-        let mut plan = Plan::default();
-        let first = place(&pods(0..6), 24, 3).into_iter().map(Holding::first);
-        plan.begin(&pods(0..6), (0..).map(|no| Shard::new(Module::Payment, no)).zip(first).collect());
+        let (mut plan, mut view) = payment_on(6, 6);
         plan.scale(&mut view, to).expect("enough for three copies");
         let mut takers: Vec<PodId> = Vec::new();
         while let Some((shard, wanted)) = plan.next_paced_move(|_| true, |_| true, &[], gathered) {

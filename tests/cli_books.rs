@@ -26,6 +26,12 @@ enum Cheat {
     FalselySoldOut,
     /// Every hundredth checkout takes effect, but is answered 504; a repeat tells.
     LosesAnswers,
+    /// As in a partition: it knows its first order only when it is asked again.
+    LearnsLate,
+    /// As in a partition: the checkouts of every tenth order miss an item.
+    MissesEdits,
+    /// As in a partition: one read shows a paid order as open.
+    ReadsStale,
 }
 
 /// Amounts in units of 10^-18.
@@ -108,6 +114,9 @@ impl Till {
                 self.orders.insert(id.clone(), Order { user: (*user).into(), ..Order::default() });
                 good(format!(r#"{{"order_id":"{id}"}}"#))
             }
+            ["orders", "addItem", ..] if self.cheats_once(Cheat::LearnsLate) => {
+                (StatusCode::NOT_FOUND, r#"{"code":"order_not_found"}"#.into())
+            }
             ["orders", "addItem", order, item, units] => {
                 let line = ((*item).to_owned(), number(units));
                 self.orders.get_mut(*order).expect("an order").lines.push(line);
@@ -123,11 +132,32 @@ impl Till {
                 self.orders = (0..number(n)).map(|id| (id.to_string(), order(id))).collect();
                 good("{}".into())
             }
-            ["orders", "find", order] => good(format!(r#"{{"paid":{}}}"#, self.orders[*order].paid)),
+            ["orders", "find", order] => self.find(order),
             ["orders", "checkout", order] => self.check_out(order),
             ["healthz"] => good("{}".into()),
             _ => panic!("no such path: {path}"),
         }
+    }
+
+    fn cheats_once(&mut self, cheat: Cheat) -> bool {
+        let cheats = self.cheat == cheat;
+        if cheats {
+            self.cheat = Cheat::Honest;
+        }
+        cheats
+    }
+
+    fn total(&self, order: &Order) -> i128 {
+        order.lines.iter().map(|(item, units)| self.items[item].0 * i128::from(*units)).sum()
+    }
+
+    fn find(&mut self, id: &str) -> Reply {
+        let paid = self.orders[id].paid && !self.cheats_once(Cheat::ReadsStale);
+        let order = &self.orders[id];
+        let (user, items, total) = (&order.user, serde_json::json!(order.lines), shown(self.total(order)));
+        good(format!(
+            r#"{{"order_id":"{id}","user_id":"{user}","paid":{paid},"items":{items},"total_cost":{total}}}"#
+        ))
     }
 
     fn id(&mut self) -> String {
@@ -138,9 +168,11 @@ impl Till {
     fn check_out(&mut self, id: &str) -> Reply {
         self.checkouts += 1;
         let at_times = self.checkouts.is_multiple_of(100);
-        let order = self.orders[id].clone();
-        let total: i128 =
-            order.lines.iter().map(|(item, units)| self.items[item].0 * i128::from(*units)).sum();
+        let mut order = self.orders[id].clone();
+        if self.cheat == Cheat::MissesEdits && id.ends_with('0') && !order.paid {
+            order.lines.pop();
+        }
+        let total = self.total(&order);
         let paid = good(format!(r#"{{"order_id":"{id}","paid":true,"total_cost":{}}}"#, shown(total)));
         if order.paid || (at_times && self.cheat == Cheat::Lies) {
             return paid;
@@ -165,7 +197,7 @@ impl Till {
         }
         let times = if at_times && self.cheat == Cheat::ChargesTwice { 2 } else { 1 };
         *self.users.get_mut(&order.user).expect("a user") -= times * total;
-        self.orders.get_mut(id).expect("an order").paid = true;
+        self.orders.insert(id.to_owned(), Order { paid: true, ..order });
         if at_times && self.cheat == Cheat::LosesAnswers {
             return (StatusCode::GATEWAY_TIMEOUT, r#"{"code":"outcome_unknown"}"#.into());
         }
@@ -255,6 +287,19 @@ fn verify_finds_every_cheat() {
             assert!(*number > 0 || !found, "{cheat:?}: {numbers:?} {line}");
         }
         assert_eq!(code, Some(1), "{cheat:?}: {numbers:?} {line}");
+    }
+}
+
+#[test]
+fn verify_allows_what_a_partition_does_only_when_told() {
+    let passes = |cheat, more: &[&str]| {
+        kassa(&[&["verify", "--orders", "600", "--seed", "7"], more].concat(), open(cheat)).status.success()
+    };
+    for cheat in [Cheat::LearnsLate, Cheat::MissesEdits, Cheat::ReadsStale] {
+        assert_eq!([passes(cheat, &[]), passes(cheat, &["--partitions"])], [false, true], "{cheat:?}");
+    }
+    for cheat in [Cheat::ChargesTwice, Cheat::ForgetsStock, Cheat::Oversells, Cheat::FalselySoldOut] {
+        assert!(!passes(cheat, &["--partitions", "--clients", "1"]), "{cheat:?}");
     }
 }
 

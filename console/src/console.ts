@@ -25,7 +25,7 @@ function showFindings({ findings: [worst, ...others], pods }: Overview) {
   byId("findings").replaceChildren(...items);
 }
 
-function showTrial({ customers, checked, unchecked, wrong, first_wrong }: Trial) {
+function showTrial({ customers, checked, unchecked, first_unchecked, wrong, first_wrong }: Trial) {
   if (byId("try").hidden) zoomIn();
   byId("try").hidden = false;
   say(byId("customers"), customers ? "Stop customers" : "Start customers");
@@ -36,7 +36,7 @@ function showTrial({ customers, checked, unchecked, wrong, first_wrong }: Trial)
   const books = wrong
     ? `The books disagree in ${count(wrong)} places. The first: ${first_wrong}.`
     : checked ? `The books agree: every cent and unit of ${count(checked)} orders.` : "No books are checked yet.";
-  say(byId("books"), books + (unchecked ? ` ${count(unchecked)} orders could not be checked.` : ""));
+  say(byId("books"), books + (unchecked ? ` ${count(unchecked)} orders could not be checked. The first reason: ${first_unchecked}.` : ""));
   byId("books").className = wrong ? "bad" : checked ? "good" : "";
 }
 

@@ -23,6 +23,7 @@ export interface Trial {
   customers: boolean;
   checked: number;
   unchecked: number;
+  first_unchecked: string | null;
   wrong: number;
   first_wrong: string | null;
 }

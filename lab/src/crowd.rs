@@ -55,6 +55,23 @@ impl Ask {
     pub const fn post(path: String, key: String) -> Self {
         Self { method: "POST", path, key: Some(key) }
     }
+
+    /// The body of its answer, which must be 200.
+    pub(crate) fn good(&self, told: Result<Kept, String>) -> anyhow::Result<String> {
+        let Self { method, path, .. } = self;
+        match told {
+        Ok(answer) if answer.status == 200 => Ok(answer.body),
+        Ok(answer) => {
+            Err(fail::impossible(format!("{method} {path} was answered {}: {}", answer.status, answer.detail()))
+                .into())
+        }
+        Err(heard) => Err(fail::impossible(format!(
+            "{method} {path} got no answer within {} s: {heard}\n`kassa status` shows whether the cluster can answer",
+            KNOW_WITHIN.as_secs()
+        ))
+        .into()),
+    }
+    }
 }
 
 /// One client: a connection, and other targets to turn to when it breaks.
@@ -88,7 +105,8 @@ impl Caller {
         answer.unwrap_or(Err(Broken::TimedOut))
     }
 
-    async fn know(&mut self, ask: &Ask) -> Result<Kept, String> {
+    /// Asks until a server vouches for the outcome.
+    pub(crate) async fn know(&mut self, ask: &Ask) -> Result<Kept, String> {
         let started = Instant::now();
         loop {
             let heard = match self.ask(ask, ANSWER_WAIT_MAX).await {
@@ -140,21 +158,8 @@ pub async fn all_good(
     asks: Vec<Ask>,
     progress: impl FnMut(usize),
 ) -> anyhow::Result<Vec<String>> {
-    let names: Vec<String> = asks.iter().map(|ask| format!("{} {}", ask.method, ask.path)).collect();
-    let told = ask_all(targets, clients, asks, progress).await;
-    let good = |(told, name): (Result<Kept, String>, String)| match told {
-        Ok(answer) if answer.status == 200 => Ok(answer.body),
-        Ok(answer) => {
-            Err(fail::impossible(format!("{name} was answered {}: {}", answer.status, answer.detail()))
-                .into())
-        }
-        Err(heard) => Err(fail::impossible(format!(
-            "{name} got no answer within {} s: {heard}\n`kassa status` shows whether the cluster can answer",
-            KNOW_WITHIN.as_secs()
-        ))
-        .into()),
-    };
-    told.into_iter().zip(names).map(good).collect()
+    let told = ask_all(targets, clients, asks.clone(), progress).await;
+    told.into_iter().zip(&asks).map(|(told, ask)| ask.good(told)).collect()
 }
 
 /// What each answer has under one name.

@@ -43,6 +43,7 @@ pub struct State {
     /// Orders whose answers, stock and credit were compared; and those for which the cluster was away too long.
     checked: u32,
     unchecked: u32,
+    first_unchecked: Option<String>,
     /// How much disagreed, and the first of it.
     wrong: usize,
     first_wrong: Option<String>,
@@ -123,12 +124,23 @@ impl Trial {
     }
 
     async fn serve_group(self: Arc<Self>) {
-        let args = VerifyArgs { url: Vec::new(), data: None, orders: GROUP_ORDERS, clients: 4, seed: None };
+        let args = VerifyArgs {
+            url: Vec::new(),
+            data: None,
+            orders: GROUP_ORDERS,
+            clients: 4,
+            seed: None,
+            partitions: true,
+        };
         let report = verify(self.shop.clone(), &args).await;
         let mut state = self.state();
-        let Ok(report) = report else {
-            state.unchecked += GROUP_ORDERS;
-            return;
+        let report = match report {
+            Ok(report) => report,
+            Err(error) => {
+                state.unchecked += GROUP_ORDERS;
+                state.first_unchecked.get_or_insert_with(|| error.to_string());
+                return;
+            }
         };
         state.checked += GROUP_ORDERS;
         state.wrong += report.wrong.len();

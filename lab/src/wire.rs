@@ -102,7 +102,7 @@ fn answer(op: &Op, body: &str) -> Option<Answer> {
     })
 }
 
-fn view(body: &str) -> Option<OrderView> {
+pub(crate) fn view(body: &str) -> Option<OrderView> {
     #[derive(serde::Deserialize)]
     struct Seen {
         order_id: OrderId,

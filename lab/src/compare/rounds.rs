@@ -147,7 +147,14 @@ async fn one(cluster: &Cluster, load: &Load, away: Option<Duration>) -> anyhow::
 
 /// What `kassa verify` finds.
 async fn inconsistencies(cluster: &Cluster) -> anyhow::Result<Vec<String>> {
-    let args = VerifyArgs { url: Vec::new(), data: None, orders: VERIFY_ORDERS, clients: 64, seed: None };
+    let args = VerifyArgs {
+        url: Vec::new(),
+        data: None,
+        orders: VERIFY_ORDERS,
+        clients: 64,
+        seed: None,
+        partitions: false,
+    };
     let report = verify::verify(cluster.fronts.clone(), &args).await?;
     let found = report.lines().into_iter().filter(|(_, count)| *count > 0);
     Ok(found.map(|(what, count)| format!("verify: {what}: {count}")).collect())

@@ -7,9 +7,9 @@
 
 mod books;
 
-use crate::crowd::{self, Ask, fields};
+use crate::crowd::{self, Ask, Caller, fields};
 use crate::histories::findings::{Wrong, by_book};
-use crate::http::Target;
+use crate::http::{Kept, Target, field};
 use crate::{place, wire};
 use anyhow::Context;
 use books::{Books, Item, Order, User, sum};
@@ -29,6 +29,8 @@ const SHOWN_MAX: usize = 20;
 /// Units that a pod had set aside when it died come back once the others have agreed what became of them:
 /// seconds after one of them asks. What is missing for longer is lost.
 const SET_ASIDE_MAX: Duration = Duration::from_secs(15);
+/// A partition ends within this time, and the replicas have compared their orders.
+const SPREAD_MAX: Duration = Duration::from_secs(30);
 const READ_AGAIN_AFTER: Duration = Duration::from_millis(100);
 /// Among them long decimals, as a client gets from a random float.
 const PRICES: [&str; 5] = ["7.25", "0.1", "3", "7.289374982374123", "12.000000000000000001"];
@@ -57,6 +59,12 @@ pub struct VerifyArgs {
     /// Makes the same orders again
     #[arg(long)]
     pub seed: Option<u64>,
+    /// Pods may be cut off from each other meanwhile, for up to 10 s
+    ///
+    /// Carts stay writable on such a pod. So the others may learn of an order late, a checkout may miss an item that was added,
+    /// and the pod may show a paid order as open. Money and stock must still agree with each receipt.
+    #[arg(long)]
+    pub partitions: bool,
 }
 
 /// Runs the test and prints its lines.
@@ -105,13 +113,14 @@ pub async fn verify(targets: Vec<Target>, args: &VerifyArgs) -> anyhow::Result<R
     let run = crowd::run_word();
     let seed = args.seed.unwrap_or_else(|| xxhash_rust::xxh3::xxh3_64(run.as_bytes()));
     let clients = usize::from(args.clients);
-    let mut shop = Shop { targets, clients, run, keys: 0, books: make_up(args.orders as usize, seed) };
+    let books = make_up(args.orders as usize, seed);
+    let mut shop = Shop { targets, clients, partitions: args.partitions, run, keys: 0, books };
     let started = Instant::now();
     shop.load().await?;
     shop.check_out().await;
     let told_at = Instant::now();
     shop.read().await?;
-    while shop.books.judge().is_set_aside && told_at.elapsed() < SET_ASIDE_MAX {
+    while shop.may_settle(told_at.elapsed()) {
         tokio::time::sleep(READ_AGAIN_AFTER).await;
         shop.read().await?;
     }
@@ -172,6 +181,7 @@ fn make_up(orders: usize, seed: u64) -> Books {
 struct Shop {
     targets: Vec<Target>,
     clients: usize,
+    partitions: bool,
     run: String,
     keys: usize,
     books: Books,
@@ -185,7 +195,28 @@ impl Shop {
 
     async fn posts(&mut self, paths: Vec<String>) -> anyhow::Result<Vec<String>> {
         let asks = paths.into_iter().map(|path| self.post(path)).collect();
-        crowd::all_good(&self.targets, self.clients, asks, |_| {}).await
+        self.all_good(asks).await
+    }
+
+    /// With partitions, it waits for orders that only another pod knows so far.
+    async fn all_good(&self, asks: Vec<Ask>) -> anyhow::Result<Vec<String>> {
+        let mut told = crowd::ask_all(&self.targets, self.clients, asks.clone(), |_| {}).await;
+        let began = Instant::now();
+        let is_late = |answer: &Kept| field(&answer.body, "code") == Some("order_not_found");
+        for (told, ask) in told.iter_mut().zip(&asks) {
+            while self.partitions && told.as_ref().is_ok_and(is_late) && began.elapsed() < SPREAD_MAX {
+                tokio::time::sleep(READ_AGAIN_AFTER).await;
+                *told = Caller::new(&self.targets, 0).know(ask).await;
+            }
+        }
+        told.into_iter().zip(&asks).map(|(told, ask)| ask.good(told)).collect()
+    }
+
+    /// Whether the books disagree in a way that passes by itself.
+    fn may_settle(&self, waited: Duration) -> bool {
+        let is_stale = self.books.orders.iter().any(|order| order.is_told_paid() && !order.is_paid);
+        self.partitions && is_stale && waited < SPREAD_MAX
+            || self.books.judge().is_set_aside && waited < SET_ASIDE_MAX
     }
 
     async fn load(&mut self) -> anyhow::Result<()> {
@@ -231,21 +262,26 @@ impl Shop {
     }
 
     async fn read(&mut self) -> anyhow::Result<()> {
-        let Books { items, users, orders } = &mut self.books;
+        let Books { items, users, orders } = &self.books;
         let asks = items.iter().map(|item| Ask::get(format!("/stock/find/{}", item.id)));
         let asks = asks.chain(users.iter().map(|user| Ask::get(format!("/payment/find_user/{}", user.id))));
         let asks = asks.chain(orders.iter().map(|order| Ask::get(format!("/orders/find/{}", order.id))));
-        let bodies = crowd::all_good(&self.targets, self.clients, asks.collect(), |_| {}).await?;
+        let bodies = self.all_good(asks.collect()).await?;
+        let Books { items, users, orders } = &mut self.books;
         let (stock, rest) = bodies.split_at(items.len());
-        let (credit, paid) = rest.split_at(users.len());
+        let (credit, views) = rest.split_at(users.len());
         for (item, stock) in items.iter_mut().zip(fields(stock, "stock")?) {
             item.has = stock.parse()?;
         }
         for (user, credit) in users.iter_mut().zip(fields(credit, "credit")?) {
             user.has = Money::parse(&credit)?;
         }
-        for (order, paid) in orders.iter_mut().zip(fields(paid, "paid")?) {
-            order.is_paid = paid == "true";
+        for (order, body) in orders.iter_mut().zip(views) {
+            order.is_paid = field(body, "paid").with_context(|| format!("no paid: {body}"))? == "true";
+            if self.partitions && order.is_paid {
+                let charged = wire::view(body).with_context(|| format!("no order: {body}"))?.items;
+                order.lines.retain(|&(item, _)| charged.iter().any(|(id, _)| id.as_str() == items[item].id));
+            }
         }
         Ok(())
     }

@@ -59,18 +59,15 @@ impl Ask {
     /// The body of its answer, which must be 200.
     pub(crate) fn good(&self, told: Result<Kept, String>) -> anyhow::Result<String> {
         let Self { method, path, .. } = self;
-        match told {
-        Ok(answer) if answer.status == 200 => Ok(answer.body),
-        Ok(answer) => {
-            Err(fail::impossible(format!("{method} {path} was answered {}: {}", answer.status, answer.detail()))
-                .into())
-        }
-        Err(heard) => Err(fail::impossible(format!(
-            "{method} {path} got no answer within {} s: {heard}\n`kassa status` shows whether the cluster can answer",
-            KNOW_WITHIN.as_secs()
-        ))
-        .into()),
-    }
+        let failure = match told {
+            Ok(answer) if answer.status == 200 => return Ok(answer.body),
+            Ok(answer) => format!("was answered {}: {}", answer.status, answer.detail()),
+            Err(heard) => format!(
+                "got no answer within {} s: {heard}\n`kassa status` shows whether the cluster can answer",
+                KNOW_WITHIN.as_secs()
+            ),
+        };
+        Err(fail::impossible(format!("{method} {path} {failure}")).into())
     }
 }
 

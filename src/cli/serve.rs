@@ -59,8 +59,8 @@ use tracing_subscriber::EnvFilter;
 const BACKLOG: u32 = 4_096;
 /// Events that wait for the event loop. Clients may fill half of it.
 const INBOX_EVENTS_MAX: usize = 32_768;
-/// Of the storage engine only what goes wrong: it tells why a write in the background failed.
-const LOG_DEFAULT: &str = "info,fjall=error,lsm_tree=error";
+/// Of the storage engine only what goes wrong: it tells why a write in the background failed. We report a failed merge ourselves.
+const LOG_DEFAULT: &str = "info,fjall=error,lsm_tree=error,lsm_tree::compaction=off";
 #[derive(Args, Debug)]
 #[command(after_help = "\
 Example:

@@ -6,9 +6,6 @@
 use crate::error::ReadError;
 use crate::record::{GENERATIONS_KEY, Prefix};
 use fjall::Keyspace;
-use fjall::compaction::filter::{
-    CompactionFilter, CompactionFilterResult, Context, Factory, ItemAccessor, Verdict,
-};
 use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock};
 
@@ -42,14 +39,6 @@ impl Generations {
     }
 }
 
-impl CompactionFilter for Generations {
-    /// An older value of a destroyed key may stay in another file. Nobody reads it.
-    fn filter_item(&mut self, item: ItemAccessor<'_>, _: &Context) -> CompactionFilterResult {
-        let is_cleared = Prefix::of(item.key()).is_some_and(|prefix| self.is_cleared(prefix));
-        Ok(if is_cleared { Verdict::Destroy } else { Verdict::Keep })
-    }
-}
-
 /// The generations that are on the disk. Compaction must not know of a newer one: a crash could bring back half of a shard.
 #[derive(Debug, Default)]
 pub struct Durable(RwLock<Generations>);
@@ -65,15 +54,5 @@ impl Durable {
 
     pub fn prefix(&self, shard: u16) -> Prefix {
         self.0.read().unwrap_or_else(PoisonError::into_inner).prefix(shard)
-    }
-}
-
-impl Factory for Durable {
-    fn name(&self) -> &'static str {
-        "generations"
-    }
-
-    fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
-        Box::new(self.get())
     }
 }

@@ -15,8 +15,9 @@ use std::path::Path;
 use std::time::Duration;
 
 const FLAG: &str = "suspect";
-/// The pause before each file, of which most have 4 MiB. The pod has to catch up meanwhile, and the disk has other work.
+/// The pause before a file, for each `PAUSE_BYTES` of it. The pod has to catch up meanwhile, and the disk has other work.
 const PAUSE: Duration = Duration::from_millis(if cfg!(debug_assertions) { 20 } else { 250 });
+const PAUSE_BYTES: u64 = 4 << 20;
 
 /// Has the next start read all files. If the disk takes no more files, the next scrub finds the damage again.
 pub fn suspect(dir: &Path) {
@@ -33,7 +34,8 @@ pub fn start(dir: &Path, files: Vec<TableFile>, on_fault: OnFault) -> io::Result
     }
     let dir = dir.to_owned();
     let thread = Background::start("store-scrub", move |stop| {
-        for file in files.into_iter().take_while(|_| !stop.comes_within(PAUSE)) {
+        let pause = |file: &TableFile| PAUSE.mul_f64(file.bytes.div_ceil(PAUSE_BYTES) as f64);
+        for file in files.into_iter().take_while(|file| !stop.comes_within(pause(file))) {
             // A compaction may have read the file, and deleted it.
             if let Err(error) = file.check()
                 && file.path.exists()

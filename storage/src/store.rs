@@ -37,8 +37,6 @@ pub struct Options {
     pub cache_bytes: u64,
     /// A memtable; there may be two for a while, and at most five.
     pub memtable_bytes: u64,
-    /// A table file that a compaction writes. The levels grow with it, and so does the time of a compaction.
-    pub table_file_bytes: u64,
     /// Journals kept beyond this are made dispensable by flushing what they alone hold. At least 64 MiB.
     pub journals_bytes: u64,
     /// Table files that are kept open. Journals and what is being written come on top.
@@ -60,7 +58,6 @@ impl Default for Options {
             must_exist: false,
             cache_bytes: 4 * MIB,
             memtable_bytes: 4 * MIB,
-            table_file_bytes: 4 * MIB,
             journals_bytes: 128 * MIB,
             open_files_max: 900,
             stall_max: Duration::from_secs(10),
@@ -83,7 +80,7 @@ const JITTER_STEPS: u64 = 8;
 pub struct Store {
     watchdog: Option<Background>,
     _scrub: Option<Background>,
-    _compaction: Background,
+    pub(crate) _compaction: Background,
     pub(crate) watched: Arc<Watched>,
     pub(crate) state: Mutex<State>,
     pub(crate) records: Keyspace,
@@ -183,15 +180,8 @@ impl Inspected {
         let watched = Arc::new(Watched::new(dir.to_owned(), marker, options.stall_max));
         let scrub =
             scrub::start(dir, inventory.unchecked, options.on_fault.clone()).map_err(OpenError::io(dir))?;
-        let compaction = compaction::start(
-            dir,
-            &db,
-            &records,
-            generations.clone(),
-            options.table_file_bytes,
-            options.on_fault.clone(),
-        )
-        .map_err(OpenError::io(dir))?;
+        let compaction = compaction::start(dir, &db, &records, generations.clone(), options.on_fault.clone())
+            .map_err(OpenError::io(dir))?;
         let watchdog = watchdog::start(watched.clone(), options.on_fault).map_err(OpenError::io(dir))?;
         let state = State { commit: header.commit, previous_seqno: inventory.seqno, failed: false };
         let (watchdog, state) = (Some(watchdog), Mutex::new(state));
@@ -263,7 +253,7 @@ impl Store {
     }
 
     /// Up to `limit` records of `shard` whose key starts with `prefix` and is greater than `after`, in
-    /// key order, all as of one moment between two commits.
+    /// key order. They may include a part of a commit that has not returned.
     pub fn scan(
         &self,
         shard: u16,
@@ -418,7 +408,7 @@ fn open_database(
     let keyspace = KeyspaceCreateOptions::default()
         .max_memtable_size(options.memtable_bytes + jitter)
         .filter_block_partitioning_policy(PartitioningPolicy::new([false, true]))
-        .index_block_partitioning_policy(PartitioningPolicy::new([false, false, true]));
+        .index_block_partitioning_policy(PartitioningPolicy::new([false, true]));
     let records = db.keyspace(RECORDS, || keyspace.compaction_strategy(compaction::never()))?;
     assert_eq!(records.id(), RECORDS_ID, "keyspaces are numbered as they are created");
     Ok((db, records))

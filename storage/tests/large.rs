@@ -71,8 +71,8 @@ fn damage_that_a_compaction_meets_stops_the_store_and_the_next_start() {
     let on_fault = Arc::new(move |fault| drop(sender.send(fault)));
     let store = Store::open(dir, Options { on_fault, ..Options::default() }).unwrap();
     rot(dir, 100);
-    // The first file has gone to the last level, and twelve more fill level 0.
-    for n in 8..=12 {
+    // The first file has gone to the last level, and 16 more fill level 0. Both are merged.
+    for n in 8..=16 {
         model.round(&store, n, 2_048, false, true);
         await_table(dir, n);
     }

@@ -33,7 +33,7 @@ pub struct Tree {
 pub struct TableFile {
     pub path: PathBuf,
     checksum: u128,
-    bytes: u64,
+    pub bytes: u64,
     seqno_max: u64,
     /// When its inode last changed, in seconds and nanoseconds. No copy keeps that time.
     changed_at: (i64, i64),

@@ -1,0 +1,165 @@
+//! One merge, in steps.
+//!
+//! fjall merges in one call, and asks a filter about each record. That filter drops the records of cleared shards. It also
+//! ends a step now and then: it syncs what was written, pauses, and gives up if the store is being closed.
+
+use crate::background::Stop;
+use crate::generations::{Durable, Generations};
+use crate::record::Prefix;
+use fjall::compaction::filter::{
+    CompactionFilter, CompactionFilterResult, Context, Factory, ItemAccessor, Verdict,
+};
+use fjall::{AbstractTree, Database, Keyspace};
+use lsm_tree::compaction::{CompactionStrategy, Leveled, MoveDown, PullDown};
+use std::cell::Cell;
+use std::fs::{self, File};
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::{Duration, SystemTime};
+
+/// 25,000 records a second. That is twice what a busy pod adds to a store, and takes 1 % of a core.
+const STEP_RECORDS: u64 = if cfg!(debug_assertions) { 1_000 } else { 20_000 };
+const PAUSE: Duration = Duration::from_micros(40 * STEP_RECORDS);
+/// The times of files lag behind the clock.
+const FILE_TIME_LAG: Duration = Duration::from_millis(20);
+
+thread_local! {
+    /// fjall makes the filter on the thread that merges, and passes it nothing.
+    static NEXT: Cell<Option<Steps>> = const { Cell::new(None) };
+}
+
+/// The levels of a store.
+#[derive(Clone)]
+pub struct Tree {
+    pub db: Database,
+    pub records: Keyspace,
+}
+
+/// What makes a merge slow.
+pub struct Pace {
+    pub stop: Stop,
+    /// Set once something waits for the merge.
+    pub hurry: Arc<AtomicBool>,
+}
+
+impl Tree {
+    /// Makes one run in level `to` of all that both levels have. Nothing may move to that level meanwhile: the result would
+    /// come before it, and hide newer values.
+    pub fn merge(&self, from: usize, to: usize, pace: Option<Pace>) -> fjall::Result<()> {
+        self.run_in_steps(PullDown(number(from), number(to)), pace)
+    }
+
+    /// Merges about one file of level 5 with its part of the last level. That needs little room.
+    ///
+    /// fjall's own strategy does this if level 5 is the fullest by far. It counts levels from the first one with files.
+    pub fn merge_file(&self) -> fjall::Result<()> {
+        assert_eq!([1, 5, 6].map(|level| self.runs(level)), [1; 3], "fjall would merge other files");
+        let only_level_5 = vec![1e6, 1.0, 1.0, 1e-16];
+        self.run_in_steps(
+            Leveled::default().with_l0_threshold(u8::MAX).with_level_ratio_policy(only_level_5),
+            None,
+        )
+    }
+
+    /// Makes the run of level `from` the first one of level `to`.
+    pub fn move_run(&self, from: usize, to: usize) -> fjall::Result<()> {
+        assert!(self.runs(from) <= 1, "fjall would take several runs for one, and miss their keys");
+        self.run(MoveDown(number(from), number(to)))
+    }
+
+    /// No reader needs what was replaced before this sequence number.
+    pub fn oldest_read(&self) -> u64 {
+        self.db.supervisor.snapshot_tracker.get_seqno_safe_to_gc()
+    }
+
+    pub fn runs(&self, level: usize) -> usize {
+        self.records.tree.current_version().level(level).map_or(0, |level| level.run_count())
+    }
+
+    fn run_in_steps(
+        &self,
+        strategy: impl CompactionStrategy + 'static,
+        pace: Option<Pace>,
+    ) -> fjall::Result<()> {
+        NEXT.set(Some(Steps { records: self.records.clone(), pace, seen: 0, began: SystemTime::now() }));
+        let result = self.run(strategy);
+        // It is still there if there was nothing to merge, and would keep the store open.
+        NEXT.set(None);
+        result
+    }
+
+    fn run(&self, strategy: impl CompactionStrategy + 'static) -> fjall::Result<()> {
+        Ok(self.records.tree.compact(Arc::new(strategy), self.oldest_read())?)
+    }
+}
+
+fn number(level: usize) -> u8 {
+    level.try_into().expect("there are seven levels")
+}
+
+struct Steps {
+    records: Keyspace,
+    pace: Option<Pace>,
+    seen: u64,
+    began: SystemTime,
+}
+
+impl Steps {
+    fn count_record(&mut self) -> io::Result<()> {
+        self.seen += 1;
+        if !self.seen.is_multiple_of(STEP_RECORDS) {
+            return Ok(());
+        }
+        self.sync()?;
+        if let Some(Pace { stop, hurry }) = &self.pace {
+            // A merge keeps the memtable of its beginning in memory, so that one is not to grow.
+            if self.seen == STEP_RECORDS {
+                self.records.rotate_memtable().map_err(io::Error::other)?;
+            }
+            if stop.comes_within(if hurry.load(Relaxed) { Duration::ZERO } else { PAUSE }) {
+                return Err(io::Error::other("the store is being closed"));
+            }
+        }
+        self.began = SystemTime::now();
+        Ok(())
+    }
+
+    /// Syncs the files that changed in this step. fjall would sync 64 MB at once, and the log's syncs would wait for them.
+    fn sync(&self) -> io::Result<()> {
+        for entry in fs::read_dir(self.records.path().join("tables"))? {
+            let path = entry?.path();
+            // It may have been deleted meanwhile.
+            if path.metadata().and_then(|it| it.modified()).is_ok_and(|at| at + FILE_TIME_LAG >= self.began)
+                && let Ok(file) = File::open(path)
+            {
+                file.sync_data()?;
+            }
+        }
+        Ok(())
+    }
+}
+
+struct Filter {
+    generations: Generations,
+    steps: Option<Steps>,
+}
+
+impl CompactionFilter for Filter {
+    /// An older value of a destroyed key may stay in another file. Nobody reads it.
+    fn filter_item(&mut self, item: ItemAccessor<'_>, _: &Context) -> CompactionFilterResult {
+        self.steps.as_mut().map_or(Ok(()), Steps::count_record)?;
+        let is_cleared = Prefix::of(item.key()).is_some_and(|prefix| self.generations.is_cleared(prefix));
+        Ok(if is_cleared { Verdict::Destroy } else { Verdict::Keep })
+    }
+}
+
+impl Factory for Durable {
+    fn name(&self) -> &'static str {
+        "generations"
+    }
+
+    fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
+        Box::new(Filter { generations: self.get(), steps: NEXT.take() })
+    }
+}

@@ -1,0 +1,216 @@
+//! Compaction: merges table files, so that a lookup reads few of them and overwritten records leave the disk.
+//!
+//! A *run* is a set of files whose keys do not overlap. Each flush adds one to level 0. Each other level has one run, the
+//! newest data first:
+//!
+//! 1. When level 0 is full, it is merged into level 1.
+//! 2. `policy` names a level, and the runs above it move down to it. That writes no record.
+//! 3. If that level has several runs now, a thread of its own merges them slowly (`merge`). The levels above go on meanwhile.
+//! 4. `replaced` deletes the old files.
+//!
+//! The files say what is left to do, so a start goes on after any step. fjall's own strategy merges one file at a time into
+//! the next level. With keys that come in no order, that writes each record far more often. So it serves only for the last level,
+//! and only if the disk has no room to merge that level as a whole.
+
+mod merge;
+mod policy;
+mod replaced;
+#[cfg(test)]
+mod tests;
+
+use crate::background::Background;
+use crate::error::CommitError;
+use crate::generations::Durable;
+use crate::record::{GENERATIONS_KEY, Prefix};
+use crate::scrub;
+use crate::watchdog::{Fault, OnFault};
+use fjall::compaction::Leveled;
+use fjall::{AbstractTree, Database, Keyspace};
+use lsm_tree::Table;
+use merge::{Pace, Tree};
+use policy::{FREE_PARTS, LAST, LEVELS, Level, Shape};
+use replaced::Replaced;
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::mpsc::{Receiver, channel};
+use std::time::{Duration, Instant};
+
+const FIRST_LEVEL_FILES: usize = 16;
+/// So many files may go to the last level after each merge of level 0. That is about three times what has come.
+const FILE_MERGES_MAX: usize = 2;
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// Shards leave one after the other. One merge, so long after the last of them, drops the records of all.
+const PURGE_AFTER: Duration = Duration::from_secs(if cfg!(debug_assertions) { 1 } else { 15 });
+/// With so many files in level 0, commits come faster than compactions go. At 30, fjall halts all writes.
+const BEHIND_FILES: usize = 20;
+const DELAY_MIN: Duration = Duration::from_millis(8);
+const DELAY_DOUBLINGS_MAX: usize = 8;
+
+/// How long a commit is to wait for compactions. Many short waits keep it from fjall's halt, which would look like a disk that hangs.
+pub fn delay(records: &Keyspace) -> Duration {
+    let behind = records.tree.l0_run_count().checked_sub(BEHIND_FILES);
+    behind.map_or(Duration::ZERO, |files| DELAY_MIN * (1 << files.min(DELAY_DOUBLINGS_MAX)))
+}
+
+/// For fjall's worker, which then only flushes: its levels are never full. It also moves a file that overlaps no other one,
+/// but only the first: each flush has the header.
+pub fn never() -> Arc<Leveled> {
+    Arc::new(Leveled::default().with_l0_threshold(u8::MAX).with_table_target_size(1 << 50))
+}
+
+pub fn start(
+    dir: &Path,
+    db: &Database,
+    records: &Keyspace,
+    generations: Arc<Durable>,
+    on_fault: OnFault,
+) -> io::Result<Background> {
+    let (dir, mut compactor) = (dir.to_owned(), Compactor::new(db, records, generations));
+    Background::start("store-compact", move |stop| {
+        while !stop.comes_within(LOOK_EVERY) {
+            let room =
+                rustix::fs::statvfs(&dir).map_or(u64::MAX, |it| it.f_bavail * it.f_frsize / FREE_PARTS);
+            if let Err(source) = compactor.step(room) {
+                scrub::suspect(&dir);
+                return on_fault(Fault::Compaction(CommitError::Database { dir, source }));
+            }
+        }
+    })
+}
+
+struct Compactor {
+    tree: Tree,
+    generations: Arc<Durable>,
+    /// By level.
+    merges: BTreeMap<usize, Merge>,
+    replaced: Replaced,
+    /// The sequence number with which a shard was last cleared, and since when that is known.
+    cleared: (u64, Instant),
+}
+
+struct Merge {
+    hurry: Arc<AtomicBool>,
+    result: Receiver<fjall::Result<()>>,
+    _thread: Background,
+}
+
+impl Compactor {
+    fn new(db: &Database, records: &Keyspace, generations: Arc<Durable>) -> Self {
+        let tree = Tree { db: db.clone(), records: records.clone() };
+        let (merges, replaced) = Default::default();
+        Self { tree, generations, merges, replaced, cleared: (0, Instant::now()) }
+    }
+
+    fn step(&mut self, room: u64) -> fjall::Result<()> {
+        for level in 0..LEVELS {
+            if let Some(result) = self.merges.get(&level).and_then(|merge| merge.result.try_recv().ok()) {
+                self.merges.remove(&level);
+                result?;
+            }
+        }
+        self.replaced.step(&self.tree)?;
+        let purges = self.prepare_purge()?;
+        if self.tree.runs(0) >= FIRST_LEVEL_FILES {
+            self.merge_first_level(room)?;
+        }
+        if let Some(first) = self.cleared_file() {
+            // fjall drops files only while nothing is being merged.
+            self.hurry_down_to(LAST);
+            if self.merges.is_empty() {
+                let end = self.generations.prefix(first.shard);
+                return Ok(self.tree.records.tree.drop_range(first.encode()..end.encode())?);
+            }
+        }
+        if let Some(to) = self.destination(room, purges) {
+            // The oldest first, so that newer values stay before older ones.
+            let mut filled = (1..to).rev().filter(|&from| self.tree.runs(from) > 0);
+            filled.try_for_each(|from| self.tree.move_run(from, to))?;
+        }
+        (2..LEVELS).try_for_each(|level| self.begin_merge(level))
+    }
+
+    fn merge_first_level(&self, room: u64) -> fjall::Result<()> {
+        self.tree.merge(0, 1, None)?;
+        let mut files = (0..FILE_MERGES_MAX).take_while(|_| self.shape(room).needs_file_merge());
+        files.try_for_each(|_| self.tree.merge_file())
+    }
+
+    /// No run moves to or past a level that is busy.
+    fn destination(&self, room: u64, purges: bool) -> Option<usize> {
+        let shape = self.shape(room);
+        let busy = (2..LEVELS).find(|&level| self.is_busy(level)).unwrap_or(LEVELS);
+        let wanted = if purges && shape.fits() { LAST } else { shape.destination(LEVELS)? };
+        self.hurry_down_to(wanted);
+        if wanted < busy { Some(wanted) } else { shape.destination(busy) }
+    }
+
+    fn shape(&self, room: u64) -> Shape {
+        let mut shape = Shape { room, ..Shape::default() };
+        for (level, files) in
+            shape.levels.iter_mut().zip(self.tree.records.tree.current_version().iter_levels())
+        {
+            *level = Level { bytes: files.size(), runs: files.run_count() };
+        }
+        shape
+    }
+
+    /// Whether the level is being merged, or is about to be.
+    fn is_busy(&self, level: usize) -> bool {
+        self.merges.contains_key(&level) || self.tree.runs(level) > 1
+    }
+
+    fn hurry_down_to(&self, level: usize) {
+        self.merges.range(..=level).for_each(|(_, merge)| merge.hurry.store(true, Relaxed));
+    }
+
+    fn begin_merge(&mut self, level: usize) -> fjall::Result<()> {
+        if self.merges.contains_key(&level) || self.tree.runs(level) <= 1 {
+            return Ok(());
+        }
+        let (hurry, (ended, result)) = (Arc::<AtomicBool>::default(), channel());
+        let _thread = Background::start("store-merge", {
+            let (tree, hurry) = (self.tree.clone(), hurry.clone());
+            // Nobody hears of a merge that ends because the store is being closed.
+            move |stop| drop(ended.send(tree.merge(level, level, Some(Pace { stop, hurry }))))
+        })?;
+        self.merges.insert(level, Merge { hurry, result, _thread });
+        Ok(())
+    }
+
+    /// Where a file begins that holds nothing but one cleared shard. Dropping it needs no reading, and no room.
+    fn cleared_file(&self) -> Option<Prefix> {
+        let generations = self.generations.get();
+        self.tree.records.tree.current_version().iter_tables().find_map(|file| {
+            let keys = &file.metadata.key_range;
+            let (first, last) = (Prefix::of(keys.min())?, Prefix::of(keys.max())?);
+            (first.shard == last.shard && generations.is_cleared(last)).then_some(first)
+        })
+    }
+
+    /// Whether all runs are to be merged, since a shard was cleared. First it brings that shard's records below level 0.
+    fn prepare_purge(&mut self) -> fjall::Result<bool> {
+        let tree = &self.tree.records.tree;
+        let Some(record) = tree.get_internal_entry(&GENERATIONS_KEY, u64::MAX)? else { return Ok(false) };
+        let seqno = record.key.seqno;
+        if self.cleared.0 != seqno {
+            self.cleared = (seqno, Instant::now());
+        }
+        let version = tree.current_version();
+        let has_reached = |level| {
+            let runs = version.iter_levels().skip(level).flat_map(|level| level.iter());
+            runs.flat_map(|run| run.iter()).map(Table::get_highest_seqno).any(|newest| newest >= seqno)
+        };
+        if has_reached(LAST) || self.cleared.1.elapsed() < PURGE_AFTER {
+            return Ok(false);
+        }
+        if !has_reached(0) && tree.sealed_memtable_count() == 0 {
+            self.tree.records.rotate_memtable()?;
+        } else if has_reached(0) && !has_reached(1) {
+            self.tree.merge(0, 1, None)?;
+        }
+        Ok(has_reached(1))
+    }
+}

@@ -1,0 +1,114 @@
+//! Which runs to merge.
+//!
+//! A level is merged with all above it once they are large enough, compared with it. So a record is written 3 times in a
+//! store of 1 GiB and 9 times in one of 100 GiB, and a lookup reads 3 to 5 runs.
+
+pub const LEVELS: usize = 7;
+pub const LAST: usize = LEVELS - 1;
+/// What a merge of level 0 usually writes.
+const RUN_BYTES: u64 = 40 << 20;
+/// Four runs of one size are merged, and three are not. Overwritten records take at most `1 / RATIO_MIN` times the last level.
+const RATIO_MIN: f64 = 0.4;
+/// A merge may take one of so many parts of the free disk. The other two stores merge too, and all of them grow meanwhile.
+pub const FREE_PARTS: u64 = 4;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Level {
+    pub bytes: u64,
+    pub runs: usize,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Shape {
+    pub levels: [Level; LEVELS],
+    /// How many bytes a merge may write. Its input stays on the disk until it ends.
+    pub room: u64,
+}
+
+impl Shape {
+    /// The level above `end` that all runs from level 1 on are to move down to.
+    pub fn destination(&self, end: usize) -> Option<usize> {
+        let end = if self.fits() { end } else { end.min(LAST) };
+        (2..end).rfind(|&level| self.levels[1].runs > 0 && self.is_due(level))
+    }
+
+    /// Whether the disk has room to merge all runs.
+    pub fn fits(&self) -> bool {
+        self.bytes_above(LEVELS) <= self.room
+    }
+
+    /// Whether the last level is to take a file of the level above it. That keeps the other levels small enough for the disk.
+    pub fn needs_file_merge(&self) -> bool {
+        let is_possible = [1, LAST - 1, LAST].iter().all(|&level| self.levels[level].runs == 1);
+        is_possible && !self.fits() && (self.is_due(LAST) || self.bytes_above(LAST) > self.room)
+    }
+
+    fn is_due(&self, level: usize) -> bool {
+        // The number of levels is fixed, so they differ more in a larger store.
+        let runs = (self.bytes_above(LEVELS) / RUN_BYTES) as f64;
+        let ratio = RATIO_MIN.max(runs.powf(1.0 / LEVELS as f64) - 1.0);
+        self.levels[level].bytes as f64 <= ratio * self.bytes_above(level) as f64
+    }
+
+    fn bytes_above(&self, level: usize) -> u64 {
+        self.levels[1..level].iter().map(|level| level.bytes).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const GIB: u64 = 1 << 30;
+    const FILE_BYTES: u64 = 64_000_000;
+
+    /// Writes `total` bytes, of which `live` are never overwritten, to a disk of that size.
+    fn grow(total: u64, live: u64, disk: u64) -> String {
+        let (mut shape, mut written, mut runs, mut peak) = (Shape::default(), 0, 0, 0);
+        let mut write = |shape: &Shape, bytes: u64| {
+            written += bytes;
+            peak = peak.max(shape.bytes_above(LEVELS) + bytes);
+        };
+        for _ in 0..total / RUN_BYTES {
+            shape.levels[1] = Level { bytes: shape.levels[1].bytes + RUN_BYTES, runs: 1 };
+            write(&shape, shape.levels[1].bytes);
+            shape.room = (disk - shape.bytes_above(LEVELS)) / FREE_PARTS;
+            if shape.needs_file_merge() {
+                let [.., above, last] = shape.levels.map(|level| level.bytes);
+                let file = FILE_BYTES.min(above);
+                write(&shape, file + last * file / above);
+                shape.levels[LAST - 1] = Level { bytes: above - file, runs: (above > file).into() };
+                shape.levels[LAST].bytes = live.min(last + file);
+            }
+            if let Some(level) = shape.destination(LEVELS) {
+                let bytes = live.min(shape.bytes_above(level + 1));
+                write(&shape, if bytes > shape.levels[1].bytes { bytes } else { 0 });
+                shape.levels[..level].fill(Level::default());
+                shape.levels[level] = Level { bytes, runs: 1 };
+            }
+            runs += shape.levels.iter().map(|level| level.runs).sum::<usize>();
+        }
+        assert!(peak <= disk);
+        let (writes, runs) = (written as f64 / total as f64, runs as f64 / (total / RUN_BYTES) as f64);
+        format!("written {writes:.1} times, {runs:.1} runs, at most {:.1} GiB", peak as f64 / GIB as f64)
+    }
+
+    #[test]
+    fn the_cost_grows_slowly_with_the_store() {
+        let [small, medium, large] = [1, 10, 100].map(|size| grow(size * GIB, u64::MAX, u64::MAX));
+        assert_eq!(small, "written 2.8 times, 3.0 runs, at most 1.4 GiB");
+        assert_eq!(medium, "written 5.2 times, 3.9 runs, at most 12.0 GiB");
+        assert_eq!(large, "written 9.2 times, 4.4 runs, at most 144.3 GiB");
+    }
+
+    #[test]
+    fn the_disk_is_bounded_by_the_live_data() {
+        assert_eq!(grow(1_000 * GIB, GIB, u64::MAX), "written 3.8 times, 3.6 runs, at most 3.3 GiB");
+    }
+
+    #[test]
+    fn a_store_can_fill_most_of_its_disk() {
+        assert_eq!(grow(45 * GIB, u64::MAX, 50 * GIB), "written 16.0 times, 4.2 runs, at most 48.2 GiB");
+        assert_eq!(grow(1_000 * GIB, 30 * GIB, 50 * GIB), "written 17.4 times, 4.1 runs, at most 38.0 GiB");
+    }
+}

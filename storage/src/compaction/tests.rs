@@ -1,0 +1,227 @@
+use super::*;
+use crate::{Options, Store};
+use xxhash_rust::xxh3::xxh3_64;
+
+const KEYS: u64 = 32;
+/// fjall takes no more writes with so many files in level 0.
+const HALT_FILES: usize = 30;
+
+#[test]
+fn a_store_of_many_levels_never_halts() {
+    const FLUSHES: u64 = 200;
+    let directory = tempfile::tempdir().unwrap();
+    let store = Store::open(directory.path(), Options::default()).unwrap();
+    for number in 0..FLUSHES {
+        flush(&store, number);
+        assert!(store.records.tree.l0_run_count() < HALT_FILES, "after {number} flushes");
+    }
+    wait_until("few runs are left", || runs(&store) < FIRST_LEVEL_FILES + LEVELS);
+    drop(store);
+    assert_eq!(counts(&Store::open(directory.path(), Options::default()).unwrap()), [FLUSHES * KEYS; 3]);
+}
+
+fn runs(store: &Store) -> usize {
+    store.records.tree.current_version().iter_levels().map(|level| level.run_count()).sum()
+}
+
+/// A store whose compaction the test steps.
+fn open_by_hand(dir: &Path) -> (Store, Compactor) {
+    let mut store = Store::open(dir, Options::default()).unwrap();
+    store._compaction = Background::start("none", drop).unwrap();
+    let compactor = Compactor::new(&store.db, &store.records, store.generations.clone());
+    (store, compactor)
+}
+
+/// Each run overwrites and deletes records of older ones, while merges go on, are broken off, or have no room.
+#[test]
+fn the_newest_value_wins_however_runs_move() {
+    const ALL: u64 = 40_000;
+    let directory = tempfile::tempdir().unwrap();
+    let mut model = BTreeMap::new();
+    for start in 0..6_u64 {
+        let (store, mut compactor) = open_by_hand(directory.path());
+        let room = if start == 3 { 0 } else { u64::MAX };
+        for run in 12 * start..12 * (start + 1) {
+            let change = |n: u64| {
+                let key = xxh3_64(&(run << 32 | n).to_be_bytes()) % ALL;
+                (key.to_be_bytes(), (!n.is_multiple_of(4)).then_some(run.to_be_bytes()))
+            };
+            let changes: BTreeMap<_, _> = (0..4_000).map(change).collect();
+            let batch = changes.iter().map(|(key, value)| (0, &key[..], value.as_ref().map(|it| &it[..])));
+            store.commit(batch, false).unwrap();
+            model.extend(changes);
+            store.records.rotate_memtable_and_wait().unwrap();
+            compactor.merge_first_level(room).unwrap();
+            compactor.step(room).unwrap();
+            for (key, value) in model.iter().step_by(97) {
+                assert_eq!(
+                    store.get(0, key).unwrap().as_deref(),
+                    value.as_ref().map(|it| &it[..]),
+                    "run {run}"
+                );
+            }
+        }
+        let stored = store.records(0).map(Result::unwrap).map(|(key, value)| [key, value].concat());
+        assert!(stored.eq(model.iter().filter_map(|(key, value)| Some([*key, (*value)?].concat()))));
+    }
+}
+
+/// Adds a run to level 1 in which `keys` records have this value.
+fn add_run(store: &Store, compactor: &Compactor, keys: u32, value: &[u8]) {
+    let keys: Vec<_> = (0..keys).map(u32::to_be_bytes).collect();
+    store.commit(keys.iter().map(|key| (0, &key[..], Some(value))), false).unwrap();
+    store.records.rotate_memtable().unwrap();
+    wait_until("it is flushed", || store.records.tree.sealed_memtable_count() == 0);
+    compactor.tree.merge(0, 1, None).unwrap();
+}
+
+/// The last level has two runs, which take seconds to merge.
+fn with_a_long_merge(dir: &Path) -> (Store, Compactor) {
+    let (store, mut compactor) = open_by_hand(dir);
+    for keys in [1, 400_000] {
+        add_run(&store, &compactor, keys, b"old");
+        compactor.step(u64::MAX).unwrap();
+    }
+    assert!(compactor.merges.contains_key(&LAST));
+    (store, compactor)
+}
+
+fn settle(compactor: &mut Compactor, room: u64) {
+    wait_until("merges end", || {
+        compactor.step(room).unwrap();
+        compactor.hurry_down_to(LAST);
+        compactor.merges.is_empty()
+    });
+}
+
+#[test]
+fn no_run_moves_to_a_level_that_is_being_merged() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, mut compactor) = with_a_long_merge(directory.path());
+    let large = vec![7; 24 << 20];
+    add_run(&store, &compactor, 1, &large);
+    assert_eq!(compactor.shape(u64::MAX).destination(LEVELS), Some(LAST));
+    compactor.step(u64::MAX).unwrap();
+    compactor.merges.remove(&LAST).into_iter().for_each(|merge| merge.result.recv().unwrap().unwrap());
+    assert!(store.get(0, &[0; 4]).unwrap().unwrap() == large);
+}
+
+#[test]
+fn overwritten_records_leave_a_disk_that_has_no_room_to_merge_all_runs() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, mut compactor) = open_by_hand(directory.path());
+    add_run(&store, &compactor, 100, &[0; 10_000]);
+    settle(&mut compactor, u64::MAX);
+    for value in 1..=4 {
+        add_run(&store, &compactor, 100, &[value]);
+        compactor.merge_first_level(0).unwrap();
+        settle(&mut compactor, 0);
+        assert_eq!(store.get(0, &[0; 4]).unwrap().unwrap()[..], [value]);
+    }
+    assert!(store.records.disk_space() < 100_000);
+}
+
+#[test]
+fn closing_breaks_a_merge_off_and_a_start_begins_it_again() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, compactor) = with_a_long_merge(directory.path());
+    drop((compactor, store));
+    assert!(!scrub::is_suspect(directory.path()));
+    let (store, mut compactor) = open_by_hand(directory.path());
+    assert_eq!(runs(&store), 2);
+    settle(&mut compactor, u64::MAX);
+    assert_eq!((runs(&store), counts(&store)), (1, [400_000, 0, 0]));
+}
+
+/// Writes one file with records of shards 0 to 2, which do not compress.
+fn flush(store: &Store, number: u64) {
+    let value = |n: u64| (0..64).flat_map(|i| xxh3_64(&(64 * n + i).to_be_bytes()).to_be_bytes()).collect();
+    let records: Vec<(u16, [u8; 8], Vec<u8>)> = (3 * number * KEYS..3 * (number + 1) * KEYS)
+        .map(|n| ((n % 3) as u16, n.to_le_bytes(), value(n)))
+        .collect();
+    store
+        .commit(records.iter().map(|(shard, key, value)| (*shard, &key[..], Some(&value[..]))), false)
+        .unwrap();
+    store.records.rotate_memtable_and_wait().unwrap();
+}
+
+fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
+    let began = Instant::now();
+    while !holds() {
+        assert!(began.elapsed().as_secs() < 60, "never: {what}");
+        std::thread::sleep(LOOK_EVERY);
+    }
+}
+
+/// How many records the files still have of the first generation of shard 1.
+fn leftovers(store: &Store) -> usize {
+    store.records.prefix(Prefix { shard: 1, generation: 0 }.encode()).count()
+}
+
+fn counts(store: &Store) -> [u64; 3] {
+    [0, 1, 2].map(|shard| store.records(shard).map(Result::unwrap).count() as u64)
+}
+
+fn bytes_on_disk(store: &Store) -> u64 {
+    let files = std::fs::read_dir(store.records.path().join("tables")).unwrap();
+    files.filter_map(|file| Some(file.ok()?.metadata().ok()?.len())).sum()
+}
+
+#[test]
+fn an_idle_store_frees_the_disk_of_each_cleared_shard() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = Store::open(directory.path(), Options::default()).unwrap();
+    (0..6).for_each(|number| flush(&store, number));
+    let before = bytes_on_disk(&store);
+    for (shard, percent) in [(1, 70), (2, 37)] {
+        store.clear(&[shard]).unwrap();
+        wait_until("files are deleted", || bytes_on_disk(&store) < before * percent / 100);
+    }
+    drop(store);
+    let store = Store::open(directory.path(), Options::default()).unwrap();
+    assert_eq!((counts(&store), leftovers(&store)), ([6 * KEYS, 0, 0], 0));
+}
+
+#[test]
+fn a_large_shard_leaves_a_disk_that_has_no_room_for_a_merge() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, mut compactor) = open_by_hand(directory.path());
+    flush(&store, 0);
+    add_run(&store, &compactor, 70, &vec![0; 1 << 20]);
+    store.clear(&[0]).unwrap();
+    wait_until("a file is deleted", || compactor.step(0).map(|()| bytes_on_disk(&store) < 16 << 20).unwrap());
+    assert_eq!(counts(&store), [0, KEYS, KEYS]);
+}
+
+#[test]
+fn a_compaction_drops_the_old_records_of_a_shard_that_is_used_again() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = Store::open(directory.path(), Options::default()).unwrap();
+    flush(&store, 0);
+    store.clear(&[1]).unwrap();
+    assert_eq!(store.get(1, &1_u64.to_le_bytes()).unwrap(), None);
+    drop(store);
+    assert!(crate::check(directory.path()).unwrap().shards.into_keys().eq([0, 2]));
+    let store = Store::open(directory.path(), Options::default()).unwrap();
+    assert!(leftovers(&store) > 0);
+    let files = FIRST_LEVEL_FILES as u64;
+    (1..=files).for_each(|number| flush(&store, number));
+    wait_until("records are dropped", || leftovers(&store) == 0);
+    assert_eq!(counts(&store), [files + 1, files, files + 1].map(|files| files * KEYS));
+}
+
+#[test]
+fn commits_wait_longer_the_further_compaction_is_behind() {
+    let directory = tempfile::tempdir().unwrap();
+    let db = Database::builder(directory.path()).open().unwrap();
+    let options = || fjall::KeyspaceCreateOptions::default().compaction_strategy(never());
+    let records = db.keyspace("records", options).unwrap();
+    let mut delays = Vec::new();
+    while records.tree.l0_run_count() < HALT_FILES - 1 {
+        records.insert("key", "value").unwrap();
+        records.rotate_memtable_and_wait().unwrap();
+        delays.push(delay(&records));
+    }
+    assert!(delays.is_sorted() && delays[FIRST_LEVEL_FILES].is_zero(), "{delays:?}");
+    assert!((Duration::from_secs(1)..Options::default().stall_max).contains(&delay(&records)));
+}

@@ -5,6 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
+use std::num::TryFromIntError;
 
 /// Digits after the point.
 pub const FRACTION_DIGITS: usize = 18;
@@ -14,10 +15,37 @@ pub const WHOLE_DIGITS_MAX: usize = 15;
 pub const TEXT_BYTES_MAX: usize = 64;
 
 const ONE: i128 = 1_000_000_000_000_000_000;
+const CENT: i128 = ONE / 100;
 
 /// A non-negative exact amount, in units of 10^-18.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(into = "Stored", try_from = "Stored")]
 pub struct Money(i128);
+
+/// An amount in records and messages. Most are whole cents, and take three bytes instead of ten.
+#[derive(Serialize, Deserialize)]
+enum Stored {
+    Cents(u64),
+    Fine(u128),
+}
+
+impl From<Money> for Stored {
+    fn from(Money(amount): Money) -> Self {
+        let cents = u64::try_from(amount / CENT).ok().filter(|&cents| i128::from(cents) * CENT == amount);
+        cents.map_or(Self::Fine(amount.unsigned_abs()), Self::Cents)
+    }
+}
+
+impl TryFrom<Stored> for Money {
+    type Error = TryFromIntError;
+
+    fn try_from(stored: Stored) -> Result<Self, Self::Error> {
+        match stored {
+            Stored::Cents(cents) => Ok(Self(i128::from(cents) * CENT)),
+            Stored::Fine(amount) => amount.try_into().map(Self),
+        }
+    }
+}
 
 /// Why a text is no amount.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -205,7 +233,21 @@ mod tests {
         assert_eq!(Money::parse(&"1".repeat(65)), Err(MoneyError::TooLong));
     }
 
+    #[test]
+    fn no_stored_amount_is_negative() {
+        assert!(Money::try_from(Stored::Fine(u128::MAX)).is_err());
+        assert!(Money::try_from(Stored::Cents(u64::MAX)).is_ok_and(|amount| amount > Money::ZERO));
+    }
+
     proptest! {
+        #[test]
+        fn an_amount_is_stored_exactly(amount in 0..=i128::MAX, shift in 0..80) {
+            let amount = amount >> shift;
+            for amount in [amount, amount / CENT * CENT, amount / CENT * CENT + 1].map(Money) {
+                prop_assert_eq!(Money::try_from(Stored::from(amount)), Ok(amount));
+            }
+        }
+
         #[test]
         fn shown_and_parsed_again_is_the_same(units in 0_u128..1_000_000_000_000_000_000_000_000_000_000_000) {
             let money = Money(units.cast_signed());

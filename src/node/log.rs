@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
 /// The format of a round's log record. Another one is refused before anything of it is believed.
-const LOG_VERSION: u8 = 9;
+const LOG_VERSION: u8 = 10;
 
 /// The modules that have a store of their own for their tables, in the order in which a round writes them. Receipts are
 /// derived from payment's log: what payment's tables cover, those of orders have to have.

@@ -162,6 +162,21 @@ fn counts(store: &Store) -> [u64; 3] {
     [0, 1, 2].map(|shard| store.records(shard).map(Result::unwrap).count() as u64)
 }
 
+#[test]
+fn a_flushed_memtable_is_freed_once_nobody_reads_it() {
+    let directory = tempfile::tempdir().unwrap();
+    let (store, mut compactor) = open_by_hand(directory.path());
+    let memtable = Arc::downgrade(&store.records.tree.active_memtable());
+    store.commit([(0, &b"key"[..], Some(&b"value"[..]))], false).unwrap();
+    let reader = store.db.snapshot();
+    flush(&store, 0);
+    store.commit([], false).unwrap();
+    compactor.step(u64::MAX).unwrap();
+    assert_eq!(fjall::Readable::len(&reader, &store.records).unwrap(), 2, "the record and the header");
+    drop(reader);
+    wait_until("it is freed", || compactor.step(u64::MAX).map(|()| memtable.strong_count() == 0).unwrap());
+}
+
 fn bytes_on_disk(store: &Store) -> u64 {
     let files = std::fs::read_dir(store.records.path().join("tables")).unwrap();
     files.filter_map(|file| Some(file.ok()?.metadata().ok()?.len())).sum()

@@ -25,8 +25,8 @@ const KEYS_MANY: usize = if cfg!(debug_assertions) { 32_000 } else { 24_000_000 
 const KEYS_SAVED_MIN: usize = if cfg!(debug_assertions) { 500 } else { 50_000 };
 /// With so many, a full filter below [`BYTES_MAX`] lets one in 18 absent keys pass.
 const BITS_A_KEY: usize = 6;
-/// Enough for 16 million keys. With twice as many, a quarter of the absent ones are looked up.
-const BYTES_MAX: usize = 12 << 20;
+/// Enough for 22 million keys. With twice as many, a quarter of the absent ones are looked up.
+const BYTES_MAX: usize = 16 << 20;
 const PAGE_KEYS: usize = 1_024;
 /// After each page the thread rests so many times as long as it has worked, since a million keys take a second or two of a
 /// processor. It is in less of a hurry while an older filter answers.

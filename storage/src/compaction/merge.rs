@@ -53,6 +53,7 @@ impl Tree {
     /// Merges about one file of level 5 with its part of the last level. That needs little room.
     ///
     /// fjall's own strategy does this if level 5 is the fullest by far. It counts levels from the first one with files.
+    /// It passes over a file that reaches beyond the keys of the last level, or over more than 50 of its files.
     pub fn merge_file(&self) -> fjall::Result<()> {
         assert_eq!([1, 5, 6].map(|level| self.runs(level)), [1; 3], "fjall would merge other files");
         let only_level_5 = vec![1e6, 1.0, 1.0, 1e-16];

@@ -39,8 +39,6 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
 const FIRST_LEVEL_FILES: usize = 16;
-/// So many files may go to the last level after each merge of level 0. That is about three times what has come.
-const FILE_MERGES_MAX: usize = 2;
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// Shards leave one after the other. One merge, so long after the last of them, drops the records of all.
 const PURGE_AFTER: Duration = Duration::from_secs(if cfg!(debug_assertions) { 1 } else { 15 });
@@ -113,6 +111,9 @@ impl Compactor {
         }
         self.replaced.step(&self.tree)?;
         let purges = self.prepare_purge()?;
+        if self.shape(room).needs_file_merge() {
+            self.hurry_down_to(LAST);
+        }
         if self.tree.runs(0) >= FIRST_LEVEL_FILES {
             self.merge_first_level(room)?;
         }
@@ -134,8 +135,12 @@ impl Compactor {
 
     fn merge_first_level(&self, room: u64) -> fjall::Result<()> {
         self.tree.merge(0, 1, None)?;
-        let mut files = (0..FILE_MERGES_MAX).take_while(|_| self.shape(room).needs_file_merge());
-        files.try_for_each(|_| self.tree.merge_file())
+        // One file is more than has come. A merge that runs would keep the replaced files on the disk.
+        let shape = self.shape(room);
+        if shape.needs_file_merge() && shape.allows_file_merge() && self.merges.is_empty() {
+            self.tree.merge_file()?;
+        }
+        Ok(())
     }
 
     /// No run moves to or past a level that is busy.

@@ -7,6 +7,8 @@ pub const LEVELS: usize = 7;
 pub const LAST: usize = LEVELS - 1;
 /// What a merge of level 0 usually writes.
 const RUN_BYTES: u64 = 40 << 20;
+/// A full file of a run, as fjall writes it.
+const FILE_BYTES: u64 = 64_000_000;
 /// Four runs of one size are merged, and three are not. Overwritten records take at most `1 / RATIO_MIN` times the last level.
 const RATIO_MIN: f64 = 0.4;
 /// A merge may take one of so many parts of the free disk. The other two stores merge too, and all of them grow meanwhile.
@@ -37,10 +39,19 @@ impl Shape {
         self.bytes_above(LEVELS) <= self.room
     }
 
-    /// Whether the last level is to take a file of the level above it. That keeps the other levels small enough for the disk.
+    /// Whether the last level is to take single files of the level above it. That keeps the other levels small enough for the disk.
     pub fn needs_file_merge(&self) -> bool {
-        let is_possible = [1, LAST - 1, LAST].iter().all(|&level| self.levels[level].runs == 1);
-        is_possible && !self.fits() && (self.is_due(LAST) || self.bytes_above(LAST) > self.room)
+        !self.fits() && (self.is_due(LAST) || self.bytes_above(LAST) > self.room)
+    }
+
+    /// Such a merge is short, so it may take twice the room.
+    pub fn allows_file_merge(&self) -> bool {
+        [1, LAST - 1, LAST].iter().all(|&level| self.levels[level].runs == 1) && self.file_merge_bytes() / 2 <= self.room
+    }
+
+    fn file_merge_bytes(&self) -> u64 {
+        let [.., above, last] = self.levels.map(|level| level.bytes);
+        (above + last) / (above / FILE_BYTES).max(1)
     }
 
     fn is_due(&self, level: usize) -> bool {
@@ -60,7 +71,6 @@ mod tests {
     use super::*;
 
     const GIB: u64 = 1 << 30;
-    const FILE_BYTES: u64 = 64_000_000;
 
     /// Writes `total` bytes, of which `live` are never overwritten, to a disk of that size.
     fn grow(total: u64, live: u64, disk: u64) -> String {
@@ -73,10 +83,10 @@ mod tests {
             shape.levels[1] = Level { bytes: shape.levels[1].bytes + RUN_BYTES, runs: 1 };
             write(&shape, shape.levels[1].bytes);
             shape.room = (disk - shape.bytes_above(LEVELS)) / FREE_PARTS;
-            if shape.needs_file_merge() {
+            if shape.needs_file_merge() && shape.allows_file_merge() {
                 let [.., above, last] = shape.levels.map(|level| level.bytes);
                 let file = FILE_BYTES.min(above);
-                write(&shape, file + last * file / above);
+                write(&shape, shape.file_merge_bytes());
                 shape.levels[LAST - 1] = Level { bytes: above - file, runs: (above > file).into() };
                 shape.levels[LAST].bytes = live.min(last + file);
             }

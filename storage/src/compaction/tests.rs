@@ -40,7 +40,7 @@ fn the_newest_value_wins_however_runs_move() {
     let mut model = BTreeMap::new();
     for start in 0..6_u64 {
         let (store, mut compactor) = open_by_hand(directory.path());
-        let room = if start == 3 { 0 } else { u64::MAX };
+        let room = if start == 3 { store.records.disk_space() * 3 / 4 } else { u64::MAX };
         for run in 12 * start..12 * (start + 1) {
             let change = |n: u64| {
                 let key = xxh3_64(&(run << 32 | n).to_be_bytes()) % ALL;
@@ -112,13 +112,15 @@ fn overwritten_records_leave_a_disk_that_has_no_room_to_merge_all_runs() {
     let (store, mut compactor) = open_by_hand(directory.path());
     add_run(&store, &compactor, 100, &[0; 10_000]);
     settle(&mut compactor, u64::MAX);
-    for value in 1..=4 {
-        add_run(&store, &compactor, 100, &[value]);
-        compactor.merge_first_level(0).unwrap();
-        settle(&mut compactor, 0);
-        assert_eq!(store.get(0, &[0; 4]).unwrap().unwrap()[..], [value]);
+    for (room, is_enough) in [(0, false), (800_000, true)] {
+        for value in 1..=8 {
+            add_run(&store, &compactor, 100, &[value; 4_000]);
+            compactor.merge_first_level(room).unwrap();
+            settle(&mut compactor, 0);
+            assert!(store.get(0, &[0; 4]).unwrap().unwrap()[..] == [value; 4_000]);
+        }
+        assert_eq!(compactor.shape(room).levels[LAST].bytes < 500_000, is_enough);
     }
-    assert!(store.records.disk_space() < 100_000);
 }
 
 #[test]

@@ -26,6 +26,7 @@
 //! [`failpoint`] crashes the process where a test wants it to.
 
 mod background;
+mod breaks;
 mod check;
 mod commit;
 mod compaction;

@@ -10,9 +10,9 @@ trap 'rm -rf "$logs"' EXIT
 # A failure that is wanted is not to be kept for the next run.
 export PROPTEST_DISABLE_FAILURE_PERSISTENCE=1 RUST_BACKTRACE=0
 
-row='^| `\([a-z-]*\)` |.*| \(sim [0-9]*\|blocking [0-9]*\|sluggish\|stopped\|torn\|held\|joined\|leaving\|rerouted\|copied\|late\|promised\|restored\|folds\|growth\|modules\|paxos\|eventual\|checkout\) |$'
+row='^| `\([a-z-]*\)` |.*| \(sim [0-9]*\|blocking [0-9]*\|sluggish\|stopped\|torn\|held\|joined\|leaving\|rerouted\|copied\|late\|promised\|restored\|folds\|growth\|frame\|store\|filter\|compaction\|modules\|paxos\|eventual\|checkout\) |$'
 sed -n "s/$row/\1 \2/p" "$readme" >"$logs/table"
-grep -rhoE 'breaks::is\("[a-z-]+"\)' src contract/src protocols/src | sed 's/.*"\(.*\)".*/\1/' | sort -u >"$logs/placed"
+grep -rhoE 'breaks::is\("[a-z-]+"\)' src contract/src protocols/src storage/src | sed 's/.*"\(.*\)".*/\1/' | sort -u >"$logs/placed"
 if ! diff <(cut -d' ' -f1 "$logs/table" | sort -u) "$logs/placed"; then
   echo "the table in $readme (<) is not what the code has (>)"
   exit 1
@@ -22,8 +22,10 @@ cargo test --lib \
   --test sim --test eventual --test paxos --no-run 2>&1 | tee "$logs/build"
 program() { sed -n "s|.*Executable $1 (\(.*\))|\1|p" "$logs/build" | head -1; }
 unit=$(sed -n 's|.*unittests src/lib.rs (\(.*/kassa-[0-9a-f]*\))|\1|p' "$logs/build")
+storage=$(sed -n 's|.*unittests src/lib.rs (\(.*/kassa_storage-[0-9a-f]*\))|\1|p' "$logs/build")
 declare -A programs=(
-  [sim]=$(program tests/sim/main.rs) [modules]=$unit [checkout]=$unit
+  [sim]=$(program tests/sim/main.rs) [modules]=$unit [checkout]=$unit [frame]=$unit
+  [store]=$storage [filter]=$storage [compaction]=$storage
   [paxos]=$(program tests/paxos/main.rs)
   [eventual]=$(program tests/eventual/main.rs)
 )
@@ -32,11 +34,11 @@ tests_of() {
   local program
   program=$(realpath "${programs[$1]:-${programs[sim]}}")
   case $1 in
-    modules | checkout | sluggish | stopped | torn | held | joined | leaving | rerouted | copied | late | promised | restored | folds | growth) "$program" "$1::" ;;
-    *) (cd protocols && "$program") ;;
+    paxos | eventual) (cd protocols && "$program") ;;
+    *) "$program" "$1::" ;;
   esac
 }
-for which in modules checkout sluggish stopped torn held joined leaving rerouted copied late promised restored folds growth eventual paxos; do
+for which in modules checkout sluggish stopped torn held joined leaving rerouted copied late promised restored folds growth frame store filter compaction eventual paxos; do
   [ -x "${programs[$which]:-${programs[sim]}}" ] || { echo "no program for $which"; exit 1; }
   if ! tests_of "$which" >"$logs/out" 2>&1; then
     cat "$logs/out"

@@ -46,7 +46,8 @@ impl Shape {
 
     /// Such a merge is short, so it may take twice the room.
     pub fn allows_file_merge(&self) -> bool {
-        [1, LAST - 1, LAST].iter().all(|&level| self.levels[level].runs == 1) && self.file_merge_bytes() / 2 <= self.room
+        [1, LAST - 1, LAST].iter().all(|&level| self.levels[level].runs == 1)
+            && self.file_merge_bytes() / 2 <= self.room
     }
 
     fn file_merge_bytes(&self) -> u64 {

@@ -5,6 +5,7 @@
 
 pub mod saved;
 
+use crate::breaks;
 use crate::marker::newest_journal;
 use fastbloom::AtomicBloomFilter;
 use fjall::{Keyspace, UserKey};
@@ -96,7 +97,8 @@ impl Filter {
     pub fn insert(&self, hash: u64) {
         let filters = self.filters();
         let mut is_new = false;
-        for filter in filters.ready.iter().chain(&filters.next) {
+        let next = filters.next.iter().filter(|_| !breaks::is("filter-forgets"));
+        for filter in filters.ready.iter().chain(next) {
             is_new = !filter.insert_hash(hash);
         }
         self.room.store(self.room.load(Relaxed).saturating_sub(is_new.into()), Relaxed);

@@ -3,6 +3,7 @@
 //! The file knows all keys up to one batch that was synced. The journals have the later ones. So it is written again
 //! whenever a journal begins or loses its beginning. It is never synced: if it is damaged or too old, a new filter is made.
 
+use crate::breaks;
 use fastbloom::AtomicBloomFilter;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
@@ -38,7 +39,7 @@ impl Saved {
 
     /// Adds a key that a journal has.
     pub fn insert(&mut self, key: &[u8]) {
-        let is_new = !self.filter.insert_hash(xxh3_64(key));
+        let is_new = !breaks::is("saved-filter-forgets") && !self.filter.insert_hash(xxh3_64(key));
         self.room = self.room.saturating_sub(is_new.into());
     }
 

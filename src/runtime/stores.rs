@@ -112,9 +112,10 @@ impl Stores {
             ..given()
         };
         // All are whole before any is opened: a start that is refused changes none of them.
-        let [journal, modules @ ..] = NAMES.map(|name| pod_directory.join(name));
+        let [journal, order, stock, payment] = NAMES.map(|name| pod_directory.join(name));
         let log = Log::inspect(&journal, options())?;
-        let [order, stock, payment] = at_once(modules, |dir| Store::inspect(&dir, options()));
+        let modules = [(order, options()), (stock, options().small()), (payment, options())];
+        let [order, stock, payment] = at_once(modules, |(dir, options)| Store::inspect(&dir, options));
         let [order, stock, payment] = at_once([order?, stock?, payment?], Inspected::open);
         let tables = Tables { order: order?, stock: stock?, payment: payment?, pending: RwLock::default() };
         let (log, records) = log.open()?;

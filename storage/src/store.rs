@@ -37,6 +37,8 @@ pub struct Options {
     pub cache_bytes: u64,
     /// A memtable; there may be two for a while, and at most five.
     pub memtable_bytes: u64,
+    /// The filter of keys is made for so many, and grows if there are more.
+    pub keys_expected: usize,
     /// Journals kept beyond this are made dispensable by flushing what they alone hold. At least 64 MiB.
     pub journals_bytes: u64,
     /// Table files that are kept open. Journals and what is being written come on top.
@@ -51,22 +53,31 @@ pub struct Options {
 const MIB: u64 = 1024 * 1024;
 
 impl Default for Options {
-    /// Some 20 MiB of memory a store under load: a pod has three of them within 200 MiB.
+    /// For a store that grows with each checkout. It takes some 35 MiB of memory under load.
     fn default() -> Self {
         Self {
             pod: 0,
             must_exist: false,
             cache_bytes: 4 * MIB,
-            memtable_bytes: 4 * MIB,
+            memtable_bytes: 6 * MIB,
+            keys_expected: if cfg!(debug_assertions) { 32_000 } else { 24_000_000 },
             journals_bytes: 128 * MIB,
             open_files_max: 900,
             stall_max: Duration::from_secs(10),
-            checked_at_start_bytes: 32 * MIB,
+            checked_at_start_bytes: 16 * MIB,
             on_fault: Arc::new(|fault| {
                 tracing::error!("{fault}");
                 std::process::abort();
             }),
         }
+    }
+}
+
+impl Options {
+    /// For a store that mostly overwrites its records.
+    #[must_use]
+    pub fn small(self) -> Self {
+        Self { memtable_bytes: self.memtable_bytes / 3, keys_expected: self.keys_expected / 16, ..self }
     }
 }
 
@@ -170,7 +181,7 @@ impl Inspected {
             // Writing the marker below makes this durable.
             saved::remove(dir).map_err(OpenError::io(dir))?;
         }
-        let keys = Filter::new(filter);
+        let keys = Filter::new(filter, options.keys_expected);
         keys.save(dir, &records, header.commit);
         keys.renew(&records).map_err(OpenError::io(dir))?;
 

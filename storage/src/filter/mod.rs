@@ -20,8 +20,6 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// A store with fewer keys has a small filter, with room for so many more.
 const KEYS_FEW: usize = if cfg!(debug_assertions) { 1_000 } else { 50_000 };
-/// Any other store has room for so many at once. Each step between the two would read all keys again.
-const KEYS_MANY: usize = if cfg!(debug_assertions) { 32_000 } else { 24_000_000 };
 /// A filter of fewer keys is made so quickly that it is not saved.
 const KEYS_SAVED_MIN: usize = if cfg!(debug_assertions) { 500 } else { 50_000 };
 /// With so many, a full filter below [`BYTES_MAX`] lets one in 18 absent keys pass.
@@ -40,6 +38,8 @@ pub struct Filter {
     filters: Arc<RwLock<Filters>>,
     /// How many more keys fit into the newest one.
     room: AtomicUsize,
+    /// A store that is not small gets room for so many keys at once. Each step up to it would read all keys again.
+    keys_expected: usize,
     closed: Arc<AtomicBool>,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
@@ -53,8 +53,9 @@ struct Filters {
 }
 
 impl Filter {
-    pub fn new(saved: Option<Saved>) -> Self {
-        let filter = Self::default();
+    pub fn new(saved: Option<Saved>, keys_expected: usize) -> Self {
+        let mut filter = Self::default();
+        filter.keys_expected = keys_expected;
         if let Some(saved) = saved {
             filter.room.store(saved.room, Relaxed);
             filter.filters.write().unwrap_or_else(PoisonError::into_inner).ready =
@@ -114,7 +115,7 @@ impl Filter {
             self.room.store(known / 8, Relaxed);
             return Ok(());
         }
-        let room = if known < KEYS_FEW { KEYS_FEW } else { KEYS_MANY.max(2 * known) - known };
+        let room = if known < KEYS_FEW { KEYS_FEW } else { self.keys_expected.max(2 * known) - known };
         let next = Arc::new(empty_filter(known + room));
         self.room.store(room, Relaxed);
         self.filters.write().unwrap_or_else(PoisonError::into_inner).next = Some(Arc::clone(&next));

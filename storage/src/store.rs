@@ -170,6 +170,7 @@ impl Inspected {
         let database = |source| OpenError::Database { dir: dir.to_owned(), source };
         preflight::shorten_journal(dir, &inventory)?;
         let generations = Arc::<Durable>::default();
+        let replaced = compaction::Replaced::before_start(dir);
         let (db, records) = open_database(dir, &options, generations.clone()).map_err(database)?;
         if marker == Marker::default() {
             failpoint::hit("store.made");
@@ -191,8 +192,9 @@ impl Inspected {
         let watched = Arc::new(Watched::new(dir.to_owned(), marker, options.stall_max));
         let scrub =
             scrub::start(dir, inventory.unchecked, options.on_fault.clone()).map_err(OpenError::io(dir))?;
-        let compaction = compaction::start(dir, &db, &records, generations.clone(), options.on_fault.clone())
-            .map_err(OpenError::io(dir))?;
+        let compaction =
+            compaction::start(dir, &db, &records, generations.clone(), replaced, options.on_fault.clone())
+                .map_err(OpenError::io(dir))?;
         let watchdog = watchdog::start(watched.clone(), options.on_fault).map_err(OpenError::io(dir))?;
         let state = State { commit: header.commit, previous_seqno: inventory.seqno, failed: false };
         let (watchdog, state) = (Some(watchdog), Mutex::new(state));

@@ -30,7 +30,7 @@ use fjall::{AbstractTree, Database, Keyspace};
 use lsm_tree::Table;
 use merge::{Pace, Tree};
 use policy::{FREE_PARTS, LAST, LEVELS, Level, Shape};
-use replaced::Replaced;
+pub use replaced::Replaced;
 use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
@@ -65,14 +65,14 @@ pub fn start(
     db: &Database,
     records: &Keyspace,
     generations: Arc<Durable>,
+    replaced: Replaced,
     on_fault: OnFault,
 ) -> io::Result<Background> {
-    let (dir, mut compactor) = (dir.to_owned(), Compactor::new(db, records, generations));
+    let (dir, mut compactor) =
+        (dir.to_owned(), Compactor { replaced, ..Compactor::new(db, records, generations) });
     Background::start("store-compact", move |stop| {
         while !stop.comes_within(LOOK_EVERY) {
-            let room =
-                rustix::fs::statvfs(&dir).map_or(u64::MAX, |it| it.f_bavail * it.f_frsize / FREE_PARTS);
-            if let Err(source) = compactor.step(room) {
+            if let Err(source) = compactor.step(replaced::free_bytes(&dir) / FREE_PARTS) {
                 scrub::suspect(&dir);
                 return on_fault(Fault::Compaction(CommitError::Database { dir, source }));
             }

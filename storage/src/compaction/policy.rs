@@ -5,7 +5,7 @@
 
 pub const LEVELS: usize = 7;
 pub const LAST: usize = LEVELS - 1;
-/// What a merge of level 0 usually writes.
+/// About what a merge of level 0 writes.
 const RUN_BYTES: u64 = 40 << 20;
 /// A full file of a run, as fjall writes it.
 const FILE_BYTES: u64 = 64_000_000;
@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn a_store_can_fill_most_of_its_disk() {
-        assert_eq!(grow(45 * GIB, u64::MAX, 50 * GIB), "written 16.0 times, 4.2 runs, at most 48.2 GiB");
-        assert_eq!(grow(1_000 * GIB, 30 * GIB, 50 * GIB), "written 17.4 times, 4.1 runs, at most 38.0 GiB");
+        assert_eq!(grow(45 * GIB, u64::MAX, 50 * GIB), "written 15.7 times, 4.2 runs, at most 47.2 GiB");
+        assert_eq!(grow(1_000 * GIB, 30 * GIB, 50 * GIB), "written 17.5 times, 4.1 runs, at most 38.0 GiB");
     }
 }

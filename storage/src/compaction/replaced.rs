@@ -4,23 +4,49 @@
 //! the event loop after a read.
 
 use super::merge::Tree;
+use crate::record::RECORDS_ID;
 use fjall::AbstractTree;
 use lsm_tree::Table;
 use std::collections::{BTreeMap, VecDeque};
+use std::fs::{self, File};
+use std::path::Path;
 
 const STEP_BYTES: u64 = 32 << 20;
 /// fjall looks for its oldest reader when it flushes, and whenever so many snapshots were closed.
 const SNAPSHOTS_A_LOOK: usize = 10_000;
+const HELD_FILES_MAX: usize = 32;
+/// With less free disk, a start needs the room of leftovers at once.
+const FREE_BYTES_MIN: u64 = 1 << 30;
 
 #[derive(Default)]
 pub struct Replaced {
     in_use: BTreeMap<u64, Table>,
     /// With the sequence number by which they were replaced.
     files: VecDeque<(u64, Table)>,
+    held: Vec<File>,
+}
+
+/// On the disk of `dir`.
+pub fn free_bytes(dir: &Path) -> u64 {
+    rustix::fs::statvfs(dir).map_or(u64::MAX, |it| it.f_bavail * it.f_frsize)
 }
 
 impl Replaced {
+    /// Holds the newest large files open while fjall starts. It deletes those of a merge that was broken off, and the start would
+    /// wait half a second for each GiB.
+    pub fn before_start(dir: &Path) -> Self {
+        let entries =
+            fs::read_dir(dir.join(format!("keyspaces/{RECORDS_ID}/tables"))).into_iter().flatten().flatten();
+        let mut large: Vec<_> =
+            entries.filter(|file| file.metadata().is_ok_and(|it| it.len() >= STEP_BYTES)).collect();
+        large.sort_by_cached_key(|file| file.metadata().and_then(|it| it.modified()).ok());
+        let count = if free_bytes(dir) < FREE_BYTES_MIN { 0 } else { HELD_FILES_MAX };
+        let held = large.iter().rev().take(count).filter_map(|file| File::open(file.path()).ok()).collect();
+        Self { held, ..Self::default() }
+    }
+
     pub fn step(&mut self, tree: &Tree) -> fjall::Result<()> {
+        self.held.pop();
         let version = tree.records.tree.current_version();
         let in_use = version.iter_tables().map(|file| (file.id(), file.clone())).collect();
         let before = std::mem::replace(&mut self.in_use, in_use).into_values();

@@ -6,13 +6,14 @@
 use crate::breaks;
 use fastbloom::AtomicBloomFilter;
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Write};
+use std::io::{self, Write};
 use std::path::Path;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 /// Little-endian words of 64 bits: the batch, the room, the number of hashes, the filter's bits, and a checksum.
 pub const FILE: &str = "filter";
 const TEMPORARY: &str = "filter.new";
+const PIECE_WORDS: usize = 32 << 10;
 
 pub struct Saved {
     /// The filter knows the keys of all batches up to this one.
@@ -60,14 +61,16 @@ pub(super) fn write(dir: &Path, filter: &AtomicBloomFilter, commit: u64, room: u
 }
 
 fn write_words(path: &Path, filter: &AtomicBloomFilter, commit: u64, room: usize) -> io::Result<()> {
-    let mut file = BufWriter::with_capacity(256 << 10, File::create(path)?);
-    let mut checksum = checksum();
-    for word in [commit, room as u64, filter.num_hashes().into()].into_iter().chain(filter.iter()) {
-        checksum.update(&word.to_le_bytes());
-        file.write_all(&word.to_le_bytes())?;
+    let (mut file, mut checksum) = (File::create(path)?, checksum());
+    let mut words = [commit, room as u64, filter.num_hashes().into()].into_iter().chain(filter.iter());
+    loop {
+        let piece: Vec<[u8; 8]> = words.by_ref().take(PIECE_WORDS).map(u64::to_le_bytes).collect();
+        if piece.is_empty() {
+            return file.write_all(&checksum.digest().to_le_bytes());
+        }
+        checksum.update(piece.as_flattened());
+        file.write_all(piece.as_flattened())?;
     }
-    file.write_all(&checksum.digest().to_le_bytes())?;
-    file.flush()
 }
 
 /// Deletes a filter that does not fit, before new batches get the numbers that it names.

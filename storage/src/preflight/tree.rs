@@ -49,7 +49,7 @@ const BLOCK_HEADER_BYTES: usize = 33;
 const META_BYTES_USUAL: u64 = 4 * 1024;
 const META_BYTES_MAX: u64 = 200 * 1024;
 
-/// Checks the files of the keyspace in `dir`: the table file with the newest record, and more until it has read `bytes_max`.
+/// Checks the files of the keyspace in `dir`: the table file with the newest record, and more up to `bytes_max`.
 pub fn check_tree(dir: &Path, bytes_max: u64) -> Result<Tree, OpenError> {
     let current_path = dir.join("current");
     let current = read_small(&current_path, CURRENT_BYTES as u64)?;
@@ -72,7 +72,9 @@ pub fn check_tree(dir: &Path, bytes_max: u64) -> Result<Tree, OpenError> {
     let listed = fs::metadata(&current_path).map_err(OpenError::io(&current_path))?;
     let mut tree = Tree::default();
     for file in files {
-        let is_due = tree.bytes <= bytes_max || file.changed_at > (listed.mtime(), listed.mtime_nsec());
+        let is_due = tree.files == 0
+            || tree.bytes + file.bytes <= bytes_max
+            || file.changed_at > (listed.mtime(), listed.mtime_nsec());
         tree.files += 1;
         tree.bytes += file.bytes;
         if is_due {

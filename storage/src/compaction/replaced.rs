@@ -1,7 +1,7 @@
 //! Frees the memtables that flushes have replaced, and deletes the files that merges have replaced, a few at a time.
 //!
-//! Whoever has the last handle of such a file deletes it. Without ours, that is fjall under the lock that all reads need, or
-//! the event loop after a read.
+//! Such a file is deleted when its last handle is dropped. Without our handles, fjall would do that under the lock that all reads
+//! need, or the event loop after a read.
 
 use super::merge::Tree;
 use crate::record::RECORDS_ID;

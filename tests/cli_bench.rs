@@ -166,6 +166,7 @@ fn wrong_use_is_told_with_how_to_mend_it() {
         (&["--skew", "uniform", "--hot"], "--hot"),
         (&["--skew", "zipf:1", "--orders", "batch"], "leave out `--orders`"),
         (&["--orders", "live", "--count", "5"], "end the load with --seconds"),
+        (&["--from-order", "5", "--skew", "zipf:1"], "leave out --skew"),
         (&["--mix", "checkout=8,buy=1"], "none of checkout, edit, read"),
         (&["--mix", "read=x"], "the weight in `read=x`"),
         (&["--hdr", &nowhere], "name a file in a directory that exists"),

@@ -355,6 +355,23 @@ fn bench_replaces_nothing_unasked() {
 }
 
 #[test]
+fn bench_goes_on_with_the_unsold_orders_of_a_batch() {
+    let till = open(Cheat::Honest);
+    let bench = |more: &[&str]| {
+        let output =
+            kassa(&[&["bench", "--overwrite", "--clients=2", "--items=5", "--users=5"], more].concat(), till);
+        (output.status.code(), String::from_utf8(output.stderr).expect("text"))
+    };
+    assert_eq!(bench(&["--count=100", "--mix=read", "--seconds=1"]).0, Some(0));
+    for (from, exit, told) in
+        [("0", 0, ""), ("49", 2, "order 49 is paid"), ("51", 2, "order 100 does not exist"), ("50", 0, "")]
+    {
+        let (code, error) = bench(&["--count=50", "--from-order", from]);
+        assert!(code == Some(exit) && error.contains(told), "from {from}: {error}");
+    }
+}
+
+#[test]
 fn bench_that_is_told_to_end_reports_what_it_did() {
     let url = format!("http://{}", open(Cheat::Honest));
     let mut child = Command::new(env!("CARGO_BIN_EXE_kassa"))

@@ -81,6 +81,10 @@ pub struct Load {
     /// How many orders are made; each is used once [default: more than can be sold]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=BATCH_MAX))]
     pub count: Option<u64>,
+    /// Load no orders, but sell those of an earlier batch from this number on; items and users are loaded again
+    #[arg(long, value_name = "N", conflicts_with = "orders", value_parser = clap::value_parser!(u64).range(0..BATCH_MAX))]
+    #[serde(skip)]
+    pub from_order: Option<u64>,
     /// How wishes are spread over the items: uniform, zipf:EXPONENT (0.99 is usual), or one for all
     #[arg(long, value_name = "HOW", default_value = "uniform", value_parser = skew)]
     pub skew: f64,

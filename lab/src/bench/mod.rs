@@ -62,7 +62,11 @@ A comparison knows the noise within both runs, not what changed between them, su
 store that has grown: run old and new in turns, more than once, before you believe a small difference.
 
 A batch (the default) makes the orders, items and users 0, 1, 2, … If there are any already, `bench` asks for
---overwrite, which replaces them, or for `--orders http`, which makes orders of its own. Exit code 1 if the books disagree, or with --fail-if-slower. TERM ends the load early, with a report.")]
+--overwrite, which replaces them, or for `--orders http`, which makes orders of its own. Exit code 1 if the books disagree, or with --fail-if-slower. TERM ends the load early, with a report.
+
+A cluster is slower while it deletes the orders that a run has replaced. So for many runs, load one large batch:
+  kassa bench --count 1000000
+  kassa bench --overwrite --from-order 500000                  with the same --items and --users")]
 pub struct BenchArgs {
     /// Where the cluster is; clients are spread over all that are given [default: the one in ./kassa-data]
     #[arg(long, value_name = "URL")]
@@ -109,6 +113,12 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Exit> {
     if load.skew > 0.0 && load.source().is_batch() {
         return Err(fail::usage(
             "--skew zipf: the orders of a batch want all items alike; leave out `--orders`, and they are made one by one",
+        )
+        .into());
+    }
+    if load.skew > 0.0 && load.from_order.is_some() {
+        return Err(fail::usage(
+            "--from-order: the orders of a batch want all items alike; leave out --skew",
         )
         .into());
     }

@@ -4,7 +4,7 @@ use super::chance::Chance;
 use super::load::{Load, Source};
 use super::tally::Tally;
 use crate::crowd::{self, Ask};
-use crate::http::{Connection, Target, field};
+use crate::http::{ANSWER_WAIT_MAX, Connection, Target, field};
 use anyhow::Context;
 use indicatif::ProgressBar;
 use kassa_contract::fail;
@@ -76,11 +76,12 @@ impl Shop {
         let for_sale = if load.source() == Source::Live { LIVE_ORDERS_MAX } else { orders };
         let began_with = for_sale * (UNITS + added_units);
         let ids = |count: u64| (0..count).map(|id| id.to_string()).collect();
+        let first = load.from_order.unwrap_or(0);
         let mut shop = Self {
             targets: targets.to_vec(),
             items: ids(items),
             users: ids(users),
-            orders: ids(orders),
+            orders: (first..first + orders).map(|id| id.to_string()).collect(),
             began_with,
             added_units,
         };
@@ -88,11 +89,16 @@ impl Shop {
             shop.make(load).await?;
             return Ok(shop);
         }
-        for path in [
+        let mut paths = vec![
             format!("/stock/batch_init/{items}/{began_with}/1"),
             format!("/payment/batch_init/{users}/{began_with}"),
-            format!("/orders/batch_init/{orders}/{items}/{users}/1"),
-        ] {
+        ];
+        if load.from_order.is_some() {
+            shop.check_unsold().await?;
+        } else {
+            paths.push(format!("/orders/batch_init/{orders}/{items}/{users}/1"));
+        }
+        for path in paths {
             shop.post([path].into_iter()).await?;
         }
         if added_units > 0 {
@@ -102,6 +108,23 @@ impl Shop {
             .await?;
         }
         Ok(shop)
+    }
+
+    /// Checks the first order and the last. A checkout of a paid order succeeds and takes nothing, so the books would disagree.
+    async fn check_unsold(&self) -> anyhow::Result<()> {
+        let target = &self.targets[0];
+        for order in self.orders.first().into_iter().chain(self.orders.last()) {
+            let answer = target.get(&format!("/orders/find/{order}"), ANSWER_WAIT_MAX).await;
+            let answer = answer.with_context(|| target.url())?;
+            let why = match answer.status {
+                200 if field(&answer.body, "paid") == Some("true") => "is paid; name a later one",
+                200 => continue,
+                404 => "does not exist; first load more orders, with a larger --count and no --from-order",
+                _ => anyhow::bail!("order {order} cannot be read: {}", answer.detail()),
+            };
+            return Err(fail::usage(format!("--from-order: order {order} {why}")).into());
+        }
+        Ok(())
     }
 
     /// Makes everything one by one, and takes the ids that it gets.

@@ -23,6 +23,8 @@ from pathlib import Path
 
 CONSOLES = 10
 OPENS_S = 0.4
+# The largest batch. The next one replaces it when it might not last for another run.
+ORDERS = 1_000_000
 
 
 class Collector(http.server.BaseHTTPRequestHandler):
@@ -41,7 +43,7 @@ class Collector(http.server.BaseHTTPRequestHandler):
 class Cluster:
     def __init__(self, ends, program, folder, port, everything):
         folder.mkdir()
-        self.port, self.everything = port, everything
+        self.port, self.everything, self.next_order = port, everything, 0
         self.environment, settings = dict(os.environ), []
         if everything:
             rights = ["--right", "load", "--right", "operate"]
@@ -77,9 +79,14 @@ class Cluster:
             # Opening a console is no part of the load. The other cluster rests as long.
             time.sleep(OPENS_S if args.everything else 0)
             load = ["--clients", args.clients, "--seconds", args.seconds, "--url", f"http://127.0.0.1:{self.port}"]
+            if not args.replace:
+                load += ["--count", ORDERS - self.next_order, *(["--from-order", self.next_order] if self.next_order else [])]
             before = cpu_seconds(self.up.pid)
             report = json.loads(self.run(args.second, "bench", "--json", "--overwrite", *load))
             cpu_us = 1e6 * (cpu_seconds(self.up.pid) - before) / report["committed"]
+        self.next_order += report["committed"] + report["errors_total"] + args.clients
+        if self.next_order + 2 * report["committed"] > ORDERS:
+            self.next_order = 0
         return report["committed_per_second"], cpu_us, report["latency_ms"]["p99"]
 
 
@@ -139,6 +146,7 @@ parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.R
 parser.add_argument("first", type=os.path.abspath, help="the program to compare with")
 parser.add_argument("second", type=os.path.abspath, help="the program to judge")
 parser.add_argument("--everything", action="store_true", help="the second has tokens, exports traces, and feeds ten consoles")
+parser.add_argument("--replace", action="store_true", help="each run replaces the orders of the last, instead of selling others")
 parser.add_argument("--pairs", type=int, default=10, help="pairs of runs, five or more [10]")
 parser.add_argument("--clients", type=int, default=64, help="of each run [64]")
 parser.add_argument("--seconds", type=int, default=3, help="of each run [3]")

@@ -22,6 +22,8 @@ HERE = Path(__file__).resolve().parent
 TARGET = HERE.parent.parent / "target"
 # Clients, and items that they choose from.
 CASES = {"64 clients": (64, 1000), "256 clients": (256, 1000), "64 clients, one item": (64, 1)}
+# The largest batch of kassa.
+ORDERS = 1_000_000
 
 
 class System:
@@ -74,10 +76,21 @@ class Kassa(System):
     def start(self):
         self.serve(args.kassa, "up", "--http-port", self.port + 100, "--nginx", self.port)
         self.wait_until(lambda: "is ready" in (self.folder / "log").read_text())
+        self.make_orders()
+
+    def make_orders(self):
+        """For many runs, since no other system has to delete what it sold before. The second batch covers a part of the first."""
+        self.unsold = {1000: range(ORDERS // 3, ORDERS), 1: range(ORDERS // 3)}
+        for items, orders in self.unsold.items():
+            self.run("curl", "-fsSX", "POST", f"http://127.0.0.1:{self.port}/orders/batch_init/{orders.stop}/{items}/1000/1")
 
     def load(self, clients, items):
-        load = ["--clients", clients, "--seconds", args.seconds, "--skew", "one" if items == 1 else "uniform"]
+        orders = ["--items", items, "--from-order", self.unsold[items].start, "--count", len(self.unsold[items])]
+        load = ["--clients", clients, "--seconds", args.seconds, *orders]
         report = json.loads(self.run(args.kassa, "bench", "--json", "--overwrite", *load))
+        self.unsold[items] = self.unsold[items][report["committed"] + report["errors_total"] + clients :]
+        if len(self.unsold[items]) < 2 * report["committed"]:
+            self.make_orders()
         return report["committed_per_second"], report["latency_ms"]["p50"], report["latency_ms"]["p99"]
 
 

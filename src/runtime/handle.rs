@@ -9,7 +9,7 @@ use super::figures::Board;
 use crate::fabric;
 use crate::node::{ClientId, Message, Node};
 use bytes::Bytes;
-use crossbeam_channel::{Receiver, Sender, TrySendError, bounded};
+use crossbeam_channel::{Receiver, Sender, TrySendError, unbounded};
 use kassa_contract::request::{Outcome, Request};
 use kassa_protocols::ids::PodId;
 use kassa_protocols::time::Time;
@@ -66,11 +66,12 @@ impl fmt::Debug for Inspection {
 /// Asks the pod from any task. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Handle {
+    /// A list, which `offer` bounds. A ring would use all of its memory in turn.
     inbox: Sender<Event>,
+    capacity: usize,
     /// Clients that went away: apart from the inbox, since none of them may be missed when it is full. Never
     /// more than have asked and are not answered.
     gone: Arc<Mutex<Vec<ClientId>>>,
-    clients_max: usize,
     next_client: Arc<AtomicU64>,
     clock: Clock,
     readiness: Arc<Readiness>,
@@ -81,17 +82,13 @@ impl Handle {
     /// A handle and the inbox that it fills, of `capacity` events; clients may fill half of it, so
     /// that a flood of them never costs a link. Closed until [`Readiness::open`] is called: whoever
     /// reads the inbox (the event loop, or a test that plays it) does that when it starts.
-    ///
-    /// # Panics
-    /// If `capacity` is zero.
     #[must_use]
     pub fn channel(capacity: usize, clock: Clock) -> (Self, Receiver<Event>) {
-        assert!(capacity > 0, "an inbox of no capacity would need its reader to wait for each writer");
-        let (inbox, events) = bounded(capacity);
+        let (inbox, events) = unbounded();
         let handle = Self {
             inbox,
+            capacity,
             gone: Arc::default(),
-            clients_max: capacity.div_ceil(2),
             next_client: Arc::new(AtomicU64::new(1)),
             clock,
             readiness: Arc::new(Readiness {
@@ -109,7 +106,7 @@ impl Handle {
     pub fn ask(&self, request: Request, wait: Duration) -> impl Future<Output = Outcome> + use<> {
         let asked = if self.readiness.aside.load(Ordering::Acquire) {
             Err(Outcome::Unavailable)
-        } else if self.inbox.len() >= self.clients_max {
+        } else if self.inbox.len() >= self.capacity.div_ceil(2) {
             Err(Outcome::Overloaded)
         } else {
             self.submit(wait, |client, deadline, reply| Event::Ask { client, request, deadline, reply })
@@ -126,7 +123,7 @@ impl Handle {
 
     /// Hands over an event that has no answer. Whether the loop runs, and had room for it.
     pub fn tell(&self, event: Event) -> bool {
-        self.readiness.open.load(Ordering::Acquire) && self.inbox.try_send(event).is_ok()
+        self.readiness.open.load(Ordering::Acquire) && self.offer(event).is_ok()
     }
 
     /// What `look` finds in the node. Customers wait while it runs.
@@ -139,6 +136,16 @@ impl Handle {
         found.await.ok()
     }
 
+    /// Threads that call this at once may each add one event too many.
+    #[expect(clippy::result_large_err, reason = "a link gets its event back")]
+    fn offer(&self, event: Event) -> Result<(), TrySendError<Event>> {
+        if self.inbox.len() < self.capacity {
+            self.inbox.try_send(event)
+        } else {
+            Err(TrySendError::Full(event))
+        }
+    }
+
     fn submit(
         &self,
         wait: Duration,
@@ -149,7 +156,7 @@ impl Handle {
         }
         let client = ClientId(self.next_client.fetch_add(1, Ordering::Relaxed));
         let (reply, answer) = oneshot::channel();
-        match self.inbox.try_send(event(client, self.clock.now() + span(wait), reply)) {
+        match self.offer(event(client, self.clock.now() + span(wait), reply)) {
             Ok(()) => Ok(Asked { client: Some(client), answer, gone: self.gone.clone() }),
             Err(TrySendError::Full(_)) => Err(Outcome::Overloaded),
             Err(TrySendError::Disconnected(_)) => Err(Outcome::Unavailable),
@@ -185,7 +192,7 @@ impl Handle {
     /// # Errors
     /// Gives the event back if there is no room. Once the loop has ended it takes all, for nobody.
     pub fn deliver(&self, event: fabric::Event<Message>) -> Result<(), fabric::Event<Message>> {
-        match self.inbox.try_send(Event::Fabric(event)) {
+        match self.offer(Event::Fabric(event)) {
             Err(TrySendError::Full(Event::Fabric(event))) => Err(event),
             Ok(()) | Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) => Ok(()),
         }
@@ -202,11 +209,8 @@ impl Handle {
     pub async fn hand_over(&self) {
         self.readiness.stop();
         let (done, handed_over) = oneshot::channel();
-        let inbox = self.inbox.clone();
-        // There may be no room in the inbox for a while.
-        let told = tokio::task::spawn_blocking(move || inbox.send(Event::HandOver { done }).is_ok());
         // An error of either means that there is no loop any more, and so nothing to hand over.
-        let _ = told.await;
+        let _ = self.inbox.send(Event::HandOver { done });
         let _ = handed_over.await;
     }
 
@@ -216,7 +220,7 @@ impl Handle {
         self.readiness.stopping.load(Ordering::Acquire)
     }
 
-    /// Asks the loop to end; waits for room in the inbox, so not for use on a task.
+    /// Asks the loop to end, also if the inbox is full.
     pub fn stop(&self) {
         // An error means that there is no loop any more: what was asked for.
         let _ = self.inbox.send(Event::Stop);
@@ -343,6 +347,15 @@ mod tests {
         let Ok(Event::Ask { client, .. }) = events.try_recv() else { panic!("asked first") };
         assert_eq!(handle.take_gone(), [client]);
         assert!(handle.take_gone().is_empty());
+    }
+
+    #[test]
+    fn a_full_inbox_takes_only_a_stop() {
+        let (handle, events) = Handle::channel(2, Clock::start());
+        handle.readiness().open();
+        assert_eq!([(); 3].map(|()| handle.tell(Event::Drain(true))), [true, true, false]);
+        handle.stop();
+        assert!(matches!(events.try_iter().nth(2), Some(Event::Stop)));
     }
 
     #[tokio::test]

@@ -82,7 +82,8 @@ impl Options {
 }
 
 /// Of so many keys that the filter does not know, one is looked up all the same: a key that it forgot would lose money.
-const CHECK_ONE_IN: u64 = 1_024;
+/// Tests look up all of them.
+const CHECK_ONE_IN: u64 = if cfg!(debug_assertions) { 1 } else { 1_024 };
 
 /// Pods above this number share a rotation point with a lower one.
 const JITTER_STEPS: u64 = 8;
@@ -254,7 +255,8 @@ impl Store {
             return Ok(None);
         }
         let value = self.records.get(key).inspect_err(|_| self.suspect())?;
-        let count = if value.is_some() { &self.lookups.found } else { &self.lookups.not_found };
+        let absent = if may_be_there { &self.lookups.not_found } else { &self.lookups.filtered };
+        let count = if value.is_some() { &self.lookups.found } else { absent };
         count.fetch_add(1, Ordering::Relaxed);
         if value.is_some() && !may_be_there {
             self.suspect();

@@ -78,3 +78,26 @@ impl Replaced {
         Ok(oldest_read)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Options, Store};
+    use std::os::unix::fs::MetadataExt;
+
+    #[test]
+    fn the_large_leftovers_of_a_merge_are_freed_after_the_start_one_at_a_time() {
+        let directory = tempfile::tempdir().unwrap();
+        let open = || Store::open(directory.path(), Options::default()).unwrap();
+        let tables = open().records.path().join("tables");
+        for (name, bytes) in [("7", STEP_BYTES), ("8", STEP_BYTES), ("9", STEP_BYTES - 1)] {
+            File::create(tables.join(name)).unwrap().set_len(bytes).unwrap();
+        }
+        let mut replaced = Replaced::before_start(directory.path());
+        let store = open();
+        let links: Vec<_> = replaced.held.iter().map(|file| file.metadata().unwrap().nlink()).collect();
+        assert_eq!(links, [0, 0], "fjall has deleted them, and they are still open");
+        replaced.step(&Tree { db: store.db.clone(), records: store.records.clone() }).unwrap();
+        assert_eq!(replaced.held.len(), 1);
+    }
+}

@@ -2,11 +2,7 @@
 //!
 //! fjall merges in one call, and asks a filter about each record. That filter drops the records of cleared shards. It also
 //! ends a step now and then: it syncs what was written, pauses, and gives up if the store is being closed.
-//!
-//! Within a step the merge yields its processor often, so it mostly uses time in which no request could go on. A lower priority
-//! would also apply while it holds fjall's locks, and could not be raised again when something waits for it.
 
-use super::policy::FIRST_LEVEL_FILES;
 use crate::background::Stop;
 use crate::generations::{Durable, Generations};
 use crate::record::Prefix;
@@ -20,15 +16,11 @@ use std::fs::{self, File};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
 /// 25,000 records a second. That is twice what a busy pod adds to a store, and takes 1 % of a core.
 const STEP_RECORDS: u64 = if cfg!(debug_assertions) { 1_000 } else { 20_000 };
 const PAUSE: Duration = Duration::from_micros(40 * STEP_RECORDS);
-/// Less than 0.1 ms of work.
-const YIELD_RECORDS: u64 = 128;
-/// A merge without a pace holds up the rest of compaction, and a store that closes. So it yields for so long at the most.
-const YIELD_TIME_MAX: Duration = Duration::from_secs(3);
 /// The times of files lag behind the clock.
 const FILE_TIME_LAG: Duration = Duration::from_millis(20);
 
@@ -91,13 +83,7 @@ impl Tree {
         strategy: impl CompactionStrategy + 'static,
         pace: Option<Pace>,
     ) -> fjall::Result<()> {
-        NEXT.set(Some(Steps {
-            records: self.records.clone(),
-            pace,
-            seen: 0,
-            began: SystemTime::now(),
-            yields_until: Instant::now() + YIELD_TIME_MAX,
-        }));
+        NEXT.set(Some(Steps { records: self.records.clone(), pace, seen: 0, began: SystemTime::now() }));
         let result = self.run(strategy);
         // It is still there if there was nothing to merge, and would keep the store open.
         NEXT.set(None);
@@ -118,15 +104,11 @@ struct Steps {
     pace: Option<Pace>,
     seen: u64,
     began: SystemTime,
-    yields_until: Instant,
 }
 
 impl Steps {
     fn count_record(&mut self) -> io::Result<()> {
         self.seen += 1;
-        if self.seen.is_multiple_of(YIELD_RECORDS) && self.has_time() {
-            std::thread::yield_now();
-        }
         if !self.seen.is_multiple_of(STEP_RECORDS) {
             return Ok(());
         }
@@ -142,16 +124,6 @@ impl Steps {
         }
         self.began = SystemTime::now();
         Ok(())
-    }
-
-    fn has_time(&self) -> bool {
-        match &self.pace {
-            Some(pace) => !pace.hurry.load(Relaxed),
-            // From the next flush on, the merge keeps a memtable in memory.
-            None => {
-                self.records.tree.l0_run_count() <= FIRST_LEVEL_FILES && Instant::now() < self.yields_until
-            }
-        }
     }
 
     /// Syncs the files that changed in this step. fjall would sync 64 MB at once, and the log's syncs would wait for them.

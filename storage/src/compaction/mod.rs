@@ -29,7 +29,7 @@ use fjall::compaction::Leveled;
 use fjall::{AbstractTree, Database, Keyspace};
 use lsm_tree::Table;
 use merge::{Pace, Tree};
-use policy::{FIRST_LEVEL_FILES, FREE_PARTS, LAST, LEVELS, Level, Shape};
+use policy::{FREE_PARTS, LAST, LEVELS, Level, Shape};
 pub use replaced::Replaced;
 use std::collections::BTreeMap;
 use std::io;
@@ -39,6 +39,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
+const FIRST_LEVEL_FILES: usize = 16;
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// Shards leave one after the other. One merge, so long after the last of them, drops the records of all.
 const PURGE_AFTER: Duration = Duration::from_secs(if cfg!(debug_assertions) { 1 } else { 15 });

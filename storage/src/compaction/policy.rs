@@ -5,8 +5,6 @@
 
 pub const LEVELS: usize = 7;
 pub const LAST: usize = LEVELS - 1;
-/// Level 0 is full with so many.
-pub const FIRST_LEVEL_FILES: usize = 16;
 /// About what a merge of level 0 writes.
 const RUN_BYTES: u64 = 40 << 20;
 /// A full file of a run, as fjall writes it.

@@ -56,10 +56,9 @@ impl Filter {
     pub fn new(saved: Option<Saved>, keys_expected: usize) -> Self {
         let mut filter = Self::default();
         filter.keys_expected = keys_expected;
-        if let Some(saved) = saved {
-            filter.room.store(saved.room, Relaxed);
-            filter.filters.write().unwrap_or_else(PoisonError::into_inner).ready =
-                Some(Arc::new(saved.filter));
+        if let Some((ready, room)) = saved.map(Saved::finish) {
+            filter.room.store(room, Relaxed);
+            filter.filters.write().unwrap_or_else(PoisonError::into_inner).ready = Some(Arc::new(ready));
         }
         filter
     }

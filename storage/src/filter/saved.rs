@@ -4,7 +4,7 @@
 //! whenever a journal begins or loses its beginning. It is never synced: if it is damaged or too old, a new filter is made.
 
 use crate::breaks;
-use fastbloom::AtomicBloomFilter;
+use fastbloom::{AtomicBloomFilter, BloomFilter};
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
@@ -14,12 +14,16 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 pub const FILE: &str = "filter";
 const TEMPORARY: &str = "filter.new";
 const PIECE_WORDS: usize = 32 << 10;
+/// Each bit that is set misses the processor's cache. These misses overlap if many keys are inserted at once, without atomics.
+const QUEUED_KEYS_MAX: usize = 4 << 10;
 
 pub struct Saved {
     /// The filter knows the keys of all batches up to this one.
     commit: u64,
-    pub(super) room: usize,
-    pub(super) filter: AtomicBloomFilter,
+    room: usize,
+    filter: BloomFilter,
+    /// Hashes of keys that are not in the filter yet.
+    queued: Vec<u64>,
 }
 
 impl Saved {
@@ -34,14 +38,30 @@ impl Saved {
         }
         let mut words = body.as_chunks().0.iter().map(|word| u64::from_le_bytes(*word));
         let (commit, room, hashes) = (words.next()?, words.next()?, words.next()?);
-        let filter = AtomicBloomFilter::from_vec(words.collect()).hashes(hashes.try_into().ok()?);
-        Some(Self { commit, room: room.try_into().ok()?, filter })
+        let filter = BloomFilter::from_vec(words.collect()).hashes(hashes.try_into().ok()?);
+        Some(Self { commit, room: room.try_into().ok()?, filter, queued: Vec::new() })
     }
 
     /// Adds a key that a journal has.
     pub fn insert(&mut self, key: &[u8]) {
-        let is_new = !breaks::is("saved-filter-forgets") && !self.filter.insert_hash(xxh3_64(key));
-        self.room = self.room.saturating_sub(is_new.into());
+        self.queued.push(xxh3_64(key));
+        if self.queued.len() == QUEUED_KEYS_MAX {
+            self.insert_queued();
+        }
+    }
+
+    fn insert_queued(&mut self) {
+        let new = self.queued.drain(..).filter(|hash| !self.filter.insert_hash(*hash)).count();
+        self.room = self.room.saturating_sub(new);
+    }
+
+    /// The filter with all keys of the journals, and how many more fit into it.
+    pub(super) fn finish(mut self) -> (AtomicBloomFilter, usize) {
+        if !breaks::is("saved-filter-forgets") {
+            self.insert_queued();
+        }
+        let shared = AtomicBloomFilter::from_vec(self.filter.iter().collect());
+        (shared.hashes(self.filter.num_hashes()), self.room)
     }
 
     /// Whether journals with the batches from `first` to `last` have all that came after this filter. A filter that is ahead of
@@ -102,7 +122,7 @@ mod tests {
 
     /// Enough for a filter to be saved.
     const FIRST: Range<u32> = 0..60_000;
-    const LATER: Range<u32> = 60_000..60_200;
+    const LATER: Range<u32> = 60_000..65_000;
     /// Only a filter that was saved still knows these.
     const DELETED: Range<u32> = 0..200;
 

@@ -3,7 +3,7 @@
 //!
 //! Under load some buckets always differ, because an edit or a receipt is on its way. Listing them costs time in
 //! proportion to the store. So a replica of a large store *probes* first: it asks only which buckets differ, and asks
-//! again for those. A bucket that was equal once since the comparison began is done. Only the rest is listed.
+//! again for those. A bucket is done once it has had a digest that the peer had during the comparison. Only the rest is listed.
 //! A replica that lags neither probes nor answers probes, except those of an owner: all of its buckets would differ.
 
 use super::types::{BUCKETS, Compare, Compared, Event, Message, Record, Sets, bucket_of};
@@ -32,14 +32,13 @@ const WAITS_MAX: u64 = 4;
 pub const LARGE_BUCKETS: usize = BUCKETS as usize / 2;
 /// Probes of a comparison, over 2.5 s: time for a lagging replica to catch up.
 const PROBES: u32 = 32;
-/// The pause after a probe doubles only so often. Once the replica has caught up, it needs some more probes: under load each
-/// leaves a fifth of the buckets open.
+/// The pause after a probe doubles only so often. Once the replica has caught up, it needs some more probes.
 const PAUSE_DOUBLINGS_MAX: u32 = 2;
 /// Probes of an owner. Requests wait for it, so it does not pause.
 const OWNER_PROBES: u32 = 3;
 
 /// A comparison under way, as the replica sees it that asks.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Comparison {
     /// Of the last question: answers to older ones are ignored.
     round: u64,
@@ -57,6 +56,8 @@ pub(super) struct Comparison {
     open: Vec<u8>,
     /// How many more probes may be sent before they are listed.
     probes: u32,
+    /// The peer's digests in all its answers to probes.
+    theirs: BTreeSet<(u8, u64)>,
     /// How long the last question may take, and when it is repeated.
     wait: Span,
     pub again_at: Time,
@@ -73,7 +74,7 @@ impl Replica {
 
     /// How often a comparison that begins now probes.
     fn probes(&self, ballot: Option<Ballot>) -> u32 {
-        let filled = self.digests.iter().filter(|digest| **digest != 0).count();
+        let filled = self.digests.current.iter().filter(|digest| **digest != 0).count();
         match ballot {
             _ if filled < self.config.large_buckets => 0,
             Some(_) => OWNER_PROBES,
@@ -88,13 +89,9 @@ impl Replica {
         let wait = self.config.timing.resend;
         let probes = self.probes(ballot);
         let Some(peer) = self.peers.get_mut(&pod) else { return };
-        let (wanted, open) = (VecDeque::new(), (0..BUCKETS).collect());
-        let again_at = now + wait;
-        let held = peer.acked;
-        let (first, page, waits) = (None, None, false);
-        let comparison =
-            Comparison { round, ballot, held, first, wanted, page, waits, open, probes, wait, again_at };
-        peer.comparison = Some(comparison);
+        let (held, open, again_at) = (peer.acked, (0..BUCKETS).collect(), now + wait);
+        peer.comparison =
+            Some(Comparison { round, ballot, held, open, probes, wait, again_at, ..Comparison::default() });
         self.ask(pod);
     }
 
@@ -128,7 +125,7 @@ impl Replica {
     }
 
     fn buckets(&self, which: impl IntoIterator<Item = u8>) -> Vec<(u8, u64)> {
-        which.into_iter().map(|bucket| (bucket, self.digests[usize::from(bucket)])).collect()
+        which.into_iter().map(|bucket| (bucket, self.digests.current[usize::from(bucket)])).collect()
     }
 
     /// Takes what a peer has into the union of the ballot being taken, if it is not yet.
@@ -252,11 +249,10 @@ impl Replica {
         let mut entities = Vec::new();
         let mut more = Vec::new();
         for (bucket, theirs) in buckets {
-            if self.digests.get(usize::from(bucket)).is_none_or(|mine| *mine == theirs) {
-                continue;
-            }
+            let own = self.digests.current.get(usize::from(bucket));
+            let Some(&own) = own.filter(|own| **own != theirs) else { continue };
             if is_probe || entities.len() >= LISTED_ENTITIES_MAX {
-                more.push(bucket);
+                more.push((bucket, own));
             } else {
                 entities.extend(sets.list(bucket));
             }
@@ -277,15 +273,21 @@ impl Replica {
         // By one that answers.
         let sends_all = |comparison: &Comparison| comparison.page.is_some() && comparison.wait < wait_max;
         let is_sent_all = self.peers.values().any(|peer| peer.comparison.as_ref().is_some_and(sends_all));
-        let Some(comparison) = self.comparison(from, round) else { return };
+        let comparison = self.peers.get_mut(&from).and_then(|peer| peer.comparison.as_mut());
+        let Some(comparison) = comparison.filter(|comparison| comparison.round == round) else { return };
         comparison.first.get_or_insert((seq, owning));
+        comparison.open = more.iter().map(|(bucket, _)| *bucket).collect();
         if comparison.probes > 0 && entities.is_empty() && !more.is_empty() {
-            return self.probe_again(now, from, more);
+            comparison.theirs.extend(more);
+            let reached = self.digests.reached(&comparison.theirs);
+            comparison.open.retain(|bucket| !reached.contains(bucket));
+            if !comparison.open.is_empty() {
+                return self.probe_again(now, from);
+            }
         }
         comparison.probes = 0;
         let (listed, first) = (entities.len(), entities.first().map(|(entity, _)| bucket_of(entity)));
         comparison.wanted = differing(entities, sets);
-        comparison.open = more;
         if comparison.wanted.len() > asked_max.max(listed / 2) {
             comparison.wanted.clear();
             // The owner first: it has the newest edits, and all buckets with one would have to be compared again.
@@ -302,15 +304,14 @@ impl Replica {
         self.go_on(now, from);
     }
 
-    /// These buckets have differed in every probe so far.
-    fn probe_again(&mut self, now: Time, pod: PodId, open: Vec<u8>) {
+    /// The open buckets have differed in every probe so far.
+    fn probe_again(&mut self, now: Time, pod: PodId) {
         let (round, pause) = (self.next_round(), self.config.timing.collect);
         let Some(comparison) = self.peers.get_mut(&pod).and_then(|peer| peer.comparison.as_mut()) else {
             return;
         };
         let pause = Span(pause.0 << (PROBES - comparison.probes).min(PAUSE_DOUBLINGS_MAX));
         comparison.probes -= 1;
-        comparison.open = open;
         if comparison.probes == 0 && breaks::is("probed-not-listed") {
             comparison.open.clear();
         }

@@ -33,10 +33,11 @@
 //!
 //! # Layout
 //! `types` (words and messages), `journal`, `stream` (edits, updates, acknowledgements), `barrier` (reads),
-//! `compare` (digests, takeover), `members` (who decides, and who learns).
+//! `digests`, `compare` (comparisons, takeover), `members` (who decides, and who learns).
 
 mod barrier;
 mod compare;
+mod digests;
 mod journal;
 mod members;
 mod stream;
@@ -57,6 +58,7 @@ use crate::time::{Span, Time};
 use barrier::Barrier;
 use bytes::Bytes;
 use compare::Comparison;
+use digests::Digests;
 use journal::Journal;
 use std::collections::{BTreeMap, VecDeque};
 use stream::Pending;
@@ -119,7 +121,7 @@ pub struct Replica {
     stored: u64,
     round: u64,
     journal: Journal,
-    digests: [u64; BUCKETS as usize],
+    digests: Digests,
     peers: BTreeMap<PodId, Peer>,
     pending: VecDeque<Pending>,
     /// Merges of others' edits since the start; how many of them are on disk, and were asked about.
@@ -181,10 +183,6 @@ impl Replica {
     /// [`Self::surround`] names.
     #[must_use]
     pub fn new(config: Config, durable: Durable) -> Self {
-        let mut digests = [0; BUCKETS as usize];
-        for (bucket, digest) in digests.iter_mut().zip(&durable.digests) {
-            *bucket = *digest;
-        }
         Self {
             members: Members::default(),
             peers: BTreeMap::new(),
@@ -195,7 +193,7 @@ impl Replica {
             stored: durable.seq,
             round: 0,
             journal: Journal::new(durable.journal_floor, durable.journal, config.journal_entries_max),
-            digests,
+            digests: Digests::new(&durable.digests),
             pending: VecDeque::new(),
             merged: 0,
             merged_stored: 0,
@@ -403,7 +401,7 @@ impl Replica {
             journal_floor: self.journal.floor(),
             journal: self.journal.entries().cloned().collect(),
             cursors: self.peers.iter().map(cursor).collect(),
-            digests: self.digests.to_vec(),
+            digests: self.digests.current.to_vec(),
         }
     }
 
@@ -416,14 +414,13 @@ impl Replica {
     /// The digest of each bucket. Replicas with the same sets have the same.
     #[must_use]
     pub const fn digests(&self) -> &[u64; BUCKETS as usize] {
-        &self.digests
+        &self.digests.current
     }
 
     /// The keeper merged something that every replica derives by itself: it is not journalled, logged or
     /// sent, only counted. Its keeper answers for its durability.
     pub fn derived(&mut self, entity: &[u8], merged: Merged) {
-        let digest = &mut self.digests[usize::from(bucket_of(entity))];
-        *digest = digest.wrapping_sub(merged.before).wrapping_add(merged.after);
+        self.digests.change(bucket_of(entity), merged);
     }
 
     /// Messages that need not wait for this round's records: one may tell of what a crash takes back, but its numbers

@@ -98,7 +98,7 @@ pub struct Compare {
     pub round: u64,
     /// Of an owner: the peer answers only if this is its newest promise.
     pub ballot: Option<Ballot>,
-    /// The peer only names the buckets that differ, and lists none.
+    /// The peer only gives its digests of the buckets that differ, and lists none.
     pub is_probe: bool,
     pub buckets: Vec<(u8, u64)>,
 }
@@ -110,7 +110,8 @@ pub struct Compared {
     pub seq: u64,
     pub owning: Option<Ballot>,
     pub entities: Vec<(Bytes, u64)>,
-    pub more: Vec<u8>,
+    /// The buckets that are not listed, with the peer's digests.
+    pub more: Vec<(u8, u64)>,
 }
 
 /// What goes to the log.

@@ -3,8 +3,8 @@
 use crate::union::Union;
 use bytes::Bytes;
 use kassa_protocols::eventual::{
-    ASKED_MIN, Compare, Compared, Config, Durable, JOURNAL_ENTRIES_MAX, LARGE_BUCKETS, Message, Replica,
-    Timing,
+    ASKED_MIN, Compare, Compared, Config, Durable, JOURNAL_ENTRIES_MAX, LARGE_BUCKETS, Merged, Message,
+    Replica, Timing, bucket_of,
 };
 use kassa_protocols::ids::{Ballot, Module, PodId, Shard};
 use kassa_protocols::members::Members;
@@ -156,4 +156,31 @@ fn probes_wait_while_a_replica_lags() {
         replica.handle(now, OTHER, Message::Compare(probe.clone()), &mut sets);
         assert_eq!(matches!(said(&mut replica), Some(Message::Compared(_))), !lags, "it answers");
     }
+}
+
+/// A bucket gets one receipt after the other, and its digest counts them. Gives the probe that ends the comparison.
+fn probes_needed(own: impl Fn(u64) -> u64, theirs: impl Fn(u64) -> u64) -> Option<u64> {
+    let mut sets = Union::default();
+    let mut replica = replica_with(0, &mut sets);
+    let (bucket, owning) = (bucket_of(b"order"), Some(Ballot { round: 1, by: OTHER.into() }));
+    (1..=10).find(|&probe| {
+        for before in replica.digests()[usize::from(bucket)]..own(probe) {
+            replica.derived(b"order", Merged { changed: true, before, after: before + 1 });
+        }
+        let now = NOW + Span::from_millis(60_000 * probe);
+        replica.tick(now, &mut sets);
+        let Some(Message::Compare(Compare { round, .. })) = said(&mut replica) else { panic!("it probes") };
+        let more = vec![(bucket, theirs(probe))];
+        let compared = Compared { round, seq: 0, owning, entities: Vec::new(), more };
+        replica.handle(now, OTHER, Message::Compared(compared), &mut sets);
+        replica.has_caught_up()
+    })
+}
+
+#[test]
+fn probes_end_though_two_replicas_are_never_equal_at_one_moment() {
+    let (slower, faster) = (|probe| 10 * probe, |probe| 10 * probe + 25);
+    assert_eq!(probes_needed(faster, slower), Some(1));
+    assert_eq!(probes_needed(slower, faster), Some(4), "it has passed the first answer");
+    assert_eq!(probes_needed(slower, |_| 1_000), None, "it lacks something");
 }

@@ -18,7 +18,7 @@ const PEER_IN_FLIGHT_MAX: u64 = 128;
 /// Entries that a peer does not know as chosen take this part of a history at the most: half of what a checkpoint leaves.
 const UNTOLD_PART: usize = 8;
 /// A paced member gets so many entries for each one that is chosen meanwhile, and at least so many with a heartbeat.
-const CATCH_UP_TIMES: u64 = 4;
+const CATCH_UP_TIMES: u64 = 3;
 const CATCH_UP_MIN: u64 = 16;
 /// A heartbeat also allows this part of what it lacks, so that a large backlog ends under light load.
 const CATCH_UP_PART: u64 = 100;

@@ -35,11 +35,11 @@ fn catching_up(missed: u64) -> Cluster {
 }
 
 #[test]
-fn a_member_catches_up_four_times_as_fast_as_the_log_grows() {
+fn a_member_catches_up_three_times_as_fast_as_the_log_grows() {
     let mut cluster = catching_up(MISSED);
     let before = applied(&mut cluster, RETURNING);
     propose(&mut cluster, 100, Span::from_millis(5));
-    assert_eq!(applied(&mut cluster, RETURNING) - before, 400);
+    assert_eq!(applied(&mut cluster, RETURNING) - before, 300);
     propose(&mut cluster, MISSED / 2, Span::from_millis(5));
     assert!(applied(&mut cluster, LEADER) - applied(&mut cluster, RETURNING) <= 1);
 }

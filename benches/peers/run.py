@@ -84,14 +84,21 @@ class Kassa(System):
         for items, orders in self.unsold.items():
             self.run("curl", "-fsSX", "POST", f"http://127.0.0.1:{self.port}/orders/batch_init/{orders.stop}/{items}/1000/1")
 
-    def load(self, clients, items):
+    def load(self, clients, items, *more):
         orders = ["--items", items, "--from-order", self.unsold[items].start, "--count", len(self.unsold[items])]
-        load = ["--clients", clients, "--seconds", args.seconds, *orders]
+        load = ["--clients", clients, "--seconds", args.seconds, *orders, *more]
         report = json.loads(self.run(args.kassa, "bench", "--json", "--overwrite", *load))
         self.unsold[items] = self.unsold[items][report["committed"] + report["errors_total"] + clients :]
         if len(self.unsold[items]) < 2 * report["committed"]:
             self.make_orders()
         return report["committed_per_second"], report["latency_ms"]["p50"], report["latency_ms"]["p99"]
+
+
+class NoNginx(Kassa):
+    """Clients ask the pod that leads, as those of the other systems do."""
+
+    def load(self, clients, items):
+        return super().load(clients, items, "--url", f"http://127.0.0.1:{self.port + 100}")
 
 
 class Nothing(Kassa):
@@ -161,7 +168,7 @@ class Etcd(System):
         return self.wrk(clients, "-s", HERE / "etcd.lua", f"{self.leader()}/v3/kv/txn", "--", items)
 
 
-SYSTEMS = {"kassa": Kassa, "tigerbeetle": TigerBeetle, "postgresql": Postgres, "etcd": Etcd, "nothing": Nothing}
+SYSTEMS = {"kassa": Kassa, "no-nginx": NoNginx, "tigerbeetle": TigerBeetle, "postgresql": Postgres, "etcd": Etcd, "nothing": Nothing}
 
 
 def measure(names):
@@ -196,7 +203,7 @@ parser.add_argument("--tigerbeetle", type=os.path.abspath, help="the program, of
 parser.add_argument("--only", nargs="+", choices=SYSTEMS, default=SYSTEMS, help="measure only these")
 parser.add_argument("--rounds", type=int, default=3, help="runs of each system and load [3]")
 parser.add_argument("--seconds", type=int, default=6, help="of each run [6]")
-parser.add_argument("--port", type=int, default=21000, help="the first of 2,000 ports [21000]")
+parser.add_argument("--port", type=int, default=21000, help="the first of 2,400 ports [21000]")
 args = parser.parse_args()
 os.environ["PATH"] += "".join(f":{path}" for path in ["/usr/sbin", *Path("/usr/lib/postgresql").glob("*/bin")])
 try:

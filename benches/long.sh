@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
 # Ten minutes of 256 customers who fill carts and check out. Prints the rate and the processor time of each minute, and the
 # memory and disk of the pods. Then it kills a pod under load, and times its return. Needs nginx and jq.
-#   [MINUTES=10] [LOAD='--orders live'] [RESTARTS=5] [KEEP=DIR] benches/long.sh [KASSA [PORT]]
+#   [MINUTES=10] [LOAD='--orders live'] [RESTARTS=5] [KEEP=DIR] [DATA=DIR] benches/long.sh [KASSA [PORT]]
 # For checkouts alone, build with `--features large-batches`, and say LOAD='--count 30000000'.
+# DATA keeps the cluster. A later run goes on with its records if LOAD has `--overwrite --from-order N`.
 export KASSA_CLUSTER_LEADERS=${KASSA_CLUSTER_LEADERS:-gathered}
 . "$(dirname "$0")/../tests/faults/lib.sh"
+data=${DATA:-$data}
 LOOKS_A_MINUTE=6
 
 pid() { cat "$data/pod-$1/pid"; }

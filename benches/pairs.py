@@ -5,6 +5,7 @@ Each build gets a cluster behind nginx. The second build's `kassa bench` loads b
 Examples:
   benches/pairs.py ../before/target/release/kassa target/release/kassa --clients 256
   benches/pairs.py target/release/kassa target/release/kassa --everything
+  benches/pairs.py target/release/kassa target/release/kassa --clients 256 --data young old --from-order 20000000
 """
 
 import argparse
@@ -41,9 +42,9 @@ class Collector(http.server.BaseHTTPRequestHandler):
 
 
 class Cluster:
-    def __init__(self, ends, program, folder, port, everything):
+    def __init__(self, ends, program, folder, port, everything, data):
         folder.mkdir()
-        self.port, self.everything, self.next_order = port, everything, 0
+        self.port, self.everything, self.next_order = port, everything, args.from_order
         self.environment, settings = dict(os.environ), []
         if everything:
             rights = ["--right", "load", "--right", "operate"]
@@ -53,7 +54,7 @@ class Cluster:
             config = f'[api]\ntokens = "{folder}/tokens"\n[trace]\notlp = "http://127.0.0.1:{port + 1}"\n'
             (folder / "kassa.toml").write_text(config)
             settings = ["--config", folder / "kassa.toml"]
-        command = [program, "up", "--data", folder / "data", "--nginx", port, "--http-port", port + 100, *settings]
+        command = [program, "up", "--data", data or folder / "data", "--nginx", port, "--http-port", port + 100, *settings]
         with open(folder / "log", "w") as log:
             self.up = self.start(ends, *command, output=log)
         while "is ready" not in (folder / "log").read_text():
@@ -80,12 +81,13 @@ class Cluster:
             time.sleep(OPENS_S if args.everything else 0)
             load = ["--clients", args.clients, "--seconds", args.seconds, "--url", f"http://127.0.0.1:{self.port}"]
             if not args.replace:
-                load += ["--count", ORDERS - self.next_order, *(["--from-order", self.next_order] if self.next_order else [])]
+                count = ORDERS if args.data else ORDERS - self.next_order
+                load += ["--count", count, *(["--from-order", self.next_order] if self.next_order else [])]
             before = cpu_seconds(self.up.pid)
             report = json.loads(self.run(args.second, "bench", "--json", "--overwrite", *load))
             cpu_us = 1e6 * (cpu_seconds(self.up.pid) - before) / report["committed"]
         self.next_order += report["committed"] + report["errors_total"] + args.clients
-        if self.next_order + 2 * report["committed"] > ORDERS:
+        if self.next_order + 2 * report["committed"] > ORDERS and not args.data:
             self.next_order = 0
         return report["committed_per_second"], cpu_us, report["latency_ms"]["p99"]
 
@@ -121,8 +123,9 @@ def measure():
     with contextlib.ExitStack() as ends:
         work = Path(ends.enter_context(tempfile.TemporaryDirectory()))
         work.chmod(0o755)
-        first = Cluster(ends, args.first, work / "first", args.port, False)
-        second = Cluster(ends, args.second, work / "second", args.port + 400, args.everything)
+        data = args.data or [None, None]
+        first = Cluster(ends, args.first, work / "first", args.port, False, data[0])
+        second = Cluster(ends, args.second, work / "second", args.port + 400, args.everything, data[1])
         # One pair warms both up.
         first.load(), second.load()
         pairs, disturbed = [], 0
@@ -147,6 +150,8 @@ parser.add_argument("first", type=os.path.abspath, help="the program to compare 
 parser.add_argument("second", type=os.path.abspath, help="the program to judge")
 parser.add_argument("--everything", action="store_true", help="the second has tokens, exports traces, and feeds ten consoles")
 parser.add_argument("--replace", action="store_true", help="each run replaces the orders of the last, instead of selling others")
+parser.add_argument("--data", nargs=2, type=os.path.abspath, metavar="DIR", help="go on with two clusters that long.sh has kept")
+parser.add_argument("--from-order", type=int, default=0, metavar="N", help="with --data: the first order that neither has sold")
 parser.add_argument("--pairs", type=int, default=10, help="pairs of runs, five or more [10]")
 parser.add_argument("--clients", type=int, default=64, help="of each run [64]")
 parser.add_argument("--seconds", type=int, default=3, help="of each run [3]")
@@ -155,6 +160,8 @@ parser.add_argument("--port", type=int, default=23000, help="the first of 2,000 
 args = parser.parse_args()
 if args.pairs < 5:
     parser.error("--pairs: an interval needs five or more")
+if bool(args.data) != (args.from_order > 0) or args.data and args.replace:
+    parser.error("--data and --from-order: give both or neither, and leave out --replace")
 os.environ["PATH"] += ":/usr/sbin"
 try:
     results = measure()

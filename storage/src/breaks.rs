@@ -1,6 +1,21 @@
-//! Deliberate breaks, which this crate's unit tests have to notice. `tests/sim/README.md` lists them.
+//! Deliberate breaks, which tests have to notice. `tests/sim/README.md` lists them.
 
-/// Whether the environment variable `BREAK` names this one. Outside of unit tests it is always false.
-pub fn is(name: &str) -> bool {
-    cfg!(test) && std::env::var_os("BREAK").is_some_and(|broken| broken == name)
+use std::sync::LazyLock;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+static NAME: LazyLock<Option<String>> = LazyLock::new(|| std::env::var("BREAK").ok());
+static MET: AtomicBool = AtomicBool::new(false);
+
+/// Whether the environment variable `BREAK` names this one. In a release build it is always false.
+pub(crate) fn is(name: &str) -> bool {
+    let broken = cfg!(debug_assertions) && NAME.as_deref() == Some(name);
+    if broken {
+        MET.store(true, Relaxed);
+    }
+    broken
+}
+
+/// Whether the code has come to the break that `BREAK` names.
+pub fn met() -> bool {
+    MET.load(Relaxed)
 }

@@ -26,7 +26,7 @@
 //! [`failpoint`] crashes the process where a test wants it to.
 
 mod background;
-mod breaks;
+pub mod breaks;
 mod check;
 mod commit;
 mod compaction;
@@ -46,6 +46,7 @@ mod watchdog;
 pub use check::{check, check_and_read};
 pub use commit::Change;
 pub use error::{CommitError, Damage, OpenError, ReadError, lacks_room};
+pub use filter::Filters;
 pub use log::{InspectedLog, Log};
 pub use report::{Report, ShardReport};
 pub use store::{Inspected, Options, Store};

@@ -4,7 +4,9 @@
 //! itself and all before it durable; any other may be lost when the power fails, and then so are those after it.
 //! Tables that are written in the background are read at once, and any crash may take them back, store by store.
 //! A store clears shards in a write of its own, after its records. Reads see that write only once it is durable.
+//! Each record that a pod reads must be in the filter of keys.
 
+use crate::filter::Filter;
 use bytes::Bytes;
 use kassa::node::{CLEAR, Commit};
 use kassa_protocols::ids::{Module, Shard};
@@ -34,6 +36,7 @@ struct Contents {
     /// How many of the newest log records are not durable yet.
     unsynced: usize,
     tables: BTreeMap<Shard, Table>,
+    filter: Filter,
     /// The commit whose tables are not durable yet, and its writes.
     writing: Option<(u64, Vec<Unsynced>)>,
     /// A broken sector was met: the preflight at the next start finds it.
@@ -56,6 +59,8 @@ fn writes(commit: &Commit) -> impl Iterator<Item = Changes> {
 
 impl Contents {
     fn begin_write(&mut self, changes: Changes) -> Unsynced {
+        let tables = self.tables.iter();
+        self.filter.renew(tables.flat_map(|(shard, table)| table.keys().map(|key| (*shard, key))));
         if changes[0].1 == CLEAR {
             Unsynced { if_kept: changes, if_lost: Vec::new() }
         } else {
@@ -76,6 +81,9 @@ impl Contents {
     fn change(&mut self, changes: &[(Shard, tables::Change)]) -> Changes {
         let mut undo = Vec::new();
         for (shard, change) in changes {
+            if let (key, Some(_)) = change {
+                self.filter.insert(*shard, key);
+            }
             let table = self.tables.entry(*shard).or_default();
             let mut note = |key, old| undo.push((*shard, (key, old)));
             match change {
@@ -211,7 +219,10 @@ impl Disk {
 
 impl tables::Disk for Disk {
     fn get(&self, shard: Shard, key: &[u8]) -> Option<Bytes> {
-        self.stores().tables.get(&shard)?.get(key).cloned()
+        let value = self.stores().tables.get(&shard)?.get(key).cloned()?;
+        let is_known = self.stores().filter.may_contain(shard, key);
+        assert!(is_known, "the filter has forgotten a key of {shard}");
+        Some(value)
     }
 
     fn scan(&self, shard: Shard, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<(Bytes, Bytes)> {

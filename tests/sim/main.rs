@@ -21,6 +21,7 @@ mod copied;
 mod counts;
 mod disk;
 mod faults;
+mod filter;
 mod folds;
 mod growth;
 mod held;

@@ -224,7 +224,8 @@ fn complain(found: &[Found], setting: &Setting) -> ! {
 /// Runs seeds until one notices that the process is broken at the site called `name`.
 fn find_break(name: &str, setting: &Setting, first: u64) {
     let (totals, found) = run_seeds(setting, first, number("SEEDS").unwrap_or(BREAK_SEEDS_DEFAULT), 1);
-    assert!(kassa_protocols::breaks::met(), "there is no break called {name}, or no seed ever comes to it");
+    let is_met = kassa_protocols::breaks::met() || kassa_storage::breaks::met();
+    assert!(is_met, "there is no break called {name}, or no seed ever comes to it");
     let Some(Found { seed, what }) = found.first() else {
         panic!("{name} was not noticed in {} seeds", totals.seeds);
     };

@@ -3,11 +3,14 @@
 //! A thread makes the filter from the keys in the store: when a start finds none on the disk, and again when it is full. Keys that
 //! are written meanwhile go into the old filter and the new one. Until the first one is ready, any key may be there.
 
+mod filters;
 pub mod saved;
 
-use crate::breaks;
+pub use filters::Filters;
+
 use crate::marker::newest_journal;
 use fastbloom::AtomicBloomFilter;
+use filters::BYTES_MAX;
 use fjall::{Keyspace, UserKey};
 use saved::Saved;
 use std::ops::Bound;
@@ -22,10 +25,6 @@ use xxhash_rust::xxh3::xxh3_64;
 const KEYS_FEW: usize = if cfg!(debug_assertions) { 1_000 } else { 50_000 };
 /// A filter of fewer keys is made so quickly that it is not saved.
 const KEYS_SAVED_MIN: usize = if cfg!(debug_assertions) { 500 } else { 50_000 };
-/// With so many, a full filter below [`BYTES_MAX`] lets one in 18 absent keys pass.
-const BITS_A_KEY: usize = 6;
-/// Enough for 22 million keys. With twice as many, a quarter of the absent ones are looked up.
-const BYTES_MAX: usize = 16 << 20;
 const PAGE_KEYS: usize = 1_024;
 /// After each page the thread rests so many times as long as it has worked, since a million keys take a second or two of a
 /// processor. It is in less of a hurry while an older filter answers.
@@ -42,14 +41,8 @@ pub struct Filter {
     keys_expected: usize,
     closed: Arc<AtomicBool>,
     thread: Mutex<Option<JoinHandle<()>>>,
-}
-
-#[derive(Default)]
-struct Filters {
-    ready: Option<Arc<AtomicBloomFilter>>,
-    next: Option<Arc<AtomicBloomFilter>>,
-    /// The newest journal at the time when `ready` was saved.
-    saved_with: Mutex<Option<u64>>,
+    /// The newest journal at the time when the filter that answers was saved.
+    saved_with: Arc<Mutex<Option<u64>>>,
 }
 
 impl Filter {
@@ -72,13 +65,13 @@ impl Filter {
             return;
         };
         let journal = newest_journal(dir).ok().flatten();
-        let mut saved_with = filters.saved_with.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut saved_with = self.saved_with.lock().unwrap_or_else(PoisonError::into_inner);
         if std::mem::replace(&mut *saved_with, journal) == journal {
             return;
         }
         // While the next filter is being made, the room is that one's.
         let (ready, room) =
-            (Arc::clone(ready), if filters.next.is_some() { 0 } else { self.room.load(Relaxed) });
+            (Arc::clone(ready), if filters.has_begun() { 0 } else { self.room.load(Relaxed) });
         drop(saved_with);
         drop(filters);
         if let Err(error) = saved::write(dir, &ready, commit, room) {
@@ -91,22 +84,17 @@ impl Filter {
     }
 
     pub fn may_contain(&self, hash: u64) -> bool {
-        self.filters().ready.as_ref().is_none_or(|filter| filter.contains_hash(hash))
+        self.filters().may_contain(hash)
     }
 
     pub fn insert(&self, hash: u64) {
-        let filters = self.filters();
-        let mut is_new = false;
-        let next = filters.next.iter().filter(|_| !breaks::is("filter-forgets"));
-        for filter in filters.ready.iter().chain(next) {
-            is_new = !filter.insert_hash(hash);
-        }
+        let is_new = self.filters().insert(hash);
         self.room.store(self.room.load(Relaxed).saturating_sub(is_new.into()), Relaxed);
     }
 
     /// Begins to make a filter, if there is no room. No commit may run during this call: its keys would be missed.
     pub fn renew(&self, records: &Keyspace) -> std::io::Result<()> {
-        if self.room.load(Relaxed) > 0 || self.filters().next.is_some() {
+        if self.room.load(Relaxed) > 0 || self.filters().has_begun() {
             return Ok(());
         }
         let known = records.approximate_len();
@@ -115,17 +103,19 @@ impl Filter {
             return Ok(());
         }
         let room = if known < KEYS_FEW { KEYS_FEW } else { self.keys_expected.max(2 * known) - known };
-        let next = Arc::new(empty_filter(known + room));
         self.room.store(room, Relaxed);
-        self.filters.write().unwrap_or_else(PoisonError::into_inner).next = Some(Arc::clone(&next));
+        // Lookups do not wait while its memory is cleared. Only this call begins a filter, and none is being made.
+        let mut begun = self.filters().clone();
+        begun.begin(known + room);
+        *self.filters.write().unwrap_or_else(PoisonError::into_inner) = begun.clone();
         let rest_times = if self.filters().ready.is_some() { REST_TIMES_LATER } else { REST_TIMES_FIRST };
-        let (filters, closed, records) =
-            (Arc::clone(&self.filters), Arc::clone(&self.closed), records.clone());
+        let (filters, saved_with) = (Arc::clone(&self.filters), Arc::clone(&self.saved_with));
+        let (closed, records) = (Arc::clone(&self.closed), records.clone());
         let thread = std::thread::Builder::new().name("store-filter".into()).spawn(move || {
             let mut from = Bound::Unbounded;
             loop {
                 let began = Instant::now();
-                match insert_page(&next, &records, from) {
+                match insert_page(&begun, &records, from) {
                     Ok(_) if closed.load(Relaxed) => return,
                     Ok(Some(last)) => from = Bound::Excluded(last),
                     Ok(None) => break,
@@ -133,8 +123,9 @@ impl Filter {
                 }
                 std::thread::sleep((began.elapsed() * rest_times).min(REST_MAX));
             }
-            *filters.write().unwrap_or_else(PoisonError::into_inner) =
-                Filters { ready: Some(next), ..Filters::default() };
+            let mut filters = filters.write().unwrap_or_else(PoisonError::into_inner);
+            filters.finish();
+            *saved_with.lock().unwrap_or_else(PoisonError::into_inner) = None;
         })?;
         self.wait();
         *self.thread.lock().unwrap_or_else(PoisonError::into_inner) = Some(thread);
@@ -155,10 +146,6 @@ impl Filter {
     }
 }
 
-fn empty_filter(keys: usize) -> AtomicBloomFilter {
-    AtomicBloomFilter::with_num_bits((keys * BITS_A_KEY).min(8 * BYTES_MAX)).expected_items(keys)
-}
-
 /// Whether a new filter for so many keys would be no larger, and would lose few deleted ones. Making it takes as much memory again.
 fn is_as_good_as_new(filter: &AtomicBloomFilter, keys: usize) -> bool {
     let bits = filter.num_bits();
@@ -170,13 +157,13 @@ fn is_as_good_as_new(filter: &AtomicBloomFilter, keys: usize) -> bool {
 /// Inserts the next keys, and gives the last of them. An iterator keeps each memtable in memory that is flushed while it
 /// lives, so none reads the whole store.
 fn insert_page(
-    filter: &AtomicBloomFilter,
+    filters: &Filters,
     records: &Keyspace,
     from: Bound<UserKey>,
 ) -> fjall::Result<Option<UserKey>> {
     records.range((from, Bound::Unbounded)).take(PAGE_KEYS).try_fold(None, |_, record| {
         let key = record.key()?;
-        filter.insert_hash(xxh3_64(&key));
+        filters.insert_stored(xxh3_64(&key));
         Ok(Some(key))
     })
 }
@@ -190,6 +177,7 @@ impl Drop for Filter {
 
 #[cfg(test)]
 mod tests {
+    use super::filters::empty_filter;
     use super::*;
 
     #[test]

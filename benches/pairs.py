@@ -12,7 +12,6 @@ import argparse
 import contextlib
 import http.server
 import json
-import math
 import os
 import statistics
 import subprocess
@@ -21,6 +20,8 @@ import tempfile
 import threading
 import time
 from pathlib import Path
+
+from interval import ratio
 
 CONSOLES = 10
 OPENS_S = 0.4
@@ -109,14 +110,6 @@ def machine_ticks():
     """Of all processors: those that the host has taken, and all."""
     counts = [int(count) for count in Path("/proc/stat").read_text().split()[1:9]]
     return counts[7], sum(counts)
-
-
-def ratio(firsts, seconds):
-    logs = [math.log(second / first) for first, second in zip(firsts, seconds)]
-    # Student's t for 95 %, to within 2 % from five pairs on.
-    t = 1.96 + 2.4 / (len(logs) - 1) + 3 / (len(logs) - 1) ** 2
-    mean, error = statistics.mean(logs), t * statistics.stdev(logs) / math.sqrt(len(logs))
-    return f"{math.exp(mean):.3f} ({math.exp(mean - error):.3f} to {math.exp(mean + error):.3f})"
 
 
 def measure():

@@ -19,6 +19,9 @@ import time
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
+sys.path.append(str(HERE.parent))
+from interval import ratio
+
 TARGET = HERE.parent.parent / "target"
 # Clients, and items that they choose from.
 CASES = {"64 clients": (64, 1000), "256 clients": (256, 1000), "64 clients, one item": (64, 1)}
@@ -190,18 +193,21 @@ def measure(names):
 
 
 def show(results):
-    print(f"| {'load':20} | {'system':11} | a second | lowest to highest | p50, ms | p99, ms |\n" + "|---" * 6 + "|")
+    print(f"| {'load':20} | {'system':11} | a second | lowest to highest | p50, ms | p99, ms | times kassa's rate (95 %) |")
+    print("|---" * 7 + "|")
     for (case, name), runs in results.items():
         rate, p50, p99 = map(statistics.median, zip(*runs))
         spread = f"{min(runs)[0]:,.0f} to {max(runs)[0]:,.0f}"
-        print(f"| {case:20} | {name:11} | {rate:8,.0f} | {spread:>17} | {p50:7.1f} | {p99:7.0f} |")
+        kassa = results.get((case, "kassa"), []) if name != "kassa" else []
+        times = ratio([run[0] for run in kassa], [run[0] for run in runs]) if len(kassa) >= 5 else ""
+        print(f"| {case:20} | {name:11} | {rate:8,.0f} | {spread:>17} | {p50:7.1f} | {p99:7.0f} | {times:25} |")
 
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 parser.add_argument("--kassa", type=os.path.abspath, default=TARGET / "release/kassa", help="the program")
 parser.add_argument("--tigerbeetle", type=os.path.abspath, help="the program, of version 0.17.9; else it is left out")
 parser.add_argument("--only", nargs="+", choices=SYSTEMS, default=SYSTEMS, help="measure only these")
-parser.add_argument("--rounds", type=int, default=3, help="runs of each system and load [3]")
+parser.add_argument("--rounds", type=int, default=5, help="runs of each system and load; intervals need five [5]")
 parser.add_argument("--seconds", type=int, default=6, help="of each run [6]")
 parser.add_argument("--port", type=int, default=21000, help="the first of 2,400 ports [21000]")
 args = parser.parse_args()

@@ -100,17 +100,6 @@ impl State {
         value
     }
 
-    /// Sets a record that the caller knows not to exist. If it is deleted before the next checkpoint, as most
-    /// reservations are, the tables never hear of it.
-    pub fn create(&mut self, key: impl AsRef<[u8]>, value: impl AsRef<[u8]>) {
-        let key = key.as_ref();
-        debug_assert!(
-            self.records.get(key).is_some() || self.disk.get(self.shard, key).is_none(),
-            "a record that is created is not in the tables"
-        );
-        self.change(key, Some(value.as_ref()), Flags { fresh: true, ..CHANGED });
-    }
-
     pub fn set(&mut self, key: impl AsRef<[u8]>, value: impl AsRef<[u8]>) {
         self.change(key.as_ref(), Some(value.as_ref()), CHANGED);
     }
@@ -118,7 +107,7 @@ impl State {
         self.change(key.as_ref(), None, CHANGED);
     }
 
-    /// A record received from another replica, as stored there. It need not stay in memory.
+    /// Sets or deletes a record that need not stay in memory, such as one from another replica.
     pub fn install(&mut self, key: Bytes, stored: Option<Bytes>) {
         self.change(&key, stored.as_deref(), Flags { touched: false, ..CHANGED });
     }
@@ -204,15 +193,16 @@ mod tests {
         let tables = Tables::default();
         let mut state = State::new(Shard::new(Module::Stock, 0), None, tables.disk());
         let (key, value) = (|| Bytes::from("key"), || Bytes::from("value"));
-        state.create(key(), value());
+        assert_eq!(state.get(b"key"), None);
+        state.set(key(), value());
         state.delete(key());
         assert_eq!((state.held(), state.held_bytes(), state.dirty()), (0, 0, 0));
         assert_eq!(state.checkpoint(), []);
 
-        state.create(key(), value());
+        state.set(key(), value());
         tables.write(state.checkpoint());
         state.delete(key());
-        state.create(key(), value());
+        state.set(key(), value());
         state.delete(key());
         assert_eq!(state.get(b"key"), None);
         assert_eq!(state.checkpoint(), [(key(), None)]);

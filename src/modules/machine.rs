@@ -2,10 +2,11 @@
 
 use bytes::Bytes;
 use kassa_contract::request::{self, Op};
-use kassa_protocols::tables::State;
+use kassa_protocols::tables::{Change, State};
 use serde::{Serialize, de::DeserializeOwned};
 use smallvec::SmallVec;
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 
 /// One module's transition function: pure and deterministic in its arguments and the records.
 ///
@@ -21,6 +22,41 @@ pub trait Machine: Default {
 
     /// Derives what is kept besides the records from the records, as `view` sees them.
     fn rebuild(&mut self, view: &State);
+
+    /// The records that commands change in the machine alone: those of open transactions. Most of them end before the next
+    /// checkpoint, and are never encoded. [`Saved`] writes the others to the state.
+    fn deferred(&self) -> Records {
+        Records::new()
+    }
+}
+
+/// Values by key.
+pub type Records = BTreeMap<Bytes, Bytes>;
+
+/// A machine's deferred records, as its state has them.
+#[derive(Debug, Default)]
+pub struct Saved(Records);
+
+impl Saved {
+    /// Rebuilds the machine from the state.
+    pub fn load(machine: &mut impl Machine, state: &State) -> Self {
+        machine.rebuild(state);
+        Self(machine.deferred())
+    }
+
+    /// Gives the state all that the machine has deferred.
+    pub fn save(&mut self, machine: &impl Machine, state: &mut State) {
+        let present = machine.deferred();
+        self.changes(&present).for_each(|(key, value)| state.install(key, value));
+        self.0 = present;
+    }
+
+    /// What the state lacks of the `present` records.
+    pub fn changes(&self, present: &Records) -> impl Iterator<Item = Change> {
+        let gone = self.0.keys().filter(|key| !present.contains_key(*key)).map(|key| (key.clone(), None));
+        let changed = present.iter().filter(|(key, value)| self.0.get(*key) != Some(value));
+        gone.chain(changed.map(|(key, value)| (key.clone(), Some(value.clone()))))
+    }
 }
 
 /// What a command that is accepted and not applied may do to what a read tells.
@@ -70,11 +106,6 @@ pub fn key_in(table: u8, parts: &[&[u8]]) -> Key {
 /// Sets a record to what [`encode`] gives, without an allocation.
 pub fn save<T: Serialize>(view: &mut State, key: &[u8], record: &T) {
     with_encoded(RECORD_VERSION, record, |value| view.set(key, value));
-}
-
-/// The same for a record that does not exist: see [`State::create`].
-pub fn create<T: Serialize>(view: &mut State, key: &[u8], record: &T) {
-    with_encoded(RECORD_VERSION, record, |value| view.create(key, value));
 }
 
 /// A record as stored: its version, then postcard.

@@ -8,26 +8,25 @@
 
 mod commands;
 mod reads;
+mod reservations;
 
 pub use commands::{Command, Outcome};
 
 use super::batch::{BatchRecord, Load, newest_covering};
 use super::keys;
-use super::machine::{Key, Machine, create, decode, key_in, save};
+use super::machine::{Key, Machine, Records, decode, key_in, save};
 use bytes::BufMut;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, ItemId, Refusal, UNITS_MAX};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, Incarnation, Member, OpId, PodId, ShardNo, TxnId};
 use kassa_protocols::tables::State;
+use reservations::{RESERVATIONS, Reservation, Reservations};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
-use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
 
 const ITEMS: u8 = b'i';
-const RESERVATIONS: u8 = b'r';
-const WATERMARKS: u8 = b'w';
 pub const BATCHES: u8 = b'b';
 
 /// One item. `available + reserved` obeys the bound of stock, so that a release always fits.
@@ -57,20 +56,11 @@ pub struct ReservedLine {
     pub units: u64,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Reservation {
-    /// Sold: confirmed, and remembered until the watermark passes it, so that a late duplicate of its
-    /// `Reserve` never takes units twice.
-    sold: bool,
-    lines: SmallVec<[ReservedLine; 1]>,
-}
-
 /// The transition function of a stock shard.
 #[derive(Debug, Default)]
 pub struct Stock {
     batches: Vec<BatchRecord>,
-    open: BTreeMap<TxnId, Reservation>,
-    watermarks: BTreeMap<ShardNo, TxnId>,
+    open: Reservations,
 }
 
 /// Where an item's own record is.
@@ -145,13 +135,12 @@ impl Stock {
     /// Lines of reservations still held.
     #[must_use]
     pub fn held_lines(&self) -> usize {
-        let held = self.open.values().filter(|reservation| !reservation.sold);
-        held.map(|reservation| reservation.lines.len()).sum()
+        self.held().map(|(_, items)| items.count()).sum()
     }
 
     #[must_use]
     pub fn is_held(&self, txn: TxnId) -> bool {
-        self.open.get(&txn).is_some_and(|reservation| !reservation.sold)
+        self.open.get(txn).is_some_and(|reservation| !reservation.sold)
     }
 
     fn save(view: &mut State, id: &ItemId, item: &Item) {
@@ -206,11 +195,10 @@ impl Stock {
     }
 
     fn reserve(&mut self, view: &mut State, txn: TxnId, lines: &[(ItemId, u64)], exclusive: bool) -> Outcome {
-        if let Some(reservation) = self.open.get(&txn) {
+        if let Some(reservation) = self.open.get(txn) {
             return Outcome::Granted(reservation.lines.to_vec());
         }
-        let fenced = self.watermarks.get(&txn.shard).is_some_and(|watermark| txn < *watermark);
-        if fenced && !breaks::is("reserve-below-watermark") {
+        if self.open.is_fenced(txn) && !breaks::is("reserve-below-watermark") {
             return Outcome::Fenced;
         }
         let mut items = SmallVec::<[Item; 2]>::new();
@@ -244,7 +232,6 @@ impl Stock {
             })
             .collect();
         let reservation = Reservation { sold: false, lines: reserved[..].into() };
-        create(view, &txn_key(RESERVATIONS, txn), &reservation);
         self.open.insert(txn, reservation);
         Outcome::Granted(reserved)
     }
@@ -267,10 +254,9 @@ impl Stock {
 
     fn confirm(&mut self, view: &mut State, txns: &[TxnId]) {
         for txn in txns {
-            let Some(reservation) = self.open.get_mut(txn) else { continue };
+            let Some(reservation) = self.open.get_mut(*txn) else { continue };
             if !reservation.sold || breaks::is("confirmed-twice") {
                 reservation.sold = true;
-                save(view, &txn_key(RESERVATIONS, *txn), reservation);
                 let lines = reservation.lines.clone();
                 self.resolve(view, &lines, false);
             }
@@ -278,36 +264,20 @@ impl Stock {
     }
 
     fn release(&mut self, view: &mut State, txn: TxnId) {
-        let Some(reservation) = self.open.get(&txn) else { return };
+        let Some(reservation) = self.open.get(txn) else { return };
         if reservation.sold && !breaks::is("cancel-gives-back") {
             return;
         }
-        let reservation = self.open.remove(&txn).expect("just found");
+        let reservation = self.open.remove(txn).expect("just found");
         self.resolve(view, &reservation.lines, true);
-        view.delete(txn_key(RESERVATIONS, txn));
     }
 
     /// Nothing of the payment shard below `watermark` can be charged any more.
     fn raise(&mut self, view: &mut State, watermark: TxnId) {
-        if self.watermarks.get(&watermark.shard).is_some_and(|known| *known >= watermark) {
-            return;
-        }
-        let lowest = TxnId { ballot: kassa_protocols::ids::Ballot::ZERO, n: 0, ..watermark };
-        let passed: SmallVec<[TxnId; 4]> = self.open.range(lowest..watermark).map(|(txn, _)| *txn).collect();
-        if passed.is_empty() {
-            // What is not stored must not be remembered: replicas would judge differently after a restart.
-            return;
-        }
-        self.watermarks.insert(watermark.shard, watermark);
-        for txn in passed {
-            let reservation = self.open.remove(&txn).expect("just listed");
+        while let Some(reservation) = self.open.pop_below(watermark) {
             if !reservation.sold {
                 self.resolve(view, &reservation.lines, true);
             }
-            view.delete(txn_key(RESERVATIONS, txn));
-        }
-        if !breaks::is("watermark-volatile") {
-            save(view, &key_in(WATERMARKS, &[&watermark.shard.0.to_be_bytes()]), &watermark);
         }
     }
 }
@@ -358,17 +328,11 @@ impl Machine for Stock {
 
     fn rebuild(&mut self, view: &State) {
         self.batches = view.scan(&[BATCHES]).into_iter().map(|(_, stored)| decode(&stored)).collect();
-        self.open = view
-            .scan(&[RESERVATIONS])
-            .into_iter()
-            .map(|(key, stored)| (txn_from_key(&key), decode(&stored)))
-            .collect();
-        self.watermarks = view
-            .scan(&[WATERMARKS])
-            .into_iter()
-            .map(|(_, stored)| decode::<TxnId>(&stored))
-            .map(|watermark| (watermark.shard, watermark))
-            .collect();
+        self.open = Reservations::read(view);
+    }
+
+    fn deferred(&self) -> Records {
+        self.open.records()
     }
 }
 

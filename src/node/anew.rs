@@ -120,7 +120,7 @@ fn replica_anew(replaced: &BTreeMap<PodId, Replacement>) -> u32 {
 }
 
 fn group_anew(group: &dyn Replicated, replica: u32, members: Members) -> Vec<(Bytes, Bytes)> {
-    let mut records = group.state().scan(&[]);
+    let mut records = group.records();
     records.retain(|(key, _)| key != META);
     let durable = group.replica().anew(members);
     records.push((Bytes::from_static(META), encode(&Meta { position: POSITION, replica, durable })));

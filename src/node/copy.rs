@@ -8,12 +8,12 @@ use super::group::Group;
 use super::message::Record;
 use super::replicated::{Copying, META, Meta};
 use crate::modules::keys;
-use crate::modules::machine::{Machine, encode};
+use crate::modules::machine::{Machine, Saved, encode};
 use bytes::Bytes;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{PodId, Shard};
 use kassa_protocols::paxos;
-use kassa_protocols::tables::{Change, Difference, Page};
+use kassa_protocols::tables::{Change, Difference, Page, overlay};
 use kassa_protocols::time::Time;
 
 /// Expired keys read at a time, and dropped with one checkpoint at the most, besides as many as that
@@ -29,7 +29,7 @@ impl<M: Machine, T> Group<M, T> {
                 self.state.install(key, None);
             }
         }
-        self.machine.rebuild(&self.state);
+        self.saved = Saved::load(&mut self.machine, &self.state);
     }
 
     /// Idempotency keys of buckets that are due to be dropped, some at a time: nobody finds them any more,
@@ -59,6 +59,14 @@ fn is_copied(key: &[u8]) -> bool {
 }
 
 impl<M: Machine, T> Copying for Group<M, T> {
+    fn save_deferred(&mut self) {
+        self.saved.save(&self.machine, &mut self.state);
+    }
+
+    fn records(&self) -> Vec<(Bytes, Bytes)> {
+        overlay(self.state.scan(&[]), self.saved.changes(&self.machine.deferred()))
+    }
+
     fn begin_copy(&mut self, copy: u64) {
         self.state.begin_walk(copy);
     }
@@ -70,6 +78,9 @@ impl<M: Machine, T> Copying for Group<M, T> {
     }
 
     fn end_copy(&mut self, copy: u64, peer: PodId) -> Option<(Vec<Change>, paxos::Durable)> {
+        if !breaks::is("deferred-not-copied") {
+            self.save_deferred();
+        }
         let mut changed = self.state.end_walk(copy)?;
         changed.retain(|(key, _)| is_copied(key));
         self.replica.snapshot_taken(peer);
@@ -111,13 +122,16 @@ impl<M: Machine, T> Copying for Group<M, T> {
             }
         }
         if ahead {
-            self.machine.rebuild(&self.state);
+            self.saved = Saved::load(&mut self.machine, &self.state);
         }
         self.drain();
         ahead
     }
 
     fn checkpoint(&mut self, position: u64) -> Vec<Change> {
+        if !breaks::is("deferred-not-checkpointed") {
+            self.save_deferred();
+        }
         for record in self.replica.retained_log() {
             self.out.retain(self.shard, Record::Paxos(record));
         }

@@ -23,6 +23,7 @@ use super::copies::{Current, NO_MORE, Sending, bytes_of};
 use super::message::{Message, Part};
 use super::payment::Overwritten;
 use super::pod::Node;
+use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::paxos::Durable;
 use kassa_protocols::tables::Difference;
@@ -171,6 +172,11 @@ impl Node {
     pub(super) fn part_arrived(&mut self, now: Time, from: PodId, part: Part) {
         let Part { shard, copy, no, .. } = part;
         let position = part.position.as_deref().copied();
+        // The copy is compared with the records here, so a checkpoint must not change them meanwhile.
+        if let Some(group) = self.group_mut(shard).filter(|_| no == 0 && !breaks::is("deferred-not-compared"))
+        {
+            group.save_deferred();
+        }
         let (mut copies, bytes_max) = (std::mem::take(&mut self.copies), self.config.limits.copies_bytes_max);
         let taken = self.group(shard).map(|group| copies.take(from, part, group, bytes_max));
         self.copies = copies;

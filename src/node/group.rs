@@ -9,7 +9,7 @@ use super::entry::one_entry;
 use super::message::{Message, Record};
 use super::replicated::{META, Meta, Replicated};
 use super::tail::Tail;
-use crate::modules::machine::{Machine, decode};
+use crate::modules::machine::{Machine, Saved, decode};
 use crate::modules::plan::Holding;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, Member, PodId, Shard};
@@ -49,6 +49,7 @@ pub struct Group<M: Machine, T> {
     pub(super) replica: Box<Replica>,
     pub state: State,
     pub machine: M,
+    pub(super) saved: Saved,
     /// Commands for the next entry.
     queued: Vec<(M::Command, T)>,
     /// Who waits for the commands of an entry, by index.
@@ -106,9 +107,8 @@ impl<M: Machine, T> Group<M, T> {
         let state = State::new(shard, M::WATCHED, Arc::clone(tables));
         let mut machine = M::default();
         // Where nothing was applied, there is at most the beginning of a copy, which contradicts itself.
-        if durable.applied > 0 || breaks::is("half-copy-read") {
-            machine.rebuild(&state);
-        }
+        let is_whole = durable.applied > 0 || breaks::is("half-copy-read");
+        let saved = if is_whole { Saved::load(&mut machine, &state) } else { Saved::default() };
         let mut replica = Box::new(Replica::new(config, durable, now));
         replica.teach(now, holding.held.keys().copied().collect());
         Self {
@@ -117,6 +117,7 @@ impl<M: Machine, T> Group<M, T> {
             replica,
             state,
             machine,
+            saved,
             queued: Vec::new(),
             proposed: BTreeMap::new(),
             reads: Vec::new(),

@@ -1,6 +1,7 @@
 //! What every replicated shard can do, whichever module it is of.
 
 use crate::modules::plan::Holding;
+use bytes::Bytes;
 use kassa_protocols::ids::{PodId, Shard};
 use kassa_protocols::paxos::{self, Replica};
 use kassa_protocols::tables::{Change, Difference, Page, State};
@@ -37,6 +38,12 @@ pub(super) trait Replicated: Copying {
 
 /// A shard of any module, as far as copies of it and checkpoints go.
 pub(super) trait Copying {
+    /// Gives the state the records that only the machine has so far.
+    fn save_deferred(&mut self);
+
+    /// All records in key order, deferred ones included.
+    fn records(&self) -> Vec<(Bytes, Bytes)>;
+
     /// Begins to read the records of this shard for a copy.
     fn begin_copy(&mut self, copy: u64);
 

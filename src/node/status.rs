@@ -104,7 +104,7 @@ impl Node {
 fn held(group: &dyn Replicated, is_void: impl Fn(&[u8], &[u8]) -> bool) -> Held {
     let (position, mut digest) = (group.replica().applied(), 0_u64);
     // Before the first entry there is at most the beginning of a copy.
-    let records = if position == 0 { Vec::new() } else { group.state().scan(&[]) };
+    let records = if position == 0 { Vec::new() } else { group.records() };
     for (key, value) in records {
         // Each replica drops expired keys and void records when it likes; its own place in the log is not a record.
         if key != META && key.first() != Some(&keys::TABLE) && !is_void(&key, &value) {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use kassa::modules::machine::encode;
 use kassa::modules::{payment, stock};
 use kassa_contract::money::Money;
-use kassa_protocols::ids::{Ballot, Module, OpId, PodId, Shard};
+use kassa_protocols::ids::{Ballot, Module, OpId, PodId, Shard, ShardNo, TxnId};
 use kassa_protocols::members::Members;
 use kassa_protocols::paxos::{self, Body, Entry};
 use kassa_protocols::tables::Disk as _;
@@ -23,6 +23,26 @@ fn held_after(messages: Vec<Message>) -> Held {
     let mut node = adapter::start(PodId(2), BTreeMap::new(), &scenario, &Disk::default(), Time(0));
     node.step(Time(1), Input::Frame { from: SOURCE, messages });
     node.held().into_iter().find(|held| held.shard == SHARD).expect("every pod holds it")
+}
+
+/// A log of two entries: a `Lead`, and these commands.
+fn log_of(commands: &[stock::Command]) -> [Message; 2] {
+    let ballot = Ballot { round: 1, by: SOURCE.into() };
+    [(1, Body::Lead(ballot)), (2, Body::Commands(encode(commands)))].map(|(from, body)| {
+        let entries = vec![Entry { time: ShardTime::default(), body }];
+        let message = paxos::Message::Chosen { ballot, from, entries, applied: from };
+        Message::Paxos { shard: SHARD, replica: 0, message }
+    })
+}
+
+/// A copy in two parts, of position 9. It has one record, whose key is above all others.
+fn copy() -> [Message; 2] {
+    let members = Members::first(&[0, 1, 2].map(PodId));
+    let end = paxos::Durable { applied: 9, members, ..paxos::Durable::default() };
+    [(0, None), (1, Some(end.into()))].map(|(no, position)| {
+        let records = vec![(Bytes::from("~"), Some(Bytes::from("new")))];
+        Message::Copy(Part { shard: SHARD, copy: 1, no, records, position })
+    })
 }
 
 /// One leader has forgotten the beginning of its log, and is killed while it sends a copy; the next one has it.
@@ -65,25 +85,30 @@ fn nobody_reads_half_a_copy_after_a_restart() {
 /// A replica keeps only how a copy differs from its records. If the log changes those, the difference is of no use.
 #[test]
 fn a_copy_is_given_up_when_the_log_goes_on() {
-    let ballot = Ballot { round: 1, by: SOURCE.into() };
-    let chosen = |from, body| {
-        let entries = vec![Entry { time: ShardTime::default(), body }];
-        let message = paxos::Message::Chosen { ballot, from, entries, applied: from };
-        Message::Paxos { shard: SHARD, replica: 0, message }
-    };
     let create = stock::Command::Create { key: OpId(1), item: "item".into(), price: Money::ZERO };
-    let (lead, create) = (chosen(1, Body::Lead(ballot)), chosen(2, Body::Commands(encode(&vec![create]))));
-    let part = |no, position| {
-        let records = vec![(Bytes::from("~"), Some(Bytes::from("new")))];
-        Message::Copy(Part { shard: SHARD, copy: 1, no, records, position })
-    };
-    let members = Members::first(&[0, 1, 2].map(PodId));
-    let end = part(1, Some(paxos::Durable { applied: 9, members, ..paxos::Durable::default() }.into()));
-    assert_eq!(held_after(vec![lead.clone(), create.clone(), part(0, None), end.clone()]).position, 9);
-    assert_eq!(
-        held_after(vec![lead.clone(), part(0, None), create.clone(), end]),
-        held_after(vec![lead, create])
-    );
+    let ([lead, create], [first, end]) = (log_of(&[create]), copy());
+    assert_eq!(held_after(vec![lead.clone(), create.clone(), first.clone(), end.clone()]).position, 9);
+    assert_eq!(held_after(vec![lead.clone(), first, create.clone(), end]), held_after(vec![lead, create]));
+}
+
+/// A reservation is not among the records until a checkpoint saves it. That may be after the copy has passed its key.
+#[test]
+fn a_checkpoint_during_a_copy_leaves_no_old_reservation() {
+    let steady = Scenario::steady(Replication::Paxos, Replication::Paxos);
+    let (scenario, disk) = (Scenario { shards: 1, log_bytes_max: 512, ..steady }, Disk::default());
+    let mut node = adapter::start(PodId(2), BTreeMap::new(), &scenario, &disk, Time(0));
+    // So many are worth a checkpoint.
+    let create = |n| stock::Command::Create { key: OpId(n), item: n.to_string().into(), price: Money::ZERO };
+    let mut commands: Vec<_> = (0..100).map(create).collect();
+    let txn = TxnId { shard: ShardNo(0), ballot: Ballot::ZERO, n: 1 };
+    commands.push(stock::Command::Add { key: OpId(100), item: "0".into(), units: 1 });
+    commands.push(stock::Command::Reserve { txn, lines: [("0".into(), 1)].into(), watermark: txn });
+    let ([lead, reserve], [first, end]) = (log_of(&commands), copy());
+    node.step(Time(1), Input::Frame { from: SOURCE, messages: vec![lead, reserve, first] });
+    disk.apply(&node.flush(Time(1)).commit.expect("the shard is checkpointed"));
+    assert_eq!(disk.scan(SHARD, b"r", None, 9).len(), 1, "the checkpoint has the reservation");
+    node.step(Time(2), Input::Frame { from: SOURCE, messages: vec![end] });
+    assert!(node.held().contains(&held_after(copy().into())), "the replica differs from the copy");
 }
 
 /// The receiver may lead other shards, and their clients wait for each round.

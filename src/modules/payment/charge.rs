@@ -4,10 +4,8 @@
 //! commit ([`super::prepared`]) the judgement is a vote, and the charge follows once it was decided elsewhere.
 
 use super::records::{KeyAnswer, OrderPayments, OrderRef, Payment, User};
-use super::{Outcome, Payments, UNFINISHED};
-use crate::modules::machine::create;
+use super::{Outcome, Payments};
 use crate::modules::receipt::Receipt;
-use crate::modules::stock::txn_key;
 use kassa_contract::money::Money;
 use kassa_contract::request::Refusal;
 use kassa_protocols::breaks;
@@ -95,7 +93,6 @@ impl Payments {
     ) -> Outcome {
         let shards = stock_shards(&receipt);
         if !shards.is_empty() {
-            create(view, &txn_key(UNFINISHED, receipt.txn), &shards);
             self.unfinished.insert(receipt.txn, shards);
         }
         if let Some(mut payments) = payments {

@@ -23,9 +23,10 @@ pub use records::{
 
 use super::batch::{BatchRecord, Load, insert_and_prune, newest_covering};
 use super::keys;
-use super::machine::{Machine, decode, save};
+use super::machine::{Machine, Records, decode, encode, save};
 use super::receipt::Receipt;
 use super::stock::{batch_key, txn_from_key, txn_key};
+use bytes::Bytes;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, OrderId, Refusal, UserId};
 use kassa_protocols::ids::{Incarnation, OpId, ShardNo, TxnId};
@@ -380,9 +381,7 @@ impl Machine for Payments {
             Command::Close { key, order } => self.close(view, *key, order),
             Command::Finished(txns) => {
                 for txn in txns {
-                    if self.unfinished.remove(txn).is_some() {
-                        view.delete(txn_key(UNFINISHED, *txn));
-                    }
+                    self.unfinished.remove(txn);
                 }
                 Outcome::Acknowledged
             }
@@ -409,6 +408,11 @@ impl Machine for Payments {
             .map(|(key, stored)| (txn_from_key(&key), decode(&stored)))
             .collect();
         self.votes.rebuild(view);
+    }
+
+    fn deferred(&self) -> Records {
+        let key = |txn| Bytes::copy_from_slice(&txn_key(UNFINISHED, txn));
+        self.unfinished.iter().map(|(txn, shards)| (key(*txn), encode(shards))).collect()
     }
 }
 

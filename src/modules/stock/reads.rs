@@ -3,7 +3,6 @@
 use super::{Command, Outcome, Reservation, Stock};
 use crate::modules::machine::{Effect, Readable};
 use kassa_contract::request::{self, Op};
-use kassa_protocols::ids::{Ballot, TxnId};
 
 impl Readable for Stock {
     fn read_of(op: &Op) -> Option<Command> {
@@ -15,11 +14,7 @@ impl Readable for Stock {
         let holds = |reservation: &Reservation| {
             !reservation.sold && reservation.lines.iter().any(|line| line.item == *id)
         };
-        let released_by = |watermark: TxnId| {
-            let lowest = TxnId { ballot: Ballot::ZERO, n: 0, ..watermark };
-            lowest < watermark
-                && self.open.range(lowest..watermark).any(|(_, reservation)| holds(reservation))
-        };
+        let released_by = |watermark| self.open.below(watermark).any(holds);
         let changes = match command {
             Command::Reserve { lines, .. } | Command::Lock { lines, .. }
                 if lines.iter().any(|(item, _)| item == id) =>
@@ -30,7 +25,7 @@ impl Readable for Stock {
                 item == id
             }
             Command::Load(batch) => id.index().is_some_and(|index| batch.covers(index)),
-            Command::Release { txns, .. } => txns.iter().any(|txn| self.open.get(txn).is_some_and(holds)),
+            Command::Release { txns, .. } => txns.iter().any(|txn| self.open.get(*txn).is_some_and(holds)),
             Command::Reserve { .. } | Command::Lock { .. } | Command::Confirm { .. } => false,
             Command::Watermark(_) | Command::Find(_) | Command::Nothing => false,
         };

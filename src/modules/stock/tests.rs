@@ -3,10 +3,12 @@
 //! replica that takes over judges as the last coordinator did.
 
 use super::*;
+use crate::modules::machine::Saved;
 use kassa_protocols::ids::{Ballot, Module, PodId, Shard};
 use kassa_protocols::tables::State;
 use kassa_protocols::time::ShardTime;
 use proptest::prelude::*;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 const SHARD: Shard = Shard { module: Module::Stock, no: ShardNo(0) };
@@ -16,19 +18,25 @@ const ITEMS: [&str; 3] = ["made", "0", "1"];
 struct Replica {
     stock: Stock,
     state: State,
+    saved: Saved,
 }
 
 impl Replica {
     fn new() -> Self {
-        Self { stock: Stock::default(), state: State::new(SHARD, None, Arc::new(())) }
+        Self {
+            stock: Stock::default(),
+            state: State::new(SHARD, None, Arc::new(())),
+            saved: Saved::default(),
+        }
     }
     fn run(&mut self, command: &Command) -> Outcome {
         self.state.time = ShardTime(1_000);
         self.stock.execute(command, &mut self.state)
     }
     fn restart(&mut self) {
+        self.saved.save(&self.stock, &mut self.state);
         self.stock = Stock::default();
-        self.stock.rebuild(&self.state);
+        self.saved = Saved::load(&mut self.stock, &self.state);
     }
     fn item(&mut self, id: &str) -> Option<Item> {
         self.stock.item(&mut self.state, &id.into())

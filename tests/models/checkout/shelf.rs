@@ -7,7 +7,7 @@
 use super::{Fate, Message, SHELVES, TILL};
 use bytes::Bytes;
 use kassa::checkout::Vote;
-use kassa::modules::machine::Machine;
+use kassa::modules::machine::{Machine, Saved};
 use kassa::modules::stock::{Command, Outcome, Stock};
 use kassa_contract::money::Money;
 use kassa_contract::request::ItemId;
@@ -34,7 +34,7 @@ impl Disk for OnDisk {
 }
 
 /// Runs something on a machine made of the records, and keeps what it changes.
-pub fn on<M: Machine, T>(
+pub fn on<M: Machine + std::fmt::Debug, T>(
     module: Module,
     no: ShardNo,
     records: &mut Records,
@@ -43,8 +43,14 @@ pub fn on<M: Machine, T>(
     let disk = Arc::new(OnDisk(std::mem::take(records)));
     let mut state = State::new(Shard { module, no }, None, disk.clone());
     let mut machine = M::default();
-    machine.rebuild(&state);
+    let mut saved = Saved::load(&mut machine, &state);
     let result = run(&mut machine, &mut state);
+    saved.save(&machine, &mut state);
+    if module == Module::Stock {
+        let mut again = M::default();
+        again.rebuild(&state);
+        assert_eq!(format!("{machine:?}"), format!("{again:?}"), "judged otherwise after a restart");
+    }
     let changes = state.checkpoint();
     drop(state);
     *records = Arc::into_inner(disk).expect("only the state had it too").0;
@@ -79,13 +85,7 @@ impl Shelf {
     }
 
     fn run(&mut self, command: &Command) -> Outcome {
-        on(Module::Stock, self.no, &mut self.records, |stock: &mut Stock, view| {
-            let outcome = stock.execute(command, view);
-            let mut again = Stock::default();
-            again.rebuild(view);
-            assert_eq!(format!("{stock:?}"), format!("{again:?}"), "judged otherwise after a restart");
-            outcome
-        })
+        on(Module::Stock, self.no, &mut self.records, |stock: &mut Stock, view| stock.execute(command, view))
     }
 
     /// How many units are on sale, how many set aside.

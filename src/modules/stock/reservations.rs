@@ -1,0 +1,149 @@
+//! The reservations of a stock shard, and the watermarks that end them.
+
+use super::{ReservedLine, txn_from_key, txn_key};
+use crate::modules::machine::{Records, decode, encode, key_in};
+use bytes::Bytes;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{ShardNo, TxnId};
+use kassa_protocols::tables::State;
+use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
+use std::collections::VecDeque;
+use std::fmt;
+
+pub const RESERVATIONS: u8 = b'r';
+const WATERMARKS: u8 = b'w';
+/// An empty queue keeps room for so many reservations. A burst may have needed far more.
+const ROOM_KEPT: usize = 32;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reservation {
+    /// It is confirmed. It stays until the watermark passes it, so that a late copy of its `Reserve` takes no units.
+    pub sold: bool,
+    pub lines: SmallVec<[ReservedLine; 1]>,
+}
+
+/// One queue for each payment shard, by its number.
+#[derive(Default)]
+pub struct Reservations(Vec<Queue>);
+
+#[derive(Default)]
+struct Queue {
+    watermark: Option<TxnId>,
+    /// In order of id. Nearly all come at the back and leave at the front.
+    open: VecDeque<(TxnId, Reservation)>,
+}
+
+impl Queue {
+    fn find(&self, txn: TxnId) -> Result<usize, usize> {
+        if self.open.back().is_none_or(|(last, _)| *last < txn) {
+            return Err(self.open.len());
+        }
+        self.open.binary_search_by_key(&txn, |(id, _)| *id)
+    }
+
+    fn shrink(&mut self) {
+        if self.open.is_empty() {
+            self.open.shrink_to(ROOM_KEPT);
+        }
+    }
+}
+
+impl Reservations {
+    pub fn read(view: &State) -> Self {
+        let mut all = Self::default();
+        for (key, stored) in view.scan(&[RESERVATIONS]) {
+            all.insert(txn_from_key(&key), decode(&stored));
+        }
+        for (_, stored) in view.scan(&[WATERMARKS]) {
+            let watermark: TxnId = decode(&stored);
+            all.queue_mut(watermark.shard).watermark = Some(watermark);
+        }
+        all
+    }
+
+    /// The records that [`Self::read`] reads.
+    pub fn records(&self) -> Records {
+        let open =
+            self.iter().map(|(txn, it)| (Bytes::copy_from_slice(&txn_key(RESERVATIONS, *txn)), encode(it)));
+        let key = |shard: ShardNo| Bytes::copy_from_slice(&key_in(WATERMARKS, &[&shard.0.to_be_bytes()]));
+        let watermarks = self.watermarks().filter(|_| !breaks::is("watermark-volatile"));
+        open.chain(watermarks.map(|watermark| (key(watermark.shard), encode(&watermark)))).collect()
+    }
+
+    fn queue(&self, shard: ShardNo) -> Option<&Queue> {
+        self.0.get(usize::from(shard.0))
+    }
+
+    fn queue_mut(&mut self, shard: ShardNo) -> &mut Queue {
+        let at = usize::from(shard.0);
+        if self.0.len() <= at {
+            self.0.resize_with(at + 1, Queue::default);
+        }
+        &mut self.0[at]
+    }
+
+    fn watermarks(&self) -> impl Iterator<Item = TxnId> {
+        self.0.iter().filter_map(|queue| queue.watermark)
+    }
+
+    /// In order of id.
+    pub fn iter(&self) -> impl Iterator<Item = &(TxnId, Reservation)> {
+        self.0.iter().flat_map(|queue| &queue.open)
+    }
+
+    pub fn len(&self) -> usize {
+        self.0.iter().map(|queue| queue.open.len()).sum()
+    }
+
+    pub fn get(&self, txn: TxnId) -> Option<&Reservation> {
+        let queue = self.queue(txn.shard)?;
+        Some(&queue.open[queue.find(txn).ok()?].1)
+    }
+
+    pub fn get_mut(&mut self, txn: TxnId) -> Option<&mut Reservation> {
+        let queue = self.queue_mut(txn.shard);
+        let at = queue.find(txn).ok()?;
+        Some(&mut queue.open[at].1)
+    }
+
+    pub fn insert(&mut self, txn: TxnId, reservation: Reservation) {
+        let queue = self.queue_mut(txn.shard);
+        let at = queue.find(txn).expect_err("a transaction reserves once");
+        queue.open.insert(at, (txn, reservation));
+    }
+
+    pub fn remove(&mut self, txn: TxnId) -> Option<Reservation> {
+        let queue = self.queue_mut(txn.shard);
+        let (_, reservation) = queue.open.remove(queue.find(txn).ok()?)?;
+        queue.shrink();
+        Some(reservation)
+    }
+
+    /// Whether the transaction is below the watermark of its payment shard.
+    pub fn is_fenced(&self, txn: TxnId) -> bool {
+        self.queue(txn.shard).is_some_and(|queue| Some(txn) < queue.watermark)
+    }
+
+    /// The reservations that a watermark would end.
+    pub fn below(&self, watermark: TxnId) -> impl Iterator<Item = &Reservation> {
+        let open = self.queue(watermark.shard).into_iter().flat_map(|queue| &queue.open);
+        open.take_while(move |(txn, _)| *txn < watermark).map(|(_, reservation)| reservation)
+    }
+
+    /// Takes the oldest reservation below a watermark. The watermark counts only if there is one.
+    pub fn pop_below(&mut self, watermark: TxnId) -> Option<Reservation> {
+        let queue = self.queue_mut(watermark.shard);
+        let (_, reservation) = queue.open.pop_front_if(|(txn, _)| *txn < watermark)?;
+        queue.watermark = queue.watermark.max(Some(watermark));
+        queue.shrink();
+        Some(reservation)
+    }
+}
+
+/// Leaves out empty queues, so that equal contents look equal.
+impl fmt::Debug for Reservations {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.iter()).entries(self.watermarks()).finish()
+    }
+}

@@ -16,6 +16,9 @@ pub const TEXT_BYTES_MAX: usize = 64;
 
 const ONE: i128 = 1_000_000_000_000_000_000;
 const CENT: i128 = ONE / 100;
+/// The inverse of 5^16 modulo 2^64.
+const INVERSE: u64 = 0xe4a4_d141_7cd9_a041;
+const _: () = assert!(INVERSE.wrapping_mul(5_u64.pow(16)) == 1);
 
 /// A non-negative exact amount, in units of 10^-18.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -31,8 +34,14 @@ enum Stored {
 
 impl From<Money> for Stored {
     fn from(Money(amount): Money) -> Self {
-        let cents = u64::try_from(amount / CENT).ok().filter(|&cents| i128::from(cents) * CENT == amount);
-        cents.map_or(Self::Fine(amount.unsigned_abs()), Self::Cents)
+        // A cent is 2^16 · 5^16. This is the quotient if there is no remainder, without a slow division of 128 bits.
+        #[expect(clippy::cast_possible_truncation, reason = "arithmetic modulo 2^64")]
+        let cents = ((amount >> 16) as u64).wrapping_mul(INVERSE);
+        if i128::from(cents) * CENT == amount {
+            Self::Cents(cents)
+        } else {
+            Self::Fine(amount.unsigned_abs())
+        }
     }
 }
 

@@ -20,12 +20,13 @@
 //! that can happen to it.
 //!
 //! # Layout
-//! [`ids`], [`members`], [`time`], [`effects`], [`placement`], [`tables`], [`patience`], [`timeline`] are shared words. [`paxos`],
+//! [`ids`], [`members`], [`time`], [`effects`], [`encoding`], [`placement`], [`tables`], [`patience`], [`timeline`] are shared words. [`paxos`],
 //! [`eventual`] are one protocol each and never import each other. [`breaks`] is how the
 //! simulator has one rule broken on purpose.
 
 pub mod breaks;
 pub mod effects;
+pub mod encoding;
 pub mod eventual;
 pub mod ids;
 pub mod members;

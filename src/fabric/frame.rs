@@ -9,6 +9,7 @@
 
 use bytes::{Buf, Bytes, BytesMut};
 use kassa_protocols::breaks;
+use kassa_protocols::encoding;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -44,9 +45,8 @@ pub enum FrameError {
 /// [`FrameError::TooLarge`] if the payload is over [`FRAME_BYTES_MAX`].
 pub fn encode<T: Serialize>(value: &T, buffer: &mut Vec<u8>) -> Result<(), FrameError> {
     let start = buffer.len();
-    let mut grown = std::mem::take(buffer);
-    grown.resize(start + HEADER_BYTES, 0);
-    *buffer = postcard::to_extend(value, grown).expect("messages have no shape that postcard refuses");
+    buffer.resize(start + HEADER_BYTES, 0);
+    encoding::append(value, buffer);
     let bytes = buffer.len() - start - HEADER_BYTES;
     let length = match u32::try_from(bytes) {
         Ok(length) if bytes <= FRAME_BYTES_MAX => length,

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use kassa_contract::request::{self, Op};
+use kassa_protocols::encoding;
 use kassa_protocols::tables::{Change, State};
 use serde::{Serialize, de::DeserializeOwned};
 use smallvec::SmallVec;
@@ -132,7 +133,7 @@ fn with_encoded<T: Serialize + ?Sized, R>(version: u8, record: &T, take: impl Fn
         let mut buffer = std::mem::take(scratch);
         buffer.clear();
         buffer.push(version);
-        let buffer = postcard::to_extend(record, buffer).expect("records serialize");
+        encoding::append(record, &mut buffer);
         let taken = take(&buffer);
         if buffer.capacity() <= SCRATCH_BYTES_MAX {
             *scratch = buffer;

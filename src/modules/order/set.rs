@@ -4,6 +4,7 @@ use super::ids::{CLOSE_ID, receipt_id, refund_id};
 use super::{Edit, EditKind, Generation, Operation, Receipt};
 use kassa_contract::money::Money;
 use kassa_contract::request::{ItemId, UserId};
+use kassa_protocols::encoding;
 use kassa_protocols::eventual::{entity_seed, item_digest};
 use kassa_protocols::ids::{Incarnation, OpId, TxnId};
 use serde::de::DeserializeOwned;
@@ -196,7 +197,8 @@ impl OrderSet {
         let mut record = Vec::with_capacity(256);
         record.push(RECORD_VERSION);
         record.extend_from_slice(&digest.to_le_bytes());
-        postcard::to_extend(self, record).expect("a set is plain data: it serializes")
+        encoding::append(self, &mut record);
+        record
     }
 
     /// The digest in a record, without decoding the rest.

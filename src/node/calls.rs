@@ -123,7 +123,7 @@ impl Node {
     pub(super) fn act(&mut self, now: Time, actions: Vec<Action>) {
         for action in actions {
             match action {
-                Action::Send(id) => self.send_calls(now, vec![id]),
+                Action::Send(id) => self.send_calls(now, [id]),
                 Action::Reply(client, outcome) => self.out.reply(client, outcome),
             }
         }
@@ -136,7 +136,7 @@ impl Node {
     }
 
     /// Sends calls to the leaders of their shards. Without an answer they are sent again, and to other pods.
-    pub(super) fn send_calls(&mut self, now: Time, ids: Vec<CallId>) {
+    pub(super) fn send_calls(&mut self, now: Time, ids: impl IntoIterator<Item = CallId>) {
         for id in ids {
             let Some(shard) = self.ingress.shard_of(id) else { continue };
             if self.reads_by_quorum(now, id, shard) {

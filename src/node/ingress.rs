@@ -18,6 +18,7 @@ use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, Module, PodId, Shard};
 use kassa_protocols::placement::shard_of;
 use kassa_protocols::time::{Span, Time};
+use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
 #[cfg(test)]
@@ -91,9 +92,9 @@ pub enum Action {
 
 #[derive(Debug, Default)]
 pub struct Ingress {
-    /// Boxed, since a tree moves its values whenever one comes or goes.
-    clients: BTreeMap<ClientId, Box<Pending>>,
-    pub(super) asked: BTreeMap<CallId, Box<Asked>>,
+    /// This pod chooses the keys of both, so a cheap hash is enough.
+    clients: FxHashMap<ClientId, Box<Pending>>,
+    pub(super) asked: FxHashMap<CallId, Box<Asked>>,
     next: u64,
     timing: Timing,
     pub(super) standstill: Standstill,
@@ -292,20 +293,24 @@ impl Ingress {
     /// Questions to send (again): to a pod that was lost, of a shard whose leader changed, or unanswered
     /// for `patience`.
     pub fn due(&self, now: Time, patience: Span, lost: impl Fn(Shard, Option<PodId>) -> bool) -> Vec<CallId> {
-        self.asked
+        let mut due: Vec<CallId> = self
+            .asked
             .iter()
             .filter(|(_, asked)| {
                 let late = asked.sent.is_none_or(|(_, at)| now.since(at) >= patience);
                 late || lost(asked.call.shard, asked.sent.map(|(to, _)| to))
             })
             .map(|(&id, _)| id)
-            .collect()
+            .collect();
+        due.sort_unstable();
+        due
     }
 
     /// Ends the waits whose deadline has passed.
     pub fn expire(&mut self, now: Time) -> Vec<Action> {
-        let late: Vec<ClientId> =
+        let mut late: Vec<ClientId> =
             self.clients.iter().filter(|(_, p)| p.deadline <= now).map(|(&client, _)| client).collect();
+        late.sort_unstable();
         let mut actions = Vec::new();
         for client in late {
             let sent_on = self.clients.get(&client).is_some_and(|pending| pending.sent_on);
@@ -448,7 +453,7 @@ impl Ingress {
     }
 }
 
-fn may_be_stamped(clients: &BTreeMap<ClientId, Box<Pending>>, now: Time, client: ClientId) -> bool {
+fn may_be_stamped(clients: &FxHashMap<ClientId, Box<Pending>>, now: Time, client: ClientId) -> bool {
     clients.get(&client).is_some_and(|pending| pending.request.op.is_read() || now < pending.stamped_until)
         || breaks::is("stamped-late")
 }

@@ -49,6 +49,7 @@ mod replace;
 mod replicated;
 mod requests;
 mod routes;
+mod shard_map;
 mod shards;
 mod standstill;
 mod status;

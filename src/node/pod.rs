@@ -14,6 +14,7 @@ use super::pace::Pace;
 use super::payment::PaymentShard;
 use super::replicated::Replicated;
 use super::routes::Routes;
+use super::shard_map::ShardMap;
 use super::stock::StockShard;
 use super::timelines::Disks as DiskTimelines;
 use super::trail::{Stage, Trail};
@@ -28,7 +29,8 @@ use kassa_protocols::tables::{Disk, State};
 use kassa_protocols::time::{Span, Time};
 use kassa_protocols::timeline::Timelines;
 use kassa_protocols::{breaks, eventual, paxos};
-use std::collections::{BTreeMap, BTreeSet};
+use rustc_hash::FxHashMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// How often waiting requests are looked over.
@@ -42,11 +44,11 @@ pub struct Node {
     pub(super) out: Outbox,
     pub(super) routes: Routes,
     pub(super) cluster: ClusterShard,
-    pub(super) stock: BTreeMap<ShardNo, StockShard>,
-    pub(super) payment: BTreeMap<ShardNo, PaymentShard>,
+    pub(super) stock: ShardMap<StockShard>,
+    pub(super) payment: ShardMap<PaymentShard>,
     pub(super) ingress: Ingress,
     /// What was last heard of shards, and when: stamps for calls.
-    pub(super) heard: BTreeMap<Shard, (Stamp, Time)>,
+    pub(super) heard: FxHashMap<Shard, (Stamp, Time)>,
     pub(super) copies: Copies,
     pub(super) pace: Pace,
     pub(super) disks: Disks,
@@ -108,10 +110,10 @@ impl Node {
             out: Outbox::new(me),
             routes,
             cluster: ClusterShard::new(cluster),
-            stock: BTreeMap::new(),
-            payment: BTreeMap::new(),
+            stock: ShardMap::new(),
+            payment: ShardMap::new(),
             ingress: Ingress::new(config.seed, config.timing),
-            heard: BTreeMap::new(),
+            heard: FxHashMap::default(),
             copies: Copies::new(config.seed),
             pace: Pace::new(me, &pods, config.timing.heartbeat, config.gathered, now),
             disks,
@@ -328,7 +330,7 @@ impl Node {
             payment.stock_leader_changed(now, no);
             payment.pass_on(&mut self.out);
         }
-        self.touched.extend(self.payment.keys().map(|&no| Shard { module: Module::Payment, no }));
+        self.touched.extend(self.payment.keys().map(|no| Shard { module: Module::Payment, no }));
     }
 
     /// Lets the parts that were touched pass on what they have to say.
@@ -395,7 +397,7 @@ impl Node {
         }
         self.touched.extend(woken);
         self.stock.values_mut().for_each(|stock| stock.tick(now, &self.routes));
-        for (&no, payment) in &mut self.payment {
+        for (no, payment) in self.payment.iter_mut() {
             let shard = Shard { module: Module::Payment, no };
             if payment.orders.replica.next_wakeup() <= now {
                 payment.orders.tick(now);
@@ -449,7 +451,7 @@ impl Node {
 
     /// Ends the round: what its inputs led to.
     pub fn flush(&mut self, now: Time) -> Round {
-        for (&no, stock) in &mut self.stock {
+        for (no, stock) in self.stock.iter_mut() {
             stock.turns();
             stock.group.flush(now);
             self.out.take(&mut stock.group.out);
@@ -457,7 +459,7 @@ impl Node {
                 self.touched.insert(Shard { module: Module::Stock, no });
             }
         }
-        for (&no, payment) in &mut self.payment {
+        for (no, payment) in self.payment.iter_mut() {
             payment.group.flush(now);
             payment.pass_on(&mut self.out);
             if payment.group.has_output() {

@@ -89,7 +89,7 @@ impl Node {
                 let all_have_answered = gathering.answers.len() == gathering.asked;
                 if all_have_answered && now < gathering.until && self.routes.leader(shard).is_some() {
                     gathering.until = now;
-                    self.send_calls(now, vec![id]);
+                    self.send_calls(now, [id]);
                 }
             }
         }

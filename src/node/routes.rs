@@ -8,6 +8,7 @@ use crate::modules::plan::Holding;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::placement::place_two;
 use kassa_protocols::time::{Span, Time};
+use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long one replica is guessed to lead before the next one is.
@@ -22,7 +23,7 @@ pub struct Routes {
     payment: Vec<Vec<PodId>>,
     stock: Vec<Vec<PodId>>,
     cluster: Vec<PodId>,
-    leaders: BTreeMap<Shard, PodId>,
+    leaders: FxHashMap<Shard, PodId>,
     /// Each with when it was first given.
     hints: BTreeMap<Shard, (PodId, Time)>,
     /// Shards whose members change. A new replica here may not hear their leader.
@@ -41,7 +42,7 @@ impl Routes {
             payment,
             stock,
             cluster: config.pods.clone(),
-            leaders: BTreeMap::new(),
+            leaders: FxHashMap::default(),
             hints: BTreeMap::new(),
             moving: BTreeSet::new(),
             changed: Vec::new(),

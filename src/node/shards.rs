@@ -3,7 +3,7 @@
 use super::pod::Node;
 use super::replicated::Replicated;
 use crate::modules::batch::Load;
-use kassa_protocols::ids::{Module, PodId, Shard, ShardNo};
+use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::tables::State;
 use kassa_protocols::time::Time;
 
@@ -55,8 +55,8 @@ impl Node {
     /// The shards that this pod holds, but for those of orders, which go with payment.
     #[must_use]
     pub(super) fn shards(&self) -> Vec<Shard> {
-        let stock = self.stock.keys().map(|&no: &ShardNo| Shard { module: Module::Stock, no });
-        let payment = self.payment.keys().map(|&no| Shard { module: Module::Payment, no });
+        let stock = self.stock.keys().map(|no| Shard { module: Module::Stock, no });
+        let payment = self.payment.keys().map(|no| Shard { module: Module::Payment, no });
         stock.chain(payment).chain([Shard::CLUSTER]).collect()
     }
 

@@ -21,7 +21,8 @@ use kassa_contract::status::{Cost, LinkStatus, RefusedStatus, Status};
 use kassa_protocols::ids::{OpId, PodId};
 use kassa_protocols::time::{Span, Time};
 use kassa_protocols::timeline::Timelines;
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use rustc_hash::FxHashMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -81,7 +82,7 @@ impl Recovered {
             clock: handle.clock(),
             handle,
             inbox,
-            clients: HashMap::new(),
+            clients: FxHashMap::default(),
             replies,
             own_frames: VecDeque::new(),
             news,
@@ -124,7 +125,7 @@ struct EventLoop {
     clock: Clock,
     handle: Handle,
     inbox: Receiver<Event>,
-    clients: HashMap<ClientId, oneshot::Sender<Outcome>>,
+    clients: FxHashMap<ClientId, oneshot::Sender<Outcome>>,
     /// As many are in it at a time as requests are held, which the node bounds.
     replies: mpsc::UnboundedSender<(Instant, Replies)>,
     /// What the node said to itself in the last round.

@@ -8,6 +8,7 @@ use kassa_contract::request::ItemId;
 use kassa_protocols::ids::{Ballot, Module, PodId, Shard, ShardNo, TxnId};
 use kassa_protocols::paxos::{self, Body, Entry};
 use kassa_protocols::time::ShardTime;
+use smallvec::smallvec;
 use std::hint::black_box;
 use std::time::Duration;
 
@@ -50,11 +51,16 @@ fn messages_of(no: u16) -> [Message; 6] {
         Message::Reserve {
             shard: ShardNo(no),
             txn,
-            lines: vec![(item(517), 1), (item(942), 1)],
+            lines: smallvec![(item(517), 1), (item(942), 1)],
             wait: false,
             watermark: txn,
         },
-        Message::Resolve { shard: ShardNo(no), confirm: vec![txn; 4], release: Vec::new(), watermark: txn },
+        Message::Resolve {
+            shard: ShardNo(no),
+            confirm: smallvec![txn; 4],
+            release: smallvec![],
+            watermark: txn,
+        },
     ]
 }
 

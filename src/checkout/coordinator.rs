@@ -16,9 +16,9 @@
 //!
 //! Everything here is volatile, and valid only under the ballot in which it began.
 
-use super::Vote;
 use super::legs::{Leg, Legs, Open};
 use super::step::{Checkout, Step, Then};
+use super::{Units, Vote};
 use crate::modules::order::{CheckoutLines, Line};
 use crate::modules::payment::Charge;
 use crate::modules::receipt::{Receipt, ReceiptLine};
@@ -336,7 +336,7 @@ impl<R> Coordinator<R> {
             txn.legs.iter().for_each(|leg| self.open.remove(leg.shard, id));
         }
         let confirm = |leg: &mut Leg| {
-            (leg.units, leg.granted, leg.sent) = (Vec::new(), None, Some(now));
+            (leg.units, leg.granted, leg.sent) = (Units::new(), None, Some(now));
             Step::Confirm { shard: leg.shard, txn: id }
         };
         txn.legs.iter_mut().map(confirm).collect()

@@ -1,7 +1,7 @@
 //! Which transaction involves which stock shard, both ways. Each list is short, so it is a sorted array and no tree.
 
 use super::Units;
-use crate::modules::stock::ReservedLine;
+use crate::modules::stock::{Reserved, ReservedLine};
 use kassa_contract::request::ItemId;
 use kassa_protocols::ids::{ShardNo, TxnId};
 use kassa_protocols::time::Time;
@@ -15,7 +15,7 @@ pub struct Leg {
     pub shard: ShardNo,
     /// In order of item, as is what was granted.
     pub units: Units,
-    pub granted: Option<Vec<ReservedLine>>,
+    pub granted: Option<Reserved>,
     /// When the message that waits for its answer was sent.
     pub sent: Option<Time>,
     /// Whether a `Reserve` was ever sent, so that a release must follow.
@@ -81,7 +81,9 @@ impl Open {
 
     pub fn insert(&mut self, shard: ShardNo, txn: TxnId) {
         let open = &mut self.0[usize::from(shard.0)];
-        if let Err(at) = open.binary_search(&txn) {
+        if open.back() < Some(&txn) {
+            open.push_back(txn);
+        } else if let Err(at) = open.binary_search(&txn) {
             open.insert(at, txn);
         }
     }

@@ -25,17 +25,16 @@ pub mod step;
 #[cfg(test)]
 mod tests;
 
-use crate::modules::stock::ReservedLine;
-use kassa_contract::request::{ItemId, Refusal};
-use serde::{Deserialize, Serialize};
+pub use crate::modules::stock::Units;
 
-/// Items of one stock shard, and how many units of each.
-pub type Units = Vec<(ItemId, u64)>;
+use crate::modules::stock::Reserved;
+use kassa_contract::request::Refusal;
+use serde::{Deserialize, Serialize};
 
 /// What a stock shard says of a request to reserve.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Vote {
-    Granted(Vec<ReservedLine>),
+    Granted(Reserved),
     /// Not now, but maybe once units come back.
     Busy,
     Refused(Refusal),

@@ -3,6 +3,7 @@
 
 use super::Units;
 use super::coordinator::Coordinator;
+use crate::modules::stock::Txns;
 use kassa_protocols::ids::{ShardNo, TxnId};
 use kassa_protocols::time::{Span, Time};
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,8 +37,8 @@ pub enum ToStock {
         again: bool,
     },
     Resolve {
-        confirm: Vec<TxnId>,
-        release: Vec<TxnId>,
+        confirm: Txns,
+        release: Txns,
     },
 }
 
@@ -161,8 +162,8 @@ impl Outgoing {
         &mut self,
         now: Time,
         coordinator: &Coordinator<R>,
-    ) -> BTreeMap<ShardNo, (Vec<TxnId>, Vec<TxnId>)> {
-        let mut due: BTreeMap<ShardNo, (Vec<TxnId>, Vec<TxnId>)> = BTreeMap::new();
+    ) -> BTreeMap<ShardNo, (Txns, Txns)> {
+        let mut due: BTreeMap<ShardNo, (Txns, Txns)> = BTreeMap::new();
         for (shard, txn) in self.releases.drain(..) {
             due.entry(shard).or_default().1.push(txn);
         }

@@ -181,7 +181,7 @@ impl World {
                 let vote = match vote {
                     0..7 => {
                         let line = ReservedLine { item: item(shard), incarnation: Incarnation(0), units: 1 };
-                        Vote::Granted(vec![line])
+                        Vote::Granted(smallvec::smallvec![line])
                     }
                     7 => Vote::Busy,
                     8 => Vote::Refused(Refusal::InsufficientCredit),

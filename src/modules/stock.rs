@@ -10,7 +10,7 @@ mod commands;
 mod reads;
 mod reservations;
 
-pub use commands::{Command, Outcome};
+pub use commands::{Command, Outcome, Reserved, Txns, Units};
 
 use super::batch::{BatchRecord, Load, newest_covering};
 use super::keys;
@@ -196,7 +196,7 @@ impl Stock {
 
     fn reserve(&mut self, view: &mut State, txn: TxnId, lines: &[(ItemId, u64)], exclusive: bool) -> Outcome {
         if let Some(reservation) = self.open.get(txn) {
-            return Outcome::Granted(reservation.lines.to_vec());
+            return Outcome::Granted(reservation.lines.clone());
         }
         if self.open.is_fenced(txn) && !breaks::is("reserve-below-watermark") {
             return Outcome::Fenced;
@@ -216,7 +216,7 @@ impl Stock {
         if busy {
             return Outcome::Busy;
         }
-        let reserved: Vec<ReservedLine> = lines
+        let reserved: Reserved = lines
             .iter()
             .zip(items)
             .map(|((id, units), mut item)| {
@@ -231,7 +231,7 @@ impl Stock {
                 ReservedLine { item: id.clone(), incarnation: item.incarnation, units: *units }
             })
             .collect();
-        let reservation = Reservation { sold: false, lines: reserved[..].into() };
+        let reservation = Reservation { sold: false, lines: reserved.clone() };
         self.open.insert(txn, reservation);
         Outcome::Granted(reserved)
     }

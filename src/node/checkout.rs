@@ -206,7 +206,7 @@ impl PaymentShard {
                 self.mark(txn, Stage::Voted { shard, granted: matches!(vote, Vote::Granted(_)) });
                 self.coordinate(now, |c| c.voted(now, shard, txn, vote));
             }
-            Message::Resolved { shard, txns, watermark } => self.resolved(now, shard, txns, watermark),
+            Message::Resolved { shard, txns, watermark } => self.resolved(now, shard, &txns, watermark),
             Message::Decided(txn) => self.decided(now, txn),
             Message::Inquire { txns, .. } => self.inquired(from, &txns),
             Message::Outcomes { told, .. } => self.outcomes(now, from, told),
@@ -214,10 +214,10 @@ impl PaymentShard {
         }
     }
 
-    fn resolved(&mut self, now: Time, shard: ShardNo, txns: Vec<TxnId>, watermark: TxnId) {
+    fn resolved(&mut self, now: Time, shard: ShardNo, txns: &[TxnId], watermark: TxnId) {
         let Some(coordinator) = &self.coordinator else { return };
         self.outgoing.heard(coordinator, shard, watermark);
-        for txn in txns {
+        for &txn in txns {
             self.coordinate(now, |c| c.acknowledged(now, shard, txn));
         }
     }

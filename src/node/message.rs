@@ -4,9 +4,10 @@ use crate::checkout::Vote;
 use crate::modules::batch::BatchRecord;
 use crate::modules::cluster;
 use crate::modules::payment::OrderRef;
+use crate::modules::stock::{Txns, Units};
 use bytes::Bytes;
 use kassa_contract::money::Money;
-use kassa_contract::request::{ItemId, Op, OrderId, Outcome, Request};
+use kassa_contract::request::{Op, OrderId, Outcome, Request};
 use kassa_contract::status::Refill;
 use kassa_protocols::ids::{Ballot, Incarnation, Member, PodId, Shard, ShardNo, TxnId};
 use kassa_protocols::tables::Change;
@@ -28,13 +29,13 @@ pub enum Message {
     /// Its answer.
     Response { id: CallId, stamp: Stamp, response: Response },
     /// Coordinator of a checkout → coordinator of a stock shard.
-    Reserve { shard: ShardNo, txn: TxnId, lines: Vec<(ItemId, u64)>, wait: bool, watermark: TxnId },
+    Reserve { shard: ShardNo, txn: TxnId, lines: Units, wait: bool, watermark: TxnId },
     /// Its answer.
     Vote { shard: ShardNo, txn: TxnId, vote: Vote },
     /// Coordinator of checkouts → coordinator of a stock shard: outcomes, many at a time.
-    Resolve { shard: ShardNo, confirm: Vec<TxnId>, release: Vec<TxnId>, watermark: TxnId },
+    Resolve { shard: ShardNo, confirm: Txns, release: Txns, watermark: TxnId },
     /// Its answer.
-    Resolved { shard: ShardNo, txns: Vec<TxnId>, watermark: TxnId },
+    Resolved { shard: ShardNo, txns: Txns, watermark: TxnId },
     /// The receiver does not coordinate this stock shard: what was sent to it is to be sent elsewhere.
     NotCoordinator { shard: ShardNo, payment: ShardNo, leader: Option<PodId> },
     /// Coordinator of a stock shard → a replica of the payment shard: what became of these?

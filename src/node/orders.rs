@@ -37,6 +37,7 @@ use kassa_protocols::members::Members;
 use kassa_protocols::tables::{Change, State};
 use kassa_protocols::time::Time;
 use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -364,7 +365,7 @@ impl OrderShard {
     /// Writes to the order what payment has committed for it.
     pub fn receipts(&mut self, id: &OrderId, payments: &OrderPayments) {
         let (entity, life) = (id.0.as_bytes(), payments.incarnation);
-        let mut operations = Vec::new();
+        let mut operations = SmallVec::<[_; 1]>::new();
         for payment in &payments.payments {
             let Some(receipt) = &payment.receipt else { continue };
             let txn = receipt.txn;

@@ -9,7 +9,7 @@ use super::trail::{Attempt, Stage};
 use crate::checkout::Vote;
 use crate::checkout::participant::{Cover, Participant};
 use crate::modules::order::mint_id;
-use crate::modules::stock::{self, Command, Stock};
+use crate::modules::stock::{self, Command, Stock, Txns, Units};
 use kassa_contract::request::{ItemId, Op, Outcome, Refusal};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, Module, OpId, PodId, Shard, ShardNo, TxnId};
@@ -39,12 +39,12 @@ pub enum Waiter {
     Reserve {
         from: PodId,
         txn: TxnId,
-        lines: Vec<(ItemId, u64)>,
+        lines: Units,
         wait: bool,
     },
     Resolve {
         from: PodId,
-        txns: Vec<TxnId>,
+        txns: Txns,
         watermark: TxnId,
     },
     /// What a doubt led to; nobody is told.
@@ -74,7 +74,7 @@ impl StockShard {
         Self { no, group, admission, participant, doubts_at, exclusive, following }
     }
 
-    const fn reserve_command(&self, txn: TxnId, lines: Vec<(ItemId, u64)>, watermark: TxnId) -> Command {
+    const fn reserve_command(&self, txn: TxnId, lines: Units, watermark: TxnId) -> Command {
         if self.exclusive {
             Command::Lock { txn, lines, watermark }
         } else {
@@ -171,14 +171,7 @@ impl StockShard {
         }
     }
 
-    pub fn reserve(
-        &mut self,
-        from: PodId,
-        txn: TxnId,
-        lines: Vec<(ItemId, u64)>,
-        wait: bool,
-        watermark: TxnId,
-    ) {
+    pub fn reserve(&mut self, from: PodId, txn: TxnId, lines: Units, wait: bool, watermark: TxnId) {
         self.group.out.mark(Attempt::of(txn).subject(), Stage::Reserving(self.no));
         if !self.group.is_leading() {
             return self.not_coordinator(from, txn.shard);
@@ -202,7 +195,7 @@ impl StockShard {
         self.submit(command, Waiter::Reserve { from, txn, lines, wait });
     }
 
-    pub fn resolve(&mut self, from: PodId, confirm: Vec<TxnId>, release: Vec<TxnId>, watermark: TxnId) {
+    pub fn resolve(&mut self, from: PodId, confirm: Txns, release: Txns, watermark: TxnId) {
         if !self.group.is_leading() && breaks::is("confirm-by-anyone") {
             return self.group.out.post(from, Message::Resolved { shard: self.no, txns: confirm, watermark });
         }
@@ -214,7 +207,7 @@ impl StockShard {
             self.participant.remove(*txn);
         }
         if confirm.is_empty() && release.is_empty() {
-            let waiter = Waiter::Resolve { from, txns: Vec::new(), watermark };
+            let waiter = Waiter::Resolve { from, txns: Txns::new(), watermark };
             self.submit(Command::Watermark(watermark), waiter);
         }
         if !confirm.is_empty() {
@@ -232,8 +225,8 @@ impl StockShard {
         for (txn, fate) in fates {
             let lowest = TxnId { ballot: kassa_protocols::ids::Ballot::ZERO, n: 0, ..txn };
             let command = match fate {
-                Fate::Charged => Command::Confirm { txns: vec![txn], watermark: lowest },
-                Fate::Aborted => Command::Release { txns: vec![txn], watermark: lowest },
+                Fate::Charged => Command::Confirm { txns: [txn].into(), watermark: lowest },
+                Fate::Aborted => Command::Release { txns: [txn].into(), watermark: lowest },
                 Fate::InFlight => continue,
             };
             if fate == Fate::Aborted {

@@ -13,6 +13,7 @@ use kassa_protocols::ids::{Incarnation, OpId, TxnId};
 use kassa_protocols::tables::State;
 use kassa_protocols::time::ShardTime;
 use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct User {
@@ -66,13 +67,13 @@ const EDITED: Answer = Answer::PaymentStatus(false);
 pub struct OrderPayments {
     /// It has to come first: see [`is_overwritten`].
     pub incarnation: Incarnation,
-    pub payments: Vec<Payment>,
+    pub payments: SmallVec<[Payment; 1]>,
     /// The order was removed: nothing is paid for it any more.
     pub closed: bool,
     /// More of its keys are among the shard's.
     pub(super) has_more_keys: bool,
     /// Oldest first.
-    pub(super) keys: Vec<KeyEntry>,
+    pub(super) keys: SmallVec<[KeyEntry; 1]>,
 }
 
 impl OrderPayments {

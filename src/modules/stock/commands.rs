@@ -6,6 +6,15 @@ use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, ItemId, Refusal};
 use kassa_protocols::ids::{OpId, TxnId};
 use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
+
+/// Items of one stock shard, and how many units of each. Like the two lists below it usually has one element, which takes
+/// no allocation.
+pub type Units = SmallVec<[(ItemId, u64); 1]>;
+/// What a stock shard has set aside for a transaction.
+pub type Reserved = SmallVec<[ReservedLine; 1]>;
+/// Transactions of one payment shard in one stock shard.
+pub type Txns = SmallVec<[TxnId; 1]>;
 
 /// A command to one stock shard. Every message of a payment shard carries its watermark.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,15 +37,15 @@ pub enum Command {
     Load(BatchRecord),
     Reserve {
         txn: TxnId,
-        lines: Vec<(ItemId, u64)>,
+        lines: Units,
         watermark: TxnId,
     },
     Confirm {
-        txns: Vec<TxnId>,
+        txns: Txns,
         watermark: TxnId,
     },
     Release {
-        txns: Vec<TxnId>,
+        txns: Txns,
         watermark: TxnId,
     },
     Watermark(TxnId),
@@ -47,7 +56,7 @@ pub enum Command {
     /// A `Reserve` of the blocking commit: what it sets aside is locked.
     Lock {
         txn: TxnId,
-        lines: Vec<(ItemId, u64)>,
+        lines: Units,
         watermark: TxnId,
     },
 }
@@ -57,7 +66,7 @@ pub enum Outcome {
     Done(Answer),
     Refused(Refusal),
     /// All lines are set aside.
-    Granted(Vec<ReservedLine>),
+    Granted(Reserved),
     /// Cannot be covered now, but may once units come back.
     Busy,
     /// Below its payment shard's watermark: its coordinator is deposed.

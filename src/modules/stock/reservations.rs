@@ -1,13 +1,12 @@
 //! The reservations of a stock shard, and the watermarks that end them.
 
-use super::{ReservedLine, txn_from_key, txn_key};
+use super::{Reserved, txn_from_key, txn_key};
 use crate::modules::machine::{Records, decode, encode, key_in};
 use bytes::Bytes;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{ShardNo, TxnId};
 use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize};
-use smallvec::SmallVec;
 use std::collections::VecDeque;
 use std::fmt;
 
@@ -20,7 +19,7 @@ const ROOM_KEPT: usize = 32;
 pub struct Reservation {
     /// It is confirmed. It stays until the watermark passes it, so that a late copy of its `Reserve` takes no units.
     pub sold: bool,
-    pub lines: SmallVec<[ReservedLine; 1]>,
+    pub lines: Reserved,
 }
 
 /// One queue for each payment shard, by its number.

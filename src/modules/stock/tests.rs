@@ -8,6 +8,7 @@ use kassa_protocols::ids::{Ballot, Module, PodId, Shard};
 use kassa_protocols::tables::State;
 use kassa_protocols::time::ShardTime;
 use proptest::prelude::*;
+use smallvec::smallvec;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -63,8 +64,8 @@ fn any_command() -> impl Strategy<Value = Command> {
         2 => (any_txn(), prop::collection::btree_map(item(), 1_u64..4, 1..3)).prop_map(move |(txn, lines)| {
             Command::Lock { txn, lines: lines.into_iter().collect(), watermark: lowest(txn.shard.0) }
         }),
-        3 => any_txn().prop_map(move |txn| Command::Confirm { txns: vec![txn], watermark: lowest(txn.shard.0) }),
-        2 => any_txn().prop_map(move |txn| Command::Release { txns: vec![txn], watermark: lowest(txn.shard.0) }),
+        3 => any_txn().prop_map(move |txn| Command::Confirm { txns: smallvec![txn], watermark: lowest(txn.shard.0) }),
+        2 => any_txn().prop_map(move |txn| Command::Release { txns: smallvec![txn], watermark: lowest(txn.shard.0) }),
         2 => any_txn().prop_map(Command::Watermark),
         1 => (1_u64..5, 0_u64..9).prop_map(|(incarnation, stock)| Command::Load(BatchRecord {
             incarnation: Incarnation(incarnation),
@@ -78,8 +79,8 @@ fn any_command() -> impl Strategy<Value = Command> {
 /// What became of a transaction, by the books.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Fate {
-    Held(Vec<ReservedLine>),
-    Sold(Vec<ReservedLine>),
+    Held(Reserved),
+    Sold(Reserved),
     /// Dropped because of the watermark: nothing is granted under this id ever again.
     Passed,
 }
@@ -107,7 +108,7 @@ impl Books {
     fn reserved(&self, item: &ItemId, incarnation: Incarnation) -> u64 {
         let held = |fate: &Fate| match fate {
             Fate::Held(lines) => lines.clone(),
-            Fate::Sold(_) | Fate::Passed => Vec::new(),
+            Fate::Sold(_) | Fate::Passed => Reserved::new(),
         };
         let lines = self.txns.values().flat_map(held);
         lines
@@ -222,7 +223,7 @@ fn with_one_reserved() -> Replica {
 }
 
 fn reserve() -> Command {
-    Command::Reserve { txn: txn(0, 1, 1), lines: vec![(ITEMS[0].into(), 1)], watermark: txn(0, 0, 0) }
+    Command::Reserve { txn: txn(0, 1, 1), lines: smallvec![(ITEMS[0].into(), 1)], watermark: txn(0, 0, 0) }
 }
 
 #[test]
@@ -230,7 +231,7 @@ fn what_the_watermark_dropped_is_fenced_even_after_a_restart() {
     for sold in [false, true] {
         let mut replica = with_one_reserved();
         if sold {
-            replica.run(&Command::Confirm { txns: vec![txn(0, 1, 1)], watermark: txn(0, 1, 1) });
+            replica.run(&Command::Confirm { txns: smallvec![txn(0, 1, 1)], watermark: txn(0, 1, 1) });
         }
         replica.run(&Command::Watermark(txn(0, 1, 2)));
         replica.restart();
@@ -243,7 +244,7 @@ fn what_the_watermark_dropped_is_fenced_even_after_a_restart() {
 #[test]
 fn a_late_copy_of_what_was_sold_takes_nothing() {
     let mut replica = with_one_reserved();
-    let confirm = Command::Confirm { txns: vec![txn(0, 1, 1)], watermark: txn(0, 1, 1) };
+    let confirm = Command::Confirm { txns: smallvec![txn(0, 1, 1)], watermark: txn(0, 1, 1) };
     for command in [confirm.clone(), reserve(), confirm, reserve()] {
         replica.run(&command);
         let item = replica.item(ITEMS[0]).expect("it is there");
@@ -254,14 +255,14 @@ fn a_late_copy_of_what_was_sold_takes_nothing() {
 #[test]
 fn an_item_with_anything_set_aside_is_locked_to_the_blocking_commit_and_to_no_other() {
     let mut replica = with_one_reserved();
-    let lines = || vec![(ITEMS[0].into(), 1)];
+    let lines = || smallvec![(ITEMS[0].into(), 1)];
     let lock = |n| Command::Lock { txn: txn(0, 1, n), lines: lines(), watermark: txn(0, 0, 0) };
     assert_eq!(replica.run(&lock(2)), Outcome::Busy, "a unit is left, and its item is locked");
     replica.restart();
     assert_eq!(replica.run(&lock(2)), Outcome::Busy, "the lock outlives whoever granted it");
-    replica.run(&Command::Confirm { txns: vec![txn(0, 1, 1)], watermark: txn(0, 1, 1) });
+    replica.run(&Command::Confirm { txns: smallvec![txn(0, 1, 1)], watermark: txn(0, 1, 1) });
     assert!(matches!(replica.run(&lock(2)), Outcome::Granted(_)));
     assert_eq!(replica.run(&lock(3)), Outcome::Busy, "its last unit may come back");
-    replica.run(&Command::Confirm { txns: vec![txn(0, 1, 2)], watermark: txn(0, 1, 1) });
+    replica.run(&Command::Confirm { txns: smallvec![txn(0, 1, 2)], watermark: txn(0, 1, 1) });
     assert_eq!(replica.run(&lock(3)), Outcome::Refused(Refusal::OutOfStock(ITEMS[0].into())));
 }

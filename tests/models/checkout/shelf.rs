@@ -14,6 +14,7 @@ use kassa_contract::request::ItemId;
 use kassa_protocols::ids::{Ballot, Module, OpId, Shard, ShardNo, TxnId};
 use kassa_protocols::placement::shard_of;
 use kassa_protocols::tables::{Disk, State};
+use smallvec::smallvec;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -109,7 +110,7 @@ impl Shelf {
         let (shard, lowest) = (self.no, |txn: TxnId| TxnId { ballot: Ballot::ZERO, n: 0, ..txn });
         match message {
             Message::Reserve { txn, units, watermark } => {
-                let lines = vec![(item(shard), *units)];
+                let lines = smallvec![(item(shard), *units)];
                 let outcome = self.run(&Command::Reserve { txn: *txn, lines, watermark: *watermark });
                 let vote = match outcome {
                     Outcome::Granted(lines) => Vote::Granted(lines),
@@ -123,11 +124,11 @@ impl Shelf {
                 vec![Message::Vote { shard, txn: *txn, vote }]
             }
             Message::Confirm { txn, watermark } => {
-                self.run(&Command::Confirm { txns: vec![*txn], watermark: *watermark });
+                self.run(&Command::Confirm { txns: smallvec![*txn], watermark: *watermark });
                 vec![Message::Resolved { shard, txn: *txn }]
             }
             Message::Release { txn, watermark } => {
-                self.run(&Command::Release { txns: vec![*txn], watermark: *watermark });
+                self.run(&Command::Release { txns: smallvec![*txn], watermark: *watermark });
                 vec![Message::Resolved { shard, txn: *txn }]
             }
             Message::Watermark(watermark) => {
@@ -137,10 +138,10 @@ impl Shelf {
             Message::Fate { txn, fate } => {
                 match fate {
                     Fate::Charged => {
-                        self.run(&Command::Confirm { txns: vec![*txn], watermark: lowest(*txn) });
+                        self.run(&Command::Confirm { txns: smallvec![*txn], watermark: lowest(*txn) });
                     }
                     Fate::Aborted => {
-                        self.run(&Command::Release { txns: vec![*txn], watermark: lowest(*txn) });
+                        self.run(&Command::Release { txns: smallvec![*txn], watermark: lowest(*txn) });
                     }
                 }
                 Vec::new()

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use kassa_contract::request::{self, Op};
 use kassa_protocols::encoding;
 use kassa_protocols::tables::{Change, State};
-use serde::{Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use smallvec::SmallVec;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -149,11 +149,27 @@ fn with_encoded<T: Serialize + ?Sized, R>(version: u8, record: &T, take: impl Fn
 /// format, so that this is a bug, and serving on from a guess would be worse.
 #[must_use]
 pub fn decode<T: DeserializeOwned>(stored: &[u8]) -> T {
+    postcard::from_bytes(body(stored)).expect(DECODES)
+}
+
+/// The elements of a list that [`encode`] made, one at a time.
+///
+/// # Panics
+/// As [`decode`].
+pub fn decode_each<T: DeserializeOwned>(stored: &[u8]) -> impl Iterator<Item = T> {
+    let mut rest = postcard::Deserializer::from_bytes(body(stored));
+    let count = usize::deserialize(&mut rest).expect(DECODES);
+    (0..count).map(move |_| T::deserialize(&mut rest).expect(DECODES))
+}
+
+const DECODES: &str = "a record that passed its checksum decodes";
+
+fn body(stored: &[u8]) -> &[u8] {
     let (version, body) = stored.split_first().expect("a stored record is not empty");
     assert!(
         *version == RECORD_VERSION,
         "a record has format version {version}, and this kassa knows {RECORD_VERSION}: start the pod with the kassa \
          that wrote it"
     );
-    postcard::from_bytes(body).expect("a record that passed its checksum decodes")
+    body
 }

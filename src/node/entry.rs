@@ -3,6 +3,7 @@
 use crate::modules::machine::encode;
 use bytes::Bytes;
 use serde::Serialize;
+use smallvec::SmallVec;
 
 /// Commands of a round that are more than this become several entries: an entry has to fit a message. One command
 /// alone is far smaller.
@@ -12,7 +13,7 @@ const ENTRY_BYTES_MAX: usize = 1 << 20;
 pub(super) fn one_entry<C: Serialize, T>(queued: &[(C, T)]) -> (usize, Bytes) {
     let mut count = queued.len();
     loop {
-        let commands: Vec<&C> = queued[..count].iter().map(|(command, _)| command).collect();
+        let commands: SmallVec<[&C; 16]> = queued[..count].iter().map(|(command, _)| command).collect();
         let encoded = encode(&commands);
         if encoded.len() <= ENTRY_BYTES_MAX || count == 1 {
             return (count, encoded);

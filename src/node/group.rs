@@ -9,7 +9,7 @@ use super::entry::one_entry;
 use super::message::{Message, Record};
 use super::replicated::{META, Meta, Replicated};
 use super::tail::Tail;
-use crate::modules::machine::{Machine, Saved, decode};
+use crate::modules::machine::{Machine, Saved, decode, decode_each};
 use crate::modules::plan::Holding;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, Member, PodId, Shard};
@@ -52,8 +52,8 @@ pub struct Group<M: Machine, T> {
     pub(super) saved: Saved,
     /// Commands for the next entry.
     queued: Vec<(M::Command, T)>,
-    /// Who waits for the commands of an entry, by index.
-    proposed: BTreeMap<u64, Vec<T>>,
+    /// For each proposed command, in order: the index of its entry, and who waits for it.
+    proposed: VecDeque<(u64, T)>,
     /// Reads for the next read-index round, and by ticket.
     reads: Vec<(M::Command, T)>,
     reading: BTreeMap<u64, Vec<(M::Command, T)>>,
@@ -119,7 +119,7 @@ impl<M: Machine, T> Group<M, T> {
             machine,
             saved,
             queued: Vec::new(),
-            proposed: BTreeMap::new(),
+            proposed: VecDeque::new(),
             reads: Vec::new(),
             reading: BTreeMap::new(),
             outputs: VecDeque::new(),
@@ -242,15 +242,11 @@ impl<M: Machine, T> Group<M, T> {
             // The log has it all: a copy that was under way is not needed.
             self.forget_parts();
         }
-        let requesters = self.proposed.remove(&index);
         let paxos::Body::Commands(commands) = &entry.body else { return };
         self.state.time = entry.time;
-        let commands: Vec<M::Command> = decode(commands);
-        let mut requesters =
-            requesters.filter(|requesters| requesters.len() == commands.len()).map(Vec::into_iter);
-        for command in commands {
+        for command in decode_each(commands) {
             let outcome = self.machine.execute(&command, &mut self.state);
-            if let Some(requester) = requesters.as_mut().and_then(Iterator::next) {
+            if let Some((_, requester)) = self.proposed.pop_front_if(|(at, _)| *at == index) {
                 self.outputs.push_back(Output::Outcome(requester, outcome));
             }
         }
@@ -260,7 +256,7 @@ impl<M: Machine, T> Group<M, T> {
     fn deposed(&mut self) {
         let queued = self.queued.drain(..).chain(self.reads.drain(..)).map(|(_, requester)| requester);
         let mut requesters: Vec<T> = queued.collect();
-        requesters.extend(std::mem::take(&mut self.proposed).into_values().flatten());
+        requesters.extend(self.proposed.drain(..).map(|(_, requester)| requester));
         requesters.extend(
             std::mem::take(&mut self.reading).into_values().flatten().map(|(_, requester)| requester),
         );
@@ -327,8 +323,7 @@ impl<M: Machine, T> Replicated for Group<M, T> {
         while !self.queued.is_empty() {
             let (count, commands) = one_entry(&self.queued);
             let Some(index) = self.replica.propose(now, commands) else { break };
-            let requesters = self.queued.drain(..count).map(|(_, requester)| requester).collect();
-            self.proposed.insert(index, requesters);
+            self.proposed.extend(self.queued.drain(..count).map(|(_, requester)| (index, requester)));
         }
         if !self.reads.is_empty()
             && let Some(ticket) = self.replica.barrier()

@@ -39,6 +39,11 @@ pub const fn store_of(module: Module) -> Module {
     }
 }
 
+/// With room for a busy round's messages, so that they are not copied while it grows.
+fn new_frame() -> Vec<Message> {
+    Vec::with_capacity(32)
+}
+
 impl Outbox {
     #[must_use]
     pub fn new(me: PodId) -> Self {
@@ -104,14 +109,14 @@ impl Outbox {
     }
     /// May leave before this round is durable.
     pub fn send_early(&mut self, to: PodId, message: Message) {
-        self.early.entry(to).or_default().push(message);
+        self.early.entry(to).or_insert_with(new_frame).push(message);
     }
     /// Leaves once this round is durable; to this pod itself: comes back then.
     pub fn send(&mut self, to: PodId, message: Message) {
         if to != self.me && breaks::is("sent-before-persist") {
             return self.send_early(to, message);
         }
-        self.late.entry(to).or_default().push(message);
+        self.late.entry(to).or_insert_with(new_frame).push(message);
     }
     pub fn reply(&mut self, client: ClientId, outcome: Outcome) {
         self.replies.push((client, outcome));

@@ -16,6 +16,11 @@ macro_rules! id {
             pub fn as_str(&self) -> &str {
                 &self.0
             }
+            /// The id of a batch index.
+            #[must_use]
+            pub fn of_index(index: u64) -> Self {
+                Self(SmolStr::new_inline(itoa::Buffer::new().format(index)))
+            }
             /// The batch index that this id names, if it is one: plain decimal, no leading zero.
             #[must_use]
             pub fn index(&self) -> Option<u64> {
@@ -354,9 +359,13 @@ impl Op {
 /// The index that a batch id names: plain decimal without a leading zero, below [`BATCH_MAX`].
 #[must_use]
 pub fn batch_index(id: &str) -> Option<u64> {
-    let plain = !id.is_empty() && id.bytes().all(|b| b.is_ascii_digit());
-    if !plain || (id.len() > 1 && id.starts_with('0')) {
+    if id.is_empty() || id.len() > 1 && id.starts_with('0') {
         return None;
     }
-    id.parse().ok().filter(|&i| i < BATCH_MAX)
+    id.bytes().try_fold(0, |index, digit| {
+        digit
+            .is_ascii_digit()
+            .then(|| 10 * index + u64::from(digit - b'0'))
+            .filter(|&index| index < BATCH_MAX)
+    })
 }

@@ -52,11 +52,7 @@ impl PaymentShard {
         if self.coordinator.as_ref().is_some_and(|coordinator| coordinator.is_active(&order.order)) {
             return self.ask_again(requester);
         }
-        let paid = self.group.look(|payments, view| {
-            payments.order(view, &order).is_ok_and(|payments| payments.charge().is_some())
-                || payments.checked_out(view, &order, key).is_some()
-        });
-        if paid {
+        if self.group.look(|payments, view| payments.is_repeat(view, &order, key)) {
             let command = Command::Repeat { key, order: order.clone() };
             return self.submit(command, Waiter::Repeat { order, requester, deadline });
         }

@@ -13,7 +13,7 @@ use crate::modules::cluster::Command;
 use crate::modules::order::parse_order_id;
 use crate::modules::payment::OrderRef;
 use kassa_contract::money::Money;
-use kassa_contract::request::{Answer, Op, OrderId, Outcome, Refusal, Request};
+use kassa_contract::request::{Answer, Op, OrderId, Outcome, Refusal, Request, UserId};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, Module, PodId, Shard};
 use kassa_protocols::placement::shard_of;
@@ -118,7 +118,7 @@ impl Map<'_> {
         if let Some(index) = order.index() {
             let Some(batch) = (self.order_batch)(index) else { return Some(Err(index)) };
             let (user, _) = batch.order(index)?;
-            return Some(Ok((self.user(&user.to_string()), batch.incarnation)));
+            return Some(Ok((self.user(UserId::of_index(user).as_str()), batch.incarnation)));
         }
         let no = parse_order_id(order.as_str()).filter(|no| no.0 < self.shards)?;
         Some(Ok((Shard { module: Module::Payment, no }, Incarnation(0))))
@@ -459,7 +459,7 @@ fn may_be_stamped(clients: &FxHashMap<ClientId, Box<Pending>>, now: Time, client
 }
 
 /// The user in an operation that names an order as well.
-fn payer_of(op: &Op) -> Option<&kassa_contract::request::UserId> {
+fn payer_of(op: &Op) -> Option<&UserId> {
     if let Op::PayOrder { user, .. } | Op::CancelPayment { user, .. } | Op::PaymentStatus { user, .. } = op {
         return Some(user);
     }

@@ -99,10 +99,10 @@ impl OrderStore<'_> {
 fn initial(batch: &BatchRecord, i: u64) -> Option<Initial> {
     let (user, items) = batch.order(i)?;
     let Load::Orders { item_price: price, .. } = batch.load else { return None };
-    let line = |item: u64, units| Line { item: ItemId::from(item.to_string()), units, price };
+    let line = |item: u64, units| Line { item: ItemId::of_index(item), units, price };
     let [first, second] = items;
     let lines = if first == second { vec![line(first, 2)] } else { vec![line(first, 1), line(second, 1)] };
-    Some(Initial { user: UserId::from(user.to_string()), lines })
+    Some(Initial { user: UserId::of_index(user), lines })
 }
 
 impl Sets for OrderStore<'_> {

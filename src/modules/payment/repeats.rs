@@ -9,10 +9,10 @@ use kassa_protocols::ids::{Incarnation, OpId};
 use kassa_protocols::tables::State;
 
 impl Payments {
-    /// What a checkout under `key` was told, if it took effect.
-    pub fn checked_out(&self, view: &mut State, order: &OrderRef, key: OpId) -> Option<Money> {
-        let payments = self.order(view, order).ok()?;
-        Self::checked_out_of(view, &payments, order, key)
+    /// Whether the order is paid, or a checkout under `key` has taken effect.
+    pub fn is_repeat(&self, view: &mut State, order: &OrderRef, key: OpId) -> bool {
+        self.order(view, order)
+            .is_ok_and(|it| it.charge().is_some() || Self::checked_out_of(view, &it, order, key).is_some())
     }
 
     pub(super) fn checked_out_of(

@@ -14,7 +14,7 @@ use kassa_protocols::tables::Change;
 impl PaymentShard {
     /// The batches of orders that are committed here.
     pub(super) fn order_batches(&self) -> Vec<BatchRecord> {
-        payment::order_batches(self.group.state.scan(&[payment::BATCHES]))
+        self.group.machine.order_batches().to_vec()
     }
 
     /// Some more records to be dropped in the batch of a checkpoint, which is to be made up after this.

@@ -69,6 +69,13 @@ fn widen(hash: u32) -> u64 {
     u64::from(hash) << 32 | u64::from(hash)
 }
 
+/// The first bytes of a key, as a number that sorts like them. It decides most comparisons without a look at the buffer.
+fn beginning(key: &[u8]) -> u128 {
+    let (mut bytes, length) = ([0; 16], key.len().min(16));
+    bytes[..length].copy_from_slice(&key[..length]);
+    u128::from_be_bytes(bytes)
+}
+
 impl Records {
     pub fn len(&self) -> usize {
         self.slots.len()
@@ -142,7 +149,7 @@ impl Records {
             let clean = Flags { dirty: false, touched: false, fresh: false };
             let Flags { dirty, touched, fresh } = std::mem::replace(&mut slot.flags, clean);
             if dirty {
-                changes.push(*slot);
+                changes.push((beginning(&old[slot.key()]), *slot));
             }
             let stays = touched && !fresh && slot.exists;
             if stays {
@@ -152,10 +159,9 @@ impl Records {
         });
         self.slots.shrink_to(held, |slot| widen(slot.hash));
         self.used_bytes = self.buffer.len();
-        // The records of a copy come in key order. Sorting by place first leaves them nothing to compare but neighbours.
-        changes.sort_unstable_by_key(|slot| slot.at);
-        changes.sort_by(|a, b| old[a.key()].cmp(&old[b.key()]));
-        let change = |slot: &Slot| (old.slice(slot.key()), slot.value().map(|value| old.slice(value)));
+        changes.sort_unstable_by(|(x, a), (y, b)| x.cmp(y).then_with(|| old[a.key()].cmp(&old[b.key()])));
+        let change =
+            |(_, slot): &(_, Slot)| (old.slice(slot.key()), slot.value().map(|value| old.slice(value)));
         changes.iter().map(change).collect()
     }
 }

@@ -17,9 +17,7 @@ mod repeats;
 
 pub use charge::Charge;
 pub use prepared::{Prepared, prepared_key};
-pub use records::{
-    OrderPayments, OrderRef, Payment, User, is_overwritten, order_batches, order_of_key, order_payments,
-};
+pub use records::{OrderPayments, OrderRef, Payment, User, is_overwritten, order_of_key, order_payments};
 
 use super::batch::{BatchRecord, Load, insert_and_prune, newest_covering};
 use super::keys;
@@ -143,6 +141,12 @@ impl Payments {
             },
             (own, None) => own,
         }
+    }
+
+    /// The batches of orders in this shard's own log.
+    #[must_use]
+    pub fn order_batches(&self) -> &[BatchRecord] {
+        &self.orders
     }
 
     /// The newest batch of orders in this shard's own log that covers the order's id.

@@ -1,11 +1,10 @@
 //! The records of a payment shard: users, and what was paid for orders.
 
 use super::{ORDERS, USERS};
-use crate::modules::batch::{BatchRecord, Load, newest_covering};
+use crate::modules::batch::{BatchRecord, newest_covering};
 use crate::modules::keys;
 use crate::modules::machine::{Key, decode, key_in};
 use crate::modules::receipt::Receipt;
-use bytes::Bytes;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, OrderId, UserId};
 use kassa_protocols::breaks;
@@ -184,13 +183,6 @@ pub fn order_of_key(key: &[u8]) -> Option<(UserId, OrderId)> {
 #[must_use]
 pub fn order_payments(stored: &[u8]) -> OrderPayments {
     decode(stored)
-}
-
-/// The batches of orders among the records of the [`BATCHES`](super::BATCHES) table.
-#[must_use]
-pub fn order_batches(records: Vec<(Bytes, Bytes)>) -> Vec<BatchRecord> {
-    let batches = records.into_iter().map(|(_, stored)| decode::<BatchRecord>(&stored));
-    batches.filter(|batch| matches!(batch.load, Load::Orders { .. })).collect()
 }
 
 /// Whether a record of the [`ORDERS`] table is of an order that one of these batches has replaced.

@@ -14,7 +14,7 @@ use super::recovered::Recovered;
 use crate::fabric::{self, Admitted, Links, hello as refusal};
 use crate::failpoint::{self, hit};
 use crate::node::{ClientId, Input, Message, Node, Replace, Round, Waiting};
-use crossbeam_channel::{Receiver, RecvTimeoutError};
+use crossbeam_channel::{Receiver, Select};
 use kassa_contract::exit;
 use kassa_contract::request::{Answer, Outcome, Refusal, Request};
 use kassa_contract::status::{Cost, LinkStatus, RefusedStatus, Status};
@@ -197,11 +197,13 @@ impl EventLoop {
             if idle {
                 until = until.max(self.clock.now() + REST_MIN);
             }
-            match self.inbox.recv_deadline(self.clock.instant(until)) {
-                Ok(event) => events.push(event),
-                Err(RecvTimeoutError::Timeout) => {}
-                // Nobody is left who could ask: the same as being told.
-                Err(RecvTimeoutError::Disconnected) => events.push(Event::Stop),
+            // `recv_deadline` would yield before it sleeps. A thread that yields on a busy machine loses its time slice,
+            // and no event wakes it.
+            let mut select = Select::new();
+            select.recv(&self.inbox);
+            if let Ok(ready) = select.select_deadline(self.clock.instant(until)) {
+                // An error means that all senders are gone.
+                events.push(ready.recv(&self.inbox).unwrap_or(Event::Stop));
             }
         }
         events.extend(self.inbox.try_iter().take(INPUTS_MAX - events.len()));

@@ -27,6 +27,8 @@ const CONNECTION_BYTES: u64 = 64 * KIB;
 const REQUEST_BYTES: u64 = 8 * KIB;
 /// An entry of an order shard's journal.
 const JOURNAL_ENTRY_BYTES: u64 = 100;
+/// What a stock shard keeps for a payment shard that has no reservation there.
+const WATERMARK_BYTES: u64 = 200;
 /// Messages take so many times the bytes of their frame once they are read.
 const DECODED_TIMES: u64 = 4;
 /// What differs in a copy of a shard is held so often at once: as it arrives, in the shard, in the batch that is
@@ -47,6 +49,8 @@ pub struct Size {
     pub peers: u64,
     /// Of each module.
     pub shards: u64,
+    /// Of each module, on all pods.
+    pub all_shards: u64,
 }
 
 /// A limit, what one of the things that it counts takes, and how many a pod cannot do without.
@@ -78,7 +82,8 @@ pub fn limits(config: &Config) -> Result<Limits, Failure> {
     let pods = config.pods as u64;
     let shards = (u64::from(config.shards) * config.replicas as u64).div_ceil(pods);
     let allowed = allowed.unwrap_or(u64::MAX);
-    let lowered = limits.fit(Size { peers: pods - 1, shards }, allowed).map_err(|least| {
+    let size = Size { peers: pods - 1, shards, all_shards: config.shards.into() };
+    let lowered = limits.fit(size, allowed).map_err(|least| {
         fail::usage(format!(
             "this pod may use {} MiB of memory, as {by} says, and needs {}: allow it more, or form the cluster with \
              fewer `cluster.shards`",
@@ -107,7 +112,7 @@ impl Limits {
 
     fn parts(&mut self, size: Size) -> [Part<'_>; 9] {
         let Self { api, node, links } = self;
-        let Size { peers, shards } = size;
+        let Size { peers, shards, .. } = size;
         let part = |limit, each, least| Part { limit, each, least };
         [
             part(&mut api.connections_max, CONNECTION_BYTES, 384),
@@ -130,7 +135,8 @@ impl Limits {
         // Entries that no checkpoint covers are in memory and in the log.
         let fixed =
             PROCESS_BYTES + (node::trail::BYTES_MAX + self.node.log_bytes_max) as u64 + STORES * STORE_BYTES;
-        self.parts(size).iter().fold(fixed, |sum, part| sum.saturating_add(part.at(permille).1))
+        let watermarks = size.shards * size.all_shards * WATERMARK_BYTES;
+        self.parts(size).iter().fold(fixed + watermarks, |sum, part| sum.saturating_add(part.at(permille).1))
     }
 
     /// Lowers the limits, the largest first, until all parts together fit into `allowed` bytes. Gives whether that
@@ -163,7 +169,7 @@ impl Limits {
 mod tests {
     use super::*;
 
-    const THREE: Size = Size { peers: 2, shards: 24 };
+    const THREE: Size = Size { peers: 2, shards: 24, all_shards: 24 };
 
     fn usual() -> Limits {
         Limits {
@@ -180,9 +186,9 @@ mod tests {
         assert_eq!(format!("{limits:?}"), format!("{:?}", usual()));
         let sizes = [
             THREE,
-            Size { peers: 0, shards: 1 },
-            Size { peers: 4, shards: 15 },
-            Size { peers: 63, shards: 48 },
+            Size { peers: 0, shards: 1, all_shards: 1 },
+            Size { peers: 4, shards: 15, all_shards: 24 },
+            Size { peers: 63, shards: 48, all_shards: 1_024 },
         ];
         for size in sizes {
             let least = usual().fit(size, MIB).unwrap_err();

@@ -12,8 +12,6 @@ use std::fmt;
 
 pub const RESERVATIONS: u8 = b'r';
 const WATERMARKS: u8 = b'w';
-/// An empty queue keeps room for so many reservations. A burst may have needed far more.
-const ROOM_KEPT: usize = 32;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reservation {
@@ -41,9 +39,10 @@ impl Queue {
         self.open.binary_search_by_key(&txn, |(id, _)| *id)
     }
 
+    /// There is a queue for each pair of shards, so an empty one keeps no buffer.
     fn shrink(&mut self) {
         if self.open.is_empty() {
-            self.open.shrink_to(ROOM_KEPT);
+            self.open = VecDeque::new();
         }
     }
 }
@@ -56,7 +55,7 @@ impl Reservations {
         }
         for (_, stored) in view.scan(&[WATERMARKS]) {
             let watermark: TxnId = decode(&stored);
-            all.queue_mut(watermark.shard).watermark = Some(watermark);
+            all.queue_or_new(watermark.shard).watermark = Some(watermark);
         }
         all
     }
@@ -74,7 +73,11 @@ impl Reservations {
         self.0.get(usize::from(shard.0))
     }
 
-    fn queue_mut(&mut self, shard: ShardNo) -> &mut Queue {
+    fn queue_mut(&mut self, shard: ShardNo) -> Option<&mut Queue> {
+        self.0.get_mut(usize::from(shard.0))
+    }
+
+    fn queue_or_new(&mut self, shard: ShardNo) -> &mut Queue {
         let at = usize::from(shard.0);
         if self.0.len() <= at {
             self.0.resize_with(at + 1, Queue::default);
@@ -101,19 +104,19 @@ impl Reservations {
     }
 
     pub fn get_mut(&mut self, txn: TxnId) -> Option<&mut Reservation> {
-        let queue = self.queue_mut(txn.shard);
+        let queue = self.queue_mut(txn.shard)?;
         let at = queue.find(txn).ok()?;
         Some(&mut queue.open[at].1)
     }
 
     pub fn insert(&mut self, txn: TxnId, reservation: Reservation) {
-        let queue = self.queue_mut(txn.shard);
+        let queue = self.queue_or_new(txn.shard);
         let at = queue.find(txn).expect_err("a transaction reserves once");
         queue.open.insert(at, (txn, reservation));
     }
 
     pub fn remove(&mut self, txn: TxnId) -> Option<Reservation> {
-        let queue = self.queue_mut(txn.shard);
+        let queue = self.queue_mut(txn.shard)?;
         let (_, reservation) = queue.open.remove(queue.find(txn).ok()?)?;
         queue.shrink();
         Some(reservation)
@@ -132,7 +135,7 @@ impl Reservations {
 
     /// Takes the oldest reservation below a watermark. The watermark counts only if there is one.
     pub fn pop_below(&mut self, watermark: TxnId) -> Option<Reservation> {
-        let queue = self.queue_mut(watermark.shard);
+        let queue = self.queue_mut(watermark.shard)?;
         let (_, reservation) = queue.open.pop_front_if(|(txn, _)| *txn < watermark)?;
         queue.watermark = queue.watermark.max(Some(watermark));
         queue.shrink();

@@ -258,6 +258,11 @@ mod tests {
         }
 
         #[test]
+        fn whole_cents_are_stored_as_cents(cents: u64) {
+            prop_assert!(matches!(Money(i128::from(cents) * CENT).into(), Stored::Cents(stored) if stored == cents));
+        }
+
+        #[test]
         fn shown_and_parsed_again_is_the_same(units in 0_u128..1_000_000_000_000_000_000_000_000_000_000_000) {
             let money = Money(units.cast_signed());
             prop_assert_eq!(Money::parse(&money.to_string()), Ok(money));

@@ -209,6 +209,14 @@ mod tests {
     }
 
     #[test]
+    fn a_checkpoint_is_in_key_order_where_keys_begin_alike() {
+        let mut state = State::new(Shard::new(Module::Stock, 0), None, Arc::new(()));
+        let keys = (0..20).flat_map(|zeros| [0, 1].map(|last| [vec![0; zeros], vec![last]].concat()));
+        keys.for_each(|key| state.set(key, ""));
+        assert!(state.checkpoint().is_sorted());
+    }
+
+    #[test]
     fn what_records_take_is_known_whatever_becomes_of_them() {
         let shard = Shard { module: Module::Payment, no: ShardNo(0) };
         let tables = Tables::default();

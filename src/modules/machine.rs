@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 /// One module's transition function: pure and deterministic in its arguments and the records.
 ///
-/// What it keeps besides the records is derived from them, and made anew by [`Machine::rebuild`].
+/// [`Machine::rebuild`] makes it anew from the records. That loses its [`Machine::deferred`] records, unless they were saved.
 pub trait Machine: Default {
     type Command: Clone + std::fmt::Debug + Serialize + DeserializeOwned;
     type Outcome: Clone + std::fmt::Debug;

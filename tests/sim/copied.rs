@@ -2,7 +2,7 @@
 
 use crate::adapter::{self, Held, Input, Message, Part};
 use crate::disk::Disk;
-use crate::scenario::{LONG_LOG, Replication, Scenario};
+use crate::scenario::{LONG_LOG, Replication, SHORT_LOG, Scenario};
 use bytes::Bytes;
 use kassa::modules::machine::encode;
 use kassa::modules::{payment, stock};
@@ -95,7 +95,7 @@ fn a_copy_is_given_up_when_the_log_goes_on() {
 #[test]
 fn a_checkpoint_during_a_copy_leaves_no_old_reservation() {
     let steady = Scenario::steady(Replication::Paxos, Replication::Paxos);
-    let (scenario, disk) = (Scenario { shards: 1, log_bytes_max: 512, ..steady }, Disk::default());
+    let (scenario, disk) = (Scenario { shards: 1, log_bytes_max: SHORT_LOG, ..steady }, Disk::default());
     let mut node = adapter::start(PodId(2), BTreeMap::new(), &scenario, &disk, Time(0));
     // So many are worth a checkpoint.
     let create = |n| stock::Command::Create { key: OpId(n), item: n.to_string().into(), price: Money::ZERO };

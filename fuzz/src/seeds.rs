@@ -1,8 +1,8 @@
 //! Writes a few good inputs of each target into `corpus`, for the fuzzer to begin with.
 
+use kassa::fabric::formed::Formed;
 use kassa::fabric::frame;
 use kassa::fabric::hello::{Hello, Reply, Terms};
-use kassa::fabric::formed::Formed;
 use kassa::node::Message;
 use kassa::node::log::Logged;
 use kassa_fuzz::store;
@@ -53,7 +53,12 @@ fn messages() -> Vec<Message> {
             replica: 0,
             message: paxos::Message::Heartbeat { ballot, committed: 9 },
         },
-        Message::Resolve { shard: ShardNo(3), confirm: vec![txn], release: vec![], watermark: txn },
+        Message::Resolve {
+            shard: ShardNo(3),
+            confirm: [txn].into(),
+            release: Default::default(),
+            watermark: txn,
+        },
     ]
 }
 
@@ -69,8 +74,16 @@ fn hellos() -> Vec<Vec<u8>> {
     timeline.begin(7);
     timeline.reached(timeline.last(), 5);
     let timelines = Timelines([(PodId(0), (DiskId(1), timeline))].into());
-    let hello =
-        Hello { pod: PodId(0), disk: DiskId(1), boot: 3, dial: 4, terms, formed: Some(Formed::new(disks)), timelines, takes_part: true };
+    let hello = Hello {
+        pod: PodId(0),
+        disk: DiskId(1),
+        boot: 3,
+        dial: 4,
+        terms,
+        formed: Some(Formed::new(disks)),
+        timelines,
+        takes_part: true,
+    };
     let (welcome, refused) = (Reply::Welcome(hello.clone()), Reply::Refused("no\nnot you".into()));
     let bare = |value: &Reply| postcard::to_stdvec(value).expect("a form");
     let bare_hello = postcard::to_stdvec(&hello).expect("a form");

@@ -7,8 +7,8 @@ cd "$(dirname "$0")/../.."
 readme=tests/sim/README.md
 logs=$(mktemp -d)
 trap 'rm -rf "$logs"' EXIT
-# A failure that is wanted is not to be kept for the next run.
-export PROPTEST_DISABLE_FAILURE_PERSISTENCE=1 RUST_BACKTRACE=0
+# These failures are wanted, so proptest neither keeps nor shrinks them.
+export PROPTEST_DISABLE_FAILURE_PERSISTENCE=1 PROPTEST_MAX_SHRINK_ITERS=0 RUST_BACKTRACE=0
 
 row='^| `\([a-z-]*\)` |.*| \(sim [0-9]*\|blocking [0-9]*\|sluggish\|stopped\|torn\|held\|joined\|leaving\|rerouted\|copied\|late\|promised\|restored\|folds\|growth\|frame\|store\|filter\|compaction\|modules\|paxos\|eventual\|checkout\) |$'
 sed -n "s/$row/\1 \2/p" "$readme" >"$logs/table"
@@ -34,7 +34,8 @@ tests_of() {
   local program
   program=$(realpath "${programs[$1]:-${programs[sim]}}")
   case $1 in
-    paxos | eventual) (cd protocols && "$program") ;;
+    # The scripts notice most breaks within a second. The random runs take half a minute.
+    paxos | eventual) (cd protocols && "$program" --skip random:: && "$program" random::) ;;
     *) "$program" "$1::" ;;
   esac
 }

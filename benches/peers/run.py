@@ -24,7 +24,7 @@ from interval import ratio
 
 TARGET = HERE.parent.parent / "target"
 # Clients, and items that they choose from.
-CASES = {"64 clients": (64, 1000), "256 clients": (256, 1000), "64 clients, one item": (64, 1)}
+CASES = {"one client": (1, 1000), "64 clients": (64, 1000), "256 clients": (256, 1000), "64 clients, one item": (64, 1)}
 # The largest batch of kassa.
 ORDERS = 1_000_000
 
@@ -174,6 +174,20 @@ class Etcd(System):
 SYSTEMS = {"kassa": Kassa, "no-nginx": NoNginx, "tigerbeetle": TigerBeetle, "postgresql": Postgres, "etcd": Etcd, "nothing": Nothing}
 
 
+def ticks():
+    """Processor time of the whole machine so far: busy, and idle or waiting for the disk."""
+    user, nice, kernel, idle, disk, *interrupts = map(int, Path("/proc/stat").read_text().split()[1:8])
+    return user + nice + kernel + sum(interrupts), idle + disk
+
+
+def timed(system, case):
+    """What `load` gives, and the share of the time in which the cores are busy."""
+    before = ticks()
+    figures = system.load(*CASES[case])
+    busy, idle = (now - then for now, then in zip(ticks(), before))
+    return *figures, busy / (busy + idle)
+
+
 def measure(names):
     with contextlib.ExitStack() as ends:
         work = Path(ends.enter_context(tempfile.TemporaryDirectory()))
@@ -185,22 +199,23 @@ def measure(names):
             system.start()
             system.load(*CASES["64 clients"])
         results = {(case, name): [] for case in CASES for name in names}
-        turns = list(results) * args.rounds
+        # A system may leave work, such as compaction, to its next run. So all rounds of a load follow each other.
+        turns = [(case, name) for case in CASES for name in names * args.rounds]
         for turn, (case, name) in enumerate(turns, 1):
-            results[case, name].append(systems[name].load(*CASES[case]))
+            results[case, name].append(timed(systems[name], case))
             print(f"{turn}/{len(turns)} {name}, {case}: {results[case, name][-1][0]:,.0f} a second", file=sys.stderr)
         return results
 
 
 def show(results):
-    print(f"| {'load':20} | {'system':11} | a second | lowest to highest | p50, ms | p99, ms | times kassa's rate (95 %) |")
-    print("|---" * 7 + "|")
+    print(f"| {'load':20} | {'system':11} | a second | lowest to highest | p50, ms | p99, ms | cores busy | times kassa's rate (95 %) |")
+    print("|---" * 8 + "|")
     for (case, name), runs in results.items():
-        rate, p50, p99 = map(statistics.median, zip(*runs))
+        rate, p50, p99, busy = map(statistics.median, zip(*runs))
         spread = f"{min(runs)[0]:,.0f} to {max(runs)[0]:,.0f}"
         kassa = results.get((case, "kassa"), []) if name != "kassa" else []
         times = ratio([run[0] for run in kassa], [run[0] for run in runs]) if len(kassa) >= 5 else ""
-        print(f"| {case:20} | {name:11} | {rate:8,.0f} | {spread:>17} | {p50:7.1f} | {p99:7.0f} | {times:25} |")
+        print(f"| {case:20} | {name:11} | {rate:8,.0f} | {spread:>17} | {p50:7.1f} | {p99:7.0f} | {busy:10.0%} | {times:25} |")
 
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)

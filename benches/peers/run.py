@@ -194,17 +194,17 @@ def measure(names):
         work.chmod(0o755)
         systems = {name: SYSTEMS[name](work / name, args.port + 400 * n) for n, name in enumerate(names)}
         for name, system in systems.items():
-            print(f"starting {name}, and warming it up", file=sys.stderr)
+            print(f"starting {name}", file=sys.stderr)
             ends.callback(system.stop)
             system.start()
-            system.load(*CASES["64 clients"])
         results = {(case, name): [] for case in CASES for name in names}
-        # A system may leave work, such as compaction, to its next run. So all rounds of a load follow each other.
-        turns = [(case, name) for case in CASES for name in names * args.rounds]
+        # A system may leave work, such as compaction, to its next run. So all rounds of a load follow each other,
+        # after one that does not count.
+        turns = [(case, name) for case in CASES for name in names * (1 + args.rounds)]
         for turn, (case, name) in enumerate(turns, 1):
             results[case, name].append(timed(systems[name], case))
             print(f"{turn}/{len(turns)} {name}, {case}: {results[case, name][-1][0]:,.0f} a second", file=sys.stderr)
-        return results
+        return {row: runs[1:] for row, runs in results.items()}
 
 
 def show(results):

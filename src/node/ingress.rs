@@ -173,7 +173,7 @@ impl Ingress {
         }
     }
 
-    /// Asks what the request's stage needs.
+    /// Asks what the request's stage needs. It has no other call at this time.
     fn advance(&mut self, now: Time, client: ClientId, map: &Map<'_>) -> Vec<Action> {
         let Some(pending) = self.clients.get_mut(&client) else { return Vec::new() };
         let request = &pending.request;
@@ -181,7 +181,7 @@ impl Ingress {
             None => (None, pending.stage.clone()),
             Some((order, None)) => {
                 let refusal = Refusal::OrderNotFound(order.clone());
-                return self.end(client, Outcome::Refused(refusal));
+                return self.reply(client, Outcome::Refused(refusal));
             }
             Some((_, Some(Ok((shard, incarnation))))) => {
                 pending.incarnation = incarnation;

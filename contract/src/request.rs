@@ -53,6 +53,8 @@ id!(/** An order's id: of a created one, its shard and a hash; of a batch, its i
 pub const UNITS_MAX: u64 = (1 << 53) - 1;
 /// The most entities of one `batch_init`.
 pub const BATCH_MAX: u64 = if cfg!(feature = "large-batches") { 100_000_000 } else { 1_000_000 };
+/// The most orders of one `checkout_many`. So many of kassa's own ids fit into a URI.
+pub const CHECKOUTS_MAX: u16 = 128;
 /// The longest id in bytes.
 pub const ID_BYTES_MAX: usize = 128;
 

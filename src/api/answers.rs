@@ -3,7 +3,7 @@
 use axum::Json;
 use axum::response::{IntoResponse, Response};
 use kassa_contract::money::Money;
-use kassa_contract::request::{Answer, OrderView};
+use kassa_contract::request::{Answer, OrderId, OrderView};
 use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;
 use utoipa::openapi::RefOr;
@@ -71,6 +71,12 @@ bodies! {
     Forgotten { shards: u16 }
 }
 
+impl CheckedOut {
+    pub(super) fn new(order: OrderId, total_cost: Money) -> Self {
+        Self { order_id: order.0.into(), paid: true, total_cost: Decimal(total_cost) }
+    }
+}
+
 /// The response that tells it.
 #[must_use]
 pub fn response(answer: Answer) -> Response {
@@ -83,10 +89,7 @@ pub fn response(answer: Answer) -> Response {
             let (order_id, user_id) = (order.0.into(), user.0.into());
             Json(Order { order_id, paid, items, user_id, total_cost: Decimal(total_cost) }).into_response()
         }
-        Answer::CheckedOut { order, total_cost } => {
-            Json(CheckedOut { order_id: order.0.into(), paid: true, total_cost: Decimal(total_cost) })
-                .into_response()
-        }
+        Answer::CheckedOut { order, total_cost } => Json(CheckedOut::new(order, total_cost)).into_response(),
         Answer::ItemCreated(item) => Json(ItemNamed { item_id: item.0.into() }).into_response(),
         Answer::Item { item, stock, price } => {
             Json(Item { item_id: item.0.into(), stock, price: Decimal(price) }).into_response()

@@ -4,7 +4,8 @@ use super::problem::{Code, Problem};
 use axum::extract::{FromRequestParts, RawPathParams};
 use hyper::http::request::Parts;
 use kassa_contract::money::{Money, TEXT_BYTES_MAX};
-use kassa_contract::request::{BATCH_MAX, ID_BYTES_MAX, ItemId, OrderId, UNITS_MAX, UserId};
+use kassa_contract::request::{BATCH_MAX, CHECKOUTS_MAX, ID_BYTES_MAX, ItemId, OrderId, UNITS_MAX, UserId};
+use std::collections::HashSet;
 use utoipa::openapi::schema::{Object, ObjectBuilder, Type};
 
 /// One parameter of a path.
@@ -36,7 +37,7 @@ impl<A: Arguments, S: Send + Sync> FromRequestParts<S> for Args<A> {
             // Only text that is not UTF-8 ends here, and the message names the parameter.
             Err(error) => {
                 let detail = error.body_text();
-                let code = if detail.contains("_id`") { Code::BadId } else { Code::BadAmount };
+                let code = if detail.contains("_id") { Code::BadId } else { Code::BadAmount };
                 Err(Problem::new(code, detail))
             }
         }
@@ -93,6 +94,32 @@ macro_rules! id {
     };
 }
 id!(UserId ItemId OrderId);
+
+/// Ids of orders, with commas between them. An order that is named twice counts once.
+pub struct OrderIds(pub Vec<OrderId>);
+
+impl Argument for OrderIds {
+    fn parse(text: &str) -> Result<Self, (Code, String)> {
+        let count = text.split(',').count();
+        if count > CHECKOUTS_MAX.into() {
+            return Err((
+                Code::BadAmount,
+                format!("has {count} ids: send up to {CHECKOUTS_MAX} in one request"),
+            ));
+        }
+        if text.split(',').any(str::is_empty) {
+            return Err((Code::BadId, "has an empty id: put one comma between two ids".into()));
+        }
+        let mut seen = HashSet::with_capacity(count);
+        let ids = text.split(',').filter(|id| seen.insert(*id)).map(<OrderId as Argument>::parse);
+        let ids: Result<_, _> = ids.collect();
+        ids.map(Self).map_err(|(code, wrong)| (code, format!("has an id that {wrong}")))
+    }
+    fn schema() -> Object {
+        let (id, more) = (format!(r"[^,\x00-\x1f\x7f-\x9f]{{1,{ID_BYTES_MAX}}}"), CHECKOUTS_MAX - 1);
+        string().pattern(Some(format!("^{id}(,{id}){{0,{more}}}$"))).examples(["0,1,2"]).into()
+    }
+}
 
 fn string() -> ObjectBuilder {
     ObjectBuilder::new().schema_type(Type::String)

@@ -4,9 +4,10 @@ use super::access::Right;
 use super::answers::{
     CheckedOut, Credit, Funds, Item, ItemNamed, Loaded, Order, OrderNamed, PaymentStatus, Stock, UserNamed,
 };
-use super::arguments::{Args, Arguments, BatchSize, Quantity, Units};
+use super::arguments::{Args, Arguments, BatchSize, OrderIds, Quantity, Units};
 use super::document::{Document, Operation};
 use super::key::Key;
+use super::many::Checkouts;
 use super::problem::Code::{
     InsufficientCredit, ItemNotFound, OrderFull, OrderNotFound, OrderPaid, OutOfStock, PaymentMismatch,
     PaymentNotFound, UserNotFound,
@@ -14,10 +15,11 @@ use super::problem::Code::{
 use super::problem::Problem;
 use super::shop::Shop;
 use super::tally;
-use axum::Router;
 use axum::extract::{Request, State};
 use axum::response::IntoResponse;
 use axum::routing::{MethodFilter, on};
+use axum::{Json, Router};
+use hyper::HeaderMap;
 use kassa_contract::request::Op::{self, *};
 use std::sync::Arc;
 use utoipa::openapi::{HttpMethod, OpenApi};
@@ -66,6 +68,8 @@ fn orders(shop: &mut Contract) {
         "Sell the items of an order and charge its user, all or nothing.",
         &[OrderNotFound, ItemNotFound, UserNotFound, OutOfStock, InsufficientCredit, PaymentMismatch],
     );
+    shop.post_checkouts("/orders/checkout_many/{order_ids}")
+        .gives::<Checkouts>("Check out up to 128 orders. Each is paid or refused by itself.", &[]);
     shop.post(
         "/orders/batch_init/{n}/{n_items}/{n_users}/{item_price}",
         |(BatchSize(n), BatchSize(n_items), BatchSize(n_users), item_price)| LoadOrders {
@@ -131,6 +135,8 @@ pub fn document() -> OpenApi {
     contract().document.finish()
 }
 
+type Taken<T> = Result<T, Problem>;
+
 impl Contract {
     fn get<A: Arguments + Send>(&mut self, path: &'static str, op: fn(A) -> Op) -> Operation<'_> {
         self.on(MethodFilter::GET, HttpMethod::Get, path, op)
@@ -144,6 +150,20 @@ impl Contract {
         self.on(MethodFilter::DELETE, HttpMethod::Delete, path, op)
     }
 
+    fn post_checkouts(&mut self, path: &'static str) -> Operation<'_> {
+        let answer = async |State(shop): State<Arc<Shop>>,
+                            args: Taken<Args<OrderIds>>,
+                            headers: HeaderMap| {
+            let args = shop.gate.check(&headers, Right::Shop).and(args);
+            let (keys, orders) = args
+                .and_then(|Args(OrderIds(orders))| Ok((Key::of_checkouts(&headers, &orders)?, orders)))
+                .inspect_err(|problem| shop.tally().begin(tally::CHECKOUT).answered(problem.code.status()))?;
+            shop.check_out(&orders, keys).await.map(Json)
+        };
+        self.routes = std::mem::take(&mut self.routes).route(path, on(MethodFilter::POST, answer));
+        self.document.operation(HttpMethod::Post, path, OrderIds::schemas())
+    }
+
     fn on<A: Arguments + Send>(
         &mut self,
         filter: MethodFilter,
@@ -153,7 +173,6 @@ impl Contract {
     ) -> Operation<'_> {
         let route = tally::route(path);
         let right = if route.ends_with("/batch_init") { Right::Load } else { Right::Shop };
-        type Taken<T> = Result<T, Problem>;
         let answer = async move |State(shop): State<Arc<Shop>>,
                                  key: Taken<Key>,
                                  args: Taken<Args<A>>,

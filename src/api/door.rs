@@ -4,11 +4,12 @@
 //! yet, so after a time-out it is refused, and its client can safely try again. A request that is being served may have to
 //! wait for units or for a leader. It costs memory then, not time, so after a moment the next one gets its place.
 
+use futures_util::future::join_all;
 use std::future::Future;
 use std::pin::pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
-use tokio::sync::{Semaphore, TryAcquireError};
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
 /// A request that takes longer waits for something: several times what one takes at a busy pod.
@@ -24,19 +25,19 @@ pub struct Door {
     waiting: AtomicUsize,
 }
 
-/// One that waits for its turn, however that ends.
-struct Waiting<'a>(&'a AtomicUsize);
+/// Counts operations while they wait for their turn.
+struct Waiting<'a>(&'a AtomicUsize, usize);
 
 impl<'a> Waiting<'a> {
-    fn new(count: &'a AtomicUsize) -> Self {
-        count.fetch_add(1, Ordering::Relaxed);
-        Self(count)
+    fn new(all: &'a AtomicUsize, count: usize) -> Self {
+        all.fetch_add(count, Ordering::Relaxed);
+        Self(all, count)
     }
 }
 
 impl Drop for Waiting<'_> {
     fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::Relaxed);
+        self.0.fetch_sub(self.1, Ordering::Relaxed);
     }
 }
 
@@ -58,27 +59,44 @@ impl Door {
         (self.room_max - self.room.available_permits(), self.waiting.load(Ordering::Relaxed))
     }
 
-    /// What `work` comes to, begun when there is a place for it; `None`, and it never began, if there is
-    /// no room, or no place in time.
+    /// Begins `work` when there is a place for it. `None` if there is no room, or no place in time: then it never began.
     pub async fn serve<F: Future>(&self, work: impl FnOnce() -> F) -> Option<F::Output> {
-        let _room = self.room.try_acquire().ok()?;
-        let place = match self.places.try_acquire() {
-            Ok(place) => place,
-            Err(TryAcquireError::NoPermits) => {
-                let _waiting = Waiting::new(&self.waiting);
-                Box::pin(timeout(self.patience, self.places.acquire())).await.ok()?.ok()?
-            }
-            Err(TryAcquireError::Closed) => return None,
-        };
-        let mut work = pin!(work());
-        match timeout(PLACE_KEPT, &mut work).await {
-            Ok(output) => Some(output),
-            Err(_) => {
-                drop(place);
-                Some(work.await)
-            }
-        }
+        let (room, place) = self.enter(1).await?;
+        Some(hold(room, place, work()).await)
     }
+
+    /// Begins all of `works` or none. Each gives its place back when it ends, so a slow one holds only its own.
+    pub async fn serve_all<F: Future>(
+        &self,
+        works: impl ExactSizeIterator<Item = F>,
+    ) -> Option<Vec<F::Output>> {
+        let (mut room, mut places) = self.enter(works.len()).await?;
+        let all = join_all(works.map(|work| {
+            let (room, place) = room.split(1).zip(places.split(1)).expect("there is one for each");
+            hold(room, place, work)
+        }));
+        Some(all.await)
+    }
+
+    /// Room and places for `count` operations.
+    async fn enter(&self, count: usize) -> Option<(SemaphorePermit<'_>, SemaphorePermit<'_>)> {
+        let permits = count.try_into().ok()?;
+        let room = self.room.try_acquire_many(permits).ok()?;
+        if let Ok(places) = self.places.try_acquire_many(permits) {
+            return Some((room, places));
+        }
+        let _waiting = Waiting::new(&self.waiting, count);
+        Some((room, Box::pin(timeout(self.patience, self.places.acquire_many(permits))).await.ok()?.ok()?))
+    }
+}
+
+async fn hold<F: Future>(_room: SemaphorePermit<'_>, place: SemaphorePermit<'_>, work: F) -> F::Output {
+    let mut work = pin!(work);
+    if let Ok(output) = timeout(PLACE_KEPT, &mut work).await {
+        return output;
+    }
+    drop(place);
+    work.await
 }
 
 #[cfg(test)]
@@ -98,6 +116,19 @@ mod tests {
         let at = Instant::now();
         assert_eq!(door.serve(|| ready(1)).await, None);
         assert_eq!(at.elapsed(), Duration::ZERO);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn operations_enter_together_and_leave_one_by_one() {
+        let door = Door::new(8, 4, PATIENCE);
+        let after = |ms| timeout(Duration::from_millis(ms), pending::<()>());
+        let mut inside = pin!(door.serve_all([10, 10, 5_000].into_iter().map(after)));
+        assert!(timeout(Duration::from_millis(1), &mut inside).await.is_err());
+        let mut next = pin!(door.serve_all((0..3).map(ready)));
+        assert!(timeout(Duration::from_millis(1), &mut next).await.is_err());
+        assert_eq!(door.crowd(), (6, 3));
+        assert!(timeout(Duration::from_millis(20), &mut inside).await.is_err());
+        assert_eq!((next.await, door.crowd()), (Some(vec![0, 1, 2]), (1, 0)));
     }
 
     #[tokio::test(start_paused = true)]

@@ -2,9 +2,10 @@
 
 use super::problem::{Code, Problem};
 use axum::extract::FromRequestParts;
+use hyper::Method;
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 use hyper::http::request::Parts;
-use kassa_contract::request::RequestId;
+use kassa_contract::request::{OrderId, RequestId};
 use kassa_protocols::ids::OpId;
 use percent_encoding::percent_decode_str;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
@@ -25,17 +26,35 @@ impl<S: Send + Sync> FromRequestParts<S> for Key {
     type Rejection = Problem;
 
     async fn from_request_parts(head: &mut Parts, _: &S) -> Result<Self, Problem> {
-        let mut keys = head.headers.get_all(&HEADER).iter();
-        let wrong = match (keys.next(), keys.next()) {
-            (_, Some(_)) => "is given more than once",
-            (Some(key), None) if is_good(key) => {
-                return Ok(Self(op_id(key, head), request_id(&head.headers)));
-            }
-            _ => "breaks its rule",
-        };
-        let detail = format!("the Idempotency-Key {wrong}: send one of 1 to 255 visible ASCII characters");
-        Err(Problem::new(Code::BadKey, detail))
+        Ok(Self(op_id(checked(&head.headers)?, head), request_id(&head.headers)))
     }
+}
+
+impl Key {
+    /// A key for each order of a request with many checkouts. It is the same as if the order were checked out alone, so a
+    /// client can repeat any part of the request. Only the first order has the request's own id, so a trace shows one checkout.
+    ///
+    /// # Errors
+    /// If the request's key is wrong.
+    pub fn of_checkouts(headers: &HeaderMap, orders: &[OrderId]) -> Result<Vec<Self>, Problem> {
+        let (key, RequestId(id)) = (checked(headers)?, request_id(headers));
+        let of_order = |(n, order): (u64, &OrderId)| {
+            let segments = ["", "orders", "checkout", order.as_str()].map(str::bytes);
+            Self(hash(key, &Method::POST, segments), RequestId(id.wrapping_add(n)))
+        };
+        Ok((0..).zip(orders).map(of_order).collect())
+    }
+}
+
+fn checked(headers: &HeaderMap) -> Result<&HeaderValue, Problem> {
+    let mut keys = headers.get_all(&HEADER).iter();
+    let wrong = match (keys.next(), keys.next()) {
+        (_, Some(_)) => "is given more than once",
+        (Some(key), None) if is_good(key) => return Ok(key),
+        _ => "breaks its rule",
+    };
+    let detail = format!("the Idempotency-Key {wrong}: send one of 1 to 255 visible ASCII characters");
+    Err(Problem::new(Code::BadKey, detail))
 }
 
 fn is_good(key: &HeaderValue) -> bool {
@@ -84,15 +103,17 @@ fn request_id(headers: &HeaderMap) -> RequestId {
 /// an amount counts as it is, so `5` and `5.0` are two requests, as are the one-unit path and `…/1`.
 #[must_use]
 fn op_id(key: &HeaderValue, head: &Parts) -> OpId {
-    let path = head.uri.path();
-    let method = head.method.as_str();
-    let mut framed = Vec::with_capacity(key.len() + method.len() + path.len() + 3);
+    hash(key, &head.method, head.uri.path().split('/').map(percent_decode_str))
+}
+
+fn hash(key: &HeaderValue, method: &Method, segments: impl IntoIterator<Item: Iterator<Item = u8>>) -> OpId {
+    let mut framed = Vec::with_capacity(256);
     framed.extend_from_slice(key.as_bytes());
     framed.push(0);
-    framed.extend_from_slice(method.as_bytes());
-    for segment in path.split('/') {
+    framed.extend_from_slice(method.as_str().as_bytes());
+    for segment in segments {
         framed.push(0);
-        framed.extend(percent_decode_str(segment));
+        framed.extend(segment);
     }
     OpId(xxh3_128(&framed))
 }

@@ -6,6 +6,7 @@
 //! [`contract`] is the table of paths, which checks [`access`] and makes an operation of the path's [`arguments`]. The [`shop`] has it
 //! carried out when the [`door`] says. [`outcome`] turns its end into one of the [`answers`] or a [`problem`], and the [`tally`] counts it for
 //! monitoring. A slow one is [`noted`] for `kassa trace`. The same table makes the OpenAPI [`document`].
+//! One path takes [`many`] checkouts at once.
 //!
 //! # Why not from tower
 //! - Time-outs: only the event loop knows whether a request that ends in time had an effect (503) or not (504).
@@ -22,6 +23,7 @@ pub mod front;
 pub mod health;
 pub mod key;
 pub mod malformed;
+pub mod many;
 pub mod noted;
 pub mod outcome;
 pub mod problem;

@@ -12,7 +12,7 @@ const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 const SLOW: Duration = Duration::from_millis(250);
 /// So many wait until their traces are gathered. Half of the places are for slow and failed requests alone.
 const WAITING_MAX: usize = 256;
-/// The longest path of the contract has fewer.
+/// Only a path with many orders has more.
 const PATH_CHARS_MAX: usize = 400;
 
 /// A request that has been answered.

@@ -13,16 +13,24 @@ pub fn tell(outcome: Outcome) -> Result<Response, Problem> {
         Outcome::Done(answer) => Ok(answers::response(answer)),
         Outcome::Refused(refusal) => Err(refuse(refusal)),
         Outcome::Overloaded => Err(overloaded()),
-        Outcome::Unavailable => Err(Problem::new(
-            Code::Unavailable,
-            "no majority of the replicas could be reached in time; nothing was done: try again soon",
-        )),
-        Outcome::Unknown => Err(Problem::new(
-            Code::OutcomeUnknown,
-            "the outcome was not known in time, and the request may yet take effect: \
-             repeat it with the header `Idempotency-Key` of this answer to learn how it ended",
-        )),
+        Outcome::Unavailable => Err(unavailable()),
+        Outcome::Unknown => Err(unknown()),
     }
+}
+
+pub(super) fn unavailable() -> Problem {
+    Problem::new(
+        Code::Unavailable,
+        "no majority of the replicas could be reached in time; nothing was done: try again soon",
+    )
+}
+
+pub(super) fn unknown() -> Problem {
+    Problem::new(
+        Code::OutcomeUnknown,
+        "the outcome was not known in time, and the request may yet take effect: \
+         repeat it with the header `Idempotency-Key` of this answer to learn how it ended",
+    )
 }
 
 /// Shed, having done nothing.
@@ -34,7 +42,7 @@ pub fn overloaded() -> Problem {
     )
 }
 
-fn refuse(refusal: Refusal) -> Problem {
+pub(super) fn refuse(refusal: Refusal) -> Problem {
     match refusal {
         Refusal::BadAmount(what) => Problem::new(Code::BadAmount, what),
         Refusal::OrderNotFound(order) => {

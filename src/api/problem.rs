@@ -4,7 +4,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use hyper::StatusCode;
 use hyper::header::{CONNECTION, CONTENT_TYPE, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE};
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use std::borrow::Cow;
 use utoipa::ToSchema;
 
@@ -113,6 +113,12 @@ impl Problem {
 
     #[must_use]
     pub fn body(&self) -> Bytes {
+        serde_json::to_vec(self).expect("text and numbers have a JSON form").into()
+    }
+}
+
+impl Serialize for Problem {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let details = ProblemDetails {
             r#type: format!("urn:kassa:problem:{}", self.code.word()),
             title: self.code.title(),
@@ -121,7 +127,7 @@ impl Problem {
             code: self.code.word(),
             item_id: self.item.as_deref(),
         };
-        serde_json::to_vec(&details).expect("text and numbers have a JSON form").into()
+        details.serialize(serializer)
     }
 }
 

@@ -57,7 +57,7 @@ fn check_sizes(uri: &Uri, headers: &HeaderMap) -> Result<(), Problem> {
 
 #[must_use]
 pub fn uri_too_long() -> Problem {
-    Problem::new(Code::UriTooLong, "the URI is over 8 KiB: no path of the contract is as long")
+    Problem::new(Code::UriTooLong, "the URI is over 8 KiB: send a shorter one")
 }
 
 #[must_use]

@@ -3,14 +3,16 @@
 use super::access::Gate;
 use super::door::Door;
 use super::key::Key;
+use super::many::{self, Checkouts};
 use super::noted::Notes;
 use super::problem::Problem;
-use super::tally::{OTHER, Rejected, Tally};
+use super::tally::{CHECKOUT, OTHER, Rejected, Tally};
 use super::{BATCH_WAIT, Limits, REQUEST_WAIT, outcome};
 use crate::failpoint;
 use crate::runtime::Handle;
 use axum::response::{IntoResponse, Response};
-use kassa_contract::request::{Op, Outcome, Request};
+use hyper::StatusCode;
+use kassa_contract::request::{Op, OrderId, Outcome, Request};
 
 /// What all requests of shops share.
 #[derive(Debug)]
@@ -52,12 +54,7 @@ impl Shop {
         let wait = if op.is_load() { BATCH_WAIT } else { REQUEST_WAIT };
         let is_read = op.is_read();
         let served = self.door.serve(|| self.handle.ask(Request { op, key, id }, wait)).await;
-        match served {
-            None => self.tally.rejected(Rejected::Queue),
-            Some(Outcome::Overloaded) => self.tally.rejected(Rejected::EventLoop),
-            Some(Outcome::Unavailable) => self.tally.rejected(Rejected::Unavailable),
-            Some(Outcome::Done(_) | Outcome::Refused(_) | Outcome::Unknown) => {}
-        }
+        self.count_rejected(served.as_ref());
         failpoint::hit("answer.before");
         let mut outcome = served.unwrap_or(Outcome::Overloaded);
         if outcome == Outcome::Unknown && is_read {
@@ -65,5 +62,72 @@ impl Shop {
             outcome = Outcome::Unavailable;
         }
         outcome::tell(outcome)
+    }
+
+    /// Checks all `orders` out at once. Monitoring counts each as a request for one checkout.
+    pub(super) async fn check_out(&self, orders: &[OrderId], keys: Vec<Key>) -> Result<Checkouts, Problem> {
+        let counted: Vec<_> = orders.iter().map(|_| self.tally.begin(CHECKOUT)).collect();
+        let ask = |(order, Key(key, id)): (OrderId, Key)| {
+            self.handle.ask(Request { op: Op::Checkout(order), key, id }, REQUEST_WAIT)
+        };
+        let served = self.door.serve_all(orders.iter().cloned().zip(keys).map(ask)).await;
+        for n in 0..orders.len() {
+            self.count_rejected(served.as_ref().map(|outcomes| &outcomes[n]));
+        }
+        failpoint::hit("answer.before");
+        let told = served.ok_or_else(outcome::overloaded).and_then(|outcomes| many::tell(orders, outcomes));
+        for (n, counted) in counted.into_iter().enumerate() {
+            let problem = match &told {
+                Ok(checkouts) => checkouts.refused.get(n).map(|refused| &refused.problem),
+                Err(problem) => Some(problem),
+            };
+            counted.answered(problem.map_or(StatusCode::OK, |problem| problem.code.status()));
+        }
+        told
+    }
+
+    /// `None` is an operation that had no turn.
+    fn count_rejected(&self, served: Option<&Outcome>) {
+        match served {
+            None => self.tally.rejected(Rejected::Queue),
+            Some(Outcome::Overloaded) => self.tally.rejected(Rejected::EventLoop),
+            Some(Outcome::Unavailable) => self.tally.rejected(Rejected::Unavailable),
+            Some(Outcome::Done(_) | Outcome::Refused(_) | Outcome::Unknown) => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::runtime::clock::Clock;
+    use crate::runtime::handle::Event;
+    use kassa_contract::money::Money;
+    use kassa_contract::request::{Answer, Refusal, RequestId};
+    use kassa_protocols::ids::OpId;
+
+    #[tokio::test]
+    async fn many_checkouts_are_shed_together_and_counted_one_by_one() {
+        let (handle, events) = Handle::channel(16, Clock::start());
+        handle.readiness().open();
+        let shop = Shop::new(handle, &Limits { requests_in_flight_max: 5, ..Limits::default() }, Gate::OPEN);
+        let orders = ["a", "b", "c"].map(OrderId::from);
+        let check_out = || shop.check_out(&orders, (0..3).map(|n| Key(OpId(n), RequestId(0))).collect());
+        let event_loop = async {
+            assert_eq!(events.len(), 3, "the second request has begun nothing");
+            let paid = Outcome::Done(Answer::CheckedOut { order: "a".into(), total_cost: Money::ZERO });
+            for outcome in [paid.clone(), Outcome::Refused(Refusal::InsufficientCredit), paid] {
+                let Ok(Event::Ask { reply, .. }) = events.try_recv() else { panic!("a checkout waits") };
+                reply.send(outcome).unwrap();
+            }
+        };
+        let (first, second, ()) = tokio::join!(biased; check_out(), check_out(), event_loop);
+        assert!(first.is_ok() && second.is_err());
+        let counts = shop.tally.read();
+        assert_eq!(
+            counts.requests,
+            [((CHECKOUT, 200), 2), ((CHECKOUT, 409), 1), ((CHECKOUT, 429), 3)].into()
+        );
+        assert_eq!(counts.rejected[Rejected::Queue as usize].1, 3);
     }
 }

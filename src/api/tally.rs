@@ -7,6 +7,8 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+/// Every checkout is counted under it, also one of many in a request.
+pub const CHECKOUT: &str = "/orders/checkout";
 /// Whatever is no operation is counted under it.
 pub const OTHER: &str = "other";
 /// Of a request whose client went away before it was answered: what nginx calls it, too.

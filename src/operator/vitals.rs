@@ -4,6 +4,7 @@ use super::metrics::Sources;
 use super::process;
 use super::report::{Disk, HISTORY_S, Report, Sales, Usage};
 use crate::api::noted::is_failure;
+use crate::api::tally::CHECKOUT;
 use crate::runtime::clock::{span, wall_us};
 use crate::runtime::faults::SlowDisk;
 use parking_lot::Mutex;
@@ -14,7 +15,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use xxhash_rust::xxh3::xxh3_64;
 
-const CHECKOUT: &str = "/orders/checkout";
 const SECOND_US: u64 = 1_000_000;
 /// Two clocks that part by so much within a second: one has jumped.
 const JUMP_MIN_US: u64 = 500_000;

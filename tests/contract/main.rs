@@ -20,6 +20,7 @@ mod http;
 mod ids;
 mod keys;
 mod limits;
+mod many;
 mod orders;
 mod payment;
 mod proxy;

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # What 64 clients, which never retry, notice when the pod that leads is killed, stays dead, is slow, or is stopped.
 # Needs nginx and jq.
-#   [ROUNDS=10] [KILLS=40] [KEEP=DIR] [KASSA_CLUSTER_LEADERS=gathered] benches/failover.sh [KASSA [PORT]]
+#   [ROUNDS=10] [KILLS=40] [LOAD='--merge 128'] [KEEP=DIR] [KASSA_CLUSTER_LEADERS=gathered] benches/failover.sh [KASSA [PORT]]
 export KASSA_CLUSTER_LEADERS=${KASSA_CLUSTER_LEADERS:-gathered}
 . "$(dirname "$0")/../tests/faults/lib.sh"
+read -ra load <<<"--overwrite ${LOAD:-}"
 
 # Whether pod 0 leads all that it should.
 leads() {
@@ -18,7 +19,7 @@ harm() { curl -fsX POST "http://127.0.0.1:$((port + 99))/try/$1/0" && sleep 2; }
 start_behind_nginx
 for _ in $(seq "${ROUNDS:-10}"); do
   eventually leads
-  clients_begin --overwrite
+  clients_begin "${load[@]}"
   phase well sleep 4
   # A pod that has returned stays slower for a while, so the kill comes last.
   for fault in slow kill; do
@@ -45,13 +46,13 @@ jq -rs 'def ratio: map(log) | length as $n | (add / $n) as $mean | ([$n - 1, 1] 
   awk -F '\t' '{ printf "%-14s %.2f (%.2f to %.2f)    %.2f (%.2f to %.2f)\n", $1, $2, $3, $4, $5, $6, $7 }'
 
 echo 'pod 0 is stopped, and clients ask pod 1:'
-shop=http://127.0.0.1:$((port + 1)) clients_begin --overwrite
+shop=http://127.0.0.1:$((port + 1)) clients_begin "${load[@]}"
 harm pause
 clients_end
 
 for _ in $(seq "${KILLS:-40}"); do
   eventually leads
-  clients_begin --overwrite
+  clients_begin "${load[@]}"
   sleep 0.5
   kill -9 "$(cat "$data/pod-0/pid")"
   returns >/dev/null

@@ -81,6 +81,7 @@ class Cluster:
             # Opening a console is no part of the load. The other cluster rests as long.
             time.sleep(OPENS_S if args.everything else 0)
             load = ["--clients", args.clients, "--seconds", args.seconds, "--url", f"http://127.0.0.1:{self.port}"]
+            load += ["--merge", args.merge] if args.merge else []
             if not args.replace:
                 count = ORDERS if args.data else ORDERS - self.next_order
                 load += ["--count", count, *(["--from-order", self.next_order] if self.next_order else [])]
@@ -147,6 +148,7 @@ parser.add_argument("--data", nargs=2, type=os.path.abspath, metavar="DIR", help
 parser.add_argument("--from-order", type=int, default=0, metavar="N", help="with --data: the first order that neither has sold")
 parser.add_argument("--pairs", type=int, default=10, help="pairs of runs, five or more [10]")
 parser.add_argument("--clients", type=int, default=64, help="of each run [64]")
+parser.add_argument("--merge", type=int, metavar="N", help="up to N checkouts go in one request")
 parser.add_argument("--seconds", type=int, default=3, help="of each run [3]")
 parser.add_argument("--stolen", type=int, default=10, help="leave a pair out if the host took more percent of the CPU [10]")
 parser.add_argument("--port", type=int, default=23000, help="the first of 2,000 ports [23000]")

@@ -137,6 +137,16 @@ async fn each_request_has_a_connection_of_its_own_if_asked() {
     }
 }
 
+/// This server says 200, and names no order.
+#[tokio::test]
+async fn merged_checkouts_share_connections_and_count_only_if_they_are_named() {
+    let (server, target) = Server::start();
+    let load = Load { merge: Some(8), clients: Some(16), ..Load::default() };
+    let tally = engine::run(&shop(target, 100), &load, |_| {}).await.unwrap();
+    assert_eq!((tally.committed, tally.errors.values().sum::<u64>()), (0, 100));
+    assert_eq!(server.connections.load(Ordering::Relaxed), 2);
+}
+
 fn bench(arguments: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_kassa")).arg("bench").args(arguments).output().unwrap()
 }
@@ -175,6 +185,8 @@ fn wrong_use_is_told_with_how_to_mend_it() {
         (&["--compare", &words], "it takes what `kassa bench --json` printed"),
         (&["--compare", &old], "missing field"),
         (&["--compare", &strange], "expected a sequence"),
+        (&["--merge", "129"], "not in 1..=128"),
+        (&["--merge", "8", "--reconnect"], "--reconnect"),
         (&["--fail-if-slower"], "--compare"),
     ] {
         let output = bench(arguments);

@@ -122,6 +122,17 @@ impl Up {
         ended.expect("waited for")
     }
 
+    /// Kills a pod, and waits until it is ready again.
+    fn kill_and_await(&self, pod: u16) {
+        let first = self.pod(pod).expect("a pid");
+        kill(first, Signal::KILL);
+        eventually("the pod is back", || {
+            self.pod(pod).is_some_and(|pid| pid != first)
+                && ask(SocketAddr::from(([127, 0, 0, 1], self.http_port + pod)), "GET", "/readyz")
+                    .is_some_and(|(status, _)| status == 200)
+        });
+    }
+
     fn shop(&self) -> SocketAddr {
         let port = if self.has_nginx { self.http_port - 100 } else { self.http_port };
         SocketAddr::from(([127, 0, 0, 1], port))
@@ -239,13 +250,7 @@ fn no_child_outlives_an_up_that_is_killed() {
 fn what_dies_is_started_again() {
     let dir = tempfile::tempdir().expect("a directory");
     let up = Up::start(&dir.path().join("data"), ports(2));
-    let first = up.pod(1).expect("a pid");
-    kill(first, Signal::KILL);
-    eventually("pod 1 is back", || {
-        up.pod(1).is_some_and(|pid| pid != first)
-            && ask(SocketAddr::from(([127, 0, 0, 1], up.http_port + 1)), "GET", "/readyz")
-                .is_some_and(|(status, _)| status == 200)
-    });
+    up.kill_and_await(1);
     if up.has_nginx {
         let first = up.pid_of("nginx/pid").expect("a pid");
         kill(first, Signal::KILL);
@@ -301,29 +306,45 @@ fn a_cluster_that_has_grown_is_recovered_with_all_its_pods() {
     }
 }
 
-/// Clients keep their connections and repeat nothing, while three pods come and go. The three that stay can restart by themselves.
-#[test]
-fn pods_come_and_go_while_customers_buy() {
-    let dir = tempfile::tempdir().expect("a directory");
-    let data = dir.path().join("data");
-    let mut up = Up::start(&data, ports(30));
-    let shop = format!("http://{}", up.shop());
-    let load = ["bench", "--json", "--clients", "8", "--seconds", "600", "--count", "200000", "--url", &shop];
-    let mut clients = kassa().args(load).spawn().expect("it starts");
+/// No client of `kassa bench` sees an error during `change`, and the books agree.
+fn while_customers_buy(shop: SocketAddr, more: &[&str], change: impl FnOnce()) {
+    let shop = format!("http://{shop}");
+    let load = ["bench", "--json", "--seconds", "600", "--count", "1000000", "--url", &shop];
+    let mut clients = kassa().args(load).args(more).spawn().expect("it starts");
     let mut said = BufReader::new(clients.stderr.take().expect("piped")).lines();
     assert!(said.any(|line| line.expect("text").contains("the load runs")));
-    for pods in [6, 3] {
-        scale(&data, pods);
-        eventually("pods run as they are wanted", || {
-            (0..6).all(|pod| up.pod(pod).is_some_and(is_alive) == (pod < pods))
-        });
-    }
+    change();
     kill(i32::try_from(clients.id()).expect("a pid"), Signal::TERM);
     let output = clients.wait_with_output().expect("it ends");
     let report: serde_json::Value = serde_json::from_slice(&output.stdout).expect("JSON");
     assert_eq!(report["errors_total"], 0, "{report}");
     assert_eq!(report["books"]["agree"], true, "{report}");
     assert_eq!(report["orders_ran_out"], false, "{report}");
+}
+
+/// Pod 0 dies with requests whose orders are partly paid, and nginx repeats them. Without nginx, clients ask another pod.
+#[test]
+fn merged_checkouts_outlive_their_leader() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let up = Up::start(&dir.path().join("data"), ports(7));
+    let shop = if up.has_nginx { up.shop() } else { SocketAddr::from(([127, 0, 0, 1], up.http_port + 1)) };
+    while_customers_buy(shop, &["--clients", "32", "--merge", "8"], || up.kill_and_await(0));
+}
+
+/// Clients keep their connections and repeat nothing, while three pods come and go. The three that stay can restart by themselves.
+#[test]
+fn pods_come_and_go_while_customers_buy() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let data = dir.path().join("data");
+    let mut up = Up::start(&data, ports(30));
+    while_customers_buy(up.shop(), &["--clients", "8"], || {
+        for pods in [6, 3] {
+            scale(&data, pods);
+            eventually("pods run as they are wanted", || {
+                (0..6).all(|pod| up.pod(pod).is_some_and(is_alive) == (pod < pods))
+            });
+        }
+    });
     up.signal(Signal::TERM);
     assert!(up.wait().success());
     drop(Up::start(&data, ports(30)));

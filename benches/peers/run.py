@@ -104,6 +104,13 @@ class NoNginx(Kassa):
         return super().load(clients, items, "--url", f"http://127.0.0.1:{self.port + 100}")
 
 
+class Merged(Kassa):
+    """Clients share connections, and the checkouts that wait go in one request, as TigerBeetle's do."""
+
+    def load(self, clients, items):
+        return super().load(clients, items, "--merge", 128)
+
+
 class Nothing(Kassa):
     def load(self, clients, _items):
         return self.wrk(clients, f"http://127.0.0.1:{self.port}/healthz")
@@ -171,7 +178,15 @@ class Etcd(System):
         return self.wrk(clients, "-s", HERE / "etcd.lua", f"{self.leader()}/v3/kv/txn", "--", items)
 
 
-SYSTEMS = {"kassa": Kassa, "no-nginx": NoNginx, "tigerbeetle": TigerBeetle, "postgresql": Postgres, "etcd": Etcd, "nothing": Nothing}
+SYSTEMS = {
+    "kassa": Kassa,
+    "merged": Merged,
+    "no-nginx": NoNginx,
+    "tigerbeetle": TigerBeetle,
+    "postgresql": Postgres,
+    "etcd": Etcd,
+    "nothing": Nothing,
+}
 
 
 def ticks():
@@ -208,14 +223,16 @@ def measure(names):
 
 
 def show(results):
-    print(f"| {'load':20} | {'system':11} | a second | lowest to highest | p50, ms | p99, ms | cores busy | times kassa's rate (95 %) |")
-    print("|---" * 8 + "|")
+    bases = [base for base in ("kassa", "merged") if base in args.only and args.rounds >= 5]
+    titles = "".join(f" {f'times {base} (95 %)':21} |" for base in bases)
+    print(f"| {'load':20} | {'system':11} | a second | lowest to highest | p50, ms | p99, ms | cores busy |{titles}")
+    print("|---" * (7 + len(bases)) + "|")
+    rates = {row: [run[0] for run in runs] for row, runs in results.items()}
     for (case, name), runs in results.items():
         rate, p50, p99, busy = map(statistics.median, zip(*runs))
         spread = f"{min(runs)[0]:,.0f} to {max(runs)[0]:,.0f}"
-        kassa = results.get((case, "kassa"), []) if name != "kassa" else []
-        times = ratio([run[0] for run in kassa], [run[0] for run in runs]) if len(kassa) >= 5 else ""
-        print(f"| {case:20} | {name:11} | {rate:8,.0f} | {spread:>17} | {p50:7.1f} | {p99:7.0f} | {busy:10.0%} | {times:25} |")
+        times = "".join(f" {ratio(rates[case, base], rates[case, name]) if base != name else '':21} |" for base in bases)
+        print(f"| {case:20} | {name:11} | {rate:8,.0f} | {spread:>17} | {p50:7.1f} | {p99:7.0f} | {busy:10.0%} |{times}")
 
 
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
@@ -224,7 +241,7 @@ parser.add_argument("--tigerbeetle", type=os.path.abspath, help="the program, of
 parser.add_argument("--only", nargs="+", choices=SYSTEMS, default=SYSTEMS, help="measure only these")
 parser.add_argument("--rounds", type=int, default=5, help="runs of each system and load; intervals need five [5]")
 parser.add_argument("--seconds", type=int, default=6, help="of each run [6]")
-parser.add_argument("--port", type=int, default=21000, help="the first of 2,400 ports [21000]")
+parser.add_argument("--port", type=int, default=21000, help="the first of 2,800 ports [21000]")
 args = parser.parse_args()
 os.environ["PATH"] += "".join(f":{path}" for path in ["/usr/sbin", *Path("/usr/lib/postgresql").glob("*/bin")])
 try:

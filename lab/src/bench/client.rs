@@ -2,9 +2,10 @@
 
 use super::chance::Chance;
 use super::load::{Kind, Load, Source};
+use super::merge::Merger;
 use super::shop::{Shop, UNITS};
 use super::tally::{Failed, Tally};
-use crate::http::{Answer, Broken, Connection, Target, field};
+use crate::http::{Connection, Target, field};
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Instant;
@@ -16,6 +17,7 @@ pub struct Run {
     pub load: Load,
     pub chance: RefCell<Chance>,
     pub next_order: Cell<usize>,
+    pub merger: Option<Merger>,
     pub tally: RefCell<Tally>,
     /// The orders ran out, or the load was told to end.
     pub is_over: Cell<bool>,
@@ -96,7 +98,16 @@ impl Client {
     }
 
     async fn check_out(&mut self, run: &Run, order: &str, due: Instant) -> Option<()> {
-        self.send(run, "POST", &format!("/orders/checkout/{order}"), Some(order), due).await.map(drop)
+        let Some(merger) = &run.merger else {
+            return self
+                .send(run, "POST", &format!("/orders/checkout/{order}"), Some(order), due)
+                .await
+                .map(drop);
+        };
+        let told = merger.check_out(order).await;
+        let is_paid = told.is_ok();
+        run.tally.borrow_mut().count(Some(order), due, Instant::now(), told);
+        is_paid.then_some(())
     }
 
     /// Sends one request and counts its answer. Gives the body of a 200. `sold` is the order of a checkout.
@@ -112,46 +123,9 @@ impl Client {
             self.connection = Connection::new(&self.target);
         }
         let answer = self.connection.send(&self.target.request(method, path, None)).await;
-        let body = answer.as_ref().ok().filter(|answer| answer.status == 200).map(|answer| answer.body);
-        run.tally.borrow_mut().count(sold, due, Instant::now(), told(answer));
+        let told = Failed::unless_done(answer);
+        let body = told.as_ref().ok().copied();
+        run.tally.borrow_mut().count(sold, due, Instant::now(), told.map(drop));
         body
-    }
-}
-
-fn told(answer: Result<Answer<'_>, Broken>) -> Result<(), Failed> {
-    match answer {
-        Ok(Answer { status: 200, .. }) => Ok(()),
-        Ok(Answer { status, body }) => {
-            let body = String::from_utf8_lossy(body);
-            let code = field(&body, "code").map_or_else(|| format!("http_{status}"), str::to_owned);
-            let is_refusal = status < 500;
-            // A refusal means that nothing changed, as does 503.
-            Err(Failed { code, is_open: !is_refusal && status != 503, is_refusal })
-        }
-        Err(broken) => Err(Failed { code: broken.word().to_owned(), is_open: true, is_refusal: false }),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_answer_is_taken_for_what_the_contract_says() {
-        let failed =
-            |code: &str, is_open, is_refusal| Err(Failed { code: code.to_owned(), is_open, is_refusal });
-        let body = br#"{"code":"c"}"#;
-        for (status, body, expected) in [
-            (200, &b"{}"[..], Ok(())),
-            (409, body, failed("c", false, true)),
-            (429, body, failed("c", false, true)),
-            (503, body, failed("c", false, false)),
-            (504, body, failed("c", true, false)),
-            (500, b"oops", failed("http_500", true, false)),
-            (404, b"", failed("http_404", false, true)),
-        ] {
-            assert_eq!(told(Ok(Answer { status, body })), expected, "{status}");
-        }
-        assert_eq!(told(Err(Broken::Refused)), failed("connection_refused", true, false));
     }
 }

@@ -12,6 +12,7 @@
 use super::chance::Chance;
 use super::client::{Client, Run};
 use super::load::Load;
+use super::merge::Merger;
 use super::pace;
 use super::shop::Shop;
 use super::tally::Tally;
@@ -35,11 +36,13 @@ pub const NEVER_SENT: &str = "never_sent";
 /// # Errors
 /// Where the system gives no timer.
 pub async fn run(shop: &Rc<Shop>, load: &Load, mut watch: impl FnMut(&Tally)) -> anyhow::Result<Tally> {
+    let tasks = LocalSet::new();
     let run = Rc::new(Run {
         shop: Rc::clone(shop),
         load: load.clone(),
         chance: RefCell::new(Chance::new(load)?),
         next_order: Cell::new(0),
+        merger: load.merge.map(|orders| Merger::start(&tasks, &shop.targets, load.clients(), orders.into())),
         tally: RefCell::new(Tally::new(load)?),
         is_over: Cell::new(false),
     });
@@ -68,7 +71,7 @@ pub async fn run(shop: &Rc<Shop>, load: &Load, mut watch: impl FnMut(&Tally)) ->
             }
         }
     };
-    LocalSet::new().run_until(watched).await?;
+    tasks.run_until(watched).await?;
     let run = Rc::into_inner(run).expect("all clients have ended");
     let mut tally = run.tally.into_inner();
     tally.close(Instant::now());

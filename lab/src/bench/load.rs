@@ -1,7 +1,7 @@
 //! What is done to a shop: as the command line says it, and as a report repeats it.
 
 use clap::{Args, FromArgMatches, ValueEnum};
-use kassa_contract::request::BATCH_MAX;
+use kassa_contract::request::{BATCH_MAX, CHECKOUTS_MAX};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -94,6 +94,9 @@ pub struct Load {
     /// Open a new connection for each request, as clients do that come once
     #[arg(long)]
     pub reconnect: bool,
+    /// Clients share connections, and up to N checkouts that wait go in one request (/orders/checkout_many)
+    #[arg(long, value_name = "N", conflicts_with = "reconnect", value_parser = clap::value_parser!(u16).range(1..=i64::from(CHECKOUTS_MAX)))]
+    pub merge: Option<u16>,
     /// TERM ends the load early; what it came to until then is reported all the same.
     #[arg(skip)]
     #[serde(skip)]

@@ -6,7 +6,7 @@
 //!
 //! # Layout
 //! The [`load`] says what is done. A [`shop`] is loaded, the [`engine`] has [`client`]s buy from it, in a closed loop or
-//! at a [`pace`], choosing by [`chance`]; the [`tally`] counts, and the shop's books are read back. What came of it is the
+//! at a [`pace`], choosing by [`chance`]. They may [`merge`] their checkouts. The [`tally`] counts, and the shop's books are read back. What came of it is the
 //! [`report`], also as a [`page`] and as [`hgrm`]; a [`comparison`] sets the samples of two runs beside each other.
 //! `compare` does all of that with clusters of its own.
 
@@ -17,6 +17,7 @@ pub mod cost;
 pub mod engine;
 mod hgrm;
 pub mod load;
+mod merge;
 mod pace;
 pub mod page;
 pub mod report;
@@ -54,6 +55,7 @@ Example:
   kassa bench --rate 2000 --warm-up 5 --report bench.html      open loop: what would 2,000 customers a second see
   kassa bench --mix checkout=8,edit=1,read=1 --skew zipf:0.99  a few items that many want, and window-shoppers
   kassa bench --orders live --seconds 600                      customers who fill a cart and check it out
+  kassa bench --clients 256 --merge 128                        a shop that sends many checkouts in one request
   kassa bench --hot                                            one item that everybody wants
   kassa bench --seconds 60 --json > before.json                then change something, and
   kassa bench --seconds 60 --compare before.json               faster, slower, or nothing that can be told

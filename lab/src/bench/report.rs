@@ -184,7 +184,8 @@ impl Report {
             }
             None => format!("{clients} clients"),
         };
-        format!("{who}, for {:.1} s on {}", self.seconds, self.urls.join(" "))
+        let merged = self.load.merge.map_or_else(String::new, |n| format!(", up to {n} checkouts a request"));
+        format!("{who}{merged}, for {:.1} s on {}", self.seconds, self.urls.join(" "))
     }
 
     #[must_use]

@@ -1,6 +1,7 @@
 //! What a run counts: over all, and in short samples, by which its noise is told.
 
 use super::load::Load;
+use crate::http::{Answer, Broken, field};
 use crate::page::number::float;
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
@@ -72,6 +73,27 @@ pub struct Failed {
     pub is_open: bool,
     /// The shop refused it, and so was there.
     pub is_refusal: bool,
+}
+
+impl Failed {
+    /// The body of a 200, or what any other answer means.
+    pub(super) fn unless_done(answer: Result<Answer<'_>, Broken>) -> Result<&[u8], Self> {
+        let Answer { status, body } = answer?;
+        if status == 200 {
+            return Ok(body);
+        }
+        let body = String::from_utf8_lossy(body);
+        let code = field(&body, "code").map_or_else(|| format!("http_{status}"), str::to_owned);
+        let is_refusal = status < 500;
+        // A refusal means that nothing changed, as does 503.
+        Err(Self { code, is_open: !is_refusal && status != 503, is_refusal })
+    }
+}
+
+impl From<Broken> for Failed {
+    fn from(broken: Broken) -> Self {
+        Self { code: broken.word().to_owned(), is_open: true, is_refusal: false }
+    }
 }
 
 impl Tally {
@@ -253,5 +275,25 @@ mod tests {
         tally.count(Some("1"), at, at + ms(2_600), Ok(()));
         tally.close(at + ms(2_600));
         assert_eq!((tally.committed, tally.until - tally.from, tally.samples.len()), (2, ms(2_600), 2));
+    }
+
+    #[test]
+    fn an_answer_is_taken_for_what_the_contract_says() {
+        let told = |answer| Failed::unless_done(answer).map(drop);
+        let failed =
+            |code: &str, is_open, is_refusal| Err(Failed { code: code.to_owned(), is_open, is_refusal });
+        let body = br#"{"code":"c"}"#;
+        for (status, body, expected) in [
+            (200, &b"{}"[..], Ok(())),
+            (409, body, failed("c", false, true)),
+            (429, body, failed("c", false, true)),
+            (503, body, failed("c", false, false)),
+            (504, body, failed("c", true, false)),
+            (500, b"oops", failed("http_500", true, false)),
+            (404, b"", failed("http_404", false, true)),
+        ] {
+            assert_eq!(told(Ok(Answer { status, body })), expected, "{status}");
+        }
+        assert_eq!(told(Err(Broken::Refused)), failed("connection_refused", true, false));
     }
 }

@@ -54,8 +54,7 @@ impl Shop {
         let wait = if op.is_load() { BATCH_WAIT } else { REQUEST_WAIT };
         let is_read = op.is_read();
         let served = self.door.serve(|| self.handle.ask(Request { op, key, id }, wait)).await;
-        self.count_rejected(served.as_ref());
-        failpoint::hit("answer.before");
+        self.before_answer(served.as_ref());
         let mut outcome = served.unwrap_or(Outcome::Overloaded);
         if outcome == Outcome::Unknown && is_read {
             // It has changed nothing, whatever became of it.
@@ -72,9 +71,8 @@ impl Shop {
         };
         let served = self.door.serve_all(orders.iter().cloned().zip(keys).map(ask)).await;
         for n in 0..orders.len() {
-            self.count_rejected(served.as_ref().map(|outcomes| &outcomes[n]));
+            self.before_answer(served.as_ref().map(|outcomes| &outcomes[n]));
         }
-        failpoint::hit("answer.before");
         let told = served.ok_or_else(outcome::overloaded).and_then(|outcomes| many::tell(orders, outcomes));
         for (n, counted) in counted.into_iter().enumerate() {
             let problem = match &told {
@@ -86,8 +84,9 @@ impl Shop {
         told
     }
 
-    /// `None` is an operation that had no turn.
-    fn count_rejected(&self, served: Option<&Outcome>) {
+    /// Counts an operation if it was rejected. `None` is one that had no turn.
+    fn before_answer(&self, served: Option<&Outcome>) {
+        failpoint::hit("answer.before");
         match served {
             None => self.tally.rejected(Rejected::Queue),
             Some(Outcome::Overloaded) => self.tally.rejected(Rejected::EventLoop),

@@ -151,11 +151,12 @@ class Postgres(System):
     def load(self, clients, items):
         choices = f"\\set u random(1, 1000)\n\\set a random(1, {items})\n\\set b random(1, {items})\n"
         (self.folder / "script").write_text(choices + "select checkout(:u, :a, :b);\n")
-        self.run("pgbench", *self.primary, "-nl", "-Mprepared", "-fscript", "-c", clients, "-T", args.seconds, "postgres")
+        # The time of pgbench includes connecting, which can take seconds. The rate leaves it out.
+        seconds = args.seconds + clients // 64
+        self.run("pgbench", *self.primary, "-nl", "-Mprepared", "-fscript", "-c", clients, "-T", seconds, "postgres")
         [log] = self.folder.glob("pgbench_log.*")
         rows = [[int(word) for word in line.split()] for line in log.read_text().splitlines()]
         log.unlink()
-        # Its time includes connecting, which does not count here.
         ends = [row[4] + row[5] / 1e6 for row in rows]
         return len(rows) / (max(ends) - min(ends)), *summary([row[2] for row in rows])[1:]
 

@@ -30,9 +30,10 @@ fn kassa() -> Command {
     command
 }
 
-/// A stretch of ports for one cluster: nginx 100 below the pods, the fabric 200 above them. Below the
-/// ports that the system hands out by itself; each run of these tests on this machine takes a thousand. Clusters that grow are
-/// far above the others, where no port of theirs is another's for operators.
+/// The first port of one of twelve clusters. Each run of these tests takes a thousand ports, below those that the system hands out.
+///
+/// A cluster has 16 ports in each of four hundreds: nginx, shops, operators and links. No other may listen among them,
+/// since nginx also asks the ports of pods that may come later.
 fn ports(test: u16) -> u16 {
     static TAKEN: OnceLock<(u16, File)> = OnceLock::new();
     let (run, _) = TAKEN.get_or_init(|| {
@@ -43,7 +44,8 @@ fn ports(test: u16) -> u16 {
         };
         (0..20).find_map(take).expect("fewer than twenty runs at once")
     });
-    10_200 + run * 1000 + test * 16
+    assert!(test < 12, "no more clusters fit");
+    10_200 + run * 1000 + test / 6 * 400 + test % 6 * 16
 }
 
 fn has_nginx() -> bool {
@@ -272,11 +274,11 @@ fn scale(data: &Path, pods: u16) {
 fn a_cluster_that_has_grown_starts_with_all_its_pods() {
     let dir = tempfile::tempdir().expect("a directory");
     let data = dir.path().join("data");
-    let mut up = Up::start(&data, ports(25));
+    let mut up = Up::start(&data, ports(9));
     scale(&data, 5);
     up.signal(Signal::TERM);
     assert!(up.wait().success());
-    let up = Up::start(&data, ports(25));
+    let up = Up::start(&data, ports(9));
     assert!((0..5).all(|pod| up.pod(pod).is_some_and(is_alive)));
 }
 
@@ -285,7 +287,7 @@ fn a_cluster_that_has_grown_starts_with_all_its_pods() {
 fn a_cluster_that_has_grown_is_recovered_with_all_its_pods() {
     let dir = tempfile::tempdir().expect("a directory");
     let (data, new) = (dir.path().join("data"), dir.path().join("new"));
-    let mut up = Up::start(&data, ports(28));
+    let mut up = Up::start(&data, ports(10));
     let done = |up: &Up, method, path: &str| {
         let (status, body) = ask(up.shop(), method, path).expect("an answer");
         assert_eq!(status, 200, "{path}: {body}");
@@ -300,7 +302,7 @@ fn a_cluster_that_has_grown_is_recovered_with_all_its_pods() {
     let recover = kassa().arg("recover").args(left).arg("--into").arg(&new).output().expect("it runs");
     assert!(recover.status.success(), "{}", String::from_utf8_lossy(&recover.stderr));
     assert!((0..6).all(|pod| new.join(format!("pod-{pod}")).is_dir()));
-    let up = Up::start(&new, ports(28));
+    let up = Up::start(&new, ports(10));
     for user in 0..100 {
         assert!(done(&up, "GET", &format!("/payment/find_user/{user}")).contains(r#""credit":7"#));
     }
@@ -316,6 +318,7 @@ fn while_customers_buy(shop: SocketAddr, more: &[&str], change: impl FnOnce()) {
     change();
     kill(i32::try_from(clients.id()).expect("a pid"), Signal::TERM);
     let output = clients.wait_with_output().expect("it ends");
+    assert!(!output.stdout.is_empty(), "no report: {:?}", said.collect::<Vec<_>>());
     let report: serde_json::Value = serde_json::from_slice(&output.stdout).expect("JSON");
     assert_eq!(report["errors_total"], 0, "{report}");
     assert_eq!(report["books"]["agree"], true, "{report}");
@@ -336,7 +339,7 @@ fn merged_checkouts_outlive_their_leader() {
 fn pods_come_and_go_while_customers_buy() {
     let dir = tempfile::tempdir().expect("a directory");
     let data = dir.path().join("data");
-    let mut up = Up::start(&data, ports(30));
+    let mut up = Up::start(&data, ports(11));
     while_customers_buy(up.shop(), &["--clients", "8"], || {
         for pods in [6, 3] {
             scale(&data, pods);
@@ -347,7 +350,7 @@ fn pods_come_and_go_while_customers_buy() {
     });
     up.signal(Signal::TERM);
     assert!(up.wait().success());
-    drop(Up::start(&data, ports(30)));
+    drop(Up::start(&data, ports(11)));
 }
 
 /// Exit code and stderr of an `up` that must refuse.

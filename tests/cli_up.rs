@@ -45,7 +45,7 @@ fn ports(test: u16) -> u16 {
         (0..20).find_map(take).expect("fewer than twenty runs at once")
     });
     assert!(test < 12, "no more clusters fit");
-    10_200 + run * 1000 + test / 6 * 400 + test % 6 * 16
+    10_300 + run * 1000 + test / 6 * 400 + test % 6 * 16
 }
 
 fn has_nginx() -> bool {

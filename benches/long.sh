@@ -60,9 +60,11 @@ kill_pod() {
   kill -9 "$killed"
   while [ "$(pid 1 2>/dev/null || echo "$killed")" = "$killed" ]; do sleep 0.05; done
 }
+# curl would take a seventh of a core from the pod that starts.
+is_back() { { printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3 && grep -q '^HTTP/1.. 200' <&3; } 3<>"/dev/tcp/127.0.0.1/$((port + 1))"; }
 for _ in $(seq "${RESTARTS:-5}"); do
   kill_pod
-  phase restart eventually ready 1
+  phase restart eventually is_back
   phase 'after it' sleep 12
 done
 look

@@ -41,6 +41,8 @@ use std::time::{Duration, Instant};
 
 const FIRST_LEVEL_FILES: usize = 16;
 const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// A pod that starts needs its processors and its disk to catch up.
+const REST_AT_START: Duration = Duration::from_millis(if cfg!(debug_assertions) { 100 } else { 3_000 });
 /// Shards leave one after the other. One merge, so long after the last of them, drops the records of all.
 const PURGE_AFTER: Duration = Duration::from_secs(if cfg!(debug_assertions) { 1 } else { 15 });
 /// With so many files in level 0, commits come faster than compactions go. At 30, fjall halts all writes.
@@ -70,8 +72,11 @@ pub fn start(
 ) -> io::Result<Background> {
     let (dir, mut compactor) =
         (dir.to_owned(), Compactor { replaced, ..Compactor::new(db, records, generations) });
+    let can_wait = delay(records).is_zero() && replaced::has_room(&dir);
+    let mut pause = if can_wait { REST_AT_START } else { LOOK_EVERY };
     Background::start("store-compact", move |stop| {
-        while !stop.comes_within(LOOK_EVERY) {
+        while !stop.comes_within(pause) {
+            pause = LOOK_EVERY;
             if let Err(source) = compactor.step(replaced::free_bytes(&dir) / FREE_PARTS) {
                 scrub::suspect(&dir);
                 return on_fault(Fault::Compaction(CommitError::Database { dir, source }));

@@ -31,6 +31,10 @@ pub fn free_bytes(dir: &Path) -> u64 {
     rustix::fs::statvfs(dir).map_or(u64::MAX, |it| it.f_bavail * it.f_frsize)
 }
 
+pub fn has_room(dir: &Path) -> bool {
+    free_bytes(dir) >= FREE_BYTES_MIN
+}
+
 impl Replaced {
     /// Holds the newest large files open while fjall starts. It deletes those of a merge that was broken off, and the start would
     /// wait half a second for each GiB.
@@ -40,7 +44,7 @@ impl Replaced {
         let mut large: Vec<_> =
             entries.filter(|file| file.metadata().is_ok_and(|it| it.len() >= STEP_BYTES)).collect();
         large.sort_by_cached_key(|file| file.metadata().and_then(|it| it.modified()).ok());
-        let count = if free_bytes(dir) < FREE_BYTES_MIN { 0 } else { HELD_FILES_MAX };
+        let count = if has_room(dir) { HELD_FILES_MAX } else { 0 };
         let held = large.iter().rev().take(count).filter_map(|file| File::open(file.path()).ok()).collect();
         Self { held, ..Self::default() }
     }

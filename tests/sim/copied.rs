@@ -3,10 +3,12 @@
 use crate::adapter::{self, Held, Input, Message, Part};
 use crate::disk::Disk;
 use crate::scenario::{LONG_LOG, Replication, SHORT_LOG, Scenario};
+use crate::steps::{PODS, Steps};
 use bytes::Bytes;
 use kassa::modules::machine::encode;
 use kassa::modules::{payment, stock};
 use kassa_contract::money::Money;
+use kassa_contract::request::Op;
 use kassa_protocols::ids::{Ballot, Module, OpId, PodId, Shard, ShardNo, TxnId};
 use kassa_protocols::members::Members;
 use kassa_protocols::paxos::{self, Body, Entry};
@@ -128,4 +130,22 @@ fn parts_are_written_in_the_background_until_the_tables_fall_behind() {
         commit.map(|commit| commit.in_background)
     });
     assert_eq!(in_background, [None, Some(true), None, None, None, Some(true)]);
+}
+
+/// The leader has checkpointed an entry, and the others have only accepted it. A copy of a large shard would take many seconds.
+#[test]
+fn a_cluster_that_starts_waits_for_no_copy() {
+    let steady = Scenario::steady(Replication::Paxos, Replication::Paxos);
+    let mut steps = Steps::of(&Scenario { shards: 1, log_bytes_max: SHORT_LOG, ..steady });
+    let leader = steps.payment_leader();
+    // So many are worth a checkpoint.
+    let clients = [(); 100].map(|()| steps.ask(leader, Op::CreateUser));
+    steps.outcome(clients[99]);
+    steps.loses = Box::new(|_, _, message| matches!(message, Message::Copy(Part { position: Some(_), .. })));
+    (0..PODS).for_each(|pod| steps.restart(pod));
+    steps.run(1_000);
+    for node in &steps.nodes {
+        assert_eq!(node.status().not_ready, [""; 0]);
+    }
+    steps.user(5);
 }

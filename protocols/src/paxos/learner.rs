@@ -1,6 +1,6 @@
 //! The learner: what is chosen, in order; catching up from a peer's log, or by a snapshot.
 
-use super::message::{Body, Durable, Entry, Event, Message, Record};
+use super::message::{Body, Durable, Entry, Event, Message, Prefix, Record};
 use super::{Replica, Role};
 use crate::breaks;
 use crate::ids::{Ballot, PodId};
@@ -105,11 +105,29 @@ impl Replica {
                 self.out.send_early.push((from, Message::Chosen { ballot, from: index, entries, applied }));
             }
             None => {
+                if index <= self.compacted.applied && !breaks::is("compacted-not-told") {
+                    self.out.send_early.push((from, Message::Compacted(self.compacted)));
+                }
                 let Some(peer) = self.peers.iter_mut().find(|peer| peer.id == from) else { return };
                 if now >= peer.snapshot_at {
                     peer.snapshot_at = now + SNAPSHOT_PATIENCE;
                     self.out.events.push(Event::SnapshotWanted { peer: from });
                 }
+            }
+        }
+    }
+
+    /// This replica may have accepted the entries that it asked for. Then it does not have to wait for the snapshot.
+    ///
+    /// Only a log of the same ballot counts. This forbids: p0 accepts `a` alone, the others choose `b` at that index, and p0 applies `a`.
+    pub(super) fn on_compacted(&mut self, now: Time, from: PodId, Prefix { lead, applied }: Prefix) {
+        if self.accepted == lead || breaks::is("compacted-of-any-ballot") {
+            let first = self.log.applied() + 1;
+            let entries = (first..=applied).map_while(|index| self.log.get(index)).collect();
+            self.on_chosen(now, from, first, entries, applied);
+            // The peer may have later entries. Once its snapshot begins to arrive, this replica does not ask.
+            if self.log.applied() >= first {
+                self.ask(now, from);
             }
         }
     }

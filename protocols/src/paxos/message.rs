@@ -158,6 +158,15 @@ pub enum Message {
         ballot: Ballot,
         committed: u64,
     },
+    /// Answers a `CatchUp` for entries that the sender has only in its tables.
+    Compacted(Prefix),
+}
+
+/// Names chosen entries: the log that the leader of `lead` had, up to `applied`. The last `Lead` among them is that leader's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Prefix {
+    pub lead: Ballot,
+    pub applied: u64,
 }
 
 /// The answer to a pre-vote.

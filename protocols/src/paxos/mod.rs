@@ -21,6 +21,7 @@
 //! | Heartbeat | leader → all | commit index; answered by Accepted |
 //! | Read, ReadOk | leader → voters → | a read-index round |
 //! | CatchUp, Chosen | any → any → | chosen entries from a peer's log |
+//! | Compacted | any → any | these chosen entries have left my log; look in yours |
 //! | Reject | voter → leader, candidate | your ballot is too low |
 //! | Offer, Ready, Handover | leader → preferred leader → | lead in my place; stand now |
 //!
@@ -53,7 +54,7 @@ mod reads;
 
 use crate::breaks;
 pub use log::HISTORY_BYTES_MAX;
-pub use message::{Body, Durable, Effects, Entry, Event, Message, PreVoted, Record};
+pub use message::{Body, Durable, Effects, Entry, Event, Message, PreVoted, Prefix, Record};
 pub use quorum_reads::{ReadState, Verdict, judge};
 
 use crate::ids::{Ballot, Member, PodId, Shard};
@@ -144,6 +145,8 @@ pub struct Replica {
     time: ShardTime,
     lead: Ballot,
     committed: u64,
+    /// The checkpoint that this replica started from.
+    compacted: Prefix,
     /// The ballot whose leader last said, in this life of the replica, how far the log is chosen.
     told: Ballot,
     /// Not before these may it ask again for chosen entries, or report that proposals are missing.
@@ -200,6 +203,7 @@ impl Replica {
             time: durable.time,
             lead: durable.lead,
             committed: durable.applied,
+            compacted: Prefix { lead: durable.lead, applied: durable.applied },
             told: Ballot::ZERO,
             catch_up_at: now,
             missing_at: now,
@@ -268,6 +272,7 @@ impl Replica {
             Message::Chosen { ballot: _, from: first, entries, applied } => {
                 self.on_chosen(now, from, first, entries, applied);
             }
+            Message::Compacted(prefix) => self.on_compacted(now, from, prefix),
             Message::Offer(ballot) => self.on_offer(now, from, ballot),
             Message::Ready(ballot) => self.on_ready(now, from, ballot),
             Message::Handover { ballot, committed } => self.on_handover(now, from, ballot, committed),

@@ -159,12 +159,12 @@ impl Cluster {
     }
 
     fn absorb(&mut self, id: PodId, fx: Effects, tables: Option<Vec<Entry>>) {
-        for event in fx.events {
-            self.report(id, event);
-        }
         for (to, message) in fx.send_early {
             assert_ne!(to, id, "a message to oneself waits for the fsync");
             self.transmit(id, to, message);
+        }
+        for event in fx.events {
+            self.report(id, event);
         }
         let pod = self.pod(id);
         if !fx.persist.is_empty() || !fx.send.is_empty() || tables.is_some() {

@@ -231,6 +231,7 @@ scripts!(
     candidate_crash,
     catch_up,
     chain,
+    compacted,
     cut_off,
     formation,
     failover,

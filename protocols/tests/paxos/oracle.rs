@@ -114,6 +114,7 @@ impl Oracle {
             | Message::Read { .. }
             | Message::ReadOk { .. }
             | Message::CatchUp { .. }
+            | Message::Compacted(_)
             | Message::Chosen { .. }
             | Message::Offer(_)
             | Message::Ready(_)

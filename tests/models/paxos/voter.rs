@@ -7,8 +7,8 @@ use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, Module, PodId, Shard};
 use kassa_protocols::members::Members;
 use kassa_protocols::paxos::{
-    Body, Config, Durable, Effects, Entry, Event, HISTORY_BYTES_MAX, Message, PreVoted, Record, Replica,
-    Timing,
+    Body, Config, Durable, Effects, Entry, Event, HISTORY_BYTES_MAX, Message, PreVoted, Prefix, Record,
+    Replica, Timing,
 };
 use kassa_protocols::time::{ShardTime, Span, Time};
 use std::collections::BTreeMap;
@@ -332,6 +332,7 @@ const fn ballot_of(message: &Message) -> Ballot {
         | Message::ReadOk { ballot, .. }
         | Message::CatchUp { ballot, .. }
         | Message::Chosen { ballot, .. }
+        | Message::Compacted(Prefix { lead: ballot, .. })
         | Message::Offer(ballot)
         | Message::Ready(ballot)
         | Message::Handover { ballot, .. } => *ballot,

@@ -21,7 +21,7 @@ spec:
   ports: [{name: http, port: 8000, targetPort: http}]
 ---
 # One address for each pod, which stays when the pod is replaced. So nginx knows which pod it has asked, and sends a
-# request that failed to another one. A connection to a pod that is not there is refused, or times out after 100 ms.
+# request that failed to another one. A connection to a pod that is not there is refused, or times out after 100 ms (25 ms on minikube).
 apiVersion: v1
 kind: Service
 metadata:

@@ -50,9 +50,13 @@ pub fn run(args: &NginxConfigArgs) -> anyhow::Result<()> {
             up::front(&data, up::HTTP_PORT_DEFAULT - up::NGINX_BELOW, &ports)
         }
         Place::Compose | Place::Kubernetes => Front::in_container(args.pods.unwrap_or(CONTAINERS)),
-        Place::Minikube => {
-            Front { ordered: true, absent_s: None, ..Front::in_container(args.pods.unwrap_or(CONTAINERS)) }
-        }
+        Place::Minikube => Front {
+            ordered: true,
+            absent_s: None,
+            // On one node no network lies between nginx and a pod. Requests to a pod that has just stopped wait this long.
+            connect_within_ms: 25,
+            ..Front::in_container(args.pods.unwrap_or(CONTAINERS))
+        },
     };
     print::line("# Printed by `kassa nginx-config`: change it there.");
     print::line(front.render().trim_end());

@@ -8,8 +8,9 @@ use super::machine::{Key, decode, key_in, save};
 use kassa_contract::request::Answer;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, OpId};
-use kassa_protocols::tables::State;
+use kassa_protocols::tables::{Change, State};
 use kassa_protocols::time::{ShardTime, Span};
+use serde::{Deserialize, Serialize};
 
 /// How long a key is honoured at the least. The contract promises ten minutes from the answer to the repeat: either may take a
 /// while, and the clock of a leader may be a little fast.
@@ -36,11 +37,43 @@ fn record_key(bucket: u64, op: OpId) -> Key {
 }
 
 /// Whether the record under this key belongs to a bucket that is due to be dropped at `time`.
-#[must_use]
-pub fn is_expired(key: &[u8], time: ShardTime) -> bool {
+fn is_expired(key: &[u8], time: ShardTime) -> bool {
     key.get(1..9)
         .and_then(|bytes| bytes.try_into().ok())
         .is_some_and(|bytes| u64::from_be_bytes(bytes) < bucket(time).saturating_sub(1))
+}
+
+/// How far a replica has deleted expired keys. Nobody finds these any more, so each replica deletes them by itself.
+///
+/// A deleted key stays in the store's files as a marker for a long time. A search from the table's beginning would read all of them.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Expiry {
+    /// Invariant: all stored keys are greater.
+    deleted_to: Vec<u8>,
+}
+
+impl Expiry {
+    const PAGE: usize = 256;
+    /// A checkpoint deletes up to so many more keys than it writes records, so keys go faster than they come.
+    const EXTRA: usize = 4_096;
+
+    /// Adds some deletions to the `changes` of a checkpoint that is not stored yet.
+    pub fn delete_expired(&mut self, state: &State, time: ShardTime, changes: &mut Vec<Change>) {
+        let written = changes.len();
+        for _ in 0..(written + Self::EXTRA).div_ceil(Self::PAGE) {
+            let page = state.stored(&[TABLE], Some(&self.deleted_to), Self::PAGE);
+            let expired = &page[..page.partition_point(|(key, _)| is_expired(key, time))];
+            let Some((last, _)) = expired.last() else { break };
+            self.deleted_to = last.to_vec();
+            changes.extend(expired.iter().map(|(key, _)| (key.clone(), None)));
+        }
+        // A key may have expired before its first checkpoint, or come with a snapshot.
+        for (key, value) in &changes[..written] {
+            if key.first() == Some(&TABLE) && value.is_some() && key[..] <= self.deleted_to[..] {
+                self.deleted_to = key[..key.len() - 1].to_vec();
+            }
+        }
+    }
 }
 
 /// What `op` was answered, if it took effect on this incarnation.
@@ -68,5 +101,74 @@ pub fn remember_since(
 ) {
     if !breaks::is("key-not-stored") {
         save(view, &record_key(bucket(time), op), &(incarnation, answer));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use bytes::Bytes;
+    use kassa_protocols::ids::Shard;
+    use kassa_protocols::tables::Disk;
+    use parking_lot::Mutex;
+    use std::collections::BTreeMap;
+    use std::ops::Range;
+    use std::sync::Arc;
+
+    /// Keeps a marker for each deleted key, and counts those that scans read.
+    #[derive(Default)]
+    struct Files {
+        records: Mutex<BTreeMap<Bytes, Option<Bytes>>>,
+        markers_read: Mutex<usize>,
+    }
+
+    impl Disk for Files {
+        fn get(&self, _: Shard, key: &[u8]) -> Option<Bytes> {
+            self.records.lock().get(key)?.clone()
+        }
+        fn scan(&self, _: Shard, _: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<(Bytes, Bytes)> {
+            let records = self.records.lock();
+            let later = records.iter().skip_while(|(key, _)| Some(&key[..]) <= after);
+            let read = later.inspect(|(_, value)| *self.markers_read.lock() += usize::from(value.is_none()));
+            read.filter_map(|(key, value)| Some((key.clone(), value.clone()?))).take(limit).collect()
+        }
+    }
+
+    #[derive(Default)]
+    struct Replica {
+        files: Arc<Files>,
+        expiry: Expiry,
+    }
+
+    impl Replica {
+        /// Stores keys of `bucket` while the current one is `now`. Returns how many keys are stored then.
+        fn checkpoint(&mut self, now: u64, bucket: u64, ops: Range<u128>) -> usize {
+            let mut state = State::new(Shard::CLUSTER, None, self.files.clone());
+            ops.for_each(|op| state.set(record_key(bucket, OpId(op)), b"answer"));
+            let mut changes = state.checkpoint();
+            self.expiry.delete_expired(&state, ShardTime(now * KEPT.0), &mut changes);
+            let mut records = self.files.records.lock();
+            records.extend(changes);
+            records.values().flatten().count()
+        }
+    }
+
+    #[test]
+    fn expired_keys_leave_in_steps_and_are_not_read_again() {
+        let mut replica = Replica::default();
+        replica.checkpoint(0, 0, 0..10_000);
+        assert_eq!(replica.checkpoint(1, 1, 0..7), 10_007);
+        assert_eq!([2, 2, 2, 2, 3].map(|now| replica.checkpoint(now, now, 0..0)), [5_911, 1_815, 7, 7, 0]);
+        assert_eq!(*replica.files.markers_read.lock(), 0);
+    }
+
+    #[test]
+    fn a_key_that_is_stored_after_it_has_expired_leaves_too() {
+        let mut replica = Replica::default();
+        replica.checkpoint(0, 0, 1_000..1_010);
+        assert_eq!(replica.checkpoint(2, 0, 0..3), 3);
+        assert_eq!(replica.checkpoint(2, 0, 0..0), 0);
+        assert_eq!(replica.checkpoint(2, 0, 2..3), 1);
+        assert_eq!(replica.checkpoint(2, 0, 0..0), 0);
     }
 }

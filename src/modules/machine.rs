@@ -34,6 +34,43 @@ pub trait Machine: Default {
 /// Values by key.
 pub type Records = BTreeMap<Bytes, Bytes>;
 
+/// A page ends with the element that reaches this size.
+const PAGE_BYTES: usize = if cfg!(debug_assertions) { 24 } else { 16 << 10 };
+
+/// A list as the numbered pages of `table`. Each checkpoint writes over the same few keys.
+///
+/// A key for each element would leave a deletion marker for each, and a start would have to read past all of them.
+pub fn to_pages<T: Serialize>(table: u8, list: impl IntoIterator<Item = T>) -> Records {
+    let mut list = list.into_iter().peekable();
+    let pages = (0_u32..).map_while(|number| {
+        list.peek()?;
+        let mut page = vec![RECORD_VERSION];
+        while let Some(element) = list.next_if(|_| page.len() < PAGE_BYTES) {
+            encoding::append(&element, &mut page);
+        }
+        Some((Bytes::copy_from_slice(&key_in(table, &[&number.to_be_bytes()])), page.into()))
+    });
+    pages.collect()
+}
+
+/// The list that [`to_pages`] stored in `table`.
+///
+/// # Panics
+/// As [`decode`].
+#[must_use]
+pub fn from_pages<T: DeserializeOwned>(table: u8, view: &State) -> Vec<T> {
+    let mut list = Vec::new();
+    for (_, page) in view.scan(&[table]) {
+        let mut rest = body(&page);
+        while !rest.is_empty() {
+            let element;
+            (element, rest) = postcard::take_from_bytes(rest).expect(DECODES);
+            list.push(element);
+        }
+    }
+    list
+}
+
 /// A machine's deferred records, as its state has them.
 #[derive(Debug, Default)]
 pub struct Saved(Records);
@@ -172,4 +209,42 @@ fn body(stored: &[u8]) -> &[u8] {
          that wrote it"
     );
     body
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kassa_protocols::ids::Shard;
+    use std::sync::Arc;
+
+    #[derive(Default)]
+    struct List(Vec<u64>);
+
+    impl Machine for List {
+        type Command = ();
+        type Outcome = ();
+        fn execute(&mut self, (): &(), _: &mut State) {}
+        fn rebuild(&mut self, view: &State) {
+            self.0 = from_pages(b'l', view);
+        }
+        fn deferred(&self) -> Records {
+            to_pages(b'l', &self.0)
+        }
+    }
+
+    #[test]
+    fn a_list_that_grows_and_shrinks_is_read_back_in_order() {
+        let (mut state, mut saved) = (State::new(Shard::CLUSTER, None, Arc::new(())), Saved::default());
+        for list in [0..1, 0..20_000, 19_990..20_010, 0..0, 5..7].map(|range| List(range.collect())) {
+            saved.save(&list, &mut state);
+            let mut again = List::default();
+            saved = Saved::load(&mut again, &state);
+            assert_eq!(again.0, list.0);
+        }
+    }
+
+    #[test]
+    fn other_elements_take_the_same_keys() {
+        assert!(to_pages(b'l', 0..50_u8).keys().eq(to_pages(b'l', 50..100_u8).keys()));
+    }
 }

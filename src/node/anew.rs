@@ -6,6 +6,7 @@ use super::orders::{OrderShard, meta};
 use super::pod::Node;
 use super::replicated::{META, Meta, Replicated};
 use crate::modules::disks::Disks;
+use crate::modules::keys::Expiry;
 use crate::modules::machine::encode;
 use bytes::Bytes;
 use kassa_protocols::eventual::{self, Sets};
@@ -123,6 +124,7 @@ fn group_anew(group: &dyn Replicated, replica: u32, members: Members) -> Vec<(By
     let mut records = group.records();
     records.retain(|(key, _)| key != META);
     let durable = group.replica().anew(members);
-    records.push((Bytes::from_static(META), encode(&Meta { position: POSITION, replica, durable })));
+    let meta = Meta { position: POSITION, replica, durable, expiry: Expiry::default() };
+    records.push((Bytes::from_static(META), encode(&meta)));
     records
 }

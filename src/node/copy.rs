@@ -7,7 +7,6 @@
 use super::group::Group;
 use super::message::Record;
 use super::replicated::{Copying, META, Meta};
-use crate::modules::keys;
 use crate::modules::machine::{Machine, Saved, encode};
 use bytes::Bytes;
 use kassa_protocols::breaks;
@@ -15,11 +14,6 @@ use kassa_protocols::ids::{PodId, Shard};
 use kassa_protocols::paxos;
 use kassa_protocols::tables::{Change, Difference, Page, overlay};
 use kassa_protocols::time::Time;
-
-/// Expired keys read at a time, and dropped with one checkpoint at the most, besides as many as that
-/// one writes: they go faster than new ones come.
-const EXPIRED_PAGE: usize = 256;
-const EXPIRED_MAX: usize = 4_096;
 
 impl<M: Machine, T> Group<M, T> {
     /// Deletes what has come of a copy that never ended.
@@ -30,25 +24,6 @@ impl<M: Machine, T> Group<M, T> {
             }
         }
         self.saved = Saved::load(&mut self.machine, &self.state);
-    }
-
-    /// Idempotency keys of buckets that are due to be dropped, some at a time: nobody finds them any more,
-    /// so that dropping them is no change, and each replica does it for itself.
-    fn expired_keys(&self) -> Vec<Change> {
-        let time = self.time();
-        let mut expired: Vec<Change> = Vec::new();
-        while expired.len() < EXPIRED_MAX + self.state.dirty() {
-            let after = expired.last().map(|(key, _)| key.clone());
-            let page = self.state.stored(&[keys::TABLE], after.as_deref(), EXPIRED_PAGE);
-            let read = page.len();
-            let before = expired.len();
-            let keys = page.into_iter().map(|(key, _)| key);
-            expired.extend(keys.take_while(|key| keys::is_expired(key, time)).map(|key| (key, None)));
-            if expired.len() - before < read || read < EXPIRED_PAGE {
-                break;
-            }
-        }
-        expired
     }
 }
 
@@ -137,12 +112,11 @@ impl<M: Machine, T> Copying for Group<M, T> {
         }
         self.replica.checkpointed(self.replica.applied());
         let durable = self.replica.durable();
-        let mut changes = self.expired_keys();
-        changes.extend(self.state.checkpoint());
-        changes.push((
-            Bytes::from_static(META),
-            Some(encode(&Meta { position, replica: self.replica.member().disk, durable })),
-        ));
+        let mut changes = self.state.checkpoint();
+        self.expiry.delete_expired(&self.state, self.time(), &mut changes);
+        let meta =
+            Meta { position, replica: self.replica.member().disk, durable, expiry: self.expiry.clone() };
+        changes.push((Bytes::from_static(META), Some(encode(&meta))));
         self.covered = position;
         self.oldest_needed = None;
         changes

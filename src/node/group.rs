@@ -9,6 +9,7 @@ use super::entry::one_entry;
 use super::message::{Message, Record};
 use super::replicated::{META, Meta, Replicated};
 use super::tail::Tail;
+use crate::modules::keys::Expiry;
 use crate::modules::machine::{Machine, Saved, decode, decode_each};
 use crate::modules::plan::Holding;
 use kassa_protocols::breaks;
@@ -50,6 +51,7 @@ pub struct Group<M: Machine, T> {
     pub state: State,
     pub machine: M,
     pub(super) saved: Saved,
+    pub(super) expiry: Expiry,
     /// Commands for the next entry.
     queued: Vec<(M::Command, T)>,
     /// For each proposed command, in order: the index of its entry, and who waits for it.
@@ -79,6 +81,7 @@ impl<M: Machine, T> Group<M, T> {
     ) -> Self {
         let replica = holding.held.get(&config.me).copied().unwrap_or_default();
         let meta: Option<Meta> = tables.get(shard, META).map(|stored| decode(&stored));
+        let expiry = meta.as_ref().map(|meta| meta.expiry.clone()).unwrap_or_default();
         let (covered, durable) = meta.map_or_else(|| begins(replica), |meta| (meta.position, meta.durable));
         let write_quorum = match protocol {
             Protocol::Paxos => 0,
@@ -118,6 +121,7 @@ impl<M: Machine, T> Group<M, T> {
             state,
             machine,
             saved,
+            expiry,
             queued: Vec::new(),
             proposed: VecDeque::new(),
             reads: Vec::new(),

@@ -1,5 +1,6 @@
 //! What every replicated shard can do, whichever module it is of.
 
+use crate::modules::keys::Expiry;
 use crate::modules::plan::Holding;
 use bytes::Bytes;
 use kassa_protocols::ids::{PodId, Shard};
@@ -87,6 +88,7 @@ pub(super) struct Meta {
     /// The number of the replica.
     pub(super) replica: u32,
     pub(super) durable: paxos::Durable,
+    pub(super) expiry: Expiry,
 }
 
 /// What a shard has of records in memory.

@@ -14,7 +14,7 @@ use xxhash_rust::xxh3::xxh3_64;
 pub const FILE: &str = "kassa";
 pub const TEMPORARY: &str = "kassa.new";
 /// The format of records and keys that this version writes.
-pub const FORMAT: u32 = 8;
+pub const FORMAT: u32 = 9;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Marker {

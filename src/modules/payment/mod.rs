@@ -21,10 +21,9 @@ pub use records::{OrderPayments, OrderRef, Payment, User, is_overwritten, order_
 
 use super::batch::{BatchRecord, Load, insert_and_prune, newest_covering};
 use super::keys;
-use super::machine::{Machine, Records, decode, encode, save};
+use super::machine::{Machine, Records, decode, from_pages, save, to_pages};
 use super::receipt::Receipt;
-use super::stock::{batch_key, txn_from_key, txn_key};
-use bytes::Bytes;
+use super::stock::batch_key;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, OrderId, Refusal, UserId};
 use kassa_protocols::ids::{Incarnation, OpId, ShardNo, TxnId};
@@ -406,17 +405,12 @@ impl Machine for Payments {
     fn rebuild(&mut self, view: &State) {
         let batches = view.scan(&[BATCHES]).into_iter().map(|(_, stored)| decode::<BatchRecord>(&stored));
         (self.users, self.orders) = batches.partition(|batch| matches!(batch.load, Load::Users { .. }));
-        self.unfinished = view
-            .scan(&[UNFINISHED])
-            .into_iter()
-            .map(|(key, stored)| (txn_from_key(&key), decode(&stored)))
-            .collect();
+        self.unfinished = from_pages(UNFINISHED, view).into_iter().collect();
         self.votes.rebuild(view);
     }
 
     fn deferred(&self) -> Records {
-        let key = |txn| Bytes::copy_from_slice(&txn_key(UNFINISHED, txn));
-        self.unfinished.iter().map(|(txn, shards)| (key(*txn), encode(shards))).collect()
+        to_pages(UNFINISHED, &self.unfinished)
     }
 }
 

@@ -1,8 +1,7 @@
 //! The reservations of a stock shard, and the watermarks that end them.
 
-use super::{Reserved, txn_from_key, txn_key};
-use crate::modules::machine::{Records, decode, encode, key_in};
-use bytes::Bytes;
+use super::Reserved;
+use crate::modules::machine::{Records, from_pages, to_pages};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{ShardNo, TxnId};
 use kassa_protocols::tables::State;
@@ -50,11 +49,10 @@ impl Queue {
 impl Reservations {
     pub fn read(view: &State) -> Self {
         let mut all = Self::default();
-        for (key, stored) in view.scan(&[RESERVATIONS]) {
-            all.insert(txn_from_key(&key), decode(&stored));
+        for (txn, reservation) in from_pages(RESERVATIONS, view) {
+            all.insert(txn, reservation);
         }
-        for (_, stored) in view.scan(&[WATERMARKS]) {
-            let watermark: TxnId = decode(&stored);
+        for watermark in from_pages::<TxnId>(WATERMARKS, view) {
             all.queue_or_new(watermark.shard).watermark = Some(watermark);
         }
         all
@@ -62,11 +60,8 @@ impl Reservations {
 
     /// The records that [`Self::read`] reads.
     pub fn records(&self) -> Records {
-        let open =
-            self.iter().map(|(txn, it)| (Bytes::copy_from_slice(&txn_key(RESERVATIONS, *txn)), encode(it)));
-        let key = |shard: ShardNo| Bytes::copy_from_slice(&key_in(WATERMARKS, &[&shard.0.to_be_bytes()]));
         let watermarks = self.watermarks().filter(|_| !breaks::is("watermark-volatile"));
-        open.chain(watermarks.map(|watermark| (key(watermark.shard), encode(&watermark)))).collect()
+        to_pages(RESERVATIONS, self.iter()).into_iter().chain(to_pages(WATERMARKS, watermarks)).collect()
     }
 
     fn queue(&self, shard: ShardNo) -> Option<&Queue> {

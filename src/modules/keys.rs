@@ -36,13 +36,6 @@ fn record_key(bucket: u64, op: OpId) -> Key {
     key_in(TABLE, &[&bucket.to_be_bytes(), &op.0.to_be_bytes()])
 }
 
-/// Whether the record under this key belongs to a bucket that is due to be dropped at `time`.
-fn is_expired(key: &[u8], time: ShardTime) -> bool {
-    key.get(1..9)
-        .and_then(|bytes| bytes.try_into().ok())
-        .is_some_and(|bytes| u64::from_be_bytes(bytes) < bucket(time).saturating_sub(1))
-}
-
 /// How far a replica has deleted expired keys. Nobody finds these any more, so each replica deletes them by itself.
 ///
 /// A deleted key stays in the store's files as a marker for a long time. A search from the table's beginning would read all of them.
@@ -60,10 +53,14 @@ impl Expiry {
     /// Adds some deletions to the `changes` of a checkpoint that is not stored yet.
     pub fn delete_expired(&mut self, state: &State, time: ShardTime, changes: &mut Vec<Change>) {
         let written = changes.len();
+        let kept_from = key_in(TABLE, &[&bucket(time).saturating_sub(1).to_be_bytes()]);
         for _ in 0..(written + Self::EXTRA).div_ceil(Self::PAGE) {
             let page = state.stored(&[TABLE], Some(&self.deleted_to), Self::PAGE);
-            let expired = &page[..page.partition_point(|(key, _)| is_expired(key, time))];
-            let Some((last, _)) = expired.last() else { break };
+            let expired = &page[..page.partition_point(|(key, _)| key[..] < kept_from[..])];
+            let Some((last, _)) = expired.last() else {
+                self.deleted_to = kept_from.to_vec();
+                break;
+            };
             self.deleted_to = last.to_vec();
             changes.extend(expired.iter().map(|(key, _)| (key.clone(), None)));
         }
@@ -170,5 +167,8 @@ mod tests {
         assert_eq!(replica.checkpoint(2, 0, 0..0), 0);
         assert_eq!(replica.checkpoint(2, 0, 2..3), 1);
         assert_eq!(replica.checkpoint(2, 0, 0..0), 0);
+        let read = *replica.files.markers_read.lock();
+        replica.checkpoint(2, 0, 0..0);
+        assert_eq!(*replica.files.markers_read.lock(), read);
     }
 }

@@ -17,6 +17,8 @@ pub trait Machine: Default {
     type Outcome: Clone + std::fmt::Debug;
     /// The table whose changes the layer above is told.
     const WATCHED: Option<u8> = None;
+    /// The tables of the [`Machine::deferred`] records.
+    const DEFERRED: &[u8] = &[];
 
     /// Runs one command. All checks come before the first change: a refusal changes nothing.
     fn execute(&mut self, command: &Self::Command, view: &mut State) -> Self::Outcome;
@@ -35,7 +37,7 @@ pub trait Machine: Default {
 pub type Records = BTreeMap<Bytes, Bytes>;
 
 /// A page ends with the element that reaches this size.
-const PAGE_BYTES: usize = if cfg!(debug_assertions) { 24 } else { 16 << 10 };
+const PAGE_BYTES: usize = 256;
 
 /// A list as the numbered pages of `table`. Each checkpoint writes over the same few keys.
 ///
@@ -76,15 +78,16 @@ pub fn from_pages<T: DeserializeOwned>(table: u8, view: &State) -> Vec<T> {
 pub struct Saved(Records);
 
 impl Saved {
-    /// Rebuilds the machine from the state.
-    pub fn load(machine: &mut impl Machine, state: &State) -> Self {
+    /// Rebuilds the machine from the state. The build that wrote the pages may have split them elsewhere.
+    pub fn load<M: Machine>(machine: &mut M, state: &State) -> Self {
         machine.rebuild(state);
-        Self(machine.deferred())
+        Self(M::DEFERRED.iter().flat_map(|&table| state.scan(&[table])).collect())
     }
 
     /// Gives the state all that the machine has deferred.
-    pub fn save(&mut self, machine: &impl Machine, state: &mut State) {
+    pub fn save<M: Machine>(&mut self, machine: &M, state: &mut State) {
         let present = machine.deferred();
+        debug_assert!(present.keys().all(|key| M::DEFERRED.contains(&key[0])), "a table is not in DEFERRED");
         self.changes(&present).for_each(|(key, value)| state.install(key, value));
         self.0 = present;
     }
@@ -223,6 +226,7 @@ mod tests {
     impl Machine for List {
         type Command = ();
         type Outcome = ();
+        const DEFERRED: &[u8] = b"l";
         fn execute(&mut self, (): &(), _: &mut State) {}
         fn rebuild(&mut self, view: &State) {
             self.0 = from_pages(b'l', view);
@@ -244,7 +248,17 @@ mod tests {
     }
 
     #[test]
+    fn pages_of_another_size_are_replaced() {
+        let (mut state, mut list) = (State::new(Shard::CLUSTER, None, Arc::new(())), List::default());
+        (0..3).for_each(|number| state.set([b'l', 0, 0, 0, number], [RECORD_VERSION, number]));
+        let mut saved = Saved::load(&mut list, &state);
+        list.0.pop();
+        saved.save(&list, &mut state);
+        assert_eq!(from_pages::<u64>(b'l', &state), [0, 1]);
+    }
+
+    #[test]
     fn other_elements_take_the_same_keys() {
-        assert!(to_pages(b'l', 0..50_u8).keys().eq(to_pages(b'l', 50..100_u8).keys()));
+        assert!(to_pages(b'l', 1_000..2_000_u64).keys().eq(to_pages(b'l', 2_000..3_000_u64).keys()));
     }
 }

@@ -21,7 +21,7 @@ use kassa_contract::request::{Answer, ItemId, Refusal, UNITS_MAX};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, Incarnation, Member, OpId, PodId, ShardNo, TxnId};
 use kassa_protocols::tables::State;
-use reservations::{RESERVATIONS, Reservation, Reservations};
+use reservations::{RESERVATIONS, Reservation, Reservations, WATERMARKS};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 use xxhash_rust::xxh3::xxh3_64;
@@ -285,6 +285,7 @@ impl Stock {
 impl Machine for Stock {
     type Command = Command;
     type Outcome = Outcome;
+    const DEFERRED: &[u8] = &[RESERVATIONS, WATERMARKS];
 
     fn execute(&mut self, command: &Command, view: &mut State) -> Outcome {
         match command {

@@ -9,12 +9,15 @@ use crate::scenario::{Replication, Scenario};
 use crate::setting::talks;
 use crate::steps::{self, Steps};
 use crate::world::World;
+use kassa::modules::machine::Machine;
+use kassa::modules::stock::Stock;
 use kassa_contract::request::Op;
 use kassa_protocols::ids::{Module, Shard, ShardNo};
-use kassa_protocols::tables::Disk as _;
+use kassa_protocols::tables::State;
 use kassa_protocols::time::Span;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
+use std::sync::Arc;
 
 const AWAY: usize = 2;
 /// Less than the records of a shard come to, and more than the runs of orders that a new link carries
@@ -61,10 +64,15 @@ fn behind(world: &World) -> Vec<String> {
     behind
 }
 
-/// Reservations, and deletions of such, in a pod's tables.
+/// Reservations in a pod's tables.
 fn remembered(disk: &Disk) -> usize {
     let shards = (0..SHARDS).map(|no| Shard { module: Module::Stock, no: ShardNo(no) });
-    shards.map(|shard| disk.scan(shard, b"r", None, usize::MAX).len()).sum()
+    let open = |shard| {
+        let mut stock = Stock::default();
+        stock.rebuild(&State::new(shard, None, Arc::new(disk.clone())));
+        stock.open()
+    };
+    shards.map(open).sum()
 }
 
 fn catches_up(payment: Replication, stock: Replication) {

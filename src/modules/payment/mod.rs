@@ -366,6 +366,7 @@ impl Payments {
 impl Machine for Payments {
     type Command = Command;
     type Outcome = Outcome;
+    const DEFERRED: &[u8] = &[UNFINISHED];
     /// Receipts are derived from it.
     const WATCHED: Option<u8> = Some(ORDERS);
 

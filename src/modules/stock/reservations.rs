@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use std::fmt;
 
 pub const RESERVATIONS: u8 = b'r';
-const WATERMARKS: u8 = b'w';
+pub const WATERMARKS: u8 = b'w';
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reservation {

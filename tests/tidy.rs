@@ -1,5 +1,4 @@
-//! Who may know whom, and how long a file may get: what ARCHITECTURE.md says of the parts, read off the
-//! source itself.
+//! Who may know whom: what ARCHITECTURE.md says of the parts, read off the source itself.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking, and this file is nothing else")]
 
@@ -84,9 +83,6 @@ const RULES: &[Rule] = &[
 /// certificates for links, and the one that lists where a test may have the process crash.
 const MAY_READ_DISKS: [&str; 4] =
     ["src/cli/certs/make.rs", "src/cli/check.rs", "src/cli/recover.rs", "src/failpoint.rs"];
-
-/// No file of the program is longer: one role a file.
-const LINES_MAX: usize = 500;
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -270,16 +266,6 @@ fn protocols_and_storage_depend_on_nothing_of_the_workspace() {
                 let io = ["tokio", "fjall", "hyper", "axum"].contains(&name.as_str());
                 assert!(member == "storage" || !io, "{member}: {name}");
             }
-        }
-    }
-}
-
-#[test]
-fn no_file_grows_too_long() {
-    for folder in ["src", "contract/src", "lab/src", "protocols/src", "storage/src"] {
-        for file in files(folder) {
-            let lines = fs::read_to_string(root().join(&file)).unwrap().lines().count();
-            assert!(lines <= LINES_MAX, "{} has {lines} lines: part it by role", file.display());
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What pods say to each other. ARCHITECTURE.md has the table of who sends what to whom.
+//! What pods say to each other. docs/internals/replication.md has the table of who sends what to whom.
 
 use crate::checkout::Vote;
 use crate::modules::batch::BatchRecord;

@@ -131,7 +131,7 @@ impl World {
                 let Some(call) = &mut self.clients.calls[client] else { return };
                 assert_eq!(call.attempt, attempt, "a client waits for its latest attempt only");
                 call.uncertain = true;
-                // The pod does not hear of it: see "HTTP" in ARCHITECTURE.md.
+                // The pod does not hear of it: see "A refusal stays true" in docs/internals/requests.md.
                 self.attempt(client);
             }
         }

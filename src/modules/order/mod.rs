@@ -1,4 +1,5 @@
-//! Orders: carts that are always writable, also in a partition, since nothing is sold here.
+//! Orders: carts that any replica can edit, also in a partition, since nothing is sold here. Adding an item first needs its
+//! price from stock.
 //!
 //! An order is a *set of operations* (a state-based CRDT after Shapiro et al., 2011): replicas merge by
 //! union, what a reader sees is a pure fold of the set. An operation's id is the hash of idempotency key,

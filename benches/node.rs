@@ -178,7 +178,7 @@ impl Cluster {
             pod.node.step(now, Input::Written(commit.position));
             pod.disk.apply(commit);
         }
-        self.answers.extend(round.replies.into_iter().map(|(_, outcome)| outcome));
+        self.answers.extend(round.replies.into_iter().map(|(_, reply)| reply.outcome));
         for (to, messages) in round.early.into_iter().chain(round.late) {
             self.deliver(me, to, messages);
         }

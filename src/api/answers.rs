@@ -51,6 +51,12 @@ bodies! {
         items: Vec<(String, u64)>,
         user_id: String,
         total_cost: Decimal,
+        /// Present, and true, if the pod that owns the order did not answer in time and a replica answered instead.
+        /// The order may have been edited, paid, refunded or removed since. An edit with this mark is lost if the
+        /// order is paid without it.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        #[schema(required = false)]
+        stale: bool,
     }
     CheckedOut { order_id: String, paid: bool, total_cost: Decimal }
     ItemNamed { item_id: String }
@@ -77,6 +83,14 @@ impl CheckedOut {
     }
 }
 
+/// The response that shows an order. It is `stale` if it may have been given without the order's owner.
+#[must_use]
+pub fn order(OrderView { order, user, paid, items, total_cost }: OrderView, stale: bool) -> Response {
+    let items = items.into_iter().map(|(item, units)| (item.0.into(), units)).collect();
+    let (order_id, user_id) = (order.0.into(), user.0.into());
+    Json(Order { order_id, paid, items, user_id, total_cost: Decimal(total_cost), stale }).into_response()
+}
+
 /// The response that tells it.
 #[must_use]
 pub fn response(answer: Answer) -> Response {
@@ -84,11 +98,7 @@ pub fn response(answer: Answer) -> Response {
         Answer::OrderCreated(order) | Answer::OrderRemoved(order) => {
             Json(OrderNamed { order_id: order.0.into() }).into_response()
         }
-        Answer::Order(OrderView { order, user, paid, items, total_cost }) => {
-            let items = items.into_iter().map(|(item, units)| (item.0.into(), units)).collect();
-            let (order_id, user_id) = (order.0.into(), user.0.into());
-            Json(Order { order_id, paid, items, user_id, total_cost: Decimal(total_cost) }).into_response()
-        }
+        Answer::Order(view) => order(view, false),
         Answer::CheckedOut { order, total_cost } => Json(CheckedOut::new(order, total_cost)).into_response(),
         Answer::ItemCreated(item) => Json(ItemNamed { item_id: item.0.into() }).into_response(),
         Answer::Item { item, stock, price } => {

@@ -7,12 +7,13 @@ use super::many::{self, Checkouts};
 use super::noted::Notes;
 use super::problem::Problem;
 use super::tally::{CHECKOUT, OTHER, Rejected, Tally};
-use super::{BATCH_WAIT, Limits, REQUEST_WAIT, outcome};
+use super::{BATCH_WAIT, Limits, REQUEST_WAIT, answers, outcome};
 use crate::failpoint;
+use crate::node::Reply;
 use crate::runtime::Handle;
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
-use kassa_contract::request::{Op, OrderId, Outcome, Request};
+use kassa_contract::request::{Answer, Op, OrderId, Outcome, Request};
 
 /// What all requests of shops share.
 #[derive(Debug)]
@@ -53,14 +54,16 @@ impl Shop {
     pub(super) async fn ask(&self, op: Op, Key(key, id): Key) -> Result<Response, Problem> {
         let wait = if op.is_load() { BATCH_WAIT } else { REQUEST_WAIT };
         let is_read = op.is_read();
-        let served = self.door.serve(|| self.handle.ask(Request { op, key, id }, wait)).await;
-        self.before_answer(served.as_ref());
-        let mut outcome = served.unwrap_or(Outcome::Overloaded);
-        if outcome == Outcome::Unknown && is_read {
+        let served = self.door.serve(|| self.handle.ask_for_reply(Request { op, key, id }, wait)).await;
+        self.before_answer(served.as_ref().map(|reply| &reply.outcome));
+        match served.unwrap_or_else(|| Outcome::Overloaded.into()) {
             // It has changed nothing, whatever became of it.
-            outcome = Outcome::Unavailable;
+            Reply { outcome: Outcome::Unknown, .. } if is_read => Err(outcome::unavailable()),
+            Reply { outcome: Outcome::Done(Answer::Order(view)), is_stale } => {
+                Ok(answers::order(view, is_stale))
+            }
+            Reply { outcome, .. } => outcome::tell(outcome),
         }
-        outcome::tell(outcome)
     }
 
     /// Checks all `orders` out at once. Monitoring counts each as a request for one checkout.
@@ -102,7 +105,7 @@ mod tests {
     use crate::runtime::clock::Clock;
     use crate::runtime::handle::Event;
     use kassa_contract::money::Money;
-    use kassa_contract::request::{Answer, Refusal, RequestId};
+    use kassa_contract::request::{Refusal, RequestId};
     use kassa_protocols::ids::OpId;
 
     #[tokio::test]
@@ -117,7 +120,7 @@ mod tests {
             let paid = Outcome::Done(Answer::CheckedOut { order: "a".into(), total_cost: Money::ZERO });
             for outcome in [paid.clone(), Outcome::Refused(Refusal::InsufficientCredit), paid] {
                 let Ok(Event::Ask { reply, .. }) = events.try_recv() else { panic!("a checkout waits") };
-                reply.send(outcome).unwrap();
+                reply.send(outcome.into()).unwrap();
             }
         };
         let (first, second, ()) = tokio::join!(biased; check_out(), check_out(), event_loop);

@@ -50,7 +50,7 @@ impl Pod {
                 let Ok(Event::Ask { request, reply, .. }) = self.events.try_recv() else {
                     panic!("{method} {path} waits for something else")
                 };
-                reply.send(outcome).expect("somebody waits");
+                reply.send(outcome.into()).expect("somebody waits");
                 (Some(request.op), answer.await)
             }
         };

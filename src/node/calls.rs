@@ -50,7 +50,13 @@ impl Node {
                 None => self.not_here(from, &call),
             },
             Module::Payment | Module::Order => match self.payment.get_mut(&no) {
-                Some(payment) => payment.asked(now, from, call),
+                Some(payment) => {
+                    let (id, newest_edit) = (call.id, payment.orders.newest_edit());
+                    payment.asked(now, from, call);
+                    if from == self.config.me && payment.orders.newest_edit() != newest_edit {
+                        self.ingress.edited(id);
+                    }
+                }
                 None => self.not_here(from, &call),
             },
         }
@@ -124,7 +130,7 @@ impl Node {
         for action in actions {
             match action {
                 Action::Send(id) => self.send_calls(now, [id]),
-                Action::Reply(client, outcome) => self.out.reply(client, outcome),
+                Action::Reply(client, reply) => self.out.reply(client, reply),
             }
         }
     }
@@ -166,7 +172,7 @@ impl Node {
                 continue;
             }
             let Some(call) = self.ingress.call(now, id) else { continue };
-            self.ingress.sent(now, id, to);
+            self.ingress.sent(now, id, to, self.config.me);
             self.out.mark(call.trace, Stage::Sent(shard, to));
             let message = Message::Call(Box::new(call));
             if attempts > 1 {

@@ -4,10 +4,10 @@
 //! a batch). A call is sent again, under the same key, to the present leader, until it is answered or the
 //! client's deadline passes; so a failover is a slow answer, never an error.
 
-use super::ClientId;
 use super::config::Timing;
 use super::message::{Call, CallId, CallKind, Operation, Response, Shown, Stamp};
 use super::standstill::Standstill;
+use super::{ClientId, Reply};
 use crate::modules::batch::{BatchRecord, Load};
 use crate::modules::cluster::Command;
 use crate::modules::order::parse_order_id;
@@ -60,6 +60,8 @@ struct Pending {
     incarnation: Incarnation,
     /// Whether anything was sent on that may yet take effect.
     sent_on: bool,
+    /// Whether any replica was allowed to answer. A response does not say whether it is the owner's.
+    is_relaxed: bool,
 }
 
 #[derive(Debug)]
@@ -87,7 +89,7 @@ pub(super) struct Gathering {
 pub enum Action {
     /// Send it to the shard's leader, then call `sent`.
     Send(CallId),
-    Reply(ClientId, Outcome),
+    Reply(ClientId, Reply),
 }
 
 #[derive(Debug, Default)]
@@ -160,6 +162,7 @@ impl Ingress {
             price: None,
             incarnation: Incarnation(0),
             sent_on: false,
+            is_relaxed: false,
         };
         self.clients.insert(client, Box::new(pending));
         self.advance(now, client, map)
@@ -265,12 +268,23 @@ impl Ingress {
         self.asked.get(&id).map_or((0, Span(0)), |asked| (asked.attempts, now.since(asked.since)))
     }
 
-    pub fn sent(&mut self, now: Time, id: CallId, to: PodId) {
+    /// The call was sent to the pod `to`, which may be this pod, `me`.
+    pub fn sent(&mut self, now: Time, id: CallId, to: PodId, me: PodId) {
         let Some(asked) = self.asked.get_mut(&id) else { return };
         asked.sent = Some((to, now));
         asked.attempts += 1;
-        if let Some(pending) = self.clients.get_mut(&asked.client) {
-            pending.sent_on |= !pending.request.op.is_read();
+        let Some(pending) = self.clients.get_mut(&asked.client) else { return };
+        let op = &pending.request.op;
+        let only_reads =
+            op.is_read() || matches!(pending.stage, Stage::FindBatch | Stage::Price | Stage::Owner);
+        // This pod sees whether its own replica takes an edit, and then calls `edited`.
+        pending.sent_on |= !(only_reads || op.is_edit() && to == me);
+    }
+
+    /// This pod's own replica has taken the edit of a call.
+    pub fn edited(&mut self, id: CallId) {
+        if let Some(pending) = self.asked.get(&id).and_then(|asked| self.clients.get_mut(&asked.client)) {
+            pending.sent_on = true;
         }
     }
 
@@ -281,10 +295,11 @@ impl Ingress {
             return false;
         };
         let op = &operation.request.op;
-        let pending = self.clients.get(&asked.client);
-        let is_waited_for = pending.is_some_and(|pending| now < pending.given_up);
+        let Some(pending) = self.clients.get_mut(&asked.client) else { return false };
+        let is_waited_for = now < pending.given_up;
         let anywhere = matches!(op, Op::CreateOrder(_) | Op::FindOrder(_))
             || op.is_edit() && (is_waited_for || breaks::is("edited-late"));
+        pending.is_relaxed |= anywhere;
         let operation = operation.clone();
         asked.call.kind = if anywhere { CallKind::Anywhere(operation) } else { CallKind::Op(operation) };
         anywhere
@@ -327,7 +342,9 @@ impl Ingress {
 
     /// Ends a request that has no call left.
     fn reply(&mut self, client: ClientId, outcome: Outcome) -> Vec<Action> {
-        self.clients.remove(&client).map(|_| Action::Reply(client, outcome)).into_iter().collect()
+        let Some(pending) = self.clients.remove(&client) else { return Vec::new() };
+        let is_stale = pending.is_relaxed && matches!(outcome, Outcome::Done(Answer::Order(_)));
+        vec![Action::Reply(client, Reply { outcome, is_stale })]
     }
 
     /// An answer has come. Late or repeated ones find nothing and do nothing.

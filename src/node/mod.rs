@@ -126,13 +126,27 @@ pub struct Commit {
     pub cut_below: Option<u64>,
 }
 
+/// What a pod tells one of its own clients. Unlike an [`Outcome`], it is never stored or sent to another pod.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reply {
+    pub outcome: Outcome,
+    /// The outcome shows an order as some replica has it. The order's owner may know of later edits, or of a payment.
+    pub is_stale: bool,
+}
+
+impl From<Outcome> for Reply {
+    fn from(outcome: Outcome) -> Self {
+        Self { outcome, is_stale: false }
+    }
+}
+
 /// What a round leaves to be done. See the module's top for the order.
 #[derive(Debug, Default)]
 pub struct Round {
     pub early: Vec<(PodId, Vec<Message>)>,
     pub commit: Option<Commit>,
     pub late: Vec<(PodId, Vec<Message>)>,
-    pub replies: Vec<(ClientId, Outcome)>,
+    pub replies: Vec<(ClientId, Reply)>,
 }
 
 /// What one replica holds: at one position all of a shard's replicas have the same digest.

@@ -203,6 +203,12 @@ impl OrderShard {
         self.replica.owning() == Some(ballot)
     }
 
+    /// The number of the newest edit that this replica has taken itself.
+    #[must_use]
+    pub fn newest_edit(&self) -> u64 {
+        self.replica.positions().0
+    }
+
     /// Whether a member has all orders that this owner has; it is asked to catch up if not.
     pub fn has_all(&mut self, now: Time, member: Member) -> bool {
         let has_all = self.replica.has_all(now, member);

@@ -4,8 +4,7 @@ use super::effects::{Effect, Effects};
 use super::log::Logged;
 use super::message::{Message, Record};
 use super::trail::{Stage, Trail};
-use super::{ClientId, Round};
-use kassa_contract::request::Outcome;
+use super::{ClientId, Reply, Round};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -20,7 +19,7 @@ pub struct Outbox {
     local: VecDeque<Message>,
     early: BTreeMap<PodId, Vec<Message>>,
     late: BTreeMap<PodId, Vec<Message>>,
-    replies: Vec<(ClientId, Outcome)>,
+    replies: Vec<(ClientId, Reply)>,
     /// Log records of this round, and those that its checkpoints retain.
     records: Vec<(Shard, Record)>,
     retained: Vec<(Shard, Record)>,
@@ -118,8 +117,8 @@ impl Outbox {
         }
         self.late.entry(to).or_insert_with(new_frame).push(message);
     }
-    pub fn reply(&mut self, client: ClientId, outcome: Outcome) {
-        self.replies.push((client, outcome));
+    pub fn reply(&mut self, client: ClientId, reply: impl Into<Reply>) {
+        self.replies.push((client, reply.into()));
     }
     /// A request has come to a stage.
     pub fn mark(&mut self, subject: u64, stage: Stage) {

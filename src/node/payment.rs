@@ -98,6 +98,12 @@ impl PaymentShard {
         self.group.is_leading() && self.orders.is_owned(self.group.ballot())
     }
 
+    /// Whether this pod takes itself for the owner, and has no links to a majority. The others may have a new owner, so this
+    /// pod shows no order until it has stepped down. Then it answers as any replica does, and the answer is marked as stale.
+    fn is_cut_off_owner(&self) -> bool {
+        self.is_serving() && !self.orders.replica.reaches_majority() && !breaks::is("cut-off-owner-answers")
+    }
+
     /// The orders are replicated among the members of the payments.
     pub fn surround(&mut self, now: Time, out: &Outbox) {
         self.orders.surround(now, self.group.replica.members(), self.group.replica.learners(), out);
@@ -215,7 +221,7 @@ impl PaymentShard {
             }
             Op::AddItem { order, .. } | Op::RemoveItem { order, .. } => {
                 let Some(order) = self.find_order(requester, order, incarnation) else { return };
-                if self.is_settling(&order.order) {
+                if self.is_settling(&order.order) || self.is_cut_off_owner() {
                     return self.ask_again(requester);
                 }
                 return self.edit(now, requester, &order, operation);
@@ -304,6 +310,9 @@ impl PaymentShard {
         }
         for (requester, held) in self.orders.take_passed() {
             match held {
+                Held::Outcome(Outcome::Done(Answer::Order(_))) if self.is_cut_off_owner() => {
+                    self.ask_again(requester);
+                }
                 Held::Outcome(outcome) => self.tell(requester, outcome),
                 Held::Judged(refusal) => self.then(requester, Outcome::Refused(refusal)),
             }

@@ -6,6 +6,7 @@ use super::payment::PaymentShard;
 use super::waiter::{Requester, Waiter};
 use crate::modules::payment::{Command, OrderRef};
 use kassa_contract::request::{Answer, Op, OrderId, Outcome, Refusal, Request, UserId};
+use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, OpId};
 use kassa_protocols::time::{ShardTime, Time};
 
@@ -143,6 +144,9 @@ impl PaymentShard {
         let Some(user) = self.orders.owner(id, batch.as_ref()) else {
             return self.ask_again(requester);
         };
+        if self.has_accepted_charge(id) && !breaks::is("accepted-charge-ignored") {
+            return self.ask_again(requester);
+        }
         let order = OrderRef { user, order: id.clone(), incarnation: *incarnation };
         if matches!(request.op, Op::FindOrder(_)) {
             let outcome = self.view(&order);
@@ -164,6 +168,18 @@ impl PaymentShard {
             Err(NotTaken::Refused(_) | NotTaken::Unfolded) => self.ask_again(requester),
             Err(NotTaken::Overloaded) => self.respond(requester, Response::Outcome(Outcome::Overloaded)),
         }
+    }
+
+    /// Whether this replica has accepted a charge of the order and does not know its outcome. Only the owner may answer then.
+    ///
+    /// This forbids: p0 and p2 accept a charge, p0 tells its client, and p0 and p1 die. p2 shows the order as unpaid, and
+    /// acknowledges an edit that the receipt later wipes out.
+    fn has_accepted_charge(&mut self, id: &OrderId) -> bool {
+        let group = &mut self.group;
+        group.tail.follow(&group.replica);
+        let charges_order = |command: &Command| matches!(command, Command::Charge(charge) | Command::Prepare(charge) if charge.order.order == *id);
+        group.tail.entries.iter().flatten().any(charges_order)
+            || group.machine.prepared().values().any(|vote| vote.order == *id)
     }
 
     pub fn view(&mut self, order: &OrderRef) -> Outcome {

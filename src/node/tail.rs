@@ -1,4 +1,5 @@
-//! What a replica has accepted and not applied, for reads that ask a majority: see [`super::reads`].
+//! What a replica has accepted and not applied, for reads that ask a majority ([`super::reads`]), and for
+//! answers about an order that are given without its owner ([`super::requests`]).
 
 use crate::modules::machine::{Effect, Readable, decode};
 use kassa_protocols::ids::Ballot;

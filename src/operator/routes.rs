@@ -94,14 +94,15 @@ async fn look_up(all: &Cluster, entity: Entity) -> Response {
         Entity::User(id) => Op::FindUser(id),
         Entity::Item(id) => Op::FindItem(id),
     };
-    let read = all.sources.handle.ask(Request::new(op, OpId(rand::random())), LOOKUP_WAIT).await;
+    let reply = all.sources.handle.ask_for_reply(Request::new(op, OpId(rand::random())), LOOKUP_WAIT).await;
+    let read = reply.outcome;
     // Amounts are texts here, since JavaScript would round them.
     let (state, problem) = if let Outcome::Done(Answer::Order(it)) = read {
         let items: Vec<String> = it.items.iter().map(|(item, units)| format!("{units} × {item}")).collect();
         let paid = if it.paid { "yes" } else { "no" };
         (
             json!({"user": it.user, "paid": paid, "items": items.join(", "), "total": it.total_cost.to_string()}),
-            None,
+            reply.is_stale.then(|| "the order's owner did not answer: this copy may be out of date".into()),
         )
     } else if let Outcome::Done(Answer::User { credit, .. }) = read {
         (json!({"credit": credit.to_string()}), None)

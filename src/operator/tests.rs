@@ -98,7 +98,7 @@ fn an_operator_has_a_disk_replaced() {
         pod.ask_loop("POST", "/replace/2", |event| {
             let Event::Replace { pod, reply, .. } = event else { panic!("{event:?}") };
             assert_eq!(pod, PodId(2));
-            reply.send(outcome).unwrap();
+            reply.send(outcome.into()).unwrap();
         })
     };
     let done = Replacement { disk: DiskId(5), count: 1 };

@@ -13,7 +13,7 @@ use super::persist::Writer;
 use super::recovered::Recovered;
 use crate::fabric::{self, Admitted, Links, hello as refusal};
 use crate::failpoint::{self, hit};
-use crate::node::{ClientId, Input, Message, Node, Replace, Round, Waiting};
+use crate::node::{ClientId, Input, Message, Node, Replace, Reply, Round, Waiting};
 use crossbeam_channel::{Receiver, Select};
 use kassa_contract::exit;
 use kassa_contract::request::{Answer, Outcome, Refusal, Request};
@@ -99,19 +99,19 @@ impl Recovered {
     }
 }
 
-type Replies = Vec<(oneshot::Sender<Outcome>, Outcome)>;
+type Replies = Vec<(oneshot::Sender<Reply>, Reply)>;
 
 /// Wakes the clients of a round from within the runtime: one wake-up from outside a round, not one a client.
 async fn hand_out(mut batches: mpsc::UnboundedReceiver<(Instant, Replies)>, board: Arc<Board>) {
     while let Some((known, batch)) = batches.recv().await {
         let is_checkout =
-            |(_, outcome): &&(_, Outcome)| matches!(outcome, Outcome::Done(Answer::CheckedOut { .. }));
+            |(_, reply): &&(_, Reply)| matches!(reply.outcome, Outcome::Done(Answer::CheckedOut { .. }));
         for _ in batch.iter().filter(is_checkout) {
             board.answers.lock().record(span(known.elapsed()));
         }
-        for (reply, outcome) in batch {
+        for (client, reply) in batch {
             // An error means that the client went away.
-            let _ = reply.send(outcome);
+            let _ = client.send(reply);
         }
     }
 }
@@ -125,7 +125,7 @@ struct EventLoop {
     clock: Clock,
     handle: Handle,
     inbox: Receiver<Event>,
-    clients: FxHashMap<ClientId, oneshot::Sender<Outcome>>,
+    clients: FxHashMap<ClientId, oneshot::Sender<Reply>>,
     /// As many are in it at a time as requests are held, which the node bounds.
     replies: mpsc::UnboundedSender<(Instant, Replies)>,
     /// What the node said to itself in the last round.
@@ -244,11 +244,11 @@ impl EventLoop {
                             Input::Request { client, request, deadline }
                         }
                         Ok(Replace::Done(replacement)) => {
-                            let _ = reply.send(Outcome::Done(Answer::Replaced(replacement)));
+                            let _ = reply.send(Outcome::Done(Answer::Replaced(replacement)).into());
                             continue;
                         }
                         Err(why) => {
-                            let _ = reply.send(Outcome::Refused(Refusal::NotReplaced(why)));
+                            let _ = reply.send(Outcome::Refused(Refusal::NotReplaced(why)).into());
                             continue;
                         }
                     }
@@ -404,10 +404,10 @@ impl EventLoop {
         }
     }
 
-    fn reply(&mut self, replies: Vec<(ClientId, Outcome)>) {
+    fn reply(&mut self, replies: Vec<(ClientId, Reply)>) {
         let known = replies
             .into_iter()
-            .filter_map(|(client, outcome)| self.clients.remove(&client).map(|reply| (reply, outcome)));
+            .filter_map(|(client, reply)| self.clients.remove(&client).map(|client| (client, reply)));
         let batch: Replies = known.collect();
         if !batch.is_empty() {
             // An error means that the runtime is shutting down, and its clients with it.

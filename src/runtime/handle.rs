@@ -7,9 +7,10 @@
 use super::clock::{Clock, span};
 use super::figures::Board;
 use crate::fabric;
-use crate::node::{ClientId, Message, Node};
+use crate::node::{ClientId, Message, Node, Reply};
 use bytes::Bytes;
 use crossbeam_channel::{Receiver, Sender, TrySendError, unbounded};
+use futures_util::FutureExt;
 use kassa_contract::request::{Outcome, Request};
 use kassa_protocols::ids::PodId;
 use kassa_protocols::time::Time;
@@ -28,14 +29,14 @@ pub enum Event {
         client: ClientId,
         request: Request,
         deadline: Time,
-        reply: oneshot::Sender<Outcome>,
+        reply: oneshot::Sender<Reply>,
     },
     /// An operator has the disk of a pod replaced by that of the empty pod that waits.
     Replace {
         pod: PodId,
         client: ClientId,
         deadline: Time,
-        reply: oneshot::Sender<Outcome>,
+        reply: oneshot::Sender<Reply>,
     },
     Fabric(fabric::Event<Message>),
     /// The pod is to stop: it gives what it leads to others, and serves on.
@@ -104,6 +105,11 @@ impl Handle {
     /// begun. Dropping the future ends the wait, not what was begun. It resolves by `wait` from now
     /// on, give or take a round of the loop.
     pub fn ask(&self, request: Request, wait: Duration) -> impl Future<Output = Outcome> + use<> {
+        self.ask_for_reply(request, wait).map(|reply| reply.outcome)
+    }
+
+    /// As [`Self::ask`], for a caller that shows orders and has to know whether one is stale.
+    pub fn ask_for_reply(&self, request: Request, wait: Duration) -> impl Future<Output = Reply> + use<> {
         let asked = if self.readiness.aside.load(Ordering::Acquire) {
             Err(Outcome::Unavailable)
         } else if self.inbox.len() >= self.capacity.div_ceil(2) {
@@ -111,14 +117,14 @@ impl Handle {
         } else {
             self.submit(wait, |client, deadline, reply| Event::Ask { client, request, deadline, reply })
         };
-        outcome(asked)
+        wait_for_reply(asked)
     }
 
     /// Has the disk of a pod replaced; see [`Self::ask`].
     pub fn replace(&self, pod: PodId, wait: Duration) -> impl Future<Output = Outcome> + use<> {
         let asked =
             self.submit(wait, |client, deadline, reply| Event::Replace { pod, client, deadline, reply });
-        outcome(asked)
+        wait_for_reply(asked).map(|reply| reply.outcome)
     }
 
     /// Hands over an event that has no answer. Whether the loop runs, and had room for it.
@@ -149,7 +155,7 @@ impl Handle {
     fn submit(
         &self,
         wait: Duration,
-        event: impl FnOnce(ClientId, Time, oneshot::Sender<Outcome>) -> Event,
+        event: impl FnOnce(ClientId, Time, oneshot::Sender<Reply>) -> Event,
     ) -> Result<Asked, Outcome> {
         if !self.readiness.open.load(Ordering::Acquire) {
             return Err(Outcome::Unavailable);
@@ -241,19 +247,19 @@ impl Handle {
 struct Asked {
     /// Until it is answered.
     client: Option<ClientId>,
-    answer: oneshot::Receiver<Outcome>,
+    answer: oneshot::Receiver<Reply>,
     gone: Arc<Mutex<Vec<ClientId>>>,
 }
 
-async fn outcome(asked: Result<Asked, Outcome>) -> Outcome {
+async fn wait_for_reply(asked: Result<Asked, Outcome>) -> Reply {
     match asked {
         Ok(mut asked) => {
             // A loop that ended with the request in hand may have sent it on.
-            let outcome = (&mut asked.answer).await.unwrap_or(Outcome::Unknown);
+            let reply = (&mut asked.answer).await.unwrap_or_else(|_| Outcome::Unknown.into());
             asked.client = None;
-            outcome
+            reply
         }
-        Err(outcome) => outcome,
+        Err(outcome) => outcome.into(),
     }
 }
 
@@ -329,7 +335,7 @@ mod tests {
         let Ok(Event::Ask { reply, deadline, .. }) = events.try_recv() else { panic!("handed over eagerly") };
         assert!(deadline <= handle.clock().now() + span(WAIT));
         let outcome = Outcome::Done(Answer::PaymentStatus(true));
-        reply.send(outcome.clone()).unwrap();
+        reply.send(outcome.clone().into()).unwrap();
         assert_eq!(asked.await, outcome);
         assert!(events.is_empty(), "an answered client is not gone");
         assert_eq!(handle.ready(), Ok(()));

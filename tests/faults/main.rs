@@ -8,6 +8,7 @@ mod disk_full;
 mod doctor;
 mod leaders;
 mod log;
+mod ownerless;
 mod peers;
 mod pods;
 mod reads;

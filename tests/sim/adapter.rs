@@ -3,7 +3,7 @@
 use crate::disk::Disk;
 use crate::scenario::{NGINX_TIMEOUT_US, Replication, SHORT_LOG, Scenario};
 use kassa::node::config::{Config, Limits, Protocol, Timing};
-pub use kassa::node::{ClientId, Commit, Held, Input, Message, Node, Part, Replace, Waiting};
+pub use kassa::node::{ClientId, Commit, Held, Input, Message, Node, Part, Replace, Reply, Waiting};
 pub use kassa_contract::request::{Outcome, Request};
 pub use kassa_contract::status::Status;
 use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard};

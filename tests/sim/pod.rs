@@ -312,7 +312,7 @@ impl Pod {
             early: round.early,
             commit: round.commit,
             late: round.late,
-            replies: round.replies,
+            replies: round.replies.into_iter().map(|(client, reply)| (client, reply.outcome)).collect(),
         });
         now_us + busy_us
     }

@@ -1,7 +1,7 @@
 //! Pods in lockstep: a round each, and what they said arrives in the next. Driven by hand, for what a run that is
 //! drawn from a seed seldom comes to.
 
-use crate::adapter::{self, ClientId, Input, Message, Node, Outcome, Request};
+use crate::adapter::{self, ClientId, Input, Message, Node, Outcome, Reply, Request};
 use crate::disk::{Disk, LOGGED};
 use crate::scenario::{Replication, Scenario};
 use crate::world::pod_id;
@@ -10,7 +10,7 @@ use kassa_contract::request::{Answer, ItemId, Op, OrderId, UserId};
 use kassa_protocols::ids::{Module, OpId, PodId, Shard, ShardNo};
 use kassa_protocols::paxos::{self, Body};
 use kassa_protocols::time::{Span, Time};
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 pub const PODS: usize = 3;
 /// Keys that requests get by themselves; those that a test names are lower.
@@ -41,7 +41,11 @@ pub struct Steps {
     pub disks: Vec<Disk>,
     arriving: Vec<Vec<Input>>,
     pub replies: BTreeMap<ClientId, Outcome>,
+    /// The clients whose replies were marked as stale.
+    pub stale: BTreeSet<ClientId>,
     asked: u64,
+    /// Pods whose processes are dead until [`Self::restart`].
+    dead: BTreeSet<usize>,
     /// Reaches no other pod. What it says, and what is said to it, arrives when that is over.
     pub cut_off: Option<usize>,
     on_the_way: Vec<Frame>,
@@ -88,7 +92,9 @@ impl Steps {
             disks,
             arriving,
             replies: BTreeMap::new(),
+            stale: BTreeSet::new(),
             asked: 0,
+            dead: BTreeSet::new(),
             cut_off: None,
             on_the_way: Vec::new(),
             paused: vec![0; pods],
@@ -116,7 +122,9 @@ impl Steps {
         }
         let mut crashed = Vec::new();
         for n in 0..self.nodes.len() {
-            if self.paused[n] > 0 {
+            if self.dead.contains(&n) {
+                self.arriving[n].clear();
+            } else if self.paused[n] > 0 {
                 self.paused[n] -= 1;
             } else if self.step_pod(n, &mut said) {
                 crashed.push(n);
@@ -184,7 +192,10 @@ impl Steps {
                 self.arriving[n].extend(disk.finish_tables().map(Input::Written));
             }
         }
-        self.replies.extend(round.replies);
+        for (client, Reply { outcome, is_stale }) in round.replies {
+            self.replies.insert(client, outcome);
+            self.stale.extend(is_stale.then_some(client));
+        }
         let from_it = |(to, messages)| (n, to, messages);
         said.extend(round.early.into_iter().map(from_it));
         let late = if self.stalled.contains(&n) { &mut self.held_back } else { said };
@@ -199,13 +210,22 @@ impl Steps {
         }
     }
 
+    /// A pod's process dies between two rounds, and stays dead. The others notice at once.
+    pub fn kill(&mut self, n: usize) {
+        self.dead.insert(n);
+        for arriving in &mut self.arriving {
+            arriving.push(Input::Link { peer: pod_id(n), up: false });
+        }
+    }
+
     /// A pod's process dies between two rounds, and starts again. Its clients are gone, and so is what was on its way.
     pub fn restart(&mut self, n: usize) {
         let it = pod_id(n);
         self.nodes[n] = adapter::start(it, BTreeMap::new(), &self.scenario, &self.disks[n], self.now);
+        self.dead.remove(&n);
         self.arriving[n].clear();
         self.on_the_way.retain(|(from, to, _)| *from != n && *to != it);
-        for other in (0..self.nodes.len()).filter(|&other| other != n) {
+        for other in (0..self.nodes.len()).filter(|other| *other != n && !self.dead.contains(other)) {
             self.arriving[other].retain(|input| !matches!(input, Input::Frame { from, .. } if *from == it));
             self.arriving[other].extend([false, true].map(|up| Input::Link { peer: it, up }));
             self.arriving[n].push(Input::Link { peer: pod_id(other), up: true });
@@ -243,7 +263,8 @@ impl Steps {
     }
 
     pub fn outcome(&mut self, client: ClientId) -> Outcome {
-        let end = self.now + PATIENCE;
+        // The pod itself answers when the client's deadline has passed.
+        let end = self.now + PATIENCE + Span::from_millis(100);
         while self.now < end {
             self.step();
             if let Some(outcome) = self.replies.remove(&client) {

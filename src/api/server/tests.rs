@@ -45,14 +45,14 @@ impl Pod {
         let events = self.events.clone();
         tokio::task::spawn_blocking(move || events.recv_timeout(PATIENCE).unwrap()).await.unwrap()
     }
-    async fn asked(&self) -> (Request, Time, oneshot::Sender<Outcome>) {
+    async fn asked(&self) -> (Request, Time, oneshot::Sender<crate::node::Reply>) {
         let event = self.event().await;
         let Event::Ask { request, deadline, reply, .. } = event else { panic!("{event:?}") };
         (request, deadline, reply)
     }
     async fn answer(&self, outcome: Outcome) -> Request {
         let (request, _, reply) = self.asked().await;
-        reply.send(outcome).unwrap();
+        reply.send(outcome.into()).unwrap();
         request
     }
 }
@@ -182,7 +182,7 @@ async fn a_batch_is_waited_for_longer() {
         let second = 1_000_000;
         let left = deadline.0 - pod.handle.clock().now().0;
         assert!(left > (wait - 9) * second && left <= wait * second, "{path}: {left} µs left");
-        reply.send(Outcome::Done(Answer::Loaded(5))).unwrap();
+        reply.send(Outcome::Done(Answer::Loaded(5)).into()).unwrap();
         assert_eq!(client.reply().await.status, 200);
     }
 }
@@ -317,7 +317,7 @@ async fn a_pod_with_enough_in_flight_sheds_but_says_that_it_lives() {
     assert_eq!((shed.status, shed.header("retry-after")), (429, Some("1")));
     assert_eq!(shed.code(), "overloaded");
     assert_eq!(second.get("/healthz").await.status, 200);
-    reply.send(paid()).unwrap();
+    reply.send(paid().into()).unwrap();
     assert_eq!(first.reply().await.status, 200);
     second.send("POST /orders/checkout/o HTTP/1.1\r\nHost: x\r\n\r\n").await;
     pod.answer(paid()).await;
@@ -334,7 +334,7 @@ async fn a_request_whose_turn_does_not_come_is_shed_and_was_never_asked() {
     let shed = second.get("/orders/find/o").await;
     assert_eq!((shed.status, shed.header("retry-after"), shed.code()), (429, Some("1"), "overloaded".into()));
     assert_eq!(second.get("/healthz").await.status, 200, "it waits for no turn");
-    reply.send(paid()).unwrap();
+    reply.send(paid().into()).unwrap();
     assert_eq!(first.reply().await.status, 200);
     second.send("POST /orders/checkout/o HTTP/1.1\r\nHost: x\r\n\r\n").await;
     pod.answer(paid()).await;
@@ -353,7 +353,7 @@ async fn connections_beyond_the_limit_are_put_off_but_answer_health_checks() {
     let mut third = pod.client().await;
     assert_eq!(third.get("/healthz").await.status, 200);
     assert!(third.is_closed().await);
-    reply.send(paid()).unwrap();
+    reply.send(paid().into()).unwrap();
     assert_eq!(first.reply().await.status, 200, "the first is as good as ever");
 }
 
@@ -369,7 +369,7 @@ async fn who_keeps_a_full_pod_waiting_makes_room() {
     timeout(PATIENCE, served).await.unwrap();
     assert_eq!(idle.reply().await.status, 408);
     assert!(idle.is_closed().await);
-    reply.send(paid()).unwrap();
+    reply.send(paid().into()).unwrap();
     assert_eq!(asking.reply().await.status, 200, "whose request is being answered stays");
 }
 
@@ -395,7 +395,7 @@ async fn a_request_may_take_longer_than_an_idle_client() {
     let (_, _, reply) = pod.asked().await;
     // A second connection shows that both waits have passed by.
     assert!(pod.client().await.is_closed().await);
-    reply.send(paid()).unwrap();
+    reply.send(paid().into()).unwrap();
     assert_eq!(client.reply().await.status, 200);
 }
 
@@ -409,7 +409,7 @@ async fn a_stop_lets_what_is_in_flight_end_and_nothing_else() {
     pod.stop.send(()).unwrap();
     assert!(idle.is_closed().await);
     assert!(TcpStream::connect(pod.address).await.is_err(), "no new connections");
-    reply.send(paid()).unwrap();
+    reply.send(paid().into()).unwrap();
     assert_eq!(asking.reply().await.status, 200);
     assert!(asking.is_closed().await);
     drop((asking, idle));

@@ -80,6 +80,7 @@ impl Shop {
                 | Step::Begin { .. }
                 | Step::Refuse { .. }
                 | Step::Paid { .. }
+                | Step::Watermark(_)
                 | Step::Respond { .. } => panic!("nothing stands in its way: {step:?}"),
             }
         }

@@ -2,8 +2,10 @@
 //!
 //! Each attempt of a checkout is a transaction with an id of its own. It is *in flight* from before its first
 //! `Reserve` until its charge is applied or, if none was proposed, until its releases are acknowledged. A charged one
-//! is *unfinished* until every stock shard has acknowledged its confirmation and `Finished` is applied. The lowest of
-//! either that involves a stock shard is that shard's watermark: nothing below it can be charged any more.
+//! is *unfinished* until every stock shard has acknowledged its confirmation and `Finished` is applied.
+//!
+//! A stock shard's watermark is the lowest transaction whose outcome that shard has not acknowledged. The shard releases
+//! whatever it still holds below the watermark. So a stock shard that is down holds back no other shard's watermark.
 //!
 //! | phase | ends when | then |
 //! |---|---|---|
@@ -12,6 +14,7 @@
 //! | | one refuses | releasing, then the refusal |
 //! | charging | the charge is applied | confirming, or releasing if payment refuses |
 //! | releasing | all stock shards have acknowledged | the client is told, or a new attempt begins |
+//! | | the client's deadline has passed | it is forgotten, and the watermark releases its units |
 //! | confirming | all have acknowledged and `Finished` is applied | it is over |
 //!
 //! Everything here is volatile, and valid only under the ballot in which it began.
@@ -52,6 +55,14 @@ struct Txn<R> {
     legs: Legs,
     /// Until its outcome is told or another attempt goes on with it; none of a charge of an earlier leader.
     checkout: Option<Checkout<R>>,
+    /// When its client stops waiting; none if an earlier leader began the transaction.
+    deadline: Option<Time>,
+}
+
+impl<R> Txn<R> {
+    fn is_overdue(&self, now: Time) -> bool {
+        self.deadline.is_some_and(|deadline| deadline < now)
+    }
 }
 
 /// The checkouts of one payment shard under one ballot.
@@ -103,7 +114,7 @@ impl<R> Coordinator<R> {
             let leg = legs.add(shard);
             (leg.sent, leg.touched) = (sent, true);
         }
-        self.txns.insert(txn, Box::new(Txn { phase, legs, checkout: None }));
+        self.txns.insert(txn, Box::new(Txn { phase, legs, checkout: None, deadline: None }));
     }
 
     #[must_use]
@@ -149,12 +160,17 @@ impl<R> Coordinator<R> {
     pub fn is_confirming(&self, txn: TxnId) -> bool {
         self.txns.get(&txn).is_some_and(|txn| matches!(txn.phase, Phase::Confirming))
     }
-    /// Whether something in flight or unfinished involves the stock shard.
+    /// Whether the client of `txn` has stopped waiting.
+    #[must_use]
+    pub fn is_overdue(&self, now: Time, txn: TxnId) -> bool {
+        self.txns.get(&txn).is_some_and(|txn| txn.is_overdue(now))
+    }
+    /// Whether the stock shard has yet to acknowledge the outcome of some transaction.
     #[must_use]
     pub fn has_open(&self, stock: ShardNo) -> bool {
         self.open.lowest(stock).is_some()
     }
-    /// The watermark for a stock shard: nothing of this payment shard below it can be charged any more.
+    /// The watermark for a stock shard: below it, whatever is charged or may yet be is confirmed at that shard.
     #[must_use]
     pub fn watermark(&self, stock: ShardNo) -> TxnId {
         self.open.lowest(stock).unwrap_or_else(|| self.upcoming())
@@ -199,7 +215,8 @@ impl<R> Coordinator<R> {
         }
         self.orders.insert(order, id);
         let phase = Phase::Reserving { lines, in_turn };
-        self.txns.insert(id, Box::new(Txn { phase, legs, checkout: Some(checkout) }));
+        let deadline = Some(checkout.deadline);
+        self.txns.insert(id, Box::new(Txn { phase, legs, checkout: Some(checkout), deadline }));
         steps
     }
 
@@ -306,7 +323,12 @@ impl<R> Coordinator<R> {
         })
     }
 
-    /// A stock shard has acknowledged a release or a confirmation.
+    /// A stock shard has acknowledged a release or a confirmation. From now on that shard's watermark may pass the
+    /// transaction, and no other shard's.
+    ///
+    /// The latter forbids: s0 confirms a charge, and the confirmation to s1 is lost. The watermark of s1 passes the charge,
+    /// and s1 puts the units on sale again. At s0 the units are sold for good: a new leader's confirmation finds nothing to do,
+    /// and the watermark fences a late `Reserve`.
     pub fn acknowledged(&mut self, now: Time, shard: ShardNo, id: TxnId) -> Option<Step<R>> {
         let txn = self.txns.get_mut(&id)?;
         match txn.phase {
@@ -317,6 +339,11 @@ impl<R> Coordinator<R> {
             }
             Phase::Confirming => {
                 txn.legs.at(shard)?.sent.take()?;
+                if breaks::is("watermark-passes-unconfirmed") {
+                    txn.legs.iter().for_each(|leg| self.open.remove(leg.shard, id));
+                } else if !breaks::is("watermark-awaits-all") {
+                    self.open.remove(shard, id);
+                }
                 let all = txn.legs.iter().all(|leg| leg.sent.is_none());
                 (all || breaks::is("finished-early")).then_some(Step::Finished(id))
             }
@@ -357,11 +384,28 @@ impl<R> Coordinator<R> {
         Some(checkout)
     }
 
-    /// `Finished(id)` is applied: only now may the watermark pass it. Gives the stock shards concerned.
-    pub fn finished(&mut self, id: TxnId) -> Vec<ShardNo> {
-        let Some(txn) = self.txns.remove(&id) else { return Vec::new() };
+    /// `Finished(id)` is applied: no later leader will confirm the charge again.
+    pub fn finished(&mut self, id: TxnId) {
+        self.forget(id);
+    }
+
+    fn forget(&mut self, id: TxnId) -> Option<Box<Txn<R>>> {
+        let txn = self.txns.remove(&id)?;
         txn.legs.iter().for_each(|leg| self.open.remove(leg.shard, id));
-        txn.legs.iter().map(|leg| leg.shard).collect()
+        Some(txn)
+    }
+
+    /// Stops waiting for the acknowledgements of a release. The transaction can never be charged, so watermarks may pass it.
+    ///
+    /// The client is not told why the checkout failed. This forbids: a client is refused, reads the item, and finds fewer units
+    /// than there are, since they are still reserved for its own checkout.
+    fn abandon(&mut self, id: TxnId) -> Vec<Step<R>> {
+        let checkout = self.take_checkout(id);
+        let Some(txn) = self.forget(id) else { return Vec::new() };
+        let watermarks = txn.legs.iter().map(|leg| Step::Watermark(leg.shard));
+        watermarks
+            .chain(checkout.map(|checkout| Step::Respond { checkout, outcome: Outcome::Unknown }))
+            .collect()
     }
 
     /// Whatever a stock shard still owes an answer to, again: its leader changed, the link to it was new
@@ -389,26 +433,24 @@ impl<R> Coordinator<R> {
     }
 
     /// Gives back what nobody waits for any more. A charge that is proposed may be applied at any time; `withdraw`
-    /// takes back one that was not yet.
+    /// takes back one that was not yet. A release that is still unacknowledged at the next call is abandoned.
     pub fn expire(&mut self, now: Time, mut withdraw: impl FnMut(TxnId) -> bool) -> Vec<Step<R>> {
         let early = breaks::is("release-under-charge");
-        let late = |txn: &Txn<R>| {
-            txn.checkout.as_ref().is_some_and(|checkout| checkout.deadline < now)
-                || early && matches!(txn.phase, Phase::Charging)
-        };
-        let mut expired = Vec::new();
+        let late = |txn: &Txn<R>| txn.is_overdue(now) || early && matches!(txn.phase, Phase::Charging);
+        let (mut expired, mut abandoned) = (Vec::new(), Vec::new());
         for (&id, txn) in self.txns.iter().filter(|(_, txn)| late(txn)) {
-            let ends = match txn.phase {
-                Phase::Reserving { .. } => true,
-                Phase::Charging => withdraw(id) || early,
-                Phase::Releasing(_) | Phase::Confirming => false,
-            };
-            if ends {
-                expired.push(id);
+            match txn.phase {
+                Phase::Reserving { .. } => expired.push(id),
+                Phase::Charging if withdraw(id) || early => expired.push(id),
+                Phase::Releasing(_) if !breaks::is("release-awaited-for-ever") => abandoned.push(id),
+                Phase::Charging | Phase::Releasing(_) | Phase::Confirming => {}
             }
         }
-        let tell = || Then::Respond(Outcome::Unknown);
-        expired.into_iter().flat_map(|id| self.release(now, id, tell())).collect()
+        let mut steps: Vec<_> = abandoned.into_iter().flat_map(|id| self.abandon(id)).collect();
+        steps.extend(
+            expired.into_iter().flat_map(|id| self.release(now, id, Then::Respond(Outcome::Unknown))),
+        );
+        steps
     }
 
     /// This pod leads no longer: whoever waits is to ask the next leader.

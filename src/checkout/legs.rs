@@ -66,7 +66,7 @@ impl DerefMut for Legs {
     }
 }
 
-/// For each stock shard the transactions in flight or unfinished that involve it, lowest first.
+/// For each stock shard the transactions whose outcome it has not acknowledged, lowest first.
 #[derive(Clone, Debug, Hash)]
 pub struct Open(Vec<VecDeque<TxnId>>);
 

@@ -105,6 +105,12 @@ impl<W: Clone> Locks<W> {
         }
     }
 
+    /// Commands that wait for their users.
+    #[must_use]
+    pub const fn waiting(&self) -> usize {
+        self.count
+    }
+
     /// Takes the vote of `txn` back, if it waits yet.
     pub fn withdraw(&mut self, txn: TxnId) -> bool {
         let before = self.count;

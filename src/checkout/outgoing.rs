@@ -103,9 +103,9 @@ impl Outgoing {
         self.finish_at.get_or_insert(now.next_beat(self.timing.finish_after));
     }
 
-    /// `Finished` is applied: the watermarks of these may have moved.
-    pub fn moved(&mut self, shards: impl IntoIterator<Item = ShardNo>) {
-        self.moved.extend(shards);
+    /// The stock shard's watermark may have moved.
+    pub fn moved(&mut self, shard: ShardNo) {
+        self.moved.insert(shard);
     }
 
     /// A stock shard has logged the watermark. One that has nothing open and knows it need not be told again.

@@ -38,6 +38,8 @@ pub enum Step<R> {
         shard: ShardNo,
         txn: TxnId,
     },
+    /// The stock shard's watermark has passed units that the shard may still hold: send it until it is acknowledged.
+    Watermark(ShardNo),
     /// Read the order and call [`super::coordinator::Coordinator::begin`].
     Begin {
         checkout: Checkout<R>,
@@ -64,7 +66,7 @@ pub enum Step<R> {
         checkout: Checkout<R>,
         total: Money,
     },
-    /// Nothing is held. Tell the outcome.
+    /// Tell the outcome. Nothing is held, unless the outcome is unknown.
     Respond {
         checkout: Checkout<R>,
         outcome: Outcome,

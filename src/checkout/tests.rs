@@ -130,6 +130,7 @@ impl World {
                     assert!(matches!(steps[..], [Step::Charge { .. }]), "not charged: {steps:?}");
                 }
                 Step::Charge { .. } => unreachable!("taken above"),
+                Step::Watermark(_) => unreachable!("no deadline passes here"),
                 // One that is contended begins anew while it is being given back.
                 Step::Begin { in_turn: true, .. } => {}
                 Step::Begin { checkout, .. }
@@ -158,9 +159,9 @@ impl World {
     fn check(&self) {
         for (&txn, known) in &self.txns {
             let open = |shard: &&ShardNo| match known.stage {
-                Stage::Reserving | Stage::Deciding | Stage::Confirming | Stage::Confirmed => true,
-                Stage::GivingBack => known.owed.contains(shard),
-                Stage::Over => false,
+                Stage::Reserving | Stage::Deciding => true,
+                Stage::GivingBack | Stage::Confirming => known.owed.contains(shard),
+                Stage::Confirmed | Stage::Over => false,
             };
             for &shard in known.shards.iter().filter(open) {
                 let watermark = self.machine.watermark(shard);

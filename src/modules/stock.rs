@@ -1,8 +1,8 @@
 //! Stock: items, and the units set aside for checkouts in flight.
 //!
 //! A reservation is never a lock: reserved units leave `available` at once and others carry on with the
-//! rest. (In the blocking commit it is one: others wait until the item has no unit set aside.) It is granted for all of its lines or none. Below a payment shard's watermark nothing can be
-//! charged any more, so that a reservation still held there was aborted and is released, and one that
+//! rest. (In the blocking commit it is one: others wait until the item has no unit set aside.) It is granted for all of its lines or none. Below a payment shard's watermark every charge
+//! is confirmed here and no other can follow, so that a reservation still held there was aborted and is released, and one that
 //! was sold need not be remembered. Reservations name the incarnation of each item: a batch over an item
 //! makes their effect on it nil.
 

@@ -103,6 +103,12 @@ impl Admission {
         Verdict::Admitted
     }
 
+    /// Attempts that are admitted and not answered yet.
+    #[must_use]
+    pub fn pending(&self) -> usize {
+        self.pending.len()
+    }
+
     /// The attempt under `key` is answered, or sent elsewhere.
     pub fn answered(&mut self, key: OpId) {
         self.pending.remove(&key);

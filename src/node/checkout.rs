@@ -99,6 +99,7 @@ impl PaymentShard {
                 }
                 Step::Release { shard, txn } => self.outgoing.release(shard, txn),
                 Step::Confirm { shard, txn } => self.outgoing.confirm(now, shard, txn),
+                Step::Watermark(shard) => self.outgoing.moved(shard),
                 Step::Finished(txn) => self.outgoing.finish(now, txn),
                 Step::Begin { checkout, in_turn } => self.attempt(now, checkout, in_turn),
                 Step::Granted { txn, order } => {
@@ -150,6 +151,12 @@ impl PaymentShard {
             | payment::Outcome::Acknowledged => unreachable!("a charge has an outcome of its own"),
         };
         self.coordinate(now, |c| c.release(now, txn, then));
+    }
+
+    /// The charge or the vote was taken back before it was proposed, so it will never be applied.
+    pub(super) fn charge_withdrawn(&mut self, now: Time, txn: TxnId) {
+        self.unlock(txn);
+        self.coordinate(now, |c| c.release(now, txn, Then::Respond(Outcome::Unknown)));
     }
 
     /// The charge is applied: its client is told, and in time all stock shards.
@@ -212,6 +219,7 @@ impl PaymentShard {
 
     fn resolved(&mut self, now: Time, shard: ShardNo, txns: &[TxnId], watermark: TxnId) {
         let Some(coordinator) = &self.coordinator else { return };
+        // Before the acknowledgements count, so that the watermark which they move is sent too.
         self.outgoing.heard(coordinator, shard, watermark);
         for &txn in txns {
             self.coordinate(now, |c| c.acknowledged(now, shard, txn));
@@ -244,7 +252,7 @@ impl PaymentShard {
 
     pub(super) fn finished_applied(&mut self, txns: &[TxnId]) {
         let Some(coordinator) = &mut self.coordinator else { return };
-        self.outgoing.moved(txns.iter().flat_map(|&txn| coordinator.finished(txn)));
+        txns.iter().for_each(|&txn| coordinator.finished(txn));
     }
 
     /// A stock shard has a new leader, or the link to it is new: what it owes an answer to is sent again.

@@ -154,6 +154,9 @@ impl ClusterShard {
                         self.elsewhere(waiter);
                     }
                 }
+                Output::Stalled => {
+                    self.group.withdraw(|_| true).into_iter().for_each(|it| self.elsewhere(it))
+                }
                 Output::Copy(peer) => copies.push(peer),
             }
         }

@@ -4,6 +4,7 @@
 //! position. Log records that it does not cover (accepted, not yet chosen; a promise) are logged again
 //! with it, so that everything older can be cut.
 
+use super::discard::Chunks;
 use super::group::Group;
 use super::message::Record;
 use super::replicated::{Copying, META, Meta};
@@ -14,18 +15,6 @@ use kassa_protocols::ids::{PodId, Shard};
 use kassa_protocols::paxos;
 use kassa_protocols::tables::{Change, Difference, Page, overlay};
 use kassa_protocols::time::Time;
-
-impl<M: Machine, T> Group<M, T> {
-    /// Deletes what has come of a copy that never ended.
-    pub(super) fn forget_parts(&mut self) {
-        for (key, _) in self.state.scan(&[]) {
-            if key != META {
-                self.state.install(key, None);
-            }
-        }
-        self.saved = Saved::load(&mut self.machine, &self.state);
-    }
-}
 
 /// Whether a record belongs into a copy.
 fn is_copied(key: &[u8]) -> bool {
@@ -80,13 +69,17 @@ impl<M: Machine, T> Copying for Group<M, T> {
         self.replica.applied() == 0 && self.shard != Shard::CLUSTER
     }
 
-    fn take_part(&mut self, first: bool, records: Vec<Change>) {
-        if first {
-            self.forget_parts();
+    fn take_part(&mut self, first: bool, records: Vec<Change>) -> bool {
+        if first && self.discard_chunks() {
+            self.chunks = Chunks::Arriving;
+        }
+        if self.chunks != Chunks::Arriving && (first || !breaks::is("chunks-after-discard")) {
+            return false;
         }
         for (key, stored) in records {
             self.state.install(key, stored);
         }
+        true
     }
 
     fn install(&mut self, now: Time, difference: Option<Difference>, position: paxos::Durable) -> bool {

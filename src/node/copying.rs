@@ -184,13 +184,14 @@ impl Node {
             self.out.send(from, Message::Copied { shard, copy, next: None });
             return;
         };
-        if let Some(group) = self.group_mut(shard) {
-            group.copy_arrives(now);
-            if let Some(records) = records {
-                group.take_part(no == 0, records);
-            }
-        }
         self.fall_behind();
+        let Some(group) = self.group_mut(shard) else { return };
+        if records.is_some_and(|records| !group.take_part(no == 0, records)) {
+            self.copies.arriving.remove(&shard);
+            self.out.send(from, Message::Copied { shard, copy, next: None });
+            return;
+        }
+        group.copy_arrives(now);
         if let Some(position) = position
             && let Some(whole) = self.copies.arriving.remove(&shard)
         {

@@ -2,8 +2,12 @@
 //!
 //! Commands are logged, and run in log order on every replica; their outcome is known when they are applied.
 //! `submit` and `read` give an outcome later, or none if the leader is deposed: whoever asked asks the next one.
+//!
+//! A leader may be unable to commit for hours, as when a write needs all replicas and one is down. Its log then *stalls*, and
+//! the service withdraws the queued commands that their senders will repeat. So the queue holds about a second of input.
 
 use super::config::{Protocol, Setup};
+use super::discard::Chunks;
 use super::effects::Effects;
 use super::entry::one_entry;
 use super::message::{Message, Record};
@@ -17,9 +21,12 @@ use kassa_protocols::ids::{Ballot, Member, PodId, Shard};
 use kassa_protocols::members::Members;
 use kassa_protocols::paxos::{self, Replica};
 use kassa_protocols::tables::State;
-use kassa_protocols::time::{ShardTime, Time};
+use kassa_protocols::time::{ShardTime, Span, Time};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+
+/// A log has stalled if its leader could propose nothing for so long. Senders have repeated their commands by then.
+const STALLED_AFTER: Span = Span::from_millis(1_000);
 
 /// What the service above a group is told.
 #[derive(Debug)]
@@ -29,6 +36,8 @@ pub enum Output<O, T> {
     Leading(Ballot),
     /// What was submitted and has no outcome yet will get none here.
     Deposed(Vec<T>),
+    /// The log has stalled: call [`Group::withdraw`]. Repeated while commands wait.
+    Stalled,
     /// A peer needs a copy of the records.
     Copy(PodId),
 }
@@ -54,6 +63,8 @@ pub struct Group<M: Machine, T> {
     pub(super) expiry: Expiry,
     /// Commands for the next entry.
     queued: Vec<(M::Command, T)>,
+    /// Since when commands have waited and none could be proposed, or when that was last reported.
+    blocked_since: Option<Time>,
     /// For each proposed command, in order: the index of its entry, and who waits for it.
     proposed: VecDeque<(u64, T)>,
     /// Reads for the next read-index round, and by ticket.
@@ -65,6 +76,10 @@ pub struct Group<M: Machine, T> {
     pub oldest_needed: Option<u64>,
     /// Of the whole shard, this group's and its service's.
     pub out: Effects,
+    /// What the records hold of a snapshot, until the replica applies something.
+    pub(super) chunks: Chunks,
+    /// Bytes of such records that one step deletes, about.
+    pub(super) discard_bytes_max: usize,
     /// For reads that do not go through the leader.
     pub(super) tail: Tail<M::Command>,
 }
@@ -98,6 +113,7 @@ impl<M: Machine, T> Group<M, T> {
             paces_catch_up: config.gathered,
             ..usual
         };
+        let discard_bytes_max = config.limits.copy_part_bytes;
         let config = paxos::Config {
             shard,
             me: Member { pod: config.me, disk: replica },
@@ -123,6 +139,7 @@ impl<M: Machine, T> Group<M, T> {
             saved,
             expiry,
             queued: Vec::new(),
+            blocked_since: None,
             proposed: VecDeque::new(),
             reads: Vec::new(),
             reading: BTreeMap::new(),
@@ -130,6 +147,8 @@ impl<M: Machine, T> Group<M, T> {
             covered,
             oldest_needed: None,
             out: Effects::default(),
+            chunks: Chunks::Unknown,
+            discard_bytes_max,
             tail: Tail::new(),
         }
     }
@@ -177,6 +196,22 @@ impl<M: Machine, T> Group<M, T> {
         }
         self.reads.push((command, requester));
         Ok(())
+    }
+
+    /// Takes back the commands of these requesters, as far as they are not proposed yet. They will never be applied.
+    ///
+    /// A proposed command is never taken back. This forbids: a coordinator releases the units of a charge that a follower has
+    /// accepted, and the charge is chosen later.
+    pub fn withdraw(&mut self, mut is_withdrawn: impl FnMut(&T) -> bool) -> Vec<T> {
+        let withdrawn = self.queued.extract_if(.., |(_, requester)| is_withdrawn(requester));
+        withdrawn.map(|(_, requester)| requester).collect()
+    }
+
+    /// Commands and reads that have no outcome yet.
+    #[must_use]
+    pub fn waiting(&self) -> usize {
+        let reading: usize = self.reading.values().map(Vec::len).sum();
+        self.queued.len() + self.proposed.len() + self.reads.len() + reading
     }
 
     /// A view of the records, for what a leader looks up before it submits.
@@ -244,7 +279,7 @@ impl<M: Machine, T> Group<M, T> {
     fn apply(&mut self, index: u64, entry: &paxos::Entry) {
         if index == 1 && !breaks::is("log-upon-parts") {
             // The log has it all: a copy that was under way is not needed.
-            self.forget_parts();
+            while !self.discard_chunks() {}
         }
         let paxos::Body::Commands(commands) = &entry.body else { return };
         self.state.time = entry.time;
@@ -315,7 +350,18 @@ impl<M: Machine, T> Replicated for Group<M, T> {
             // One that is no member yet does not reject a lower ballot, and never becomes one.
             self.heed(now, from, ballot);
         }
+        if self.must_discard_before(&message) {
+            return;
+        }
         self.replica.handle(now, from, message);
+        self.drain();
+    }
+    fn next_wakeup(&self) -> Time {
+        if self.is_discarding() { Time(0) } else { self.replica.next_wakeup() }
+    }
+    fn tick(&mut self, now: Time) {
+        self.tick_discard(now);
+        self.replica.tick(now);
         self.drain();
     }
     fn step(&mut self, step: &mut dyn FnMut(&mut Replica)) {
@@ -324,10 +370,19 @@ impl<M: Machine, T> Replicated for Group<M, T> {
     }
 
     fn flush(&mut self, now: Time) {
-        while !self.queued.is_empty() {
+        while !self.queued.is_empty() && self.replica.may_propose() {
             let (count, commands) = one_entry(&self.queued);
-            let Some(index) = self.replica.propose(now, commands) else { break };
+            let index = self.replica.propose(now, commands).expect("the replica may propose");
             self.proposed.extend(self.queued.drain(..count).map(|(_, requester)| (index, requester)));
+            self.blocked_since = None;
+        }
+        if self.queued.is_empty() {
+            self.blocked_since = None;
+        } else if now.since(*self.blocked_since.get_or_insert(now)) >= STALLED_AFTER
+            && !breaks::is("stalled-queue-kept")
+        {
+            self.blocked_since = Some(now);
+            self.outputs.push_back(Output::Stalled);
         }
         if !self.reads.is_empty()
             && let Some(ticket) = self.replica.barrier()

@@ -13,6 +13,7 @@
 
 mod admission;
 pub mod anew;
+mod backlog;
 mod blocking;
 mod calls;
 mod checkout;
@@ -23,6 +24,7 @@ mod copies;
 mod copy;
 mod copying;
 pub mod counts;
+mod discard;
 mod disks;
 mod effects;
 mod entry;

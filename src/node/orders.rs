@@ -393,6 +393,12 @@ impl OrderShard {
         replica.derived(entity, merged);
     }
 
+    /// Answers that wait until what they show is durable.
+    #[must_use]
+    pub fn held_answers(&self) -> usize {
+        self.held.values().map(Vec::len).sum()
+    }
+
     /// Answers that may be given now.
     pub fn take_passed(&mut self) -> Vec<(Requester, Held)> {
         std::mem::take(&mut self.passed)

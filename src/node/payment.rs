@@ -50,7 +50,7 @@ pub struct PaymentShard {
     pub(super) stock_shards: u16,
     pub(super) me: PodId,
     pub(super) overwritten: Overwritten,
-    admission: Admission,
+    pub(super) admission: Admission,
     /// The newest batch submitted unasked in this term.
     following: Incarnation,
 }
@@ -305,6 +305,7 @@ impl PaymentShard {
                     }
                     self.drop_checkouts();
                 }
+                Output::Stalled => self.shed_queue(now),
                 Output::Copy(peer) => copies.push(peer),
             }
         }
@@ -322,6 +323,27 @@ impl PaymentShard {
         }
         self.post_checkouts(now, routes);
         copies
+    }
+
+    /// Drops the commands that a stalled log has not proposed, if somebody repeats them or nobody waits for them.
+    fn shed_queue(&mut self, now: Time) {
+        let coordinator = self.coordinator.as_ref();
+        let is_withdrawn = |waiter: &Waiter| match waiter {
+            Waiter::Charge(txn) => coordinator.is_some_and(|c| c.is_overdue(now, *txn)),
+            Waiter::Requester(_) | Waiter::Repeat { .. } | Waiter::Fold(_) => true,
+            // Nobody would submit these again, and a stalled log leads to no more of them.
+            Waiter::Finished(_) | Waiter::Concluded(..) | Waiter::Batch => false,
+            // These wait for reads, which need no log.
+            Waiter::Then(..) | Waiter::Find { .. } | Waiter::Owner { .. } => false,
+            Waiter::Doubt { .. } | Waiter::Refuse(..) => false,
+        };
+        for waiter in self.group.withdraw(is_withdrawn) {
+            if let Waiter::Charge(txn) = waiter {
+                self.charge_withdrawn(now, txn);
+            } else {
+                self.void(waiter);
+            }
+        }
     }
 
     /// Receipts follow the money: what payment has committed is written to the order, on every replica.

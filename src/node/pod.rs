@@ -391,8 +391,8 @@ impl Node {
         self.out.trail.now = now;
         self.tick_pace(now);
         let mut woken = Vec::new();
-        for group in self.groups_mut().filter(|group| group.replica().next_wakeup() <= now) {
-            group.step(&mut |replica| replica.tick(now));
+        for group in self.groups_mut().filter(|group| group.next_wakeup() <= now) {
+            group.tick(now);
             woken.push(group.shard());
         }
         self.touched.extend(woken);
@@ -437,7 +437,7 @@ impl Node {
     /// When `tick` has something to do.
     #[must_use]
     pub fn next_wakeup(&self) -> Time {
-        let groups = self.groups().map(|group| group.replica().next_wakeup());
+        let groups = self.groups().map(Replicated::next_wakeup);
         let stock = self.stock.values().map(StockShard::next_wakeup);
         let payment = self.payment.values();
         let payment = payment.flat_map(|p| [p.orders.replica.next_wakeup(), p.next_checkout_wakeup()]);

@@ -31,6 +31,9 @@ pub(super) trait Replicated: Copying {
     fn recovered(&mut self, now: Time);
 
     fn handle(&mut self, now: Time, from: PodId, message: paxos::Message);
+    /// When [`Self::tick`] has something to do.
+    fn next_wakeup(&self) -> Time;
+    fn tick(&mut self, now: Time);
     /// Any other step of the replica.
     fn step(&mut self, step: &mut dyn FnMut(&mut Replica));
     /// The round is drained: what it submitted leaves as one entry.
@@ -62,8 +65,8 @@ pub(super) trait Copying {
     fn copy_arrives(&mut self, now: Time);
 
     /// Takes records of a copy at once, as [`Self::takes_parts`] allows. The `first` ones end what has come of an
-    /// earlier copy.
-    fn take_part(&mut self, first: bool, records: Vec<Change>);
+    /// earlier copy. `false` if the copy has to begin again later: see [`super::discard`].
+    fn take_part(&mut self, first: bool, records: Vec<Change>) -> bool;
 
     /// Takes a whole copy, if it is ahead of what is here. Its records and its position are written as
     /// one batch by the checkpoint that the caller makes at once. `None` if the records are here, part by part.

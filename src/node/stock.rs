@@ -55,7 +55,7 @@ pub enum Waiter {
 pub struct StockShard {
     no: ShardNo,
     pub group: Group<Stock, Waiter>,
-    admission: Admission,
+    pub(super) admission: Admission,
     /// Who waits for units, and who has them.
     pub(super) participant: Participant,
     doubts_at: Time,
@@ -346,10 +346,25 @@ impl StockShard {
                         self.group.out.post(waiting.answer_to, message);
                     }
                 }
+                Output::Stalled => self.shed_queue(),
                 Output::Copy(peer) => copies.push(peer),
             }
         }
         copies
+    }
+
+    /// Drops all commands that a stalled log has not proposed. Coordinators repeat theirs after a while. They are not told,
+    /// since they would repeat everything at once.
+    fn shed_queue(&mut self) {
+        for waiter in self.group.withdraw(|_| true) {
+            match waiter {
+                Waiter::Requester { .. } | Waiter::Then { .. } => self.elsewhere(waiter),
+                Waiter::Reserve { txn, .. } => self.participant.still_busy(txn),
+                Waiter::Resolve { .. } => {}
+                // The doubt is raised again. If the command was a batch, `follow` submits it again.
+                Waiter::Doubt => self.following = Incarnation(0),
+            }
+        }
     }
 
     fn outcome(&mut self, waiter: Waiter, outcome: stock::Outcome) {

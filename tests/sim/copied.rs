@@ -1,6 +1,6 @@
 //! A replica that never applied anything takes in a copy part by part: nobody may go by half of one.
 
-use crate::adapter::{self, Held, Input, Message, Part};
+use crate::adapter::{self, Held, Input, Message, Node, Part};
 use crate::disk::Disk;
 use crate::scenario::{LONG_LOG, Replication, SHORT_LOG, Scenario};
 use crate::steps::{PODS, Steps};
@@ -63,6 +63,62 @@ fn the_beginning_of_a_log_takes_the_place_of_half_a_copy() {
     let of_log = held_after(vec![log()]);
     assert_eq!(of_log.position, 1);
     assert_eq!(held_after(vec![part(), log()]), of_log);
+}
+
+/// A new pod with the first part of a copy, which has so many records.
+fn with_half_a_copy(records: usize) -> (Node, Disk) {
+    let scenario = Scenario { shards: 1, ..Scenario::steady(Replication::Paxos, Replication::Paxos) };
+    let disk = Disk::default();
+    let mut node = adapter::start(PodId(2), BTreeMap::new(), &scenario, &disk, Time(0));
+    let records = (0..records).map(|n| (format!("old {n}").into(), Some(Bytes::from("value")))).collect();
+    let part = Part { shard: SHARD, copy: 7, no: 0, records, position: None };
+    round(&mut node, &disk, vec![Message::Copy(part)]);
+    (node, disk)
+}
+
+/// One round of a pod. Gives how many records it has changed, and the answers to parts of copies.
+fn round(node: &mut Node, disk: &Disk, messages: Vec<Message>) -> (u64, Vec<Option<u32>>) {
+    let before = node.status().cost.record_writes;
+    node.step(Time(1), Input::Frame { from: SOURCE, messages });
+    node.tick(Time(1));
+    let round = node.flush(Time(1));
+    round.commit.iter().for_each(|commit| disk.apply(commit));
+    disk.finish_tables().into_iter().for_each(|position| node.step(Time(1), Input::Written(position)));
+    let answers =
+        round.late.into_iter().flat_map(|(_, messages)| messages).filter_map(|message| match message {
+            Message::Copied { next, .. } => Some(next),
+            _ => None,
+        });
+    (node.status().cost.record_writes - before, answers.collect())
+}
+
+/// Goes on until the pod has nothing to do at once. No round may change more than a page or two of records.
+fn discard(node: &mut Node, disk: &Disk, mut messages: Vec<Message>) {
+    while !messages.is_empty() || node.next_wakeup() == Time(0) {
+        let (changed, _) = round(node, disk, std::mem::take(&mut messages));
+        assert!(changed < 200, "one round has changed {changed} records");
+    }
+}
+
+/// The source has died, and another one sends a copy, or the log from its beginning. It repeats that until it is taken.
+#[test]
+fn half_a_large_copy_is_deleted_over_many_rounds() {
+    for messages in [copy(), log_of(&[])].map(Vec::from) {
+        let (mut node, disk) = with_half_a_copy(5_000);
+        discard(&mut node, &disk, messages.clone());
+        discard(&mut node, &disk, messages.clone());
+        assert!(node.held().contains(&held_after(messages)), "the replica differs from one that had no half");
+    }
+}
+
+/// The beginning of the log came late from another peer, and the replica has deleted its half of the copy to make room.
+#[test]
+fn a_copy_whose_beginning_was_deleted_has_no_end() {
+    let (mut node, disk) = with_half_a_copy(5_000);
+    discard(&mut node, &disk, log_of(&[]).into());
+    let [_, Message::Copy(end)] = copy() else { panic!("a copy has parts") };
+    let (_, answers) = round(&mut node, &disk, vec![Message::Copy(Part { copy: 7, ..end })]);
+    assert_eq!(answers, [None]);
 }
 
 /// The records of half a copy are of different moments, and may contradict each other.

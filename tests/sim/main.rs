@@ -31,6 +31,7 @@ mod leaving;
 mod long;
 mod lost;
 mod net;
+mod outage;
 mod ownerless;
 mod pod;
 mod promised;

@@ -87,15 +87,17 @@ impl Replica {
         self.send_proposals(now);
     }
 
-    /// Proposes commands as one entry; its index. `None` unless this replica leads and its `Lead` is
-    /// applied, if too much is in flight already, or while the leadership is being handed over.
-    pub fn propose(&mut self, now: Time, commands: Bytes) -> Option<u64> {
-        let Role::Leader(leader) = &self.role else { return None };
+    /// Whether this replica leads, its `Lead` is applied, not too much is in flight, and no handover is under way.
+    #[must_use]
+    pub fn may_propose(&self) -> bool {
+        let Role::Leader(leader) = &self.role else { return false };
         let full = leader.last - self.committed >= PROPOSALS_IN_FLIGHT_MAX;
-        if !leader.serving || full || leader.handover.is_under_way() {
-            return None;
-        }
-        Some(self.append_own(now, Body::Commands(commands)))
+        leader.serving && !full && !leader.handover.is_under_way()
+    }
+
+    /// Proposes commands as one entry, and gives its index. `None` unless [`Self::may_propose`].
+    pub fn propose(&mut self, now: Time, commands: Bytes) -> Option<u64> {
+        self.may_propose().then(|| self.append_own(now, Body::Commands(commands)))
     }
 
     /// Has these decide from now on: one more than until now, or one fewer. `false` if it cannot be proposed yet:

@@ -45,6 +45,8 @@ struct Bounds {
     leads: u8,
     /// Of each item.
     units: u64,
+    /// Whether the second stock shard may go down for good, and clients may stop waiting.
+    outage: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -57,6 +59,8 @@ enum Input {
         leader: u8,
         order: u8,
     },
+    /// The deadlines of a leader's clients pass.
+    Expire(u8),
     /// One of the proposals is applied, by its place among them.
     Apply(u8),
     /// A stock shard asks what became of what it holds.
@@ -102,6 +106,7 @@ impl Pod for Part {
                 Vec::new()
             }
             Input::Checkout { leader, order } => till.checkout(usize::from(leader), order),
+            Input::Expire(leader) => till.expire(usize::from(leader)),
             Input::Apply(place) => {
                 let proposal = till.proposals.iter().nth(usize::from(place)).cloned();
                 out.notes.extend(proposal.as_ref().map(|proposal| Said(format!("applies {proposal:?}"))));
@@ -162,6 +167,10 @@ impl Rules for Bounds {
                 inputs.extend(leaders.map(|leader| (TILL, Input::Checkout { leader, order })));
             }
         }
+        if self.outage {
+            let leaders = 0..u8::try_from(till.leaders.len()).expect("at most two");
+            inputs.extend(leaders.map(|leader| (TILL, Input::Expire(leader))));
+        }
         let proposals = u8::try_from(till.proposals.len()).expect("few");
         inputs.extend((0..proposals).map(|place| (TILL, Input::Apply(place))));
         inputs.extend([(1, Input::Doubt), (2, Input::Doubt)]);
@@ -171,7 +180,7 @@ impl Rules for Bounds {
         match input {
             Input::Lead => books.leads += 1,
             Input::Checkout { order, .. } => books.checkouts[usize::from(order)] += 1,
-            Input::Leave | Input::Apply(_) | Input::Doubt => {}
+            Input::Leave | Input::Expire(_) | Input::Apply(_) | Input::Doubt => {}
         }
     }
 
@@ -182,11 +191,13 @@ impl Rules for Bounds {
     fn check(&self, pods: &[&Part], books: &Books) -> Result<(), String> {
         let (till, shelves) = parts(pods);
         balances(till, &shelves, self.units)?;
-        if books.leads > 0 {
-            comes_to_rest(till.clone(), shelves.into_iter().cloned().collect(), self.units)
-        } else {
-            Ok(())
+        if books.leads == 0 {
+            return Ok(());
         }
+        if self.outage {
+            bears_an_outage(till.clone(), shelves[0].clone())?;
+        }
+        comes_to_rest(till.clone(), shelves.into_iter().cloned().collect(), self.units)
     }
 }
 
@@ -221,8 +232,33 @@ fn balances(till: &Till, shelves: &[&Shelf], units: u64) -> Result<(), String> {
     Ok(())
 }
 
-/// From here on nothing goes wrong any more, and what was on its way is lost: then all is resolved.
-fn comes_to_rest(mut till: Till, mut shelves: Vec<Shelf>, units: u64) -> Result<(), String> {
+/// From here on the second stock shard is down, and clients stop waiting. The first shard remembers nothing in the end, and the
+/// coordinator only the charges that it has to confirm.
+fn bears_an_outage(mut till: Till, healthy: Shelf) -> Result<(), String> {
+    let mut shelves = [healthy];
+    // The first deadline releases, and the second one abandons.
+    for _ in 0..2 {
+        run_until_idle(&mut till, &mut shelves);
+        till.expire(0);
+    }
+    run_until_idle(&mut till, &mut shelves);
+    let (_, remembered) = shelves[0].held();
+    if remembered > 0 {
+        return Err(format!(
+            "a healthy stock shard remembers {remembered} transactions while another one is down"
+        ));
+    }
+    let (open, unfinished) = (till.leaders[0].coordinator.len(), till.unfinished().len());
+    if open > unfinished {
+        return Err(format!(
+            "{open} transactions are open while a stock shard is down, and {unfinished} are charged"
+        ));
+    }
+    Ok(())
+}
+
+/// What was on its way is lost. One leader goes on with these stock shards, the first ones, until nothing changes.
+fn run_until_idle(till: &mut Till, shelves: &mut [Shelf]) {
     if till.leaders.is_empty() {
         till.take_over();
     }
@@ -240,8 +276,8 @@ fn comes_to_rest(mut till: Till, mut shelves: Vec<Shelf>, units: u64) -> Result<
         while let Some((to, message)) = sent.pop() {
             if to == TILL {
                 sent.extend(till.deliver(&message));
-            } else {
-                let answers = shelves[usize::from(to) - 1].deliver(&message);
+            } else if let Some(shelf) = shelves.get_mut(usize::from(to) - 1) {
+                let answers = shelf.deliver(&message);
                 sent.extend(answers.into_iter().map(|answer| (TILL, answer)));
             }
         }
@@ -249,6 +285,11 @@ fn comes_to_rest(mut till: Till, mut shelves: Vec<Shelf>, units: u64) -> Result<
             break;
         }
     }
+}
+
+/// From here on nothing goes wrong any more, and what was on its way is lost: then all is resolved.
+fn comes_to_rest(mut till: Till, mut shelves: Vec<Shelf>, units: u64) -> Result<(), String> {
+    run_until_idle(&mut till, &mut shelves);
     balances(&till, &shelves.iter().collect::<Vec<_>>(), units)?;
     let charged: Vec<_> = till.books().1.into_iter().flatten().collect();
     for shelf in &shelves {
@@ -274,16 +315,18 @@ fn comes_to_rest(mut till: Till, mut shelves: Vec<Shelf>, units: u64) -> Result<
 }
 
 const SMALL: &[Bounds] = &[
-    Bounds { name: "one order", checkouts: [1, 0], leads: 2, units: 1 },
-    Bounds { name: "last unit", checkouts: [1, 1], leads: 1, units: 1 },
-    Bounds { name: "two orders", checkouts: [1, 1], leads: 2, units: 1 },
-    Bounds { name: "two units", checkouts: [0, 1], leads: 2, units: 2 },
+    Bounds { name: "one order", checkouts: [1, 0], leads: 2, units: 1, outage: false },
+    Bounds { name: "last unit", checkouts: [1, 1], leads: 1, units: 1, outage: false },
+    Bounds { name: "two orders", checkouts: [1, 1], leads: 2, units: 1, outage: false },
+    Bounds { name: "two units", checkouts: [0, 1], leads: 2, units: 2, outage: false },
+    Bounds { name: "outage", checkouts: [1, 0], leads: 2, units: 1, outage: true },
 ];
 
 /// Beyond the small bounds.
 const FULL: &[Bounds] = &[
-    Bounds { name: "again", checkouts: [2, 0], leads: 2, units: 1 },
-    Bounds { name: "three leads", checkouts: [1, 0], leads: 3, units: 2 },
+    Bounds { name: "again", checkouts: [2, 0], leads: 2, units: 1, outage: false },
+    Bounds { name: "three leads", checkouts: [1, 0], leads: 3, units: 2, outage: false },
+    Bounds { name: "outage, two", checkouts: [1, 1], leads: 1, units: 2, outage: true },
 ];
 
 #[test]

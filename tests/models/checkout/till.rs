@@ -22,6 +22,8 @@ use kassa_protocols::time::Time;
 use std::collections::{BTreeMap, BTreeSet};
 
 const NOW: Time = Time(0);
+/// The deadline of every client. It passes only in [`Till::expire`].
+const DEADLINE: Time = Time(1);
 pub const SHARD: ShardNo = ShardNo(0);
 /// Of the one user, in whole units of money: for every order once.
 pub const FUNDS: u32 = 4;
@@ -88,7 +90,7 @@ impl Till {
         on(Module::Payment, SHARD, &mut self.records.clone(), look)
     }
 
-    fn unfinished(&self) -> BTreeMap<TxnId, Vec<ShardNo>> {
+    pub fn unfinished(&self) -> BTreeMap<TxnId, Vec<ShardNo>> {
         self.look(|payments: &mut Payments, _| payments.unfinished().clone())
     }
 
@@ -121,7 +123,7 @@ impl Till {
             return Vec::new();
         }
         let (lines, key) = (lines(&order.order), OpId(100));
-        let checkout = Checkout { order, key, requester: (), deadline: Time(u64::MAX), since: NOW };
+        let checkout = Checkout { order, key, requester: (), deadline: DEADLINE, since: NOW };
         let steps = coordinator.begin(NOW, checkout, lines, false);
         self.carry_out(leader, steps)
     }
@@ -155,6 +157,8 @@ impl Till {
                 Step::Finished(txn) => {
                     self.proposals.insert(Proposal::Finished { ballot: leader.ballot, txn });
                 }
+                // A leader says its watermarks at any time.
+                Step::Watermark(_) => {}
                 // Its client is told, or told to come again.
                 Step::Begin { .. } | Step::Refuse { .. } | Step::Paid { .. } | Step::Respond { .. } => {}
             }
@@ -201,6 +205,12 @@ impl Till {
     /// The leader of that ballot, if no newer `Lead` is applied.
     fn leadership_of(&self, ballot: Ballot) -> Option<usize> {
         (ballot == self.lead).then(|| self.leaders.iter().position(|leader| leader.ballot == ballot))?
+    }
+
+    /// The clients of a leader stop waiting: it releases what they have reserved, and abandons earlier releases.
+    pub fn expire(&mut self, leader: usize) -> Vec<(u8, Message)> {
+        let steps = self.leaders[leader].coordinator.expire(Time(DEADLINE.0 + 1), |_| false);
+        self.carry_out(leader, steps)
     }
 
     /// A leader gives up, which is when it hears of the next.

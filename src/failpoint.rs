@@ -8,7 +8,7 @@ pub use kassa_storage::failpoint::{ENABLED, hit, hit_in};
 pub const OF_EACH_STORE: [&str; 2] = ["before-checkpoint", "after-checkpoint"];
 
 /// All others, in the order in which a pod passes them.
-pub const SITES: [&str; 33] = [
+pub const SITES: [&str; 36] = [
     // A start: the identity is drawn, or read; stores are made, or opened; the cluster forms; logs are read.
     "identity.before",
     "identity.written",
@@ -43,6 +43,10 @@ pub const SITES: [&str; 33] = [
     "answer.after",
     "journal.before-noted",
     "journal.after-noted",
+    // An upgrade. Between the first two sites, each pod passes those of the identity.
+    "upgrade.surveyed",
+    "upgrade.marked",
+    "upgrade.raised",
     // An orderly end.
     "close.before",
     "close.after",

@@ -13,3 +13,4 @@ pub mod modules;
 pub mod node;
 pub mod operator;
 pub mod runtime;
+pub mod version;

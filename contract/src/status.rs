@@ -1,5 +1,6 @@
 //! What a pod says of itself, as its `/status` has it.
 
+use crate::level::{Build, Level};
 use kassa_protocols::breaks;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -49,6 +50,15 @@ pub struct Status {
     /// By which this pod's links are known to others, with TLS. The node itself knows nothing of it.
     #[serde(default)]
     pub certificate: Option<Certificate>,
+    /// The program that the pod runs. The event loop fills it in.
+    #[serde(default)]
+    pub build: Build,
+    /// The cluster's level, as far as this pod knows.
+    #[serde(default)]
+    pub level: Level,
+    /// The level that a build must support to open this pod's disk. `kassa upgrade` raises it before the cluster's.
+    #[serde(default)]
+    pub disk_level: Level,
 }
 
 /// What a pod knows of the cluster's size.

@@ -64,6 +64,7 @@ codes! {
     NotReplaced = CONFLICT, "not_replaced", "Disk not replaced";
     NotScaled = CONFLICT, "not_scaled", "Number of pods not changed";
     NotForgotten = CONFLICT, "not_forgotten", "Pod not given up";
+    NotUpgraded = CONFLICT, "not_upgraded", "Cluster level not raised";
     BodyTooLarge = PAYLOAD_TOO_LARGE, "body_too_large", "Body too large";
     UriTooLong = URI_TOO_LONG, "uri_too_long", "URI too long";
     HeadersTooLarge = REQUEST_HEADER_FIELDS_TOO_LARGE, "headers_too_large", "Headers too large";

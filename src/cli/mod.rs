@@ -27,12 +27,16 @@ pub mod status;
 mod token;
 mod trace;
 pub mod up;
+mod upgrade;
 
 use anyhow::Context;
 use clap::{CommandFactory, Parser, Subcommand};
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_lab::{bench, compare, http, torture, verify};
+use std::sync::LazyLock;
+
+static VERSION: LazyLock<String> = LazyLock::new(|| crate::version::build().to_string());
 
 /// A web shop's orders, stock and payment: replicated, and never blocked by a pod that dies.
 ///
@@ -40,7 +44,7 @@ use kassa_lab::{bench, compare, http, torture, verify};
 #[derive(Debug, Parser)]
 #[command(
     name = "kassa",
-    version,
+    version = VERSION.as_str(),
     after_help = "\
 Example:
   kassa                            three pods, nginx in front if there is one, data in ./kassa-data
@@ -73,6 +77,8 @@ enum Command {
     Scale(scale::ScaleArgs),
     /// Give up a pod that was to leave and died before that
     Forget(forget::ForgetArgs),
+    /// Raise the cluster level, once every pod runs the new build
+    Upgrade(upgrade::UpgradeArgs),
     /// Start anew from what is left, where the majority of the disks is lost
     Recover(recover::RecoverArgs),
     /// Test that the cluster sells, charges and tells the truth
@@ -145,6 +151,7 @@ fn run_command() -> anyhow::Result<Exit> {
         Some(Command::Replace(args)) => replace::run(&args),
         Some(Command::Scale(args)) => scale::run(&args),
         Some(Command::Forget(args)) => forget::run(&args),
+        Some(Command::Upgrade(args)) => upgrade::run(&args),
         Some(Command::Recover(args)) => recover::run(&args),
         Some(Command::Verify(args)) => verify::run(&args),
         Some(Command::Bench(args)) => bench::run(&args),

@@ -233,9 +233,10 @@ fn write(
     let (mut log, _) = log.map_err(|error| opening(&error))?;
     log.append(POSITION, &Logged::default().pack(), None, true).map_err(failed)?;
     let identity = &left[0].identity;
+    let level = left.iter().map(|left| left.identity.level).max().unwrap_or_default();
     let formed =
         identity.formed.as_ref().map(|formed| Formed { replaced: replaced.clone(), ..formed.clone() });
-    let identity = Identity { pod, disk: replaced[&pod].disk, fixed: identity.fixed.clone(), formed };
+    let identity = Identity { pod, disk: replaced[&pod].disk, fixed: identity.fixed.clone(), formed, level };
     Ok(identity.persist(dir).map_err(|error| fail::disk(error.to_string(), false))?)
 }
 

@@ -36,6 +36,7 @@ use clap::{Args, ValueEnum};
 use crossbeam_channel::Receiver;
 use directory::{Pod, identity_failure};
 use kassa_contract::fail::{self, Exit};
+use kassa_contract::level::Level;
 use kassa_contract::print;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::timeline::Timelines;
@@ -44,7 +45,7 @@ use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use statefulset::StatefulSet;
 use std::io::IsTerminal;
 use std::net::SocketAddr;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -303,7 +304,7 @@ impl Start {
             disk: pod.identity.disk,
             boot: rand::random(),
             dial: 0,
-            terms: terms::of(config),
+            terms: terms::of(config).at(pod.identity.level),
             formed: pod.identity.formed.clone(),
             timelines: Timelines::default(),
             takes_part: false,
@@ -316,6 +317,8 @@ impl Start {
             Some(formed) => formed,
             None => self.form(&hello, &mut pod.identity).await?,
         };
+        let founding_level = Level::of_founders(formed.disks.values());
+        pod.identity.mark(&config.data, founding_level).map_err(identity_failure)?;
         let (node_config, clock) = (node_config(config, &formed, self.limits.node), self.handle.clock());
         let mut recovered =
             tokio::task::spawn_blocking(move || Recovered::read(node_config, pod.stores, &clock))
@@ -328,19 +331,26 @@ impl Start {
             let why = Refusal::Replaced { pod: hello.pod, disk: hello.disk };
             return Err(fail::refused(why.to_string()).into());
         }
-        let hello =
-            Hello { formed: Some(Formed { replaced, ..formed }), timelines: recovered.timelines(), ..hello };
+        let hello = Hello {
+            terms: hello.terms.at(pod.identity.level),
+            formed: Some(Formed { replaced, ..formed }),
+            timelines: recovered.timelines(),
+            ..hello
+        };
         let heard = self.call_the_roll(&hello, &recovered.peers()).await?;
+        // Before any link: a pod that joins a raised cluster stores that level's formats from the first frame on.
+        pod.identity.mark(&config.data, heard.level).map_err(identity_failure)?;
         let timelines = recovered.take_part(self.handle.clock().now(), &heard.timelines);
-        let hello = Hello { formed: heard.formed, timelines, takes_part: true, ..hello };
+        let terms = hello.terms.at(pod.identity.level);
+        let hello = Hello { terms, formed: heard.formed, timelines, takes_part: true, ..hello };
 
         let Self { config, handle, inbox, fabric, network, faults, .. } = self;
         let inlet = handle.clone();
         let deliver = Box::new(move |event| inlet.deliver(event));
         let links = fabric::start(fabric, hello, network, faults.links, deliver);
         links.refuse(heard.refused);
-        let refuse = Box::new(move |why: &str| refuse(&config.data, why));
-        let directory = Directory { disk: faults.disk, refuse, lock: pod.lock };
+        let directory =
+            Directory { path: config.data, identity: pod.identity, disk: faults.disk, lock: pod.lock };
         recovered.start(handle, inbox, links, directory).context("the event loop cannot be started")
     }
 
@@ -365,17 +375,9 @@ impl Start {
         let roll_call = RollCall::new(hello.clone(), others, self.config.replicas);
         let heard = meet(&self.fabric, roll_call, network, report(&self.handle)).await;
         Ok(heard.map_err(|why| {
-            refuse(&self.config.data, &why.to_string());
+            identity::refuse(&self.config.data, &why.to_string());
             fail::refused(why.to_string())
         })?)
-    }
-}
-
-/// Writes down, for the next start, why the disk may not be used.
-fn refuse(data: &Path, why: &str) {
-    if let Err(error) = identity::refuse(data, why) {
-        let data = data.display();
-        warn!("{data}: {error}; the next start has to find out again that the disk is refused");
     }
 }
 

@@ -4,6 +4,7 @@
 //! refused, never worked around: two pods that hash keys or count votes differently corrupt each other.
 
 use super::formed::{ClusterId, Formed};
+use kassa_contract::level::Level;
 use kassa_protocols::ids::{DiskId, PodId};
 use kassa_protocols::timeline::{Conflict, Speaker, Timelines};
 use serde::{Deserialize, Serialize};
@@ -12,6 +13,10 @@ use std::net::SocketAddr;
 
 /// The largest handshake frame: a hundred disks with all that is remembered of them, and all terms.
 pub const HELLO_BYTES_MAX: usize = 128 << 10;
+
+/// The term by which a pod names the level that its disk is marked with. A build of level 1 does not know the term, and so
+/// refuses the pod. Later builds compare it with the highest level that they support.
+const LEVEL: &str = "level";
 
 /// What all pods of a cluster must have the same, by name: settings, versions, the set of pods.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,6 +52,11 @@ pub enum Reply {
 pub enum Refusal {
     #[error("{name} is {theirs} there and {ours} here")]
     Terms { name: String, theirs: String, ours: String },
+    #[error(
+        "its cluster is at level {0}, and this kassa supports up to level {highest}: start this pod with a newer kassa",
+        highest = Level::HIGHEST
+    )]
+    NewerLevel(Level),
     #[error("{theirs} is not among the pods that this one knows")]
     UnknownPod { theirs: PodId },
     #[error("it is {theirs}, expected {expected}")]
@@ -122,15 +132,36 @@ impl Terms {
         self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    /// That `theirs` are the same.
+    /// The same terms, for a pod whose disk is marked with `level`.
+    #[must_use]
+    pub fn at(mut self, level: Level) -> Self {
+        if level > Level::FIRST {
+            // A build of level 1 shows the whole value when it refuses the link.
+            self.0.insert(LEVEL.to_owned(), format!("{level} (it needs a newer kassa than 0.1.0)"));
+        }
+        self
+    }
+
+    /// The level that the speaker's disk is marked with. A value that is not understood is of a much newer build.
+    #[must_use]
+    pub fn level(&self) -> Level {
+        let number = |value: &String| value.split(' ').next()?.parse().ok();
+        self.0.get(LEVEL).map_or(Level::FIRST, |value| Level(number(value).unwrap_or(u8::MAX)))
+    }
+
+    /// That `theirs` are the same, at a level that this build supports.
     ///
     /// # Errors
     /// The first that differs.
     pub fn check(&self, theirs: &Self) -> Result<(), Refusal> {
+        if theirs.level() > Level::HIGHEST {
+            return Err(Refusal::NewerLevel(theirs.level()));
+        }
         let value = |terms: &Self, name: &str| {
             terms.0.get(name).map_or_else(|| "unknown".to_owned(), |value| shortened(value))
         };
-        match self.0.keys().chain(theirs.0.keys()).find(|name| self.0.get(*name) != theirs.0.get(*name)) {
+        let differs = |name: &&String| *name != LEVEL && self.0.get(*name) != theirs.0.get(*name);
+        match self.0.keys().chain(theirs.0.keys()).find(differs) {
             Some(name) => Err(Refusal::Terms {
                 name: shortened(name),
                 theirs: value(theirs, name),
@@ -249,6 +280,19 @@ mod tests {
             .assert_eq(&refusal.to_string());
         // An empty one is told by the vector that it has to wait.
         assert!(matches!(ours.check(&hello(1, 13, &[])), Err(Refusal::OtherDisk { .. })));
+    }
+
+    #[test]
+    fn only_a_level_above_the_highest_is_refused() {
+        let at = |level| {
+            let hello = hello(1, 11, &[(0, 10), (1, 11)]);
+            Hello { terms: hello.terms.clone().at(level), ..hello }
+        };
+        assert_eq!(at(Level::FIRST), hello(1, 11, &[(0, 10), (1, 11)]), "level 1 has no term");
+        assert_eq!(at(Level::HIGHEST).terms.level(), Level::HIGHEST);
+        assert_eq!(refusal(&at(Level::HIGHEST)), "welcome");
+        expect!["its cluster is at level 200, and this kassa supports up to level 2: start this pod with a newer kassa"]
+            .assert_eq(&refusal(&at(Level(200))));
     }
 
     #[test]

@@ -8,6 +8,7 @@
 use super::formed::{ClusterId, Formed};
 use super::hello::Terms;
 use crate::failpoint;
+use kassa_contract::level::Level;
 use kassa_protocols::ids::{DiskId, PodId, Replacement};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -15,6 +16,7 @@ use std::fmt;
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use tracing::warn;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// What the file says.
@@ -25,6 +27,8 @@ pub struct Identity {
     /// The settings that cannot change once the directory holds data.
     pub fixed: Terms,
     pub formed: Option<Formed>,
+    /// The mark: the cluster level that a build must support to use the directory.
+    pub level: Level,
 }
 
 /// Why a directory cannot be used. Each says what to do.
@@ -42,14 +46,17 @@ pub enum IdentityError {
 
 /// Writes down that the disk in `directory` may not be used, so that it is refused at the next start too, whoever is
 /// there to say so.
-///
-/// # Errors
-/// If that cannot be made durable.
-pub fn refuse(directory: &Path, why: &str) -> io::Result<()> {
-    let mut file = File::create(directory.join(FILE_REFUSED))?;
-    file.write_all(why.as_bytes())?;
-    file.sync_all()?;
-    File::open(directory)?.sync_all()
+pub fn refuse(directory: &Path, why: &str) {
+    let write = || {
+        let mut file = File::create(directory.join(FILE_REFUSED))?;
+        file.write_all(why.as_bytes())?;
+        file.sync_all()?;
+        File::open(directory)?.sync_all()
+    };
+    if let Err(error) = write() {
+        let directory = directory.display();
+        warn!("{directory}: {error}; the next start has to find out again that the disk is refused");
+    }
 }
 
 impl Identity {
@@ -79,7 +86,8 @@ impl Identity {
                     module.display()
                 )));
             }
-            let identity = Self { pod, disk: DiskId(rand::random()), fixed: fixed.clone(), formed: None };
+            let disk = Level::HIGHEST.tag(rand::random());
+            let identity = Self { pod, disk, fixed: fixed.clone(), formed: None, level: Level::FIRST };
             identity.persist(directory)?;
             return Ok(identity);
         };
@@ -125,6 +133,18 @@ impl Identity {
         }
     }
 
+    /// Marks the directory with `level`, unless its mark is as high already. A mark never falls.
+    ///
+    /// # Errors
+    /// If the mark cannot be made durable.
+    pub fn mark(&mut self, directory: &Path, level: Level) -> Result<(), IdentityError> {
+        if level > self.level {
+            Self { level, ..self.clone() }.persist(directory)?;
+            self.level = level;
+        }
+        Ok(())
+    }
+
     /// Writes the file so that after a crash at any moment the old one or the new one is there.
     ///
     /// # Errors
@@ -149,8 +169,10 @@ impl Identity {
 
     fn render(&self) -> String {
         let formed = self.formed.as_ref();
+        let level = Some(self.level).filter(|level| *level > Level::FIRST);
         let lines = Lines {
-            version: VERSION,
+            version: if level.is_some() { VERSION_MARKED } else { VERSION_UNMARKED },
+            level,
             pod: self.pod.0,
             disk: self.disk.to_string(),
             cluster: formed.map(|formed| formed.cluster.to_string()),
@@ -180,9 +202,15 @@ impl Identity {
         }
         let table: toml::Table = toml::from_str(body).map_err(|error| damaged(error.message()))?;
         // First of all: what else a later version writes is not known here.
-        match table.get("version").and_then(toml::Value::as_integer) {
-            Some(version) if version != i64::from(VERSION) => Err(format!(
-                "is of version {version}, and this kassa knows {VERSION}: start the pod with the kassa that wrote it"
+        let number = |name| table.get(name).and_then(toml::Value::as_integer);
+        match (number("version"), number("level")) {
+            (Some(version), _) if !(VERSION_UNMARKED..=VERSION_MARKED).contains(&version) => Err(format!(
+                "is of version {version}, and this kassa knows {VERSION_MARKED}: start the pod with the kassa that wrote it"
+            )),
+            (_, Some(level)) if level > i64::from(Level::HIGHEST.0) => Err(format!(
+                "is of cluster level {level}, and this kassa supports up to level {}: start the pod with the newer kassa \
+                 that wrote it",
+                Level::HIGHEST
             )),
             _ => {
                 let lines: Result<Lines, _> = table.try_into();
@@ -198,13 +226,16 @@ impl Identity {
 const FILE: &str = "identity";
 const FILE_TEMPORARY: &str = "identity.new";
 const FILE_REFUSED: &str = "refused";
-const VERSION: u16 = 1;
+const VERSION_UNMARKED: i64 = 1;
+/// The version that has a `level`. A build of level 1 refuses the version before it opens a store.
+const VERSION_MARKED: i64 = 2;
 const CHECKSUM: &str = "checksum = \"";
 
 /// The file as it is written.
 #[derive(Serialize, Deserialize)]
 struct Lines {
-    version: u16,
+    version: i64,
+    level: Option<Level>,
     pod: u8,
     disk: String,
     cluster: Option<String>,
@@ -229,7 +260,13 @@ impl Lines {
             (Some(_), None) | (None, Some(_)) => return None,
         };
         let fixed = Terms::new(self.fixed.into_iter().collect());
-        let identity = Identity { pod: PodId(self.pod), disk: disk(&self.disk)?, fixed, formed };
+        let identity = Identity {
+            pod: PodId(self.pod),
+            disk: disk(&self.disk)?,
+            fixed,
+            formed,
+            level: self.level.unwrap_or_default(),
+        };
         let is_known =
             |formed: &Formed| formed.is_consistent() && formed.disk_of(identity.pod) == Some(identity.disk);
         identity.formed.as_ref().is_none_or(is_known).then_some(identity)
@@ -327,6 +364,21 @@ mod tests {
         identity.persist(pod.directory.path()).unwrap();
         assert_eq!(pod.load().unwrap(), identity);
         assert!(identity.formed.unwrap().is_consistent(), "the cluster keeps its name");
+    }
+
+    #[test]
+    fn a_mark_changes_the_version_and_never_falls() {
+        let pod = Pod::new();
+        let mut identity = pod.form();
+        let text = || std::fs::read_to_string(pod.file()).unwrap();
+        assert!(text().contains("version = 1\npod = 1\n"), "{}", text());
+        identity.mark(pod.directory.path(), Level(2)).unwrap();
+        identity.mark(pod.directory.path(), Level::FIRST).unwrap();
+        assert!(text().contains("version = 2\nlevel = 2\n"), "{}", text());
+        assert_eq!(pod.load().unwrap().level, Level(2));
+        identity.mark(pod.directory.path(), Level(200)).unwrap();
+        let error = pod.load().unwrap_err().to_string();
+        assert!(error.contains("is of cluster level 200, and this kassa supports up to level"), "{error}");
     }
 
     #[test]

@@ -36,6 +36,7 @@ use faults::Faults;
 use handshake::LinkError;
 use hello::{Hello, Refusal};
 use incoming::Incoming;
+use kassa_contract::level::Level;
 use kassa_contract::status::{Certificate, LinkStatus};
 use kassa_protocols::ids::{DiskId, PodId, Replacement};
 use kassa_protocols::timeline::Timelines;
@@ -413,6 +414,12 @@ impl Links {
     /// What this pod knows of all disks by now, for the next hello.
     pub fn remember(&self, timelines: Timelines) {
         self.common.hello.lock().timelines = timelines;
+    }
+
+    /// This pod's disk is marked with `level`, which its next hellos say. Links that are up stay.
+    pub fn mark(&self, level: Level) {
+        let terms = &mut self.common.hello.lock().terms;
+        *terms = std::mem::take(terms).at(level);
     }
 
     /// Sends `messages` to `peer` as one frame, in order, without waiting; they are lost if the link

@@ -7,6 +7,7 @@
 use super::formed::Formed;
 use super::hello::{Hello, Refusal};
 use super::meeting::Meeting;
+use kassa_contract::level::Level;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::timeline::Timelines;
 use std::collections::BTreeMap;
@@ -26,6 +27,8 @@ pub struct Heard {
     pub timelines: Timelines,
     /// Other pods that must stop, and why.
     pub refused: BTreeMap<PodId, String>,
+    /// The highest level that the disk of any of these pods is marked with.
+    pub level: Level,
 }
 
 /// What one pod has heard so far.
@@ -40,13 +43,23 @@ pub struct RollCall {
     refused: Option<(Refusal, Instant)>,
     /// Other pods that must stop, and why.
     others_refused: BTreeMap<PodId, String>,
+    level: Level,
 }
 
 impl RollCall {
     #[must_use]
     pub fn new(hello: Hello, others: impl Iterator<Item = PodId>, stay: usize) -> Self {
         let heard = others.map(|peer| (peer, false)).collect();
-        Self { hello, heard, stay, began: Instant::now(), refused: None, others_refused: BTreeMap::new() }
+        let level = hello.terms.level();
+        Self {
+            hello,
+            heard,
+            stay,
+            began: Instant::now(),
+            refused: None,
+            others_refused: BTreeMap::new(),
+            level,
+        }
     }
 
     fn is_complete(&self, waited: Duration) -> bool {
@@ -72,6 +85,7 @@ impl Meeting for RollCall {
             ours.learn(theirs, me);
         }
         self.hello.check(theirs)?;
+        self.level = self.level.max(theirs.terms.level());
         let formed = self.hello.formed.as_ref();
         let is_known = |pod, disk| {
             // Of itself it may say what is not on its disk yet.
@@ -101,7 +115,8 @@ impl Meeting for RollCall {
             Some((why, _)) => Some(Err(why.clone())),
             None => {
                 let (formed, timelines) = (self.hello.formed.clone(), self.hello.timelines.clone());
-                let heard = Heard { formed, timelines, refused: self.others_refused.clone() };
+                let heard =
+                    Heard { formed, timelines, refused: self.others_refused.clone(), level: self.level };
                 self.is_complete(self.began.elapsed()).then_some(Ok(heard))
             }
         }

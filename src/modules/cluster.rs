@@ -3,7 +3,7 @@
 //! A `batch_init` is first logged here, with its key, its arguments and a seed derived from the key; its
 //! number is the incarnation of what it makes. A retry finds the record. One that newer ones wholly cover
 //! is dropped once every shard has logged those; its key lives as long as any other. Which disks were replaced
-//! is agreed on here as well, see [`super::disks`].
+//! is agreed on here as well, see [`super::disks`], and so is the cluster level.
 
 use super::batch::{BatchRecord, Load};
 use super::disks::Disks;
@@ -12,6 +12,7 @@ use super::machine::{Machine, decode, encode};
 use super::plan::Plan;
 use super::stock::batch_key;
 use bytes::Bytes;
+use kassa_contract::level::Level;
 use kassa_contract::request::{Answer, Refusal, Scale};
 use kassa_protocols::ids::{DiskId, Incarnation, Member, OpId, PodId, Shard};
 use kassa_protocols::members::Members;
@@ -24,6 +25,7 @@ const BATCHES: u8 = b'b';
 /// entity looks through them.
 const BATCHES_MAX: usize = 1_024;
 const COUNTER: &[u8] = b"n";
+const LEVEL: &[u8] = b"l";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
@@ -72,6 +74,8 @@ pub enum Command {
         member: Member,
         plan: u32,
     },
+    /// Every pod supports this level, and has marked its disk with it. From level 2 on.
+    Level(Level),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -96,6 +100,8 @@ pub struct Cluster {
     batches: BTreeMap<Incarnation, Entry>,
     pub disks: Disks,
     pub plan: Plan,
+    /// The highest level that was logged. The cluster may have formed at a higher one.
+    pub level: Level,
 }
 
 impl Cluster {
@@ -233,6 +239,11 @@ impl Machine for Cluster {
                 self.plan.left(view, *shard, *member, *plan);
                 Outcome::Acknowledged
             }
+            Command::Level(level) => {
+                self.level = self.level.max(*level);
+                view.set(Bytes::from_static(LEVEL), encode(&self.level));
+                Outcome::Acknowledged
+            }
         };
         if self.plan.version != version {
             self.disks.end_refills(view, &self.plan);
@@ -247,6 +258,7 @@ impl Machine for Cluster {
             .map(|(_, stored)| decode::<Entry>(&stored))
             .map(|entry| (entry.batch.incarnation, entry))
             .collect();
+        self.level = view.scan(LEVEL).first().map(|(_, stored)| decode(stored)).unwrap_or_default();
         self.disks.rebuild(view);
         self.plan.rebuild(view);
         self.disks.replaced().keys().for_each(|pod| self.plan.admit(*pod));

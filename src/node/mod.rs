@@ -33,6 +33,7 @@ mod folds;
 mod group;
 mod handing_over;
 mod ingress;
+mod level;
 mod life;
 pub mod log;
 pub mod lookup;
@@ -65,15 +66,16 @@ mod waiter;
 pub use config::Config;
 pub use figures::Figures;
 pub use lost::Waiting;
-pub use message::{CallId, Message, Part};
+pub use message::{CallId, CallKind, Message, Part};
 pub use outbox::store_of;
 pub use pod::Node;
 pub use replace::Replace;
 pub use replicated::META;
 
 use bytes::Bytes;
+use kassa_contract::level::Level;
 use kassa_contract::request::{Outcome, Request};
-use kassa_protocols::ids::{Module, PodId, Shard};
+use kassa_protocols::ids::{DiskId, Module, PodId, Shard};
 use kassa_protocols::tables::Change;
 use kassa_protocols::time::Time;
 use serde::{Deserialize, Serialize};
@@ -100,6 +102,8 @@ pub enum Input {
     HandOver,
     /// An operator wants this pod to lead nothing that another one can lead; or wants that no longer.
     Drain(bool),
+    /// An operator has marked these disks with `level`, and wants the cluster raised to it.
+    Raise { level: Level, marked: BTreeMap<PodId, DiskId> },
     /// The tables of the commit at this position, which were written in the background, are on the disk.
     Written(u64),
 }

@@ -180,6 +180,7 @@ impl Node {
             }
             Input::Link { peer, up } => self.link(now, peer, up),
             Input::Waiting(waiting) => self.heard_waiting(now, waiting),
+            Input::Raise { level, marked } => self.raise_level(level, &marked),
             Input::Written(position) => self.log.tables_written(position),
             Input::HandOver if breaks::is("stop-keeps-leading") => {}
             Input::HandOver => self.pace.announce(now, Duty::Stopping),

@@ -53,9 +53,9 @@ impl Node {
             },
             disks: self.disk_status(),
             waiting: self.lost.waiting.clone(),
-            refused: Vec::new(),
             plan: PlanStatus { left_to_move, deciding, ..plan.status() },
-            certificate: None,
+            level: self.level(),
+            ..Status::default()
         }
     }
 }

@@ -14,13 +14,14 @@ use crate::runtime::clock::wall_us;
 use crate::runtime::handle::Event;
 use futures_util::future::join_all;
 use hyper::Uri;
-use kassa_protocols::ids::PodId;
+use kassa_contract::level::Level;
+use kassa_protocols::ids::{DiskId, PodId};
 use kassa_protocols::time::Time;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -44,6 +45,8 @@ enum Question {
     Trace(String),
     Traced,
     Drain(bool),
+    Mark(Level),
+    Raise { level: Level, marked: BTreeMap<PodId, DiskId> },
 }
 
 pub struct Cluster {
@@ -114,6 +117,10 @@ impl Cluster {
                 json(&bad.iter().rev().take(LISTED_MAX).map(|trace| &trace.request).collect::<Vec<_>>())
             }
             Question::Drain(drained) => json(&handle.tell(Event::Drain(drained))),
+            Question::Mark(level) => json(&handle.exchange(|reply| Event::Mark { level, reply }).await?),
+            Question::Raise { level, marked } => {
+                json(&handle.exchange(|reply| Event::Raise { level, marked, reply }).await?)
+            }
         })
     }
 
@@ -154,6 +161,20 @@ impl Cluster {
     /// Whether the pod has taken the order.
     pub async fn drain(&self, pod: PodId, drained: bool) -> bool {
         self.ask(pod, &Question::Drain(drained)).await == Some(true)
+    }
+
+    /// Has these pods mark their disks with `level`. Gives the disks of those that have confirmed.
+    pub async fn mark(&self, pods: &[PodId], level: Level) -> BTreeMap<PodId, DiskId> {
+        let mark = async |&pod| Some((pod, self.ask(pod, &Question::Mark(level)).await?));
+        join_all(pods.iter().map(mark)).await.into_iter().flatten().collect()
+    }
+
+    /// Tells the `marked` pods to raise the level, which the leader of the cluster group does. Gives whether all of them
+    /// knew of the level already.
+    pub async fn raise(&self, level: Level, marked: &BTreeMap<PodId, DiskId>) -> bool {
+        let question = Question::Raise { level, marked: marked.clone() };
+        let known = join_all(marked.keys().map(|&pod| self.ask::<Level>(pod, &question))).await;
+        known.into_iter().all(|known| known >= Some(level))
     }
 
     /// The latest requests whose traces are kept, the newest first.

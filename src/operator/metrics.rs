@@ -9,6 +9,7 @@ use crate::api::Shop;
 use crate::node::counts::{Checkouts, Histogram};
 use crate::runtime::Handle;
 use crate::runtime::figures::Figures;
+use crate::version;
 use kassa_contract::status::ShardStatus;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, prometheus_text};
@@ -35,13 +36,18 @@ pub struct Sources {
 impl Collector for Sources {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> std::fmt::Result {
         let page = &mut Page(encoder);
-        let version = label("version", env!("CARGO_PKG_VERSION"));
-        page.values("kassa_build_info", "The version that runs", [(version, 1_u32)]);
+        let build = version::build();
+        let labels = [label("version", build.version), label("commit", build.commit)].concat();
+        page.values("kassa_build_info", "The version that runs, and its commit", [(labels, 1_u32)]);
+        let level_max = u32::from(build.level_max.0);
+        page.value("kassa_build_level_max", "The highest cluster level that this build supports", level_max);
         let ready = u32::from(self.handle.ready().is_ok());
         page.value("kassa_ready", "Whether this pod can answer: 1, or 0 and /readyz says why not", ready);
         self.shops(page);
         // Before the event loop has begun there is nothing to tell of.
         if let Some((published, figures)) = self.handle.board().newest() {
+            let level = u32::from(figures.status.level.0);
+            page.value("kassa_cluster_level", "The cluster's level, which `kassa upgrade` raises", level);
             checkouts(page, &figures, *self.handle.board().answers.lock());
             shards(page, &figures);
             self.work(page, &figures, published.elapsed());

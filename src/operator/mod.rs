@@ -10,6 +10,7 @@
 //! - Monitoring: `metrics` lists what it is told, `page` writes it, and [`process`] asks the system.
 //! - The [`console`] shows an `overview` of all pods' [`report`]s, which each makes of its [`vitals`]. [`findings`] says what is wrong.
 //! - `cluster` gathers reports, lookups and [`trace`]s from the `peers`. `otlp` exports traces.
+//! - [`upgrade`] raises the cluster level.
 
 mod cluster;
 pub mod console;
@@ -24,6 +25,7 @@ pub mod process;
 pub mod report;
 mod routes;
 pub mod trace;
+pub mod upgrade;
 pub mod vitals;
 
 pub use guard::Guard;

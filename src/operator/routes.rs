@@ -4,6 +4,7 @@ use super::cluster::Cluster;
 use super::console;
 use super::metrics::{self, Sources};
 use super::report::Report;
+use super::upgrade;
 use crate::api::arguments::Args;
 use crate::api::problem::{Code, Problem};
 use crate::api::{REQUEST_WAIT, health, outcome};
@@ -16,6 +17,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use hyper::header::CONTENT_TYPE;
+use kassa_contract::level::Level;
 use kassa_contract::request::{Answer, Op, Outcome, Request, Scale};
 use kassa_protocols::ids::{OpId, PodId};
 use serde::Deserialize;
@@ -70,6 +72,7 @@ fn of_cluster(cluster: Arc<Cluster>) -> Router<Handle> {
         .route("/traces/{id}", get(trace))
         .route("/drain/{pod}", post(async |State(all): All, Path(pod)| drain(&all, pod, true).await))
         .route("/undrain/{pod}", post(async |State(all): All, Path(pod)| drain(&all, pod, false).await))
+        .route("/upgrade/{level}", post(raise_level))
         .with_state(cluster)
 }
 
@@ -139,6 +142,20 @@ async fn drain(all: &Cluster, pod: String, drained: bool) -> Result<Response, Pr
     }
     info!(pod, drained, "an operator changed whether a pod leads");
     Ok(Json(json!({"pod": pod, "drained": drained})).into_response())
+}
+
+/// Raises the cluster level, after which no pod can go back to an older build.
+async fn raise_level(
+    State(all): State<Arc<Cluster>>,
+    Path(level): Path<String>,
+) -> Result<Response, Problem> {
+    let no_level = |_| Problem::new(Code::NotUpgraded, "a cluster level is a whole number, such as 2");
+    let level = Level(level.parse().map_err(no_level)?);
+    figures(&all.sources.handle)?;
+    let raised = upgrade::raise(&all, level).await;
+    let answered = raised.as_ref().map_or_else(|problem| problem.code.word(), |()| "done");
+    info!(%level, answered, "an operator asked for a higher cluster level");
+    raised.map(|()| Json(json!({"level": level})).into_response())
 }
 
 fn status(handle: &Handle) -> Result<Response, Problem> {

@@ -11,11 +11,14 @@ use super::handle::{Event, Handle, Inspection};
 use super::news::{News, RoundTimes};
 use super::persist::Writer;
 use super::recovered::Recovered;
+use crate::fabric::identity::{self, Identity};
 use crate::fabric::{self, Admitted, Links, hello as refusal};
 use crate::failpoint::{self, hit};
 use crate::node::{ClientId, Input, Message, Node, Replace, Reply, Round, Waiting};
+use crate::version;
 use crossbeam_channel::{Receiver, Select};
 use kassa_contract::exit;
+use kassa_contract::level::Level;
 use kassa_contract::request::{Answer, Outcome, Refusal, Request};
 use kassa_contract::status::{Cost, LinkStatus, RefusedStatus, Status};
 use kassa_protocols::ids::{OpId, PodId};
@@ -25,6 +28,7 @@ use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io;
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -47,15 +51,13 @@ pub static ALLOCATIONS: OnceLock<fn() -> u64> = OnceLock::new();
 
 /// The pod's own, besides its stores.
 pub struct Directory {
+    pub path: PathBuf,
+    pub identity: Identity,
     /// How slow its disk is made to be.
     pub disk: SlowDisk,
-    /// Writes down, for the next start, why the disk may not be used.
-    pub refuse: Refuse,
     /// Held until the stores are closed.
     pub lock: File,
 }
-
-type Refuse = Box<dyn Fn(&str) + Send>;
 
 impl Recovered {
     /// Starts the loop over `inbox`, which `handle` fills, on a thread of its own. Replies are handed
@@ -68,7 +70,7 @@ impl Recovered {
         handle: Handle,
         inbox: Receiver<Event>,
         links: Links,
-        Directory { disk, refuse, lock }: Directory,
+        Directory { path, identity, disk, lock }: Directory,
     ) -> io::Result<JoinHandle<()>> {
         let (replies, batches) = mpsc::unbounded_channel();
         tokio::spawn(hand_out(batches, handle.board().clone()));
@@ -78,7 +80,8 @@ impl Recovered {
             me: self.me,
             writer: Writer::start(self.stores, disk)?,
             links,
-            refuse,
+            path,
+            identity,
             clock: handle.clock(),
             handle,
             inbox,
@@ -121,7 +124,8 @@ struct EventLoop {
     me: PodId,
     writer: Writer,
     links: Links,
-    refuse: Refuse,
+    path: PathBuf,
+    identity: Identity,
     clock: Clock,
     handle: Handle,
     inbox: Receiver<Event>,
@@ -258,6 +262,16 @@ impl EventLoop {
                     Input::HandOver
                 }
                 Event::Drain(drained) => Input::Drain(drained),
+                Event::Mark { level, reply } => {
+                    self.mark(level);
+                    let _ = reply.send(self.identity.disk);
+                    continue;
+                }
+                Event::Raise { level, marked, reply } => {
+                    hit_if(self.node.level() >= level, "upgrade.raised");
+                    let _ = reply.send(self.node.level());
+                    Input::Raise { level, marked }
+                }
                 Event::Inspect(Inspection(inspect)) => {
                     inspect(&mut self.node, now);
                     continue;
@@ -317,6 +331,18 @@ impl EventLoop {
         }
     }
 
+    /// Keeps builds below `level` from this disk, and from new links with this pod.
+    fn mark(&mut self, level: Level) {
+        if level <= self.identity.level {
+            return;
+        }
+        if let Err(error) = self.identity.mark(&self.path, level) {
+            self.fail(&error.to_string());
+        }
+        self.links.mark(level);
+        info!(%level, "the disk is marked with a new cluster level: older builds cannot use it any more");
+    }
+
     /// Ends the process: it may not take part. Where there are two histories the others learn of the one that it
     /// belongs to, or has met, so that they end too.
     fn end(&mut self, why: &refusal::Refusal, known: Timelines) -> ! {
@@ -328,7 +354,7 @@ impl EventLoop {
         }
         let text = why.to_string();
         if why.is_of_the_disk() {
-            (self.refuse)(&text);
+            identity::refuse(&self.path, &text);
         }
         exit::refused(&text)
     }
@@ -383,7 +409,8 @@ impl EventLoop {
         };
         let certificate = self.links.certificate();
         let refused = self.links.refused().into_iter().map(|(pod, why)| RefusedStatus { pod: pod.0, why });
-        Status { cost, certificate, refused: refused.collect(), ..status }
+        let (build, disk_level) = (version::build(), self.identity.level);
+        Status { cost, certificate, refused: refused.collect(), build, disk_level, ..status }
     }
 
     /// Whether any of these frames are for others.
@@ -423,6 +450,8 @@ impl EventLoop {
         self.look_at = now + LOOK_EVERY;
         self.links.remember(self.node.timelines().clone());
         self.links.expect(&self.node.peers());
+        // An upgrade does not ask a pod that has left and still runs.
+        self.mark(self.node.level());
         let status = self.status();
         self.news.tell(&status);
         if self.news.readiness_changed(&status) {

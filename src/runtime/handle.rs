@@ -11,10 +11,12 @@ use crate::node::{ClientId, Message, Node, Reply};
 use bytes::Bytes;
 use crossbeam_channel::{Receiver, Sender, TrySendError, unbounded};
 use futures_util::FutureExt;
+use kassa_contract::level::Level;
 use kassa_contract::request::{Outcome, Request};
-use kassa_protocols::ids::PodId;
+use kassa_protocols::ids::{DiskId, PodId};
 use kassa_protocols::time::Time;
 use parking_lot::Mutex;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
 use std::sync::Arc;
@@ -44,6 +46,17 @@ pub enum Event {
         done: oneshot::Sender<()>,
     },
     Drain(bool),
+    /// Marks the pod's disk with a cluster level. The reply names the disk, once the mark is durable.
+    Mark {
+        level: Level,
+        reply: oneshot::Sender<DiskId>,
+    },
+    /// These disks are marked with `level`. The reply is the cluster's level, as far as the pod knows.
+    Raise {
+        level: Level,
+        marked: BTreeMap<PodId, DiskId>,
+        reply: oneshot::Sender<Level>,
+    },
     Inspect(Inspection),
     /// For the operators' port of another pod.
     Mail {
@@ -132,14 +145,22 @@ impl Handle {
         self.readiness.open.load(Ordering::Acquire) && self.offer(event).is_ok()
     }
 
+    /// Hands over the event that `with_reply` makes, and waits for the reply. `None` if the loop does not run or has no room.
+    pub async fn exchange<R>(&self, with_reply: impl FnOnce(oneshot::Sender<R>) -> Event) -> Option<R> {
+        let (reply, answer) = oneshot::channel();
+        self.tell(with_reply(reply));
+        answer.await.ok()
+    }
+
     /// What `look` finds in the node. Customers wait while it runs.
     pub async fn inspect<R: Send + 'static>(
         &self,
         look: impl FnOnce(&mut Node, Time) -> R + Send + Sync + 'static,
     ) -> Option<R> {
-        let (reply, found) = oneshot::channel();
-        self.tell(Event::Inspect(Inspection(Box::new(|node, now| drop(reply.send(look(node, now)))))));
-        found.await.ok()
+        self.exchange(|reply| {
+            Event::Inspect(Inspection(Box::new(|node, now| drop(reply.send(look(node, now))))))
+        })
+        .await
     }
 
     /// Threads that call this at once may each add one event too many.

@@ -19,6 +19,8 @@ pub enum Way {
     Ending,
     /// It runs until a journal is full.
     Filling,
+    /// An operator raises the cluster level, under load.
+    Upgrading,
 }
 
 #[derive(Clone, Debug)]
@@ -29,7 +31,7 @@ pub struct Case {
     pub passages: &'static [u64],
 }
 
-const WAYS: [(&str, Way, &[u64]); 40] = [
+const WAYS: [(&str, Way, &[u64]); 46] = [
     // Drawn, and then formed.
     ("identity.before", Way::Forming, &[1, 2]),
     ("identity.written", Way::Forming, &[1, 2]),
@@ -72,6 +74,12 @@ const WAYS: [(&str, Way, &[u64]); 40] = [
     ("close.after", Way::Ending, &[1, 3]),
     ("journal.before-noted", Way::Filling, &[1]),
     ("journal.after-noted", Way::Filling, &[1]),
+    ("upgrade.surveyed", Way::Upgrading, &[1]),
+    ("identity.written", Way::Upgrading, &[1]),
+    ("identity.renamed", Way::Upgrading, &[1]),
+    ("identity.after", Way::Upgrading, &[1]),
+    ("upgrade.marked", Way::Upgrading, &[1]),
+    ("upgrade.raised", Way::Upgrading, &[1]),
 ];
 
 /// Every case that has a test.

@@ -88,7 +88,8 @@ impl Cluster {
             match case.way {
                 Way::Torn => tear(&self.plan.data(pod)),
                 Way::Copying => self.leave_behind(pod, load),
-                Way::Forming | Way::Starting | Way::Running | Way::Ending | Way::Filling => {}
+                Way::Forming | Way::Starting | Way::Running | Way::Ending | Way::Filling | Way::Upgrading => {
+                }
             }
             self.start_to_crash(pod, &case.site, passage);
             if case.way == Way::Ending {

@@ -17,5 +17,6 @@ mod load;
 mod pods;
 mod replicas;
 mod sites;
+mod upgrade;
 #[path = "../wait/mod.rs"]
 mod wait;

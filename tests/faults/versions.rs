@@ -35,7 +35,7 @@ fn append(log: &Path, record: &[u8]) {
 fn other_identity(path: &Path, version: u8) {
     let text = fs::read_to_string(path).unwrap();
     let (body, _) = text.rsplit_once("checksum = \"").unwrap();
-    let body = body.replace("version = 1\n", &format!("version = {version}\ncolour = \"red\"\n"));
+    let body = body.replace("version = 2\n", &format!("version = {version}\ncolour = \"red\"\n"));
     assert!(body.contains("colour"));
     let sum = xxh3_64(body.as_bytes());
     fs::write(path, format!("{body}checksum = \"{sum:016x}\"\n")).unwrap();

@@ -4,6 +4,7 @@ use crate::disk::Disk;
 use crate::scenario::{NGINX_TIMEOUT_US, Replication, SHORT_LOG, Scenario};
 use kassa::node::config::{Config, Limits, Protocol, Timing};
 pub use kassa::node::{ClientId, Commit, Held, Input, Message, Node, Part, Replace, Reply, Waiting};
+use kassa_contract::level::Level;
 pub use kassa_contract::request::{Outcome, Request};
 pub use kassa_contract::status::Status;
 use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard};
@@ -38,10 +39,10 @@ fn timing(scenario: &Scenario) -> Timing {
     }
 }
 
-/// The disks that the cluster forms with.
-pub fn first_disks(pods: usize) -> BTreeMap<PodId, DiskId> {
+/// The disks with which the cluster forms at `level`.
+pub fn first_disks(pods: usize, level: Level) -> BTreeMap<PodId, DiskId> {
     let id = |pod| PodId(u8::try_from(pod).expect("a handful of pods"));
-    (0..pods).map(|pod| (id(pod), DiskId(pod as u128 + 1))).collect()
+    (0..pods).map(|pod| (id(pod), level.tag((pod as u128 + 1) << 64))).collect()
 }
 
 /// A node on what its disk holds, as `serve` starts one. `replaced`: what was when its own disk joined.
@@ -71,7 +72,7 @@ pub fn recover(
         me: pod,
         pods,
         pods_max: u8::try_from(scenario.pods).expect("a handful of pods"),
-        disks: first_disks(scenario.formed),
+        disks: first_disks(scenario.formed, scenario.founding_level),
         replaced,
         shards: scenario.shards,
         replicas,

@@ -130,7 +130,8 @@ impl World {
             let replaced = self.pods[one].replaced_disks();
             let id: PodId = pod_id(other);
             let known = replaced.get(&id).map(|known| known.disk);
-            known.or_else(|| first_disks(self.scenario.formed).get(&id).copied())
+            known
+                .or_else(|| first_disks(self.scenario.formed, self.scenario.founding_level).get(&id).copied())
                 == Some(self.pods[other].disk_id)
         };
         knows(one, other) && knows(other, one)

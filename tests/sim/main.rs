@@ -6,7 +6,7 @@
 //!
 //! # Layout
 //! A [`scenario`] is drawn from the seed, but for what a [`setting`] fixes. The [`world`] is the queue of events in which [`pod`]s (a node,
-//! a [`disk`], a clock), the [`net`], the [`clients`], and the [`faults`] (with [`lost`] disks) take turns. [`run`] leads it from
+//! a [`disk`], a clock), the [`net`], the [`clients`], and the [`faults`] (with [`lost`] disks and an [`upgrade`]) take turns. [`run`] leads it from
 //! the first start through the faults to the rest after them. What clients ask, and the books that judge
 //! what they were told, are those of [`kassa_lab::histories`]; [`replicas`] are compared on the way.
 //! [`adapter`] is the only part that makes a node. [`steps`] drives pods by hand instead, also as [`scripted`].
@@ -23,6 +23,7 @@ mod disk;
 mod faults;
 mod filter;
 mod folds;
+mod formats;
 mod growth;
 mod held;
 mod joined;
@@ -49,6 +50,7 @@ mod sluggish;
 mod steps;
 mod stopped;
 mod torn;
+mod upgrade;
 mod wide;
 mod world;
 

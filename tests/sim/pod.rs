@@ -6,7 +6,9 @@
 
 use crate::adapter::{self, ClientId, Commit, Held, Input, Message, Node, Outcome, Replace, Status};
 use crate::disk::Disk;
+use crate::formats::commit_is_level_1;
 use crate::scenario::Scenario;
+use kassa_contract::level::Level;
 use kassa_contract::request::NotReplaced;
 use kassa_protocols::ids::{DiskId, PodId, Replacement};
 use kassa_protocols::time::Time;
@@ -89,6 +91,9 @@ pub struct Pod {
     pub state: State,
     pub disk: Disk,
     pub disk_id: DiskId,
+    /// The highest level of the build that it runs, and the level that its disk is marked with.
+    pub build: Level,
+    pub mark: Level,
     /// What was replaced when its disk took the place of a lost one: part of its identity.
     pub joined: BTreeMap<PodId, Replacement>,
     lost: bool,
@@ -134,12 +139,14 @@ pub struct Leaves {
 }
 
 impl Pod {
-    pub fn new(id: PodId, rng: &mut ChaCha8Rng) -> Self {
+    pub fn new(id: PodId, founding_level: Level, rng: &mut ChaCha8Rng) -> Self {
         Self {
             id,
             state: State::Down,
             disk: Disk::default(),
-            disk_id: adapter::first_disks(usize::from(id.0) + 1)[&id],
+            disk_id: adapter::first_disks(usize::from(id.0) + 1, founding_level)[&id],
+            build: Level::HIGHEST,
+            mark: Level::FIRST,
             joined: BTreeMap::new(),
             lost: false,
             is_out: false,
@@ -209,12 +216,17 @@ impl Pod {
         self.disk = Disk::default();
         (self.backup, self.restored) = (None, false);
         self.joined.clear();
+        self.mark = Level::FIRST;
         (self.disk_id, self.lost) = (new, true);
     }
 
     /// Whether its disk is lost and not replaced.
     pub const fn is_lost(&self) -> bool {
         self.lost
+    }
+
+    pub fn is_dead(&self) -> bool {
+        self.state == State::Dead
     }
 
     /// It has learnt that its new disk is the one that the cluster knows: the next start joins.
@@ -306,6 +318,8 @@ impl Pod {
         }
         node.tick(now);
         let round = node.flush(now);
+        let is_allowed = self.mark > Level::FIRST || round.commit.as_ref().is_none_or(commit_is_level_1);
+        assert!(is_allowed, "{} stores more than level 1 on an unmarked disk: {:?}", self.id, round.commit);
         self.cpu = self.cpu.zip(began).map(|(cpu, began)| cpu + (cpu_time() - began));
         self.round = Some(Round {
             stage: Stage::Computed,

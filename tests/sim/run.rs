@@ -1,5 +1,6 @@
 //! One seed from start to end: faults and load, then mending, rest, and the books.
 
+use crate::adapter::Status;
 use crate::counts::Counts;
 use crate::pod::State;
 use crate::scenario::Scenario;
@@ -78,6 +79,8 @@ pub fn lead(world: &mut World) -> Result<Ran, String> {
     }
     let settled = world.pods.iter().filter_map(|pod| pod.status()).map(|status| status.reads_settled);
     world.counts.reads_settled = settled.sum();
+    let is_raised = |status: Status| status.level > world.scenario.founding_level;
+    world.counts.is_upgraded = world.pods.iter().filter_map(|pod| pod.status()).any(is_raised);
     Ok(Ran { counts: world.counts, report, virtual_us: world.now_us })
 }
 
@@ -95,6 +98,7 @@ impl World {
     /// What is still open on some pod; nothing if all is resolved and finished.
     fn open(&self) -> Option<Vec<String>> {
         let mut open = self.moves();
+        open.extend(self.unraised());
         for pod in &self.pods {
             let id = pod.id;
             match pod.state {

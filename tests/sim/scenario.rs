@@ -4,6 +4,7 @@ use crate::net::Delay;
 use crate::setting::commit;
 use kassa::modules::order::EDITS_MAX;
 pub use kassa::node::config::Commit;
+use kassa_contract::level::Level;
 use kassa_lab::histories::workload::Plan;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
@@ -40,6 +41,9 @@ pub struct Scenario {
     pub pods: usize,
     /// So many of them form the cluster; the others come when they are wanted.
     pub formed: usize,
+    pub founding_level: Level,
+    /// When an operator begins to give all pods the new build and to raise the level. Until then pods run either build.
+    pub upgrade_from_us: Option<u64>,
     /// So many of them hold each module.
     pub payment_pods: usize,
     pub stock_pods: usize,
@@ -121,6 +125,8 @@ impl Scenario {
         Self {
             pods: 3,
             formed: 3,
+            founding_level: Level::HIGHEST,
+            upgrade_from_us: None,
             payment_pods: 3,
             stock_pods: 3,
             copies: REPLICAS,
@@ -175,6 +181,8 @@ impl Scenario {
         let mut drawn = Self {
             pods,
             formed,
+            founding_level: Level::HIGHEST,
+            upgrade_from_us: None,
             payment_pods,
             stock_pods,
             copies: if all.min(formed) == 5 && apart.random_bool(0.7) { all } else { REPLICAS },
@@ -215,6 +223,10 @@ impl Scenario {
         }
         if apart.random_ratio(1, 4) {
             drawn.log_bytes_max = LONG_LOG;
+        }
+        if apart.random_bool(0.5) {
+            drawn.founding_level = Level::FIRST;
+            drawn.upgrade_from_us = Some(apart.random_range(0..drawn.faults_end_us / 2));
         }
         drawn
     }

@@ -94,6 +94,7 @@ struct Totals {
     copies: u64,
     reads_settled: u64,
     replaced_disks: u64,
+    upgrades: u64,
     events: u64,
     /// Of all seeds: see [`crate::counts::Counts::trace`].
     trace: u64,
@@ -110,6 +111,7 @@ impl Totals {
         self.copies += ran.counts.copies;
         self.reads_settled += ran.counts.reads_settled;
         self.replaced_disks += u64::from(ran.counts.replaced_disks);
+        self.upgrades += u64::from(ran.counts.is_upgraded);
         self.events += ran.counts.events;
         self.trace = self.trace.wrapping_add(ran.counts.trace);
         self.virtual_us += ran.virtual_us;
@@ -120,7 +122,7 @@ impl Totals {
         println!(
             "{} seeds, {} s of virtual time: {} operations, {} checkouts answered, {} refusals, {} repeats, \
              {} faults, {} frames, {} copies of shards, {} reads settled by a quorum, \
-             {} disks replaced, {} events with trace {:016x}; {} histories checked \
+             {} disks replaced, {} levels raised, {} events with trace {:016x}; {} histories checked \
              ({} undecided), {} sums; slowest seed {} took {} ms",
             self.seeds,
             self.virtual_us / 1_000_000,
@@ -133,6 +135,7 @@ impl Totals {
             self.copies,
             self.reads_settled,
             self.replaced_disks,
+            self.upgrades,
             self.events,
             self.trace,
             self.checked.histories,
@@ -160,6 +163,7 @@ impl Totals {
         if setting.replaces_disks() {
             assert!(self.replaced_disks * 40 > self.seeds, "hardly a lost disk");
         }
+        assert!(self.upgrades * 10 > self.seeds, "hardly an upgrade");
         assert!(self.checked.undecided * 200 <= self.checked.histories, "too many histories undecided");
     }
 }

@@ -11,6 +11,7 @@ use crate::net::{Net, Pair, Sent, Ticket};
 use crate::pod::{Leaves, Pod, State};
 use crate::replicas::Replicas;
 use crate::scenario::Scenario;
+use crate::upgrade;
 use crate::wide::Traffic;
 use kassa_contract::request::Scale;
 use kassa_protocols::ids::PodId;
@@ -82,6 +83,7 @@ pub enum Event {
     },
     /// Whoever starts and stops pods looks how many there should be.
     FollowSize,
+    Upgrade(upgrade::Step),
 }
 
 pub struct World {
@@ -118,7 +120,8 @@ impl World {
 
     /// A world in which just that goes wrong; `faults` are in the order of their times.
     pub fn with_faults(scenario: Scenario, faults: Vec<Fault>, mut rng: ChaCha8Rng, talks: bool) -> Self {
-        let pods = (0..scenario.pods).map(|n| Pod::new(pod_id(n), &mut rng)).collect();
+        let pods =
+            (0..scenario.pods).map(|n| Pod::new(pod_id(n), scenario.founding_level, &mut rng)).collect();
         let mut world = Self {
             now_us: 0,
             pods,
@@ -149,6 +152,9 @@ impl World {
         }
         for index in 0..world.faults.len() {
             world.at(world.faults[index].at_us, Event::Fault(index));
+        }
+        if let Some(at_us) = world.scenario.upgrade_from_us {
+            world.at(at_us, Event::Upgrade(upgrade::Step::Survey));
         }
         world.begin_clients();
         world
@@ -181,6 +187,7 @@ impl World {
             Event::Stage { pod, life } => self.stage(pod, life),
             Event::Arrive { pair, ticket } => {
                 if let Some(messages) = self.net.arrive(pair, ticket) {
+                    self.assert_level(pair.to, &messages);
                     self.input(pair.to, Input::Frame { from: pod_id(pair.from), messages });
                 }
             }
@@ -195,6 +202,7 @@ impl World {
             Event::Ends { pod, life, since_us, down_us } => self.ends(pod, life, since_us, down_us),
             Event::Operator { pod, life } => self.operator(pod, life),
             Event::FollowSize => self.follow_size(),
+            Event::Upgrade(step) => self.upgrade(step),
         }
         self.compare_replicas();
         true
@@ -214,6 +222,7 @@ impl World {
             self.at(self.now_us + RECONNECT_US, Event::Start { pod });
             return;
         }
+        self.choose_build(pod);
         self.pods[pod].start(self.now_us, &self.scenario, &others, &mut self.rng);
         if self.pods[pod].restored {
             self.refused(pod);
@@ -312,6 +321,7 @@ impl World {
 
     fn send(&mut self, from: usize, to: usize, messages: Vec<Message>) {
         self.counts.frames += 1;
+        self.assert_level(from, &messages);
         let last_part = |message: &&Message| matches!(message, Message::Copy(Part { position: Some(_), .. }));
         self.counts.copies += messages.iter().filter(last_part).count() as u64;
         let copy = |message: &Message| {
@@ -359,7 +369,9 @@ impl World {
             return;
         }
         let answers = self.is_up(pair.to) && self.pods[pair.to].paused_until_us <= self.now_us;
-        if answers && self.know_each_other(pair.from, pair.to) && self.net.connect(pair) {
+        let agree =
+            || self.know_each_other(pair.from, pair.to) && self.have_a_common_level(pair.from, pair.to);
+        if answers && agree() && self.net.connect(pair) {
             self.assert_no_conflict(pair);
             self.input(pair.from, Input::Link { peer: pod_id(pair.to), up: true });
         } else {

@@ -384,6 +384,8 @@ async fn welcome(cluster: &Prepared, replicas: usize, start: &mut Start) {
             tokio::time::sleep(POLL).await;
         }
     }
+    let asked: Vec<Target> = cluster.operator_ports.iter().copied().map(Target::local).collect();
+    let upgrade_hint = super::upgrade::hint(&asked, &cluster.data).await;
     let (shop, pods, operators) = write_place(cluster);
     print::line(&format!(
         "kassa is ready after {:.1} s: {} {}, data in {}",
@@ -394,6 +396,9 @@ async fn welcome(cluster: &Prepared, replicas: usize, start: &mut Start) {
     ));
     if let Some(warning) = loss::warning(replicas) {
         print::line(warning);
+    }
+    if let Some(hint) = upgrade_hint {
+        print::line(&hint);
     }
     let console = Target::local(console_port(cluster.http_ports[0])).url();
     print::line(&format!("  console    {console}   open it in a browser: kill a pod, and see sales go on"));

@@ -1,0 +1,101 @@
+//! Cluster levels: which formats the pods of a cluster may send and store.
+//!
+//! Each level adds formats to the one before, and a build reads all levels up to its highest. Until an operator raises the
+//! level, a new build writes only what the older one understands, so that the two run side by side and any pod can go back.
+//! This is Kafka's `metadata.version` (KIP-778), with a mark on each disk as in CockroachDB.
+
+use kassa_protocols::ids::DiskId;
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// Stands in a disk id before the highest level of the build that drew the id. Random bits equal it once in 2^40 times.
+const TAG: [u8; 5] = *b"kassa";
+/// Where the tag begins among the id's 16 bytes. The bytes before it are random.
+const TAG_AT: usize = 10;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Level(pub u8);
+
+impl Level {
+    /// The level of every build that knows nothing of levels.
+    pub const FIRST: Self = Self(1);
+    /// The highest level that this build supports.
+    pub const HIGHEST: Self = Self(2);
+
+    /// Makes a disk id of random bits, which says that a build of this level drew it.
+    #[must_use]
+    pub fn tag(self, random: u128) -> DiskId {
+        let mut bytes = random.to_be_bytes();
+        let [tag @ .., level] = &mut bytes[TAG_AT..] else { unreachable!("an id is longer than its tag") };
+        tag.copy_from_slice(&TAG);
+        *level = self.0;
+        DiskId(u128::from_be_bytes(bytes))
+    }
+
+    /// The level at which a cluster of these disks has formed: the highest that all of its first pods supported.
+    ///
+    /// Like the cluster's id, the level is a function of the disk ids, so all pods agree on it without a vote. The hello
+    /// has no room to say it in another way, since a pod of level 1 refuses a hello with anything new.
+    #[must_use]
+    pub fn of_founders<'a>(disks: impl IntoIterator<Item = &'a DiskId>) -> Self {
+        let of_disk = |disk: &DiskId| match disk.0.to_be_bytes()[TAG_AT..].split_last() {
+            Some((&level, tag)) if tag == TAG => Self(level).max(Self::FIRST),
+            Some(_) | None => Self::FIRST,
+        };
+        disks.into_iter().map(of_disk).min().unwrap_or_default()
+    }
+}
+
+impl Default for Level {
+    fn default() -> Self {
+        Self::FIRST
+    }
+}
+
+impl fmt::Display for Level {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+/// The program that a pod runs.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Build {
+    pub version: String,
+    /// The abbreviated commit that the program was built from, or `unknown`.
+    pub commit: String,
+    /// The highest cluster level that the program supports.
+    pub level_max: Level,
+}
+
+impl Default for Build {
+    /// The one release that joins a cluster and does not name its build.
+    fn default() -> Self {
+        Self { version: "0.1.0".to_owned(), commit: "502ec2a".to_owned(), level_max: Level::FIRST }
+    }
+}
+
+impl fmt::Display for Build {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} (commit {}, highest cluster level {})", self.version, self.commit, self.level_max)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cluster_forms_at_the_level_of_its_oldest_build() {
+        let (old, new, newer) =
+            (DiskId(u128::MAX / 7), Level(2).tag(u128::MAX / 11), Level(3).tag(u128::MAX));
+        assert_eq!(Level::of_founders(&[new, newer]), Level(2));
+        assert_eq!(Level::of_founders(&[newer]), Level(3));
+        assert_eq!(Level::of_founders(&[new, old, newer]), Level::FIRST);
+    }
+
+    #[test]
+    fn the_tag_keeps_its_place() {
+        assert_eq!(Level(2).tag(u128::MAX).to_string(), "ffffffffffffffffffff6b6173736102");
+    }
+}

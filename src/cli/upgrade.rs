@@ -1,0 +1,92 @@
+//! `kassa upgrade`: raises the cluster level once every pod runs a build that supports it. A pod carries out the steps,
+//! which [`crate::operator::upgrade`] describes.
+
+use super::operate::{self, Cluster};
+use crate::operator::report::Report;
+use crate::operator::upgrade::Survey;
+use anyhow::Context;
+use clap::Args;
+use kassa_contract::fail::{self, Exit};
+use kassa_contract::level::Level;
+use kassa_contract::print;
+use kassa_contract::status::Status;
+use kassa_lab::http::Target;
+use std::path::Path;
+
+#[derive(Args, Clone, Debug)]
+#[command(after_help = "\
+Example:
+  kassa upgrade                    says whether every pod is ready, and changes nothing
+  kassa upgrade --yes              raises the level while the cluster sells
+
+First start every pod with the new build, one at a time. Until the level is raised, any pod can go back to the old
+build. Afterwards none can. If the command is interrupted, repeat it.
+Exit codes: 0 raised, or nothing to do; 3 a pod is not ready, not confirmed, or no cluster there.")]
+pub struct UpgradeArgs {
+    /// Raise the level, though there is no way back
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    cluster: Cluster,
+}
+
+/// Says what an upgrade would do, or does it.
+///
+/// # Errors
+/// Where a pod is not ready, the upgrade is not confirmed, or there is no cluster.
+pub fn run(args: &UpgradeArgs) -> anyhow::Result<Exit> {
+    let pods = args.cluster.pods()?;
+    super::runtime()?.block_on(async {
+        let reports = reports(&pods).await?;
+        let survey = Survey::of(&reports);
+        let present = survey.level();
+        let Some(level) = survey.next() else {
+            print::line(&format!("the cluster is at level {present}, the highest that its pods support"));
+            return Ok(Exit::Done);
+        };
+        survey.check(level).map_err(|why| fail::impossible(why.to_string()))?;
+        print::line(&format!(
+            "The cluster is at level {present}, and every pod supports level {level}.\n\
+             There is no way back: at level {level}, older builds can neither open the data nor join the cluster."
+        ));
+        if !args.yes {
+            return Err(fail::impossible("nothing was changed\nadd --yes to raise the level").into());
+        }
+        operate::tell(&pods, &format!("/upgrade/{level}")).await?;
+        print::line(&format!("the cluster is at level {level}"));
+        Ok(Exit::Done)
+    })
+}
+
+/// The reports of all pods, gathered by the pod with the newest build: an older one drops the fields that it does not know.
+async fn reports(pods: &[Target]) -> anyhow::Result<Vec<Report>> {
+    let mut answering: Vec<(&Target, Status)> = Vec::new();
+    for pod in pods {
+        answering.extend(operate::status(pod).await?.map(|status| (pod, status)));
+    }
+    let no_cluster = || fail::impossible("no cluster answers\nname a pod that runs with --url");
+    let (pod, status) =
+        answering.into_iter().max_by_key(|(_, status)| status.build.level_max).with_context(no_cluster)?;
+    if status.build.level_max == Level::FIRST {
+        return Err(fail::impossible(format!(
+            "pod {} is not ready for an upgrade: it runs kassa {}, and cannot tell what the other pods run\n\
+             nothing was changed: start every pod with the new build, and repeat `kassa upgrade`",
+            status.pod, status.build
+        ))
+        .into());
+    }
+    let reports: Option<Vec<Report>> = operate::get(pod, "/reports").await?;
+    reports.filter(|reports| !reports.is_empty()).with_context(no_cluster)
+}
+
+/// What `kassa up` says at its start, if the cluster in `data` is below the highest level.
+pub async fn hint(pods: &[Target], data: &Path) -> Option<String> {
+    let level = operate::planner(pods).await.ok()??.level;
+    let (highest, data) = (Level::HIGHEST, data.display());
+    (level < highest).then(|| {
+        format!(
+            "The cluster is at level {level}, and level {highest} is available: `kassa upgrade --data {data}` raises it. \
+             Until then you can go back to the older kassa."
+        )
+    })
+}

@@ -1,0 +1,94 @@
+#!/usr/bin/env bash
+# Three pods of 502ec2a are rolled forward, back and forward, and the level is raised. Meanwhile `kassa verify` runs again
+# and again, beside clients of `kassa bench` that never retry. Afterwards 502ec2a has to be refused.
+#   roll.sh NEW_KASSA PORT OLD_KASSA      `build.sh 502ec2a` makes the old one. Needs nginx and jq.
+# shellcheck source=tests/faults/lib.sh
+. "$(dirname "$0")/../faults/lib.sh"
+new=$kassa
+old=$(realpath "${3:?usage: roll.sh NEW_KASSA PORT OLD_KASSA}")
+operators=http://127.0.0.1:$((port + 100))
+
+# `kassa up` starts a pod that has ended from this path again, whichever build lies there by then.
+installed=$work/kassa
+install_build() { cp "$1" "$installed.next" && mv "$installed.next" "$installed"; }
+
+pid_of() { cat "$data/pod-$1/pid"; }
+has_restarted() { [ "$(pid_of "$1")" != "$2" ] && ready "$1"; }
+
+# roll BUILD POD…
+roll() {
+  local pod before
+  install_build "$1"
+  for pod in "${@:2}"; do
+    before=$(pid_of "$pod")
+    kill "$before"
+    eventually has_restarted "$pod" "$before"
+    cmp -s "/proc/$(pid_of "$pod")/exe" "$1" || fail "pod $pod does not run $1"
+    verified_once_more
+  done
+  echo "pods ${*:2} run $("$1" --version)"
+}
+
+verify_until_told() {
+  until [ -e "$work/enough" ]; do
+    "$new" verify --url "$shop" --orders 200 --clients 8 >"$work/verify" 2>&1 || { touch "$work/wrong"; return; }
+    echo >>"$work/verified"
+  done
+}
+runs() { wc -l <"$work/verified"; }
+has_run() { [ -e "$work/wrong" ] || [ "$(runs)" -ge "$1" ]; }
+verified_once_more() {
+  eventually has_run $(($(runs) + 1))
+  [ ! -e "$work/wrong" ] || fail "$(cat "$work/verify")"
+}
+
+is_raised() { statuses 3 | jq -e 'length == 3 and all(.level == 2 and .disk_level == 2)'; }
+
+# refuses CODE TEXT COMMAND…
+refuses() {
+  local code=0
+  "${@:3}" >"$work/said" 2>&1 || code=$?
+  if [ "$code" != "$1" ] || ! grep -F "$2" "$work/said"; then fail "${*:3} ended with $code: $(cat "$work/said")"; fi
+}
+
+install_build "$old"
+kassa=$installed start_behind_nginx
+clients_begin --overwrite --clients 8
+: >"$work/verified"
+verify_until_told &
+verifier=$!
+trap 'kill "$verifier" 2>/dev/null || true; clean_up' EXIT
+
+roll "$new" 0 1
+refuses 3 'pod 2 runs kassa 0.1.0' "$new" upgrade --url "$operators" --yes
+roll "$new" 2
+refuses 3 'There is no way back' "$new" upgrade --url "$operators"
+roll "$old" 2 1 0
+roll "$new" 1 2 0
+"$new" upgrade --data "$data" --yes
+verified_once_more
+eventually is_raised
+roll "$new" 2
+
+touch "$work/enough"
+wait "$verifier"
+[ ! -e "$work/wrong" ] || fail "$(cat "$work/verify")"
+echo "$(runs) runs of kassa verify found nothing wrong"
+clients_end
+
+# The old build on its old disk ends with 4, so that `kassa up` does not start it again.
+install_build "$old"
+kill "$(pid_of 2)"
+eventually grep 'pod 2 ended (exit code 4)' "$work/up"
+grep -F 'identity is of version 2, and this kassa knows 1' "$data/pod-2/log" || fail 'the old build gave no reason'
+
+"$old" serve --config "$data/pod-2/kassa.toml" --data "$work/empty" --with-parent $$ >"$work/empty.log" 2>&1 &
+empty=$!
+eventually grep -F 'it needs a newer kassa' "$work/empty.log"
+grep -m1 -F 'it needs a newer kassa' "$work/empty.log"
+kill "$empty"
+wait "$empty"
+sells 0
+stop
+whole
+echo 'the upgrade lost nothing'

@@ -1,0 +1,40 @@
+# shellcheck shell=bash
+# For .ci/run and .ci/long: installs what the checks need, and times each step.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+step() {
+  local began=$SECONDS
+  printf '\n== %s\n' "$*"
+  "$@"
+  printf '== took %s s\n' $((SECONDS - began))
+}
+
+# Nothing is built twice here, so what a second build would need is not worth its time.
+export CARGO_INCREMENTAL=0
+# A panic names its line without debug information, too.
+export CARGO_PROFILE_DEV_DEBUG=false CARGO_PROFILE_RELEASE_DEBUG=false
+PATH=$PATH:/usr/sbin
+
+as_root=()
+[ "$(id -u)" = 0 ] || as_root=(sudo)
+missing=()
+command -v nginx >/dev/null || missing+=(nginx-light)
+command -v strace >/dev/null || missing+=(strace)
+command -v prometheus >/dev/null || missing+=(prometheus)
+command -v jq >/dev/null || missing+=(jq)
+command -v shellcheck >/dev/null || missing+=(shellcheck)
+command -v chromium >/dev/null || missing+=(chromium fonts-dejavu-core)
+command -v npm >/dev/null || missing+=(npm)
+python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
+if [ ${#missing[@]} -gt 0 ]; then
+  "${as_root[@]}" apt-get update -qq
+  "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends "${missing[@]}"
+fi
+
+# from_conda PROGRAM PACKAGE: takes a program that is missing from conda-forge, where that is at hand.
+from_conda() {
+  if ! command -v "$1" >/dev/null && command -v micromamba >/dev/null; then
+    micromamba create -qy -p "$PWD/target/conda/$2" -c conda-forge "$2" && PATH=$PATH:$PWD/target/conda/$2/bin
+  fi
+}

@@ -1,0 +1,28 @@
+#!/usr/bin/env bash
+# A real cluster behind nginx: it keeps the contract and its OpenAPI document, is verified in peace and while each pod is
+# killed, and is measured. `cluster.sh [KASSA [PORT]]`
+cd "$(dirname "$0")/.." || exit
+export KASSA_CLUSTER_LEADERS=gathered
+# shellcheck source=tests/faults/lib.sh
+. tests/faults/lib.sh
+
+start_behind_nginx
+cat "$work/up"
+KASSA_URLS=$shop env -u KASSA_CLUSTER_LEADERS cargo test --test contract
+tests/openapi.sh "http://127.0.0.1:$port" "$shop"
+"$kassa" verify --url "$shop" --orders 5000
+"$kassa" bench --overwrite --url "$shop" --seconds 5
+"$kassa" bench --overwrite --url "$shop" --seconds 5 --hot
+"$kassa" bench --overwrite --url "$shop" --seconds 5 --clients 256 --merge 128
+for pod in 0 1 2; do
+  "$kassa" verify --url "$shop" --orders 5000 &
+  verifying=$!
+  sleep 1
+  echo "killing pod $pod"
+  kill -9 "$(cat "$data/pod-$pod/pid")"
+  wait "$verifying"
+  # The next pod may die only when this one is back.
+  eventually ready "$pod"
+done
+stop
+whole

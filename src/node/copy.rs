@@ -4,8 +4,7 @@
 //! position. Log records that it does not cover (accepted, not yet chosen; a promise) are logged again
 //! with it, so that everything older can be cut.
 
-use super::discard::Chunks;
-use super::group::Group;
+use super::group::{Chunks, Group};
 use super::message::Record;
 use super::replicated::{Copying, META, Meta};
 use crate::modules::machine::{Machine, Saved, encode};

@@ -6,8 +6,11 @@
 //! A leader may be unable to commit for hours, as when a write needs all replicas and one is down. Its log then *stalls*, and
 //! the service withdraws the queued commands that their senders will repeat. So the queue holds about a second of input.
 
+mod discard;
+
+pub(super) use discard::Chunks;
+
 use super::config::{Protocol, Setup};
-use super::discard::Chunks;
 use super::effects::Effects;
 use super::entry::one_entry;
 use super::message::{Message, Record};
@@ -79,7 +82,7 @@ pub struct Group<M: Machine, T> {
     /// What the records hold of a snapshot, until the replica applies something.
     pub(super) chunks: Chunks,
     /// Bytes of such records that one step deletes, about.
-    pub(super) discard_bytes_max: usize,
+    discard_bytes_max: usize,
     /// For reads that do not go through the leader.
     pub(super) tail: Tail<M::Command>,
 }

@@ -24,7 +24,6 @@ mod copies;
 mod copy;
 mod copying;
 pub mod counts;
-mod discard;
 mod disks;
 mod effects;
 mod entry;

@@ -65,7 +65,7 @@ pub(super) trait Copying {
     fn copy_arrives(&mut self, now: Time);
 
     /// Takes records of a copy at once, as [`Self::takes_parts`] allows. The `first` ones end what has come of an
-    /// earlier copy. `false` if the copy has to begin again later: see [`super::discard`].
+    /// earlier copy. `false` if the copy has to begin again later: see [`super::group::Chunks`].
     fn take_part(&mut self, first: bool, records: Vec<Change>) -> bool;
 
     /// Takes a whole copy, if it is ahead of what is here. Its records and its position are written as

@@ -1,14 +1,14 @@
 //! Deleting what has arrived of a snapshot that never ended.
 //!
-//! A replica that has applied nothing writes the chunks of a snapshot as they come ([`super::copying`]). They have to go before
+//! A replica that has applied nothing writes the chunks of a snapshot as they come ([`crate::node::copying`]). They have to go before
 //! another snapshot begins, or the log's first entry is applied. They may be larger than memory, so each round deletes one page.
 //! Meanwhile the replica turns snapshots down and ignores entries, and its peers send them again.
 //!
 //! The shard is not cleared with one write, as one that has left the pod is. That would forget the replica's promise.
 
-use super::group::Group;
-use super::replicated::{Copying, META};
+use super::Group;
 use crate::modules::machine::{Machine, Saved};
+use crate::node::replicated::{Copying, META};
 use bytes::Bytes;
 use kassa_protocols::breaks;
 use kassa_protocols::paxos::Message;
@@ -21,7 +21,7 @@ const ASK_AFTER: Span = Span::from_millis(20);
 
 /// What the records of a replica that has applied nothing hold of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Chunks {
+pub enum Chunks {
     /// An earlier run of the pod may have left some.
     Unknown,
     /// All chunks so far of the snapshot that began last.
@@ -39,7 +39,7 @@ impl<M: Machine, T> Group<M, T> {
     }
 
     /// Deletes the next page of records, and says whether none is left. If some are, later rounds go on.
-    pub(super) fn discard_chunks(&mut self) -> bool {
+    pub fn discard_chunks(&mut self) -> bool {
         let after = match &self.chunks {
             Chunks::None => return true,
             Chunks::Unknown | Chunks::Arriving => Bytes::new(),

@@ -8,6 +8,7 @@
 pub(super) mod access;
 mod directory;
 mod links;
+mod majority;
 pub(super) mod memory;
 mod statefulset;
 mod stop;
@@ -49,7 +50,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
-use stop::Signals;
+use stop::{Signals, Stop};
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::oneshot;
 use tracing::{info, warn};
@@ -215,8 +216,8 @@ async fn serve(config: Config, limits: Limits, faults_from_stdin: bool) -> anyho
     let peers = config.peers.iter().filter(|(peer, _)| **peer != config.pod);
     let peers = peers.map(|(&peer, address)| (peer, address.clone())).collect();
     let network = Network { peers, tls: links::tls(&config)?, timing: links::timing(&config, limits.links) };
-    let stop_delay = config.stop_delay;
-    let statefulset = statefulset(&config)?;
+    let (delay, hold_max) = (config.stop_delay, config.stop_hold);
+    let statefulset = StatefulSet::configured(&config)?;
     let gate = access::gate(&config)?;
     let signals = Signals::listen()?;
     let http = listen("http", config.http)?;
@@ -232,7 +233,7 @@ async fn serve(config: Config, limits: Limits, faults_from_stdin: bool) -> anyho
         collector: config.otlp.clone(),
         slow_disk: faults.disk.clone(),
     };
-    operator::start(
+    let cluster = operator::start(
         listener,
         operator::Sources::new(handle.clone(), shop.clone(), &config.data, config.statefulset.clone()),
         setup,
@@ -248,14 +249,9 @@ async fn serve(config: Config, limits: Limits, faults_from_stdin: bool) -> anyho
     if let Some(event_loop) = running {
         let following = statefulset.clone().map(|it| tokio::spawn(it.follow(handle.clone())));
         signals.told(1).await;
-        if let Some(statefulset) = statefulset {
-            tokio::select! {
-                () = statefulset.leave(&handle) => {}
-                () = signals.told(2) => {}
-            }
-        }
+        let statefulset = statefulset.as_ref();
+        Stop { handle: &handle, cluster: &cluster, statefulset, delay, hold_max }.leave(&signals).await;
         following.inspect(|it| it.abort());
-        stop::leave(&handle, stop_delay, &signals).await;
         // The loop serves on until the requests in flight have been answered.
         drop(close);
         let _ = clients.await;
@@ -268,15 +264,6 @@ async fn serve(config: Config, limits: Limits, faults_from_stdin: bool) -> anyho
     }
     info!("stopped");
     Ok(())
-}
-
-fn statefulset(config: &Config) -> anyhow::Result<Option<StatefulSet>> {
-    let least = u8::try_from(config.replicas).unwrap_or(u8::MAX);
-    config
-        .statefulset
-        .as_deref()
-        .map(|name| StatefulSet::new(name, config.pod.0, least, fabric::tls::provider()))
-        .transpose()
 }
 
 /// What a pod starts with.

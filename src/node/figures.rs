@@ -4,7 +4,7 @@ use super::counts::Counts;
 use super::pod::Node;
 use kassa_protocols::ids::{Module, PodId};
 use kassa_protocols::time::{Span, Time};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What only monitoring asks for; `Status` has the rest.
 #[derive(Clone, Debug, Default)]
@@ -24,6 +24,8 @@ pub struct Figures {
     pub log_bytes: u64,
     /// How long each other pod takes to answer.
     pub round_trips: BTreeMap<PodId, Span>,
+    /// The other pods that are stopping, or have stopped in good order and are not back.
+    pub told_to_stop: BTreeSet<PodId>,
 }
 
 impl Node {
@@ -45,6 +47,7 @@ impl Node {
             waiting,
             lag: self.lag(),
             round_trips: self.pace.round_trips().collect(),
+            told_to_stop: self.told_to_stop(),
             log_bytes: self.log.bytes() as u64,
         }
     }

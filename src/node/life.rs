@@ -18,6 +18,7 @@ use super::replicated::Replicated;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::time::{Span, Time};
+use std::collections::BTreeSet;
 use std::fmt;
 
 /// A replica that lacks no more than so many entries has them within a round trip.
@@ -127,6 +128,12 @@ impl Node {
         let orders =
             || self.payment.get(&shard.no).filter(|_| shard.module == Module::Payment).and_then(orders);
         self.group(shard).and_then(lacks).or_else(orders)
+    }
+
+    /// The other pods that are stopping, or have stopped in good order and are not back.
+    pub(super) fn told_to_stop(&self) -> BTreeSet<PodId> {
+        let said = self.pace.said_stopping().iter().copied();
+        said.filter(|&pod| self.pace.stops(pod) || !self.out.is_up(pod)).collect()
     }
 
     /// Whether this pod, which is to stop, leaves no shard without a leader that could have one: others lead

@@ -61,7 +61,9 @@ pub struct Pace {
     lagging: BTreeSet<PodId>,
     /// What pods say of themselves, this one among them.
     duties: BTreeMap<PodId, Duty>,
-    /// Whether that has changed since the last beat.
+    /// The other pods whose last word was that they stop. Unlike a duty, this outlasts the link.
+    said_stopping: BTreeSet<PodId>,
+    /// Whether a duty has changed since the last beat.
     news: bool,
     /// Pods that are other than they are taken for, and since when.
     changing: BTreeMap<PodId, Time>,
@@ -102,6 +104,7 @@ impl Pace {
             peers,
             lagging,
             duties,
+            said_stopping: BTreeSet::new(),
             news: false,
             changing,
             uneven_until: now,
@@ -149,6 +152,10 @@ impl Pace {
 
     pub fn stops(&self, pod: PodId) -> bool {
         self.duty(pod) == Duty::Stopping
+    }
+
+    pub(super) const fn said_stopping(&self) -> &BTreeSet<PodId> {
+        &self.said_stopping
     }
 
     fn note_duty(&mut self, now: Time, pod: PodId, duty: Duty) {
@@ -204,6 +211,11 @@ impl Pace {
         if let Some(peer) = self.peers.get_mut(&from) {
             peer.told = Some((now, waits));
             self.note_duty(now, from, duty);
+            if duty == Duty::Stopping {
+                self.said_stopping.insert(from);
+            } else {
+                self.said_stopping.remove(&from);
+            }
         }
     }
 

@@ -148,6 +148,11 @@ impl Cluster {
         join_all(pods.into_iter().map(|pod| self.ask(pod, &question))).await.into_iter().flatten().collect()
     }
 
+    /// `None` if the pod does not answer.
+    pub async fn report(&self, pod: PodId) -> Option<Report> {
+        self.ask(pod, &Question::Report { seconds: 0 }).await
+    }
+
     pub async fn reports(&self, seconds: u64) -> Vec<Report> {
         self.ask_all(Question::Report { seconds }).await
     }

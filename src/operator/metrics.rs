@@ -229,6 +229,7 @@ fn shards(page: &mut Page<'_>, figures: &Figures) {
         node.lag.iter().map(|(module, entries)| (label("module", module), *entries)),
     );
     let up = status.peers.iter().filter(|peer| peer.up).count();
+    page.value("kassa_pods_wanted", "Pods that are to hold data", u32::from(status.plan.pods));
     page.value("kassa_peers", "Other pods of the cluster", status.peers.len());
     page.value("kassa_peers_connected", "Other pods to which there is a link", up);
     page.value(

@@ -28,12 +28,12 @@ pub mod trace;
 pub mod upgrade;
 pub mod vitals;
 
+pub use cluster::Cluster;
 pub use guard::Guard;
 pub use metrics::Sources;
 
 use crate::api::{self, Limits};
 use crate::runtime::faults::SlowDisk;
-use cluster::Cluster;
 use kassa_protocols::ids::PodId;
 use std::collections::BTreeMap;
 use std::io;
@@ -56,19 +56,20 @@ pub struct Setup {
     pub slow_disk: SlowDisk,
 }
 
-/// Serves operators on `listener` for as long as the process lives.
+/// Serves operators on `listener` for as long as the process lives. Gives the means to ask the other pods.
 ///
 /// # Errors
 /// If the thread cannot be started.
-pub fn start(listener: TcpListener, sources: Sources, setup: Setup) -> io::Result<()> {
+pub fn start(listener: TcpListener, sources: Sources, setup: Setup) -> io::Result<Arc<Cluster>> {
     listener.set_nonblocking(true)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let guard = Guard::new(sources.shop.gate.clone(), setup.hosts);
+    let vitals = Vitals::new(sources.clone(), setup.settings, setup.slow_disk);
+    let cluster = Arc::new(Cluster::new(setup.pod, sources, vitals));
+    let shared = cluster.clone();
     let serve = async move {
         let listener = tokio::net::TcpListener::from_std(listener)?;
         let limits = Limits { connections_max: CONNECTIONS_MAX, ..Limits::default() };
-        let guard = Guard::new(sources.shop.gate.clone(), setup.hosts);
-        let vitals = Vitals::new(sources.clone(), setup.settings, setup.slow_disk);
-        let cluster = Arc::new(Cluster::new(setup.pod, sources, vitals));
         tokio::spawn(cluster.clone().run(setup.collector));
         api::serve(listener, guard.around(routes::operators(cluster)), limits, std::future::pending::<()>())
             .await;
@@ -79,7 +80,7 @@ pub fn start(listener: TcpListener, sources: Sources, setup: Setup) -> io::Resul
             tracing::error!(%error, "the operators' port cannot be served");
         }
     };
-    std::thread::Builder::new().name("kassa-operator".to_owned()).spawn(run).map(drop)
+    std::thread::Builder::new().name("kassa-operator".to_owned()).spawn(run).map(|_| shared)
 }
 
 #[cfg(test)]

@@ -6,6 +6,8 @@
 mod access;
 mod disk_full;
 mod doctor;
+mod held;
+mod kubernetes;
 mod leaders;
 mod log;
 mod ownerless;

@@ -94,6 +94,8 @@ impl Plan {
             .args(["--data", &self.data(pod).display().to_string()])
             .args(["--set", &format!("cluster.replicas={}", self.pods.min(3))])
             .args(["--set", &format!("stock.write_quorum={}", self.pods.min(2))])
+            // Tests stop pods while others are down, and do not want to wait for that.
+            .args(["--set", "stop_hold_s=0"])
             .args(["--with-parent", &std::process::id().to_string()])
             .args(&self.more);
         command

@@ -43,6 +43,10 @@ pub struct Config {
     /// ends them
     #[arg(long = "stop_delay_s", default_value = "0", value_parser = seconds(0..=3_600))]
     pub stop_delay: Duration,
+    /// seconds that a pod goes on serving after that, at the most, while a shard would have no majority without it; a second TERM
+    /// ends them
+    #[arg(long = "stop_hold_s", default_value = "300", value_parser = seconds(0..=3_600))]
+    pub stop_hold: Duration,
 
     /// the directory of access tokens, which `kassa token new` fills; it is read again while the pod runs. With it, both ports ask
     /// for a token. Without it, they may only listen on loopback
@@ -82,6 +86,10 @@ pub struct Config {
     /// pod's service account must be allowed to get it
     #[arg(long = "cluster.statefulset")]
     pub statefulset: Option<String>,
+    /// the directory in which Kubernetes puts what a pod needs to ask the API server
+    #[arg(long = "cluster.service_account", default_value = "/var/run/secrets/kubernetes.io/serviceaccount",
+          value_parser = path)]
+    pub service_account: PathBuf,
     /// copies of each shard, of which a majority must live: one or two bear no loss; as many as there are pods, if these are
     /// fewer than the default; fixed when the cluster forms
     #[arg(long = "cluster.replicas", default_value = "3", value_parser = number::<usize>(1..=7))]

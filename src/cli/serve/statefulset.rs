@@ -3,19 +3,26 @@
 //! Nobody tells a pod why it is stopped. So each pod reads the number again and again, also once it is told to stop. If it
 //! is no longer wanted, it serves on until others have all that it has. A number below the copies of each shard is a pause: nothing
 //! moves then.
+//!
+//! While the API server does not answer, a pod goes by the last number that it read, and by the cluster's plan. Kubernetes does not
+//! start an unwanted pod again, so a pod that either of them calls unwanted waits, for as long as its grace period allows.
 
+use crate::cli::config::Config;
 use crate::runtime::Handle;
-use anyhow::{Context, bail};
+use crate::runtime::figures::Figures;
+use anyhow::Context;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Empty};
+use hyper::StatusCode;
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::{AUTHORIZATION, HOST};
 use hyper_util::rt::TokioIo;
 use kassa_contract::fail;
 use kassa_contract::request::{Op, Outcome, Request};
 use kassa_contract::status::Status;
-use kassa_protocols::ids::OpId;
-use rustls::crypto::CryptoProvider;
+use kassa_protocols::ids::{OpId, PodId};
+use parking_lot::Mutex;
+use rustls::crypto::{CryptoProvider, ring};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, RootCertStore};
@@ -24,17 +31,15 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpStream;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsConnector;
 use tracing::{info, warn};
 
-/// Where Kubernetes puts what a pod needs to ask the API server.
-const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 /// How often the number is read.
 const EVERY: Duration = Duration::from_secs(2);
 const WAIT: Duration = Duration::from_secs(5);
-/// A pod that cannot learn whether it is wanted stops after so long. Its data stays on its volume.
-const SILENCE_MAX: Duration = Duration::from_secs(60);
+/// A pod that is told to stop waits this long for a fresh number. It may be wanted, and then has to hand over.
+const WAIT_AT_STOP: Duration = Duration::from_secs(1);
 
 /// The StatefulSet of this pod.
 #[derive(Clone, Debug)]
@@ -47,7 +52,24 @@ pub struct StatefulSet {
     host: String,
     port: u16,
     account: PathBuf,
-    provider: Arc<CryptoProvider>,
+    /// The last number of replicas that the API server gave. All clones share it.
+    last_read: Arc<Mutex<Option<u8>>>,
+}
+
+/// The API server has answered, but not with the StatefulSet.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "GET {path} gives {status}: the StatefulSet must exist, and the pod's service account must be allowed to read it"
+)]
+struct Unread {
+    path: String,
+    status: StatusCode,
+}
+
+/// Whether the error is what a pod gets after the StatefulSet, its service account or its role was deleted.
+fn suggests_deletion(error: &anyhow::Error) -> bool {
+    let deleted = [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN, StatusCode::NOT_FOUND];
+    error.downcast_ref::<Unread>().is_some_and(|unread| deleted.contains(&unread.status))
 }
 
 /// It is kept between two questions: a TLS handshake costs the API server several times as much as an answer.
@@ -63,9 +85,12 @@ struct Spec {
 }
 
 impl StatefulSet {
+    /// The StatefulSet that the configuration names, if it names one.
+    ///
     /// # Errors
     /// If this is no pod of Kubernetes.
-    pub fn new(name: &str, pod: u8, least: u8, provider: CryptoProvider) -> anyhow::Result<Self> {
+    pub fn configured(config: &Config) -> anyhow::Result<Option<Self>> {
+        let Some(name) = config.statefulset.clone() else { return Ok(None) };
         let variable = |name: &str| {
             let why = format!("`cluster.statefulset` is for pods on Kubernetes, and {name} is not set here");
             std::env::var(name).map_err(|_| fail::usage(why))
@@ -73,22 +98,22 @@ impl StatefulSet {
         let (host, port) = (variable("KUBERNETES_SERVICE_HOST")?, variable("KUBERNETES_SERVICE_PORT")?);
         let port =
             port.parse().map_err(|_| fail::usage(format!("KUBERNETES_SERVICE_PORT={port} is no port")))?;
-        Ok(Self {
-            name: name.to_owned(),
-            pod,
-            least,
+        Ok(Some(Self {
+            name,
+            pod: config.pod.0,
+            least: u8::try_from(config.replicas).unwrap_or(u8::MAX),
             host,
             port,
-            account: ACCOUNT.into(),
-            provider: Arc::new(provider),
-        })
+            account: config.service_account.clone(),
+            last_read: Arc::default(),
+        }))
     }
 
     /// Tells the cluster how many pods are wanted, whenever it knows another number.
     pub async fn follow(self, handle: Handle) {
         let (mut problem, mut kept) = (String::new(), None);
         loop {
-            let now = match self.replicas(&mut kept).await {
+            let now = match self.replicas(&mut kept, WAIT).await {
                 Ok(pods) => {
                     self.tell(&handle, pods).await;
                     String::new()
@@ -104,7 +129,8 @@ impl StatefulSet {
     }
 
     async fn tell(&self, handle: &Handle, pods: u8) {
-        let Some(status) = status(handle) else { return };
+        let Some((_, figures)) = handle.board().newest() else { return };
+        let status = &figures.status;
         if pods < self.least || status.plan.pods == pods || !status.leads_cluster() {
             return;
         }
@@ -118,35 +144,61 @@ impl StatefulSet {
         }
     }
 
-    /// Serves on until others have all that this pod has, if it is no longer wanted.
-    pub async fn leave(&self, handle: &Handle) {
-        let mut heard = Instant::now();
-        let (mut is_new, mut kept) = (true, None);
+    /// Whether this pod stops because the cluster is to pause.
+    pub fn is_paused(&self) -> bool {
+        self.last_read.lock().is_some_and(|pods| pods < self.least && pods <= self.pod)
+    }
+
+    /// Serves on until others have all that this pod has, if it is no longer wanted. Gives whether the pod has left the cluster, or
+    /// the cluster is being removed: nothing can depend on the pod then.
+    pub async fn move_data_away(&self, handle: &Handle) -> bool {
+        // The first pods keep their data whatever the number is, so they need not ask.
+        if self.pod < self.least {
+            return false;
+        }
+        let (mut has_waited, mut kept) = (false, None);
         loop {
-            match self.replicas(&mut kept).await {
-                Ok(pods) if pods < self.least || self.pod < pods => return,
-                Ok(pods) => {
-                    heard = Instant::now();
-                    if std::mem::take(&mut is_new) {
-                        info!(pods, "this pod is no longer wanted: its data moves away before it stops");
-                    }
-                    if status(handle).is_some_and(|it| knows_plan(&it) && !it.plan.is_needed(self.pod)) {
-                        info!("others have all data of this pod");
-                        return;
-                    }
+            let read = self.replicas(&mut kept, if has_waited { WAIT } else { WAIT_AT_STOP }).await;
+            let Some((_, figures)) = handle.board().newest() else { return false };
+            let plan = &figures.status.plan;
+            let is_unwanted = match &read {
+                Ok(pods) => self.is_beyond(*pods),
+                Err(_) => {
+                    self.last_read.lock().is_some_and(|pods| self.is_beyond(pods))
+                        || self.is_beyond(plan.pods)
                 }
-                Err(error) if heard.elapsed() > SILENCE_MAX => {
-                    warn!("this pod stops, and does not know whether it is wanted: {error:#}");
-                    return;
-                }
-                Err(_) => {}
+            };
+            if !is_unwanted || self.is_paused() {
+                return false;
+            }
+            if knows_plan(&figures.status) && !plan.is_needed(self.pod) {
+                info!("others have all data of this pod");
+                return true;
+            }
+            if read.as_ref().is_err_and(suggests_deletion) && self.first_pods_stop(&figures) {
+                info!("the StatefulSet is gone and its pods stop: this pod's data stays on its volume");
+                return true;
+            }
+            if !std::mem::replace(&mut has_waited, true) {
+                info!("this pod is no longer wanted: its data moves away before it stops");
             }
             sleep(EVERY / 4).await;
         }
     }
 
+    /// Whether a cluster of so many pods does without this one.
+    fn is_beyond(&self, pods: u8) -> bool {
+        (self.least..=self.pod).contains(&pods)
+    }
+
+    /// Whether the pods that no smaller number removes are all stopping or down. Then nobody is left to take the data.
+    fn first_pods_stop(&self, figures: &Figures) -> bool {
+        let mut first = figures.status.peers.iter().filter(|peer| peer.pod < self.least);
+        first.all(|peer| !peer.up || figures.node.told_to_stop.contains(&PodId(peer.pod)))
+    }
+
     /// How many pods the StatefulSet asks for. After a failure no connection is `kept`.
-    async fn replicas(&self, kept: &mut Option<Connection>) -> anyhow::Result<u8> {
+    async fn replicas(&self, kept: &mut Option<Connection>, wait: Duration) -> anyhow::Result<u8> {
         let asking = async {
             let mut connection = match kept.take().filter(|connection| !connection.is_closed()) {
                 Some(connection) => connection,
@@ -154,9 +206,10 @@ impl StatefulSet {
             };
             let pods = self.read(&mut connection).await?;
             *kept = Some(connection);
+            *self.last_read.lock() = Some(pods);
             Ok(pods)
         };
-        timeout(WAIT, asking).await.context("the API server does not answer")?
+        timeout(wait, asking).await.context("the API server does not answer")?
     }
 
     /// A file of the service account. Kubernetes replaces them from time to time.
@@ -170,7 +223,13 @@ impl StatefulSet {
         for certificate in CertificateDer::pem_slice_iter(self.file("ca.crt")?.as_bytes()) {
             roots.add(certificate.context("the CA of the API server cannot be read")?)?;
         }
-        let tls = ClientConfig::builder_with_provider(Arc::clone(&self.provider))
+        // All key exchange groups and ciphers, unlike links between pods: a server in FIPS mode refuses X25519.
+        let provider = CryptoProvider {
+            cipher_suites: ring::ALL_CIPHER_SUITES.to_vec(),
+            kx_groups: ring::ALL_KX_GROUPS.to_vec(),
+            ..crate::fabric::tls::provider()
+        };
+        let tls = ClientConfig::builder_with_provider(Arc::new(provider))
             .with_safe_default_protocol_versions()?
             .with_root_certificates(roots)
             .with_no_client_auth();
@@ -185,15 +244,16 @@ impl StatefulSet {
     async fn read(&self, connection: &mut Connection) -> anyhow::Result<u8> {
         let (token, namespace) = (self.file("token")?, self.file("namespace")?);
         let path = format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", namespace.trim(), self.name);
+        let host = if self.host.contains(':') { format!("[{}]", self.host) } else { self.host.clone() };
         let request = hyper::Request::get(&path)
-            .header(HOST, &self.host)
+            .header(HOST, format!("{host}:{}", self.port))
             .header(AUTHORIZATION, format!("Bearer {}", token.trim()))
             .body(Empty::<Bytes>::new())?;
         connection.ready().await?;
         let response = connection.send_request(request).await?;
         let status = response.status();
         if !status.is_success() {
-            bail!("GET {path} gives {status}: the pod's service account must be allowed to read it");
+            return Err(Unread { path, status }.into());
         }
         let body = response.into_body().collect().await?.to_bytes();
         let object: Object =
@@ -206,11 +266,6 @@ impl StatefulSet {
 fn knows_plan(status: &Status) -> bool {
     let mut cluster = status.shards.iter().filter(|shard| shard.module == "cluster");
     cluster.any(|shard| shard.leader.is_some() && shard.applied == shard.committed)
-}
-
-/// What the event loop published last.
-fn status(handle: &Handle) -> Option<Status> {
-    handle.board().newest().map(|(_, figures)| figures.status.clone())
 }
 
 #[cfg(test)]
@@ -237,8 +292,7 @@ mod tests {
             std::fs::write(account.path().join(name), text).unwrap();
         }
         let key = PrivateKeyDer::from_pem_slice(made.signing_key.serialize_pem().as_bytes()).unwrap();
-        let provider = Arc::new(crate::fabric::tls::provider());
-        let tls = ServerConfig::builder_with_provider(Arc::clone(&provider))
+        let tls = ServerConfig::builder_with_provider(Arc::new(crate::fabric::tls::provider()))
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_no_client_auth()
@@ -277,7 +331,7 @@ mod tests {
                 host,
                 port,
                 account: account_dir,
-                provider,
+                last_read: Arc::default(),
             },
             account,
         )
@@ -289,7 +343,7 @@ mod tests {
         let (set, _account) = api_server("200 OK", body).await;
         let mut kept = None;
         for _ in 0..ANSWERS {
-            assert_eq!(set.replicas(&mut kept).await.unwrap(), 5);
+            assert_eq!(set.replicas(&mut kept, WAIT).await.unwrap(), 5);
         }
         let closing = async {
             while !kept.as_ref().unwrap().is_closed() {
@@ -297,16 +351,16 @@ mod tests {
             }
         };
         timeout(WAIT, closing).await.unwrap();
-        assert_eq!(set.replicas(&mut kept).await.unwrap(), 5);
+        assert_eq!(set.replicas(&mut kept, WAIT).await.unwrap(), 5);
     }
 
     #[tokio::test]
     async fn what_keeps_the_number_from_a_pod_is_said() {
         async fn says(status: &'static str, body: &'static str, expected: Expect) {
             let (set, _account) = api_server(status, body).await;
-            expected.assert_eq(&format!("{:#}", set.replicas(&mut None).await.unwrap_err()));
+            expected.assert_eq(&format!("{:#}", set.replicas(&mut None, WAIT).await.unwrap_err()));
         }
-        says("403 Forbidden", "", expect!["GET /apis/apps/v1/namespaces/shop/statefulsets/kassa gives 403 Forbidden: the pod's service account must be allowed to read it"]).await;
+        says("403 Forbidden", "", expect!["GET /apis/apps/v1/namespaces/shop/statefulsets/kassa gives 403 Forbidden: the StatefulSet must exist, and the pod's service account must be allowed to read it"]).await;
         says(
             "200 OK",
             "{}",
@@ -316,6 +370,6 @@ mod tests {
         let (mut set, _account) = api_server("200 OK", "").await;
         set.account = "/nowhere".into();
         expect!["/nowhere/ca.crt cannot be read: No such file or directory (os error 2)"]
-            .assert_eq(&format!("{:#}", set.replicas(&mut None).await.unwrap_err()));
+            .assert_eq(&format!("{:#}", set.replicas(&mut None, WAIT).await.unwrap_err()));
     }
 }

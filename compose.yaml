@@ -2,8 +2,9 @@
 name: kassa
 
 x-kassa: &kassa
-  build: .
-  image: kassa:0.1.0
+  image: kassa:0.2.0
+  # The service `certs` builds it. No registry has it.
+  pull_policy: never
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -14,10 +15,10 @@ x-pod: &pod
   environment:
     KASSA_POD: hostname
     KASSA_PEERS: 0=kassa-0:8200,1=kassa-1:8200,2=kassa-2:8200
-    KASSA_HTTP: 0.0.0.0:8000
+    KASSA_HTTP: "[::]:8000"
     # For trying it out. docs/security.md tells how to ask for tokens instead.
     KASSA_API_OPEN: "true"
-    KASSA_FABRIC: 0.0.0.0:8200
+    KASSA_FABRIC: "[::]:8200"
     KASSA_DATA: /data
     KASSA_TLS_CA: /certs/ca.crt
     KASSA_TLS_CERT: /certs/tls.crt
@@ -34,6 +35,7 @@ services:
   # Makes the certificates for the links between pods, the first time.
   certs:
     <<: *kassa
+    build: .
     command: [certs, ensure, /certs]
     volumes: ["certs:/certs"]
 
@@ -42,7 +44,7 @@ services:
   kassa-2: {<<: *pod, hostname: kassa-2, volumes: ["data-2:/data", "certs:/certs:ro"]}
 
   nginx:
-    image: nginxinc/nginx-unprivileged:1.28-alpine
+    image: nginxinc/nginx-unprivileged:1.30-alpine
     command: [nginx, -e, stderr, -c, /config/nginx.conf]
     user: "101:101"
     stop_signal: SIGQUIT

@@ -1,10 +1,27 @@
-//! What is committed for containers is what the program says.
+//! What is committed for containers is what the program says, and works with the releases that a pod may go back to.
 
 use std::path::Path;
 use std::process::Command;
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
+}
+
+fn read(file: &str) -> String {
+    std::fs::read_to_string(root().join(file)).unwrap_or_else(|error| panic!("{file}: {error}"))
+}
+
+/// The files that configure pods.
+const OF_PODS: [&str; 4] = [
+    "compose.yaml",
+    "k8s/base/kassa.yaml",
+    "k8s/overlays/minikube/kustomization.yaml",
+    "k8s/overlays/production/kassa.yaml",
+];
+
+/// The lines of a file that are no comments.
+fn settings(file: &str) -> Vec<String> {
+    read(file).lines().map(str::trim).filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
 }
 
 #[test]
@@ -20,5 +37,86 @@ fn the_nginx_of_kubernetes_and_compose_is_told_what_kassa_prints() {
             printed.stdout == committed,
             "{file} is old: `cargo run -- nginx-config --for {place} > {file}`"
         );
+    }
+}
+
+/// 502ec2a ends with exit code 2 on a variable that it does not know.
+#[test]
+fn pods_get_only_variables_that_502ec2a_knows() {
+    let known = "POD DATA HTTP OPERATOR FABRIC PEERS STOP_DELAY_S API_TOKENS API_OPEN API_HOSTS TLS_CA TLS_CERT TLS_KEY \
+                 CLUSTER_SHARDS CLUSTER_PODS CLUSTER_LEADERS CLUSTER_STATEFULSET CLUSTER_REPLICAS \
+                 CLUSTER_REPLACE_LOST_AFTER_S TRACE_OTLP LIMITS_MEMORY_MB LOG";
+    for file in OF_PODS {
+        let text = settings(file).join(" ");
+        let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+        let variables: Vec<&str> = words.filter_map(|word| word.strip_prefix("KASSA_")).collect();
+        assert!(!variables.is_empty(), "{file} sets no variable");
+        for variable in variables {
+            assert!(known.split(' ').any(|known| known == variable), "{file} sets KASSA_{variable}");
+        }
+    }
+}
+
+#[test]
+fn pods_listen_on_both_address_families() {
+    for file in OF_PODS {
+        assert!(!read(file).contains("0.0.0.0"), "{file} listens on IPv4 alone");
+    }
+}
+
+#[test]
+fn images_have_the_version_of_the_program() {
+    let version = env!("CARGO_PKG_VERSION");
+    for (file, before) in [
+        ("Dockerfile", "kassa:"),
+        ("compose.yaml", "image: kassa:"),
+        ("k8s/README.md", "-t kassa:"),
+        ("k8s/overlays/minikube/kustomization.yaml", "newTag: "),
+        ("k8s/overlays/production/kustomization.yaml", "newTag: "),
+    ] {
+        assert!(read(file).contains(&format!("{before}{version}")), "{file} does not name {version}");
+    }
+}
+
+#[test]
+fn all_containers_of_nginx_have_one_image() {
+    let images = ["compose.yaml", "k8s/base/nginx.yaml", "k8s/overlays/minikube/certs.yaml"]
+        .map(|file| settings(file).into_iter().find(|line| line.starts_with("image: nginxinc/")));
+    assert!(images.iter().all(|image| image.is_some() && *image == images[0]), "{images:?}");
+}
+
+#[test]
+fn minikube_uploads_the_sources_and_no_secrets() {
+    let patterns = settings(".dockerignore");
+    for pattern in &patterns {
+        assert!(!pattern.trim_start_matches('!').starts_with('/'), "minikube does not match {pattern}");
+    }
+    let has = |wanted: &str| patterns.iter().any(|pattern| pattern == wanted);
+    assert!(["target", "tokens", "certs", "kassa-data", "!.cargo"].into_iter().all(has), "{patterns:?}");
+    assert!(!has("Dockerfile"), "minikube builds from the files that it has uploaded");
+}
+
+#[test]
+fn compose_builds_the_image_once() {
+    let compose = read("compose.yaml");
+    let (shared, services) = compose.split_once("\nservices:").expect("it has services");
+    assert_eq!([shared, services].map(|part| part.matches("build:").count()), [0, 1]);
+}
+
+#[test]
+fn the_storage_engine_has_an_exact_version() {
+    assert!(read("Cargo.toml").contains(r#"fjall = { version = "="#));
+}
+
+/// The network policy keeps other pods from the operators' port. Only `kubectl port-forward` and `kubectl exec` get there.
+#[test]
+fn the_manual_reaches_the_operators_port_on_loopback() {
+    for file in ["k8s/README.md", "docs/alerts.md"] {
+        let text = read(file);
+        let urls: Vec<&str> = text.split("--url ").skip(1).collect();
+        assert!(!urls.is_empty(), "{file} names no URL");
+        for url in urls {
+            assert!(url.starts_with("http://127.0.0.1:8100"), "{file}: --url {:?}", url.lines().next());
+        }
     }
 }

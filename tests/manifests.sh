@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Renders the manifests in k8s/ and checks them against the schemas of Kubernetes, which a PyPI package carries.
+# Renders the manifests in k8s/ and checks them against the schemas of Kubernetes, which a PyPI package carries. Then it
+# checks that they apply over each release, and that the steps to update and to remove kassa keep what they should. It needs `jq`.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -33,3 +34,37 @@ for overlay in k8s/base k8s/overlays/* "$work/monitored"; do
   done
   echo "$overlay: $(grep -c passed "$work/said") objects are valid for Kubernetes ${releases[*]}"
 done
+
+fail() { echo "$*"; exit 1; }
+# Manifests as a JSON list. This needs no cluster.
+as_json() { kubectl patch --local --filename - --type merge --patch '{}' --output json | jq --slurp .; }
+
+# tests/manifests/RELEASE/OVERLAY.json is what immutable.jq gives for that release.
+for released in tests/manifests/*/*.json; do
+  overlay=k8s/overlays/$(basename "$released" .json)
+  changed=$(kubectl kustomize "$overlay" | as_json | jq --from-file tests/manifests/immutable.jq |
+    jq --raw-output --slurpfile old "$released" 'to_entries[] | select(($old[0][.key] // .value) != .value) | .key')
+  [ -z "$changed" ] || fail "$overlay does not apply over $released: an immutable field has changed in $changed"
+done
+
+for overlay in k8s/overlays/* "$work/monitored"; do
+  kubectl kustomize "$overlay" | as_json >"$work/objects.json"
+  spared=$(jq --raw-output '.[] | select(.metadata.labels["app.kubernetes.io/name"] | not) | .kind' "$work/objects.json")
+  [ "$spared" = Namespace ] || fail "$overlay: the command that removes kassa has to spare the Namespace alone, and spares: $spared"
+  jq --exit-status 'all(.kind != "Secret" and .kind != "Job")' "$work/objects.json" >/dev/null ||
+    fail "$overlay: an update would replace a Secret, or fail on a Job"
+done
+
+# A kubectl whose cluster has $RUNNING pods, and that prints what it is to apply.
+cat >"$work/kubectl" <<'END'
+#!/bin/sh
+if [ "$1" = get ]; then printf %s "${RUNNING?the cluster does not answer}"; else kubectl kustomize "$3"; fi
+END
+chmod +x "$work/kubectl"
+applied() { KUBECTL=$work/kubectl k8s/apply.sh "$1" | sed -n '/^kind: StatefulSet/,/^---/s/^  replicas: //p'; }
+for overlay in k8s/overlays/* "$work/monitored"; do
+  sizes=$(for running in '' 0 3 5; do RUNNING=$running applied "$overlay"; done | xargs)
+  [ "$sizes" = '3 0 3 5' ] || fail "k8s/apply.sh $overlay gives $sizes pods where none, 0, 3 and 5 ran"
+done
+[ -z "$(applied k8s/overlays/minikube 2>/dev/null)" ] || fail 'k8s/apply.sh applies though it does not know the number of pods'
+echo 'updates keep the size, the Secrets and the immutable fields; removal spares the namespace'

@@ -28,7 +28,8 @@ metadata:
   labels: {app.kubernetes.io/name: kassa}
 spec:
   serviceName: kassa-fabric
-  # From 3 to 6: `kubectl scale statefulset kassa --replicas=5`. KASSA_PEERS, services.yaml and nginx.conf name six pods.
+  # For a new installation. `kubectl scale` goes up to the six pods that KASSA_PEERS, services.yaml and nginx.conf name, and
+  # k8s/apply.sh keeps that number.
   replicas: 3
   # The first pod is ready only once it reaches others, so they start together. Updates still go one pod at a time.
   podManagementPolicy: Parallel
@@ -40,7 +41,8 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: kassa}
     spec:
-      # Stopping takes KASSA_STOP_DELAY_S and up to 5 s more. A pod that is no longer wanted first moves its data away.
+      # Stopping takes KASSA_STOP_DELAY_S and up to 5 s more. A pod that is no longer wanted first moves its data away, and one
+      # that a majority depends on waits for up to five minutes.
       terminationGracePeriodSeconds: 3600
       enableServiceLinks: false
       serviceAccountName: kassa
@@ -70,9 +72,10 @@ spec:
             # Three form the cluster, whatever `replicas` says, and the others join it.
             - {name: KASSA_CLUSTER_PODS, value: "3"}
             - {name: KASSA_CLUSTER_STATEFULSET, value: kassa}
-            - {name: KASSA_HTTP, value: "0.0.0.0:8000"}
-            - {name: KASSA_OPERATOR, value: "0.0.0.0:8100"}
-            - {name: KASSA_FABRIC, value: "0.0.0.0:8200"}
+            # IPv6 and IPv4, whichever the pod has.
+            - {name: KASSA_HTTP, value: "[::]:8000"}
+            - {name: KASSA_OPERATOR, value: "[::]:8100"}
+            - {name: KASSA_FABRIC, value: "[::]:8200"}
             - {name: KASSA_DATA, value: /data}
             - {name: KASSA_TLS_CA, value: /certs/ca.crt}
             - {name: KASSA_TLS_CERT, value: /certs/tls.crt}

@@ -10,6 +10,8 @@ configMapGenerator:
   # Printed by `kassa nginx-config --for kubernetes`; a test compares the two.
   - name: nginx
     files: [nginx.conf]
+    options:
+      labels: {app.kubernetes.io/name: nginx}
 labels:
   - pairs: {app.kubernetes.io/part-of: kassa}
     includeTemplates: true

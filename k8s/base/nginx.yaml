@@ -39,7 +39,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: nginx}
       containers:
         - name: nginx
-          image: nginxinc/nginx-unprivileged:1.28-alpine
+          image: nginxinc/nginx-unprivileged:1.30-alpine
           imagePullPolicy: IfNotPresent
           command: [nginx, -e, stderr, -c, /config/nginx.conf]
           ports: [{name: http, containerPort: 8080}]

@@ -1,6 +1,7 @@
 # What all drills share: 64 clients that never retry check out through nginx, from a pod of the cluster, while a drill
 # does something to kassa's pods. Then the answers are counted, and stock and credit compared with them.
-# CLIENTS=48 chooses another number. KEEP=FILE keeps their report, which has the rate and the latency of each second.
+# CLIENTS=48 chooses another number, and RATE=50 limits their checkouts a second.
+# KEEP=FILE keeps their report, which has the rate and the latency of each second.
 # shellcheck shell=bash
 set -euo pipefail
 
@@ -19,8 +20,9 @@ work=$(mktemp -d)
 # Each start of kubectl takes processor time from the pods of a small node. So frequent questions go through one proxy.
 "${KUBECTL[@]}" proxy --unix-socket "$work/api" >/dev/null 2>&1 &
 proxy=$!
+followers=()
 clean_up() {
-  kill "$proxy" 2>/dev/null || true
+  kill "$proxy" "${followers[@]}" 2>/dev/null || true
   kube delete pod clients --ignore-not-found --now >/dev/null 2>&1 || true
   rm -rf "$work"
 }
@@ -59,6 +61,7 @@ clients_begin() {
   image=$(kube get statefulset kassa --output 'jsonpath={.spec.template.spec.containers[0].image}')
   # Live orders never run out.
   [[ " $* " == *' live '* ]] || set -- --count 1000000 "$@"
+  [ -z "${RATE:-}" ] || [[ " $* " == *' --rate '* ]] || set -- --rate "$RATE" "$@"
   more=$(printf ', "%s"' "$@")
   kube apply --filename - >/dev/null <<EOF
 apiVersion: v1
@@ -78,9 +81,22 @@ spec:
       securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
 EOF
   until_true ready clients
-  kube logs --follow clients >"$work/log" 2>&1 &
-  logs=$!
+  follow_clients
   until_true grep 'the load runs' "$work/log"
+}
+
+# Copies the clients' log from its beginning. A drill that interrupts the API server calls it again.
+follow_clients() {
+  [ -z "${logs:-}" ] || kill "$logs" 2>/dev/null || true
+  rm -f "$work/log"
+  "${KUBECTL[@]}" --namespace kassa logs --follow clients >"$work/log" 2>&1 &
+  logs=$!
+}
+
+# Copies what a pod logs into $work/POD, until the pod or the drill ends.
+follow_log() {
+  "${KUBECTL[@]}" --namespace kassa logs --follow "$1" >"$work/$1" 2>&1 &
+  followers+=($!)
 }
 
 # Ends the load and prints what came of it: clients_end WHAT [LONGEST_MS]. Fails on any failed request, and on one that
@@ -96,6 +112,7 @@ clients_end() {
 clients_report() {
   kube delete pod clients --wait=false >/dev/null
   wait "$logs" || true
+  logs=
   local requests
   requests=$(value committed)
   failed=$(value errors_total)

@@ -6,6 +6,9 @@ tests:
     interval: 30s
     input_series:
       - {series: 'up{job="kassa", instance="kassa-0"}', values: 1x60}
+      - {series: 'up{job="kassa", instance="kassa-1"}', values: 1x60}
+      - {series: 'kassa_pods_wanted{job="kassa", instance="kassa-0"}', values: 2x60}
+      - {series: 'kassa_peers{job="kassa", instance="kassa-0"}', values: 1x60}
       - {series: 'kassa_shards{job="kassa", instance="kassa-0", module="stock"}', values: 24x60}
       - {series: 'kassa_shards{job="kassa", instance="kassa-1", module="stock"}', values: 24x60}
       - {series: 'kassa_shards_led{job="kassa", instance="kassa-0", module="stock"}', values: 12x60}
@@ -42,6 +45,36 @@ tests:
               summary: kassa-1 does not answer
               description: The others sell on. Until it is back, a shard with three replicas does not bear the loss of another.
               runbook: docs/alerts.md#kassapoddown
+
+  - name: a pod was deleted, and its successor is Pending
+    interval: 30s
+    input_series:
+      - {series: 'up{job="kassa", instance="kassa-0"}', values: 1x20}
+      - {series: 'up{job="kassa", instance="kassa-1"}', values: 1x20}
+      - {series: 'up{job="kassa", instance="kassa-2"}', values: 1 1 stale}
+      - {series: 'kassa_peers{job="kassa", instance="kassa-0"}', values: 2x20}
+    alert_rule_test:
+      - {alertname: KassaPodMissing, eval_time: 2m30s, exp_alerts: []}
+      - alertname: KassaPodMissing
+        eval_time: 3m
+        exp_alerts: &one_is_missing
+          - exp_labels: {job: kassa, severity: warning}
+            exp_annotations:
+              summary: 1 pods that the cluster needs do not run
+              description: They are Pending, or were never created. Their shards do not bear the loss of another pod.
+              runbook: docs/alerts.md#kassapodmissing
+
+  - name: a further pod is wanted, and has never run
+    interval: 30s
+    input_series:
+      - {series: 'up{job="kassa", instance="kassa-0"}', values: 1x20}
+      - {series: 'up{job="kassa", instance="kassa-1"}', values: 1x20}
+      - {series: 'up{job="kassa", instance="kassa-2"}', values: 1x20}
+      - {series: 'kassa_peers{job="kassa", instance="kassa-0"}', values: 2x20}
+      - {series: 'kassa_pods_wanted{job="kassa", instance="kassa-0"}', values: 3 3 4x18}
+    alert_rule_test:
+      - {alertname: KassaPodMissing, eval_time: 2m30s, exp_alerts: []}
+      - {alertname: KassaPodMissing, eval_time: 3m, exp_alerts: *one_is_missing}
 
   - name: a shard has no leader
     interval: 30s

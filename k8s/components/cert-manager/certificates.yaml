@@ -1,12 +1,12 @@
 # A CA for the links between pods alone, and one certificate that all pods share, issued by cert-manager 1.x.
 apiVersion: cert-manager.io/v1
 kind: Issuer
-metadata: {name: kassa-self-signed}
+metadata: {name: kassa-self-signed, labels: {app.kubernetes.io/name: kassa}}
 spec: {selfSigned: {}}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: kassa-ca}
+metadata: {name: kassa-ca, labels: {app.kubernetes.io/name: kassa}}
 spec:
   isCA: true
   commonName: kassa CA
@@ -17,12 +17,12 @@ spec:
 ---
 apiVersion: cert-manager.io/v1
 kind: Issuer
-metadata: {name: kassa-ca}
+metadata: {name: kassa-ca, labels: {app.kubernetes.io/name: kassa}}
 spec: {ca: {secretName: kassa-ca}}
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
-metadata: {name: kassa-tls}
+metadata: {name: kassa-tls, labels: {app.kubernetes.io/name: kassa}}
 spec:
   secretName: kassa-tls
   dnsNames: [fabric.kassa]

@@ -4,8 +4,7 @@ kind: Component
 resources:
   - hpa.yaml
 patches:
-  # Otherwise each `kubectl apply` would set the number back. The first one sets it to 1 for a moment, unless the line is deleted in what
-  # was last applied: see the README.
+  # Otherwise each `kubectl apply` would set the number back. Apply it with k8s/apply.sh: where the line goes, Kubernetes takes 1.
   - target: {kind: StatefulSet, name: kassa}
     patch: |
       - {op: remove, path: /spec/replicas}

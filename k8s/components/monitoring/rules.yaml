@@ -16,6 +16,18 @@ spec:
             summary: "{{ $labels.instance }} does not answer"
             description: The others sell on. Until it is back, a shard with three replicas does not bear the loss of another.
             runbook: docs/alerts.md#kassapoddown
+        # A pod without an address, such as one that is Pending, has no `up`. The other pods know how many there should be: those
+        # that are wanted, and those that have been there and still hold data.
+        - alert: KassaPodMissing
+          expr: |-
+            max by (job) (kassa_pods_wanted{job="kassa"}) - count by (job) (up{job="kassa"}) > 0
+            or max by (job) (kassa_peers{job="kassa"}) + 1 - count by (job) (up{job="kassa"}) > 0
+          for: 2m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $value }} pods that the cluster needs do not run"
+            description: They are Pending, or were never created. Their shards do not bear the loss of another pod.
+            runbook: docs/alerts.md#kassapodmissing
         - alert: KassaNoLeader
           expr: |-
             sum by (job, module) (kassa_shards_led{job="kassa"}) < max by (job, module) (kassa_shards{job="kassa"})

@@ -1,4 +1,4 @@
-# One node, little memory, certificates made by a Job, and no tokens.
+# One node, little memory, certificates made in the cluster, and no tokens.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: kassa
@@ -6,10 +6,16 @@ resources:
   - ../../base
   - certs.yaml
 images:
-  - {name: kassa, newTag: 0.1.0}
+  - {name: kassa, newTag: 0.2.0}
 configMapGenerator:
   # Printed by `kassa nginx-config --for minikube`. It prefers the pod on which leaders gather.
   - {name: nginx, behavior: replace, files: [nginx.conf]}
+  # The name must stay the same, since the volumes of a pod cannot change.
+  - name: certs
+    files: [create-secrets.sh]
+    options:
+      disableNameSuffixHash: true
+      labels: {app.kubernetes.io/name: certs}
 patches:
   - target: {kind: StatefulSet, name: kassa}
     patch: |

@@ -34,7 +34,8 @@ spec:
     - metadata: {name: data}
       spec:
         accessModes: [ReadWriteOnce]
-        # Local or other fast disks: a checkout waits for an fsync on two of them.
+        # Local or other fast disks: a checkout waits for an fsync on two of them. storage-class.yaml makes a class whose volumes
+        # are retained. The name cannot change once the StatefulSet exists.
         storageClassName: fast
         resources:
           requests: {storage: 50Gi}

@@ -1,0 +1,28 @@
+#!/usr/bin/env bash
+# Begins a rolling restart while pod 0 is down. Pod 2 is told to stop, and has to serve on until pod 0 is back.
+# shellcheck source=k8s/drills/lib.sh
+. "$(dirname "$0")/lib.sh"
+DOWN_S=20
+
+is_down() { ! status_of 0; }
+is_terminating() { [ -n "$(kube get pod "$1" --output 'jsonpath={.metadata.deletionTimestamp}')" ]; }
+
+clients_begin
+follow_log kassa-2
+# No image can have a name in capitals, so the container stops and does not start again.
+kube set image pod/kassa-0 kassa=DOWN
+trap 'is_down && kube delete pod kassa-0 --wait=false >/dev/null; clean_up' EXIT
+until_true is_down
+kube rollout restart statefulset kassa >/dev/null
+sleep 5
+if ! is_terminating kassa-2; then
+  echo 'this Kubernetes holds the rollout up by itself, so pod 2 is deleted instead'
+  kube delete pod kassa-2 --wait=false >/dev/null
+fi
+sleep "$DOWN_S"
+grep -o 'this pod serves on.*' "$work/kassa-2" || fail 'pod 2 does not say that it serves on'
+is_terminating kassa-2 || fail 'pod 2 has stopped while pod 0 was down'
+kube delete pod kassa-0 >/dev/null
+kube rollout status statefulset kassa --timeout="${READY_WITHIN_S}s" >/dev/null
+trap clean_up EXIT
+clients_end 'rolling restart while a pod is down'

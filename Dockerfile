@@ -5,6 +5,8 @@ ARG RUN_IMAGE=scratch
 FROM ${BUILD_IMAGE} AS build
 WORKDIR /src
 COPY . .
+# For `kassa --version`: `--build-arg GIT_COMMIT=$(git rev-parse --short=7 HEAD)`.
+ARG GIT_COMMIT
 ENV RUSTFLAGS="-C target-feature=+crt-static" CARGO_PROFILE_RELEASE_STRIP=symbols
 # Volumes take the owner of the folder that they are mounted on.
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/src/target \

@@ -88,7 +88,7 @@ pub enum Outcome {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Entry {
+pub struct Entry {
     batch: BatchRecord,
     /// Whether every shard has logged it.
     loaded: bool,

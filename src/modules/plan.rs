@@ -75,7 +75,7 @@ impl Holding {
 
 /// How many pods hold data, and the number of the newest replica.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-struct Size {
+pub struct Size {
     pods: u8,
     /// So many of them hold payment, and so many stock; all if nothing is said.
     payment: Option<u8>,

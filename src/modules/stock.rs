@@ -11,6 +11,7 @@ mod reads;
 mod reservations;
 
 pub use commands::{Command, Outcome, Reserved, Txns, Units};
+pub use reservations::Reservation;
 
 use super::batch::{BatchRecord, Load, newest_covering};
 use super::keys;
@@ -21,7 +22,7 @@ use kassa_contract::request::{Answer, ItemId, Refusal, UNITS_MAX};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, Incarnation, Member, OpId, PodId, ShardNo, TxnId};
 use kassa_protocols::tables::State;
-use reservations::{RESERVATIONS, Reservation, Reservations, WATERMARKS};
+use reservations::{RESERVATIONS, Reservations, WATERMARKS};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 use xxhash_rust::xxh3::xxh3_64;

@@ -48,7 +48,7 @@ const UNFOLDED_TIMES: usize = 4;
 const META: &[u8] = super::replicated::META;
 
 #[derive(Serialize, Deserialize)]
-struct Meta {
+pub struct Meta {
     position: u64,
     /// The number of the replica.
     replica: u32,

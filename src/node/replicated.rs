@@ -85,7 +85,7 @@ pub const META: &[u8] = b"!";
 
 /// What a checkpoint stores beside the records, in the same batch.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Meta {
+pub struct Meta {
     /// Log records of this shard up to this position are covered, but for what was retained there.
     pub(super) position: u64,
     /// The number of the replica.

@@ -38,7 +38,7 @@ const LISTED_MAX: usize = 20;
 const MARKS_MAX: usize = 8_192;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-enum Question {
+pub enum Question {
     Report { seconds: u64 },
     Locate(Entity),
     Marks { subjects: Vec<u64>, within_us: u64 },

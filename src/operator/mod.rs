@@ -28,9 +28,10 @@ pub mod trace;
 pub mod upgrade;
 pub mod vitals;
 
-pub use cluster::Cluster;
+pub use cluster::{Cluster, Question};
 pub use guard::Guard;
 pub use metrics::Sources;
+pub use peers::Letter;
 
 use crate::api::{self, Limits};
 use crate::runtime::faults::SlowDisk;

@@ -22,7 +22,7 @@ const DETOUR_WAIT: Duration = Duration::from_millis(1_000);
 pub type Json = Box<RawValue>;
 
 #[derive(Debug, Serialize, Deserialize)]
-struct Letter {
+pub struct Letter {
     id: u64,
     from: PodId,
     to: PodId,

@@ -27,7 +27,7 @@ pub struct Step {
 
 /// A mark as other pods are told it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Marked {
+pub struct Marked {
     pub subject: u64,
     /// The attempt of a checkout that begins with it.
     pub attempt: Option<u64>,

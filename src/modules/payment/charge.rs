@@ -26,7 +26,7 @@ pub struct Charge {
 
 /// All that a charge needs which may be made.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Promise {
+pub struct Promise {
     key: OpId,
     pub(super) order: OrderRef,
     pub(super) receipt: Box<Receipt>,

@@ -15,9 +15,11 @@ mod reads;
 mod records;
 mod repeats;
 
-pub use charge::Charge;
+pub use charge::{Charge, Promise};
 pub use prepared::{Prepared, prepared_key};
-pub use records::{OrderPayments, OrderRef, Payment, User, is_overwritten, order_of_key, order_payments};
+pub use records::{
+    KeyAnswer, OrderPayments, OrderRef, Payment, User, is_overwritten, order_of_key, order_payments,
+};
 
 use super::batch::{BatchRecord, Load, insert_and_prune, newest_covering};
 use super::keys;
@@ -29,7 +31,7 @@ use kassa_contract::request::{Answer, OrderId, Refusal, UserId};
 use kassa_protocols::ids::{Incarnation, OpId, ShardNo, TxnId};
 use kassa_protocols::tables::State;
 use prepared::Votes;
-use records::{KeyAnswer, order_key, user_key};
+use records::{order_key, user_key};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 

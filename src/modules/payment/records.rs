@@ -39,7 +39,7 @@ pub struct Payment {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum KeyAnswer {
+pub enum KeyAnswer {
     CheckedOut(Money),
     Credit(Money),
     Removed,

@@ -1,0 +1,11 @@
+//! Where this build differs from a release on purpose. docs/upgrading.md tells users of each difference.
+
+/// The end of a recorded file's name, and the beginning of a failure that is allowed for that file.
+pub const CORRECTED: &[(&str, &str)] = &[
+    // The GET of this path had the same id.
+    ("502ec2a/surface/openapi.json", "paths /payment/status/{user_id}/{order_id} post operationId ="),
+    // Generators of clients cannot read this.
+    ("502ec2a/surface/openapi.json", "components schemas Order properties items items items = false"),
+    // A cluster with seven replicas never started.
+    ("surface/keys.txt", "cluster.replicas=7:"),
+];

@@ -1,0 +1,120 @@
+//! The bytes that pods store and send are those of the releases.
+//!
+//! Each test describes today's build in lines of text. A release's lines must all be among them, so a format may grow and may
+//! not change.
+//!
+//! `types` lists the types. `schema` traces them with `qualified` names, `samples` makes golden bytes of them, and `sources`
+//! finds those that the list lacks. `records` has what the machines write, and what every pod must derive alike.
+
+mod qualified;
+mod records;
+mod samples;
+mod schema;
+mod sources;
+mod types;
+
+use crate::release::{assert_kept, project, read, recorded};
+use expect_test::expect_file;
+use kassa::api::access::{Grant, Grants, Right};
+use kassa::fabric::identity::Identity;
+use ring::digest::{SHA256, digest};
+use serde_json::Value;
+use std::collections::BTreeSet;
+use types::{Encoding, Type};
+
+/// With `RECORD=tests/released/COMMIT`, today's lines become that release's file, unless it has one.
+fn record(file: &str, today: &[String]) {
+    let Ok(release) = std::env::var("RECORD") else { return };
+    let path = project(&release).join("formats").join(file);
+    if !path.exists() {
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, today.join("\n") + "\n").unwrap();
+    }
+}
+
+fn assert_unchanged(file: &str, today: &[String]) {
+    record(file, today);
+    let today: BTreeSet<&str> = today.iter().map(String::as_str).collect();
+    assert_kept(&format!("formats/{file}"), |text| {
+        text.lines().filter(|line| !today.contains(line)).map(str::to_owned).collect()
+    });
+}
+
+#[test]
+fn released_fields_and_variants_keep_their_places() {
+    assert_unchanged("schema.txt", &schema::lines());
+}
+
+#[test]
+fn the_checked_in_schema_is_that_of_this_build() {
+    let header = "# What this build stores and sends\n\n\
+                  `UPDATE_EXPECT=1 cargo test --test released schema` writes this file. A variant's number is what postcard encodes.";
+    let text = format!("{header}\n\n```\n{}\n```\n", schema::lines().join("\n"));
+    expect_file![project("tests/released/schema.md")].assert_eq(&text);
+}
+
+#[test]
+fn every_variant_has_its_released_bytes() {
+    assert_unchanged("bytes.txt", &samples::lines(Encoding::Postcard));
+}
+
+#[test]
+fn commands_write_the_released_records() {
+    assert_unchanged("records.txt", &records::lines());
+}
+
+/// A new field without a default fails here: a pod of the release does not send it.
+#[test]
+fn operator_messages_of_releases_are_understood() {
+    record("messages.txt", &samples::lines(Encoding::Json));
+    let types = types::all();
+    let problem = |line: &str| {
+        let (name, released) = line.split_once('\t').unwrap();
+        let Some(Type { reread, .. }) = types.iter().find(|it| it.name == name) else {
+            return Some(format!("{name} is not listed"));
+        };
+        match reread(released) {
+            Ok(today) if contains(&today, &serde_json::from_str(released).unwrap()) => None,
+            Ok(today) => Some(format!("{line}\n    is passed on as {today}")),
+            Err(error) => Some(format!("{line}\n    is refused: {error}")),
+        }
+    };
+    assert_kept("formats/messages.txt", |text| text.lines().filter_map(problem).collect());
+}
+
+/// Whether `whole` equals `part`, but for further fields.
+fn contains(whole: &Value, part: &Value) -> bool {
+    match (whole, part) {
+        (Value::Object(whole), Value::Object(part)) => {
+            part.iter().all(|(name, part)| whole.get(name).is_some_and(|whole| contains(whole, part)))
+        }
+        (Value::Array(whole), Value::Array(part)) => {
+            whole.len() == part.len() && whole.iter().zip(part).all(|(whole, part)| contains(whole, part))
+        }
+        _ => whole == part,
+    }
+}
+
+/// A pod that has not been upgraded has to leave a file that its release can read.
+#[test]
+fn identity_files_are_written_back_unchanged() {
+    for file in recorded("surface/identity") {
+        let identity = Identity::read(file.path.parent().unwrap()).unwrap().unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        identity.persist(directory.path()).unwrap();
+        assert_eq!(read(&directory.path().join("identity")), read(&file.path), "{}", file.name);
+    }
+}
+
+#[test]
+fn token_files_mean_the_same() {
+    for file in recorded("surface/shop.token") {
+        let grants = Grants::read(file.path.parent().unwrap()).unwrap();
+        let grant = &grants.by_name["shop"];
+        assert_eq!(grant.rights, [Right::Shop, Right::Load, Right::Read, Right::Operate], "{}", file.name);
+        // The releases refuse a file with a further key.
+        assert_eq!(toml::Table::try_from(grant).unwrap(), read(&file.path).parse().unwrap(), "{}", file.name);
+    }
+    let (token, grant) = Grant::new(vec![Right::Shop]);
+    assert_eq!(grant.sha256, digest(&SHA256, token.as_bytes()).as_ref());
+}

@@ -1,0 +1,186 @@
+//! The types that are stored or sent.
+//!
+//! List each enum, and each struct that is encoded by itself. Tracing finds the structs within them. A struct is also listed to
+//! give it a name, if another type has the same one. A listed type keeps its name here when it is renamed or moved.
+
+use super::qualified::Qualified;
+use kassa::api::noted;
+use kassa::fabric::hello;
+use kassa::modules::{batch, cluster, disks, order, payment, plan, stock};
+use kassa::node::{self, log, lookup, message};
+use kassa::operator::{self, report, trace};
+use kassa_contract::{money, request};
+use kassa_protocols::{eventual, ids, paxos};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use serde_reflection::{Format, Samples, Tracer};
+use std::marker::PhantomData;
+
+pub fn all() -> Vec<Type> {
+    vec![
+        // Links.
+        postcard::<hello::Hello>("Hello"),
+        postcard::<hello::Reply>("Reply"),
+        postcard::<message::Message>("Message"),
+        postcard::<message::Duty>("Duty"),
+        postcard::<message::CallKind>("CallKind"),
+        postcard::<message::Response>("Response"),
+        postcard::<message::Fate>("Fate"),
+        postcard::<kassa::checkout::Vote>("Vote"),
+        postcard::<paxos::Message>("PaxosMessage"),
+        postcard::<eventual::Message>("OrdersMessage"),
+        postcard::<eventual::Item>("OrdersItem"),
+        // What clients ask and are told. Answers are also stored under their keys.
+        postcard::<request::Op>("Op"),
+        postcard::<request::Outcome>("Outcome"),
+        postcard::<request::Answer>("Answer"),
+        postcard::<request::Refusal>("Refusal"),
+        postcard::<request::NotReplaced>("NotReplaced"),
+        postcard::<request::NotScaled>("NotScaled"),
+        postcard::<request::NotForgotten>("NotForgotten"),
+        postcard::<money::Money>("Money"),
+        postcard::<ids::Module>("Module"),
+        // The log, and the commands in its entries.
+        postcard::<log::Logged>("Logged"),
+        postcard::<log::Record>("Record"),
+        postcard::<paxos::Record>("PaxosRecord"),
+        postcard::<paxos::Body>("Body"),
+        postcard::<eventual::Record>("OrdersRecord"),
+        postcard::<cluster::Command>("ClusterCommand"),
+        postcard::<payment::Command>("PaymentCommand"),
+        postcard::<stock::Command>("StockCommand"),
+        postcard::<order::Operation>("OrderOperation"),
+        postcard::<order::EditKind>("EditKind"),
+        postcard::<batch::Load>("Load"),
+        // Tables.
+        postcard::<node::Meta>("Meta"),
+        postcard::<node::OrdersMeta>("OrdersMeta"),
+        postcard::<eventual::Durable>("OrdersDurable"),
+        postcard::<order::OrderSet>("OrderSet"),
+        postcard::<payment::User>("User"),
+        postcard::<payment::OrderPayments>("OrderPayments"),
+        postcard::<payment::KeyAnswer>("KeyAnswer"),
+        postcard::<payment::Promise>("Promise"),
+        postcard::<stock::Item>("Item"),
+        postcard::<stock::Reservation>("Reservation"),
+        postcard::<cluster::Entry>("BatchEntry"),
+        postcard::<plan::Holding>("Holding"),
+        postcard::<plan::Size>("Size"),
+        postcard::<disks::NewDisk>("NewDisk"),
+        // Operator messages. A report holds all of `/status`.
+        json::<operator::Question>("Question"),
+        json::<lookup::Entity>("Entity"),
+        json::<lookup::Located>("Located"),
+        json::<report::Report>("Report"),
+        json::<trace::Marked>("Marked"),
+        example::<operator::Letter>(
+            "Letter",
+            r#"{"id":1,"from":2,"to":3,"is_answer":true,"body":{"Drain":true}}"#,
+        ),
+        example::<noted::Parent>("Parent", PARENT),
+        example::<noted::Noted>(
+            "Noted",
+            r#"{"id":"a","method":"POST","path":"/b","status":200,"began_us":1,"took_us":2,"parent":null}"#,
+        ),
+        example::<trace::Trace>(
+            "Trace",
+            r#"{"id":"a","request":null,"steps":[{"at_us":1,"pod":2,"what":"b"}]}"#,
+        ),
+    ]
+}
+
+const PARENT: &str =
+    r#"{"trace_id":"0af7651916cd43dd8448eb211c80319c","span_id":"b7ad6b7169203331","sampled":true}"#;
+
+/// The other types that can be decoded, by why they are not listed.
+pub const UNLISTED: &[&str] = &[
+    // The schema has them as the tuples that they are encoded as.
+    "kassa_protocols::ids::OpId",
+    "kassa_protocols::members::Members",
+    // Tests read the files that releases wrote.
+    "kassa::api::access::Grant",
+    "kassa::api::access::Right",
+    "kassa::cli::up::layout::Size",
+    "kassa::fabric::identity::Lines",
+    // They never leave a pod's memory.
+    "kassa::modules::cluster::Outcome",
+    "kassa::modules::payment::Outcome",
+    "kassa::modules::stock::commands::Outcome",
+    "kassa::node::ClientId",
+    "kassa::node::config::Commit",
+    "kassa::node::config::Protocol",
+    // Others define them: a query string, and the API of Kubernetes.
+    "kassa::cli::serve::statefulset::Object",
+    "kassa::cli::serve::statefulset::Spec",
+    "kassa::operator::routes::Modules",
+];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Encoding {
+    Postcard,
+    Json,
+}
+
+pub struct Type {
+    pub name: &'static str,
+    /// Its path in the sources.
+    pub path: &'static str,
+    pub encoding: Encoding,
+    pub shape: Shape,
+    /// Reads JSON, and writes it again.
+    pub reread: fn(&str) -> serde_json::Result<Value>,
+}
+
+pub enum Shape {
+    Traced {
+        trace: fn(&mut Tracer) -> Format,
+        /// Decodes postcard. Gives the value as postcard and as JSON.
+        recode: fn(&[u8]) -> (Vec<u8>, String),
+    },
+    /// The tracer can make up neither hexadecimal digits nor raw JSON.
+    Example(&'static str),
+}
+
+fn postcard<T: Serialize + DeserializeOwned>(name: &'static str) -> Type {
+    let reread = |_: &str| unreachable!("no release has this type as JSON");
+    Type {
+        name,
+        path: std::any::type_name::<T>(),
+        encoding: Encoding::Postcard,
+        shape: traced::<T>(),
+        reread,
+    }
+}
+
+fn json<T: Serialize + DeserializeOwned>(name: &'static str) -> Type {
+    Type { shape: traced::<T>(), ..example::<T>(name, "") }
+}
+
+fn example<T: Serialize + DeserializeOwned>(name: &'static str, text: &'static str) -> Type {
+    let reread =
+        |text: &str| serde_json::from_str(&serde_json::to_string(&serde_json::from_str::<T>(text)?)?);
+    Type {
+        name,
+        path: std::any::type_name::<T>(),
+        encoding: Encoding::Json,
+        shape: Shape::Example(text),
+        reread,
+    }
+}
+
+fn traced<T: Serialize + DeserializeOwned>() -> Shape {
+    Shape::Traced {
+        trace: |tracer| {
+            let samples = Samples::new();
+            let traced = tracer.trace_type_with_seed(&samples, Qualified(PhantomData::<T>));
+            traced.unwrap_or_else(|error| panic!("{}: {error}", std::any::type_name::<T>())).0
+        },
+        recode: |bytes| {
+            let value: T = postcard::from_bytes(bytes).unwrap();
+            let mut encoded = Vec::new();
+            kassa_protocols::encoding::append(&value, &mut encoded);
+            (encoded, serde_json::to_string(&value).unwrap())
+        },
+    }
+}

@@ -1,0 +1,12 @@
+//! What the releases stored, sent and offered to programs still works in this build. README.md tells how it was recorded.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking, and these files are nothing else")]
+
+mod corrected;
+mod data;
+mod formats;
+mod ports;
+mod release;
+mod surface;
+#[path = "../wait/mod.rs"]
+mod wait;

@@ -1,0 +1,54 @@
+//! What programs saw of a release, they see of this build: routes, commands, flags, keys, metrics and fields. More is fine.
+
+mod command_line;
+mod openapi;
+mod today;
+
+use crate::release::{assert_kept, read};
+use std::collections::BTreeSet;
+use today::Today;
+
+/// What `tests/record/surface.sh` keeps of a running cluster. `tests/released_reports.rs` has the slower commands.
+const DOCUMENTS: [&str; 11] = [
+    "bench.json",
+    "bench-compare.json",
+    "bench-rate.json",
+    "doctor.json",
+    "get-lookup.json",
+    "get-status.json",
+    "replace.json",
+    "status.json",
+    "status-down.json",
+    "trace.json",
+    "trace-list.json",
+];
+
+#[test]
+fn a_cluster_shows_the_released_fields_and_metrics() {
+    let today = Today::record("cluster");
+    today.assert_has_fields(&DOCUMENTS);
+    let found = metrics(&read(&today.file("metrics.txt")));
+    assert_kept("surface/metrics.txt", |text| metrics(text).difference(&found).cloned().collect());
+}
+
+/// The type of each metric, each of its series' names, and each label with its values.
+fn metrics(page: &str) -> BTreeSet<String> {
+    let mut facts = BTreeSet::new();
+    for line in page.lines() {
+        if let Some(typed) = line.strip_prefix("# TYPE ") {
+            facts.insert(typed.to_owned());
+        } else if let Some((series, _)) = line.rsplit_once(' ').filter(|_| !line.starts_with('#')) {
+            let (name, labels) = series.split_once('{').unwrap_or((series, ""));
+            facts.insert(name.to_owned());
+            for label in labels.split("\",").filter(|label| !label.is_empty()) {
+                let (label, value) = label.trim_end_matches("\"}").split_once("=\"").unwrap();
+                facts.insert(format!("{name} {label}"));
+                // The values of the others depend on the build, and on the requests of the run.
+                if !["version", "route", "code"].contains(&label) {
+                    facts.insert(format!("{name} {label}={value}"));
+                }
+            }
+        }
+    }
+    facts
+}

@@ -10,6 +10,7 @@ pub mod cli;
 pub mod fabric;
 pub mod failpoint;
 pub mod modules;
+pub mod net;
 pub mod node;
 pub mod operator;
 pub mod runtime;

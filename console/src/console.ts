@@ -40,12 +40,16 @@ function showTrial({ customers, checked, unchecked, first_unchecked, wrong, firs
   byId("books").className = wrong ? "bad" : checked ? "good" : "";
 }
 
+let wasLive = false;
+
 function showConnection(isLive: boolean) {
+  wasLive ||= isLive;
   byId("connection").className = `badge ${isLive ? "good" : "bad"}`;
   say(byId("connection"), isLive ? "live" : "reconnecting");
   document.body.classList.toggle("stale", !isLive);
 }
 
+showVerdict("", "asking the pods …", "");
 follow(
   (update) => {
     remember(update.points);
@@ -59,8 +63,9 @@ follow(
     // A pod whose clock is behind has not told the last second yet.
     advance(now_s - 1, ill && `pod ${ill.pod} ${ill.state}`);
   },
-  () => {
+  (why) => {
     showConnection(false);
-    showVerdict("warn", "this page has lost its connection", "What it shows is old. It tries again every second. Each pod has its own console.");
+    const [what, old] = wasLive ? ["this page has lost its connection", " What this page shows is old."] : ["this page cannot reach the pod", ""];
+    showVerdict("warn", what, `${why}.${old} The page tries again every second. Each pod has its own console.`);
   },
 );

@@ -2,15 +2,20 @@
 
 export const byId = <E extends HTMLElement = HTMLElement>(id: string) => document.getElementById(id) as E;
 
+/** Writes out the characters that would break a line or reorder the text around them. */
+const escape = (text: string) =>
+  text.replace(/[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/gu, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`);
+
 export function make<K extends keyof HTMLElementTagNameMap>(tag: K, className = "", ...children: (Node | string)[]) {
   const element = Object.assign(document.createElement(tag), { className });
-  element.append(...children);
+  element.append(...children.map((child) => (typeof child === "string" ? escape(child) : child)));
   return element;
 }
 
 /** Text that has not changed is left alone, so that it stays selected and screen readers do not repeat it. */
 export function say(element: HTMLElement, text: string) {
-  if (element.textContent !== text) element.textContent = text;
+  const shown = escape(text);
+  if (element.textContent !== shown) element.textContent = shown;
 }
 
 export const terms = (pairs: [string, string][]) =>
@@ -30,7 +35,10 @@ export function onSubmit(id: string, act: () => void) {
   });
 }
 
-export const sentence = (text: string) => text.charAt(0).toUpperCase() + text.slice(1).replaceAll("`", "");
+export const capitalize = (text: string) => text.charAt(0).toUpperCase() + text.slice(1);
+
+/** For kassa's own messages, whose backticks are meant for a terminal. */
+export const sentence = (text: string) => capitalize(text).replaceAll("`", "");
 
 export const count = (number: number) => number.toLocaleString("en", { maximumFractionDigits: number < 10 ? 1 : 0 });
 

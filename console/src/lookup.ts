@@ -1,6 +1,6 @@
 // One order, user, item or request.
 
-import { byId, count, make, onSubmit, sentence, terms } from "./dom";
+import { byId, capitalize, count, make, onSubmit, sentence, terms } from "./dom";
 import { request } from "./server";
 import type { Found, Trace } from "./types";
 
@@ -12,7 +12,7 @@ function entity(kind: string, { state, problem, located }: Found) {
     const pods = located.replicas.toSorted((a, b) => a - b).map((pod) => `pod ${pod}${pod === located.leader ? " (leads)" : ""}`);
     facts.push(["Shard", located.shard], ["Replicas", pods.join(", ")]);
   }
-  const parts: HTMLElement[] = [make("p", "", sentence(problem ?? "")), make("dl", "", ...terms(facts))];
+  const parts: HTMLElement[] = [make("p", "", capitalize(problem ?? "")), make("dl", "", ...terms(facts))];
   if (!located?.history.length) return parts;
   const note = kind === "order"
     ? "The last checkout stands for all edits before it."

@@ -15,29 +15,30 @@ const CHROMIUM = process.env.CHROMIUM ?? execFileSync("sh", ["-c", "command -v c
 /** What has not happened by then never will. */
 const PATIENCE_MS = 60_000;
 
-/** Starts `kassa up`. With `rights`, it asks for tokens, and there is one for each. */
-export async function openShop(port, rights = []) {
+/** Starts `kassa up`. With `rights`, it asks for tokens, and there is one for each. `settings` are variables. */
+export async function openShop(port, rights = [], settings = {}) {
   const cwd = mkdtempSync(join(tmpdir(), "kassa-console-"));
   const token = (right) => execFileSync(KASSA, ["token", "new", "--right", right], { cwd, encoding: "utf8", stdio: "pipe" }).trim();
   const tokens = Object.fromEntries(rights.map((right) => [right, token(right)]));
-  const env = { ...process.env, ...(rights.length ? { KASSA_API_TOKENS: "tokens" } : {}) };
+  const env = { ...process.env, ...settings, ...(rights.length ? { KASSA_API_TOKENS: "tokens" } : {}) };
   const up = spawn(KASSA, ["up", "--http-port", port], { cwd, env, stdio: ["ignore", "pipe", "inherit"] });
   process.on("exit", () => up.kill());
   let url;
   for await (const line of createInterface(up.stdout)) if ((url = line.match(/console +(\S+)/)?.[1])) break;
   assert.ok(url, "`kassa up` prints the console's URL");
-  const browser = await chromium.launch({ executablePath: CHROMIUM, args: ["--disable-gpu"] });
+  const browser = await chromium.launch({ executablePath: CHROMIUM, args: ["--disable-gpu", "--host-resolver-rules=MAP *.test 127.0.0.1"] });
   const wrong = [];
   return {
     url,
     tokens,
     data: join(cwd, "kassa-data"),
-    async visit(at = url) {
+    /** The page may ask only for addresses that begin with `within`. */
+    async visit(at = url, within = at) {
       const page = await browser.newPage({ viewport: { width: 1280, height: 900 } });
       page.setDefaultTimeout(PATIENCE_MS);
       page.on("pageerror", (error) => wrong.push(error.message));
       page.on("console", (message) => message.text().includes("Content Security Policy") && wrong.push(message.text()));
-      page.on("request", (request) => (!request.url().startsWith(at) || request.url().includes("kassa_")) && wrong.push(request.url()));
+      page.on("request", (request) => (!request.url().startsWith(within) || request.url().includes("kassa_")) && wrong.push(request.url()));
       await page.goto(at);
       return page;
     },

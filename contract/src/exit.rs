@@ -1,5 +1,6 @@
 //! The stop that runs no destructors, and the last words before it.
 
+use crate::text::escape_lines;
 use std::io::Write;
 use std::sync::{Mutex, PoisonError};
 
@@ -31,7 +32,7 @@ pub fn refused(why: &str) -> ! {
 }
 
 /// One line to stderr, which may be a file on the disk that has just filled up, or a pipe that nobody
-/// reads any more: that is no reason to stop, as `eprintln!` would.
+/// reads any more: that is no reason to stop, as `eprintln!` would. Control characters are escaped.
 pub fn say(what: &str) {
-    let _ = writeln!(std::io::stderr().lock(), "kassa: {what}");
+    let _ = writeln!(std::io::stderr().lock(), "kassa: {}", escape_lines(what));
 }

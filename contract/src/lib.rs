@@ -10,3 +10,4 @@ pub mod money;
 pub mod print;
 pub mod request;
 pub mod status;
+pub mod text;

@@ -19,6 +19,9 @@ pub struct Status {
     /// Why no clients should be sent here: empty once the pod has caught up, until it is to stop.
     pub not_ready: Vec<String>,
     pub peers: Vec<PeerStatus>,
+    /// Peers from which nothing has come for seconds. The link to a pod that hangs may still be up. The event loop fills it in.
+    #[serde(default)]
+    pub unheard: Vec<u8>,
     pub shards: Vec<ShardStatus>,
     /// Client requests that this pod holds.
     pub requests: u64,
@@ -114,6 +117,12 @@ impl Status {
         }
     }
 
+    /// Whether this pod has a link to `pod`, and `pod` uses its own.
+    #[must_use]
+    pub fn hears(&self, pod: u8) -> bool {
+        self.peers.iter().any(|peer| peer.pod == pod && peer.up) && !self.unheard.contains(&pod)
+    }
+
     /// Whether this pod leads the cluster group, so that it knows the newest plan.
     #[must_use]
     pub fn leads_cluster(&self) -> bool {
@@ -142,6 +151,17 @@ pub struct LinkStatus {
     pub round_trip_ms: Option<u64>,
     /// What it said when it stopped itself, until it is back.
     pub failure: Option<String>,
+}
+
+impl LinkStatus {
+    /// A pod sends something several times a second. One whose link is down dials again within 2.5 s.
+    const HEARD_WITHIN_MS: u64 = 3_500;
+
+    /// Whether something has come from the pod lately; `None` if nothing ever has.
+    #[must_use]
+    pub fn is_heard(&self) -> Option<bool> {
+        self.heard_ms_ago.map(|ago| ago < Self::HEARD_WITHIN_MS)
+    }
 }
 
 /// A pod whose disk may not be used.

@@ -3,6 +3,7 @@
 //! than find the status and the body. It never retries: a broken connection is the caller's to see.
 
 use kassa_contract::fail::{self, Failure};
+use kassa_contract::text::escape;
 use std::collections::BTreeSet;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::ops::Range;
@@ -17,6 +18,8 @@ const ANSWER_BYTES_MAX: usize = 8 * 1024 * 1024;
 const HEADERS_MAX: usize = 64;
 /// Longer than the longest deadline of the contract (60 s), so that a server can always speak first.
 pub const ANSWER_WAIT_MAX: Duration = Duration::from_secs(70);
+/// An address that accepts no connection for this long is passed over, if its name has another.
+const CONNECT_WAIT: Duration = Duration::from_millis(400);
 
 /// The header line with this process's token, if it has one.
 static AUTHORIZATION: RwLock<String> = RwLock::new(String::new());
@@ -39,37 +42,17 @@ pub fn send_token(token: &str) -> Result<(), Failure> {
 /// Where requests go: `http://host:port`, without a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
-    pub address: SocketAddr,
+    /// Every address of the host, the preferred one first.
+    addresses: Vec<SocketAddr>,
     host: String,
 }
 
 impl Target {
+    /// A connection goes to the first address of the host that accepts it.
+    ///
     /// # Errors
     /// [`super::Exit::Usage`] where the text is no such URL or its host is unknown.
     pub fn parse(url: &str) -> Result<Self, Failure> {
-        let (host, addresses) = Self::look_up(url)?;
-        Ok(Self { address: addresses[0], host })
-    }
-
-    /// One for each address of the host: a name may be that of several pods.
-    ///
-    /// # Errors
-    /// As [`Self::parse`].
-    pub fn parse_all(url: &str) -> Result<Vec<Self>, Failure> {
-        let (host, addresses) = Self::look_up(url)?;
-        // The same pod may have an address of either kind.
-        let is_like_first = |address: &SocketAddr| address.is_ipv4() == addresses[0].is_ipv4();
-        let alike: BTreeSet<SocketAddr> = addresses.iter().copied().filter(is_like_first).collect();
-        let alone = alike.len() == 1;
-        let target = |address: SocketAddr| Self {
-            address,
-            host: if alone { host.clone() } else { address.to_string() },
-        };
-        Ok(alike.into_iter().map(target).collect())
-    }
-
-    /// The host as it is written, and its addresses, at least one.
-    fn look_up(url: &str) -> Result<(String, Vec<SocketAddr>), Failure> {
         let bad = |why: &str| fail::usage(format!("--url {url}: {why}; it looks like http://127.0.0.1:8000"));
         let rest = match url.split_once("://") {
             Some(("http", rest)) => rest,
@@ -80,23 +63,54 @@ impl Target {
         if host.is_empty() || host.contains(['/', '?', '#', '@', ' ']) {
             return Err(bad("a host and a port are all it may have"));
         }
-        let port = host.rsplit_once(':').map_or(Ok(80), |(_, port)| port.parse::<u16>());
-        let port = port.map_err(|_| bad("the port is no number up to 65535"))?;
-        let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
+        // The colons of `[::1]` are not that of a port.
+        let (name, port) = host.rsplit_once(':').filter(|_| !host.ends_with(']')).unwrap_or((host, "80"));
+        let port = port.parse::<u16>().map_err(|_| bad("the port is no number up to 65535"))?;
         let found = (name.trim_matches(['[', ']']), port).to_socket_addrs();
         let addresses: Vec<SocketAddr> = found.map_err(|_| bad("the host is not known"))?.collect();
         if addresses.is_empty() {
             Err(bad("the host has no address"))
         } else {
-            Ok((host.to_owned(), addresses))
+            Ok(Self { addresses, host: host.to_owned() })
         }
+    }
+
+    /// One target for each pod, where a name is that of several.
+    ///
+    /// A pod may have an address in each family and listen on only one of them. So the pods are the addresses of the
+    /// first family in which anybody accepts a connection. Finding that family blocks the thread.
+    #[must_use]
+    pub fn into_pods(self) -> Vec<Self> {
+        let family = |is_ipv4: bool| -> BTreeSet<SocketAddr> {
+            self.addresses.iter().copied().filter(|address| address.is_ipv4() == is_ipv4).collect()
+        };
+        let prefers_ipv4 = self.addresses[0].is_ipv4();
+        let (preferred, other) = (family(prefers_ipv4), family(!prefers_ipv4));
+        if preferred.len() == 1 && other.len() <= 1 {
+            return vec![self];
+        }
+        let accepts = |family: &BTreeSet<SocketAddr>| {
+            family.iter().any(|address| std::net::TcpStream::connect_timeout(address, CONNECT_WAIT).is_ok())
+        };
+        let pods =
+            if other.is_empty() || accepts(&preferred) || !accepts(&other) { preferred } else { other };
+        pods.into_iter().map(Self::at).collect()
+    }
+
+    fn at(address: SocketAddr) -> Self {
+        Self { addresses: vec![address], host: address.to_string() }
     }
 
     /// On this machine.
     #[must_use]
     pub fn local(port: u16) -> Self {
-        let address = SocketAddr::from(([127, 0, 0, 1], port));
-        Self { address, host: address.to_string() }
+        Self::at(SocketAddr::from(([127, 0, 0, 1], port)))
+    }
+
+    /// Whether both lead to the same port, under whatever names.
+    #[must_use]
+    pub fn shares_address(&self, other: &Self) -> bool {
+        self.addresses.iter().any(|address| other.addresses.contains(address))
     }
 
     #[must_use]
@@ -171,13 +185,23 @@ impl Kept {
         let text = serde_json::from_str::<serde_json::Value>(&self.body).ok();
         let detail = text.as_ref().and_then(|body| body.get("detail")).and_then(serde_json::Value::as_str);
         let advice = if self.status == 401 { "; this command takes its token from KASSA_TOKEN" } else { "" };
-        detail.map_or_else(|| format!("it answered {}", self.status), |detail| format!("{detail}{advice}"))
+        detail.map_or_else(
+            || format!("it answered {}", self.status),
+            |detail| format!("{}{advice}", escape(detail)),
+        )
+    }
+
+    /// Whether the request was turned away for who sent it: its token, or the name by which it called the port.
+    #[must_use]
+    pub const fn is_denied(&self) -> bool {
+        matches!(self.status, 401 | 403)
     }
 }
 
 #[derive(Debug)]
 pub struct Connection {
-    address: SocketAddr,
+    /// The one that accepted the last connection is first.
+    addresses: Vec<SocketAddr>,
     stream: Option<TcpStream>,
     buffer: Vec<u8>,
 }
@@ -185,7 +209,7 @@ pub struct Connection {
 impl Connection {
     #[must_use]
     pub fn new(target: &Target) -> Self {
-        Self { address: target.address, stream: None, buffer: Vec::with_capacity(4096) }
+        Self { addresses: target.addresses.clone(), stream: None, buffer: Vec::with_capacity(4096) }
     }
 
     /// Sends ready bytes and waits for the answer, opening the connection where there is none.
@@ -207,13 +231,26 @@ impl Connection {
         Ok(Kept { status: answer.status, body: String::from_utf8_lossy(answer.body).into_owned() })
     }
 
+    /// Tries the addresses in turn. Only the last one is waited for as long as it takes.
+    async fn connect(&mut self) -> Result<TcpStream, Broken> {
+        for _ in 1..self.addresses.len() {
+            if let Ok(Ok(stream)) =
+                tokio::time::timeout(CONNECT_WAIT, TcpStream::connect(self.addresses[0])).await
+            {
+                return Ok(stream);
+            }
+            self.addresses.rotate_left(1);
+        }
+        TcpStream::connect(self.addresses[0]).await.map_err(|_| Broken::Refused)
+    }
+
     /// The status, and where the body stands in the buffer.
     async fn exchange(&mut self, request: &[u8]) -> Result<(u16, Range<usize>), Broken> {
         // A connection that breaks, or whose answer nobody waits for any more, is not put back.
         let mut stream = match self.stream.take() {
             Some(stream) => stream,
             None => {
-                let stream = TcpStream::connect(self.address).await.map_err(|_| Broken::Refused)?;
+                let stream = self.connect().await?;
                 stream.set_nodelay(true).map_err(|_| Broken::Closed)?;
                 stream
             }
@@ -376,5 +413,33 @@ mod tests {
         for bad in ["https://127.0.0.1:1", "http://", "http://127.0.0.1:x", "http://127.0.0.1:1/orders"] {
             assert!(Target::parse(bad).is_err(), "{bad}");
         }
+        for (url, address) in [("http://[::1]:8000", "[::1]:8000"), ("http://[::1]", "[::1]:80")] {
+            assert_eq!(Target::parse(url).expect(url).addresses, [address.parse().unwrap()]);
+        }
+    }
+
+    /// A name whose IPv6 addresses come first, of so many pods that listen only on IPv4.
+    fn dual_stack_name(pods: usize) -> (Target, Vec<std::net::TcpListener>) {
+        let listeners: Vec<_> =
+            (0..pods).map(|_| std::net::TcpListener::bind("127.0.0.1:0").unwrap()).collect();
+        let ipv4 = listeners.iter().map(|listener| listener.local_addr().unwrap());
+        let ipv6 = ipv4.clone().map(|address| (std::net::Ipv6Addr::LOCALHOST, address.port()).into());
+        (Target { addresses: ipv6.chain(ipv4).collect(), host: "pods".to_owned() }, listeners)
+    }
+
+    #[tokio::test]
+    async fn a_connection_goes_to_the_address_that_accepts() {
+        let (name, listeners) = dual_stack_name(1);
+        let [pod] = name.into_pods().try_into().unwrap();
+        let stream = Connection::new(&pod).connect().await.unwrap();
+        assert_eq!(stream.peer_addr().unwrap(), listeners[0].local_addr().unwrap());
+    }
+
+    #[test]
+    fn the_pods_of_a_name_are_those_of_the_family_that_accepts() {
+        let (name, listeners) = dual_stack_name(3);
+        let listening: BTreeSet<_> =
+            listeners.iter().map(|listener| listener.local_addr().unwrap()).collect();
+        assert_eq!(name.into_pods(), listening.into_iter().map(Target::at).collect::<Vec<_>>());
     }
 }

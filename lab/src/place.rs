@@ -44,8 +44,8 @@ pub fn shop(urls: &[String], data: Option<&Path>) -> anyhow::Result<Vec<Target>>
 pub fn operators(urls: &[String], data: Option<&Path>) -> anyhow::Result<Vec<Target>> {
     let known = known(data)?;
     let urls = choose(urls, known.get(1..).unwrap_or_default(), OPERATORS);
-    let pods: Vec<Vec<Target>> = urls.iter().map(|url| Target::parse_all(url)).collect::<Result<_, _>>()?;
-    Ok(pods.into_iter().flatten().collect())
+    let names: Vec<Target> = urls.iter().map(|url| Target::parse(url)).collect::<Result<_, _>>()?;
+    Ok(names.into_iter().flat_map(Target::into_pods).collect())
 }
 
 fn choose(urls: &[String], known: &[String], default: &str) -> Vec<String> {
@@ -57,6 +57,10 @@ fn known(data: Option<&Path>) -> anyhow::Result<Vec<String>> {
     match (std::fs::read_to_string(data.unwrap_or(Path::new(DATA_DEFAULT)).join(FILE)), data) {
         (Ok(text), _) => Ok(text.lines().map(str::to_owned).collect()),
         (Err(_), None) => Ok(Vec::new()),
+        (Err(error), Some(data)) if error.kind() != std::io::ErrorKind::NotFound => {
+            Err(fail::impossible(format!("--data: {} cannot be read: {error}", data.join(FILE).display()))
+                .into())
+        }
         (Err(_), Some(data)) => {
             let data = data.display();
             Err(fail::impossible(format!(

@@ -1,6 +1,6 @@
 //! Asking a pod how it is.
 
-use crate::http::Target;
+use crate::http::{Broken, Target};
 use kassa_contract::status::{PlanStatus, Status};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,24 +10,39 @@ const WAIT: Duration = Duration::from_secs(2);
 /// One of whom others say the same is waited for less.
 const WAIT_OF_MANY: Duration = Duration::from_millis(500);
 
+/// Why there is no status at an address.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NoStatus {
+    /// Nothing answers there.
+    #[error("{0}")]
+    Silent(Broken),
+    /// The pod does not take the token, or the name by which it was called.
+    #[error("{0}")]
+    Denied(String),
+    /// Something answers, but with no status: a pod that starts or hangs, or another server.
+    #[error("{0}")]
+    Other(String),
+}
+
 /// What one pod says of itself.
 ///
 /// # Errors
 /// Why it says nothing.
-pub async fn of(target: &Target) -> Result<Status, String> {
+pub async fn of(target: &Target) -> Result<Status, NoStatus> {
     within(target, WAIT).await
 }
 
-async fn within(target: &Target, wait: Duration) -> Result<Status, String> {
-    match target.get("/status", wait).await {
-        Ok(answer) if answer.status == 200 => serde_json::from_str(&answer.body)
-            .map_err(|error| format!("its /status is not understood: {error}")),
-        Ok(answer) if answer.status == 404 => {
-            Err("this port is not the operators': theirs is 100 above it, if `kassa up` started the pod"
-                .to_owned())
-        }
-        Ok(answer) => Err(answer.detail()),
-        Err(broken) => Err(broken.to_string()),
+async fn within(target: &Target, wait: Duration) -> Result<Status, NoStatus> {
+    let answer = target.get("/status", wait).await.map_err(NoStatus::Silent)?;
+    match answer.status {
+        200 => serde_json::from_str(&answer.body)
+            .map_err(|error| NoStatus::Other(format!("its /status is not understood: {error}"))),
+        404 => Err(NoStatus::Other(
+            "this port is not the operators': theirs is 100 above it, if `kassa up` started the pod"
+                .to_owned(),
+        )),
+        _ if answer.is_denied() => Err(NoStatus::Denied(answer.detail())),
+        _ => Err(NoStatus::Other(answer.detail())),
     }
 }
 

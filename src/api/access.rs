@@ -7,6 +7,7 @@ use super::problem::{Code, Problem};
 use clap::ValueEnum;
 use hyper::HeaderMap;
 use hyper::header::AUTHORIZATION;
+use kassa_contract::text::escape;
 use parking_lot::RwLock;
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
@@ -117,7 +118,7 @@ impl Grants {
                     error.to_string()
                 }
             };
-            grants.problem = Some(format!("{}: {why}", file.display()));
+            grants.problem = Some(format!("{}: {why}", escape(&file.to_string_lossy())));
         }
         Ok(grants)
     }

@@ -8,7 +8,9 @@ use anyhow::Context;
 use clap::Args;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
+use kassa_contract::request::NotForgotten;
 use kassa_contract::status::Status;
+use kassa_protocols::ids::PodId;
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -41,8 +43,8 @@ pub fn run(args: &ForgetArgs) -> anyhow::Result<Exit> {
             let known = operate::planner(&pods).await?;
             let known =
                 known.context(fail::impossible("no cluster answers\nname a pod that lives with --url"))?;
-            return match would_lose(&known, pod) {
-                Some(loss) => Err(fail::impossible(loss).into()),
+            return match preview(&known, pod) {
+                Some(preview) => Err(fail::impossible(preview).into()),
                 None => {
                     print::line(&format!(
                         "pod {pod} has no place in the cluster: there is nothing to give up"
@@ -57,12 +59,27 @@ pub fn run(args: &ForgetArgs) -> anyhow::Result<Exit> {
     })
 }
 
-/// What only the pod may have, if it has a place in the cluster.
-fn would_lose(known: &Status, pod: u8) -> Option<String> {
-    let shards = known.plan.held.get(&pod).copied().filter(|held| *held > 0)?;
+/// Why `--yes` would be refused, or else what it would lose. `None` if the pod has no place in the cluster.
+///
+/// `planner` is the status of the pod that would decide, so both judge by the same plan and links.
+fn preview(planner: &Status, pod: u8) -> Option<String> {
+    let shards = planner.plan.held.get(&pod).copied().filter(|held| *held > 0)?;
+    if pod < planner.plan.pods {
+        return Some(NotForgotten::IsWanted(PodId(pod)).to_string());
+    }
+    if pod == planner.pod || planner.peers.iter().any(|peer| peer.pod == pod && peer.up) {
+        return Some(NotForgotten::IsUp(PodId(pod)).to_string());
+    }
+    let next = match planner.plan.left_to_move {
+        Some(0) => "repeat this command with --yes to give it up",
+        Some(_) => {
+            "it can be given up once its shards are whole on other pods: `kassa status` shows what is left to move"
+        }
+        None => "it cannot be given up while the cluster group has no leader: look at `kassa status`",
+    };
     Some(format!(
         "pod {pod} has copies of {shards} shards. Lost would be the changes to carts that it took while no other pod \
-         heard it; payments and stock are safe on the others\ntype `kassa forget --pod {pod} --yes` to give it up"
+         heard it; payments and stock are safe on the others\n{next}"
     ))
 }
 
@@ -72,10 +89,15 @@ mod tests {
     use kassa_contract::status::PlanStatus;
 
     #[test]
-    fn only_a_pod_with_a_place_has_anything_to_lose() {
+    fn only_a_pod_with_a_place_has_anything_to_lose_and_only_after_its_moves() {
         let plan = PlanStatus { pods: 3, held: [(0, 24), (3, 0), (4, 7)].into(), ..PlanStatus::default() };
-        let known = Status { plan, ..Status::default() };
-        assert!(would_lose(&known, 4).expect("it has a place").starts_with("pod 4 has copies of 7 shards."));
-        assert_eq!((would_lose(&known, 3), would_lose(&known, 9)), (None, None));
+        let mut planner = Status { plan, ..Status::default() };
+        assert_eq!((preview(&planner, 3), preview(&planner, 9)), (None, None));
+        for left_to_move in [None, Some(2), Some(0)] {
+            planner.plan.left_to_move = left_to_move;
+            let said = preview(&planner, 4).expect("it has a place");
+            assert!(said.starts_with("pod 4 has copies of 7 shards."), "{said}");
+            assert_eq!(said.contains("--yes"), left_to_move == Some(0), "{said}");
+        }
     }
 }

@@ -57,26 +57,25 @@ impl Cluster {
 pub async fn tell(pods: &[Target], command: &str) -> anyhow::Result<String> {
     let until = Instant::now() + DECIDES_WITHIN;
     loop {
-        let (mut last, mut refused) = (None, None);
+        let mut failures = Vec::new();
         for pod in pods {
-            let answer = ask(pod, &pod.request("POST", command, None), COMMAND_WAIT).await;
-            match &answer {
-                Ok(kept) if kept.status == 200 => return Ok(kept.body.clone()),
+            match ask(pod, &pod.request("POST", command, None), COMMAND_WAIT).await {
+                Ok(kept) if kept.status == 200 => return Ok(kept.body),
                 Ok(kept) if kept.status == 404 && field(&kept.body, "code") == Some("pod_not_found") => {
                     return Err(fail::usage(kept.detail()).into());
                 }
                 // Another pod may see more.
-                Ok(kept) if kept.status == 409 => refused = Some(kept.detail()),
-                Ok(_) | Err(_) => last = Some((pod.url(), answer)),
+                answer => failures.push((pod.url(), answer)),
             }
         }
-        if let Some(why) = refused {
-            return Err(fail::impossible(why).into());
-        }
-        let (url, answer) = last.context("no pod to ask")?;
+        // The answer counts that tells the most. That one pod is down says nothing while another answers.
+        let weight = |(_, answer): &(String, Result<Kept, Broken>)| {
+            answer.as_ref().ok().map(|kept| (kept.status == 409, may_yet_decide(kept), kept.is_denied()))
+        };
+        let (url, answer) = failures.into_iter().max_by_key(weight).context("no pod to ask")?;
         match answer {
-            // It may yet decide, or have decided.
-            Ok(kept) if matches!(kept.status, 429 | 503 | 504) && Instant::now() < until => {}
+            Ok(kept) if kept.status == 409 => return Err(fail::impossible(kept.detail()).into()),
+            Ok(kept) if may_yet_decide(&kept) && Instant::now() < until => {}
             Ok(kept) => return Err(fail::impossible(format!("{url}: {}", kept.detail())).into()),
             Err(broken) => {
                 let why = format!("no cluster at {url}: {broken}\nname a pod that lives with --url");
@@ -85,6 +84,11 @@ pub async fn tell(pods: &[Target], command: &str) -> anyhow::Result<String> {
         }
         tokio::time::sleep(AGAIN_AFTER).await;
     }
+}
+
+/// Whether the cluster may still carry out the command, or has done so already.
+const fn may_yet_decide(answer: &Kept) -> bool {
+    matches!(answer.status, 429 | 503 | 504)
 }
 
 /// What a pod has at `path`; `None` if it does not answer.
@@ -105,7 +109,7 @@ pub async fn get<T: DeserializeOwned>(pod: &Target, path: &str) -> anyhow::Resul
 /// If it refuses the token.
 pub async fn status(pod: &Target) -> anyhow::Result<Option<Status>> {
     let Ok(answer) = pod.get("/status", STATUS_WAIT).await else { return Ok(None) };
-    if matches!(answer.status, 401 | 403) {
+    if answer.is_denied() {
         return Err(fail::impossible(format!("{}: {}", pod.url(), answer.detail())).into());
     }
     Ok(serde_json::from_str(&answer.body).ok())
@@ -126,8 +130,12 @@ pub async fn planner(pods: &[Target]) -> anyhow::Result<Option<Status>> {
         }
     }
     let Some((pod, own)) = follower else { return Ok(None) };
-    let reports: Vec<Report> = get(pod, "/reports").await.ok().flatten().unwrap_or_default();
-    Ok(reports.into_iter().map(|report| report.status).find(Status::leads_cluster).or(Some(own)))
+    Ok(reports(pod).await.into_iter().map(|report| report.status).find(Status::leads_cluster).or(Some(own)))
+}
+
+/// The reports of all pods that `pod` reaches, its own among them. None if it gives none, as the shops' port does not.
+pub async fn reports(pod: &Target) -> Vec<Report> {
+    get(pod, "/reports").await.ok().flatten().unwrap_or_default()
 }
 
 async fn ask(pod: &Target, request: &[u8], wait: Duration) -> Result<Kept, Broken> {

@@ -4,8 +4,10 @@
 //! It may be given again at any time, with another number.
 
 use super::operate::{self, Cluster, LOOK_EVERY};
+use crate::operator::report::Report;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
+use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_contract::status::{PlanStatus, Status};
@@ -14,6 +16,8 @@ use std::time::{Duration, Instant};
 
 /// Without a terminal there is no bar, but a line this often.
 const TELL_EVERY: Duration = Duration::from_secs(10);
+/// When no pod has answered for so long, the command says so. A pod that is only started again is back sooner.
+const SILENCE_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -23,7 +27,8 @@ Example:
   kassa scale 5 --payment-pods 3   payment and orders on three of five pods, stock as before
 
 `kassa up` starts and stops the pods. Customers buy on meanwhile. `kassa status` shows what is left to move.
-Exit codes: 0 done, 2 wrong use, 3 refused, no cluster there, or not done in time.")]
+If --url names a pod that leaves, --wait turns to the pods that stay. Through a tunnel it cannot: name pod 0 there.
+Exit codes: 0 done, 2 wrong use, 3 refused, no cluster there, or not seen to be done in time.")]
 pub struct ScaleArgs {
     /// How many pods are to hold data
     #[arg(value_name = "PODS")]
@@ -64,16 +69,21 @@ impl ScaleArgs {
 /// # Errors
 /// Where it is refused, where there is no cluster, or where it is not done in time.
 pub fn run(args: &ScaleArgs) -> anyhow::Result<Exit> {
-    let targets = args.cluster.pods()?;
+    let mut targets = args.cluster.pods()?;
     super::runtime()?.block_on(async {
         let began = Instant::now();
+        // Before the command is given, since a pod without data leaves at once.
+        let staying = if args.wait { find_staying(&targets, args.pods).await } else { Staying::Named };
+        if let Staying::Found(found) = &staying {
+            targets.splice(..0, found.iter().cloned());
+        }
         operate::tell(&targets, &args.command()).await?;
         if !args.wait {
             let pods = args.pods;
             print::line(&format!("{pods} pods are to hold data: `kassa status` shows what moves for that"));
             return Ok(Exit::Done);
         }
-        watch(args, &targets, began).await?;
+        watch(args, &targets, &staying, began).await?;
         print::line(&format!(
             "{} pods hold the data after {:.1} s",
             args.pods,
@@ -83,8 +93,53 @@ pub fn run(args: &ScaleArgs) -> anyhow::Result<Exit> {
     })
 }
 
+/// Whether the command can ask a pod that will still run when all data has moved.
+enum Staying {
+    /// One is among the pods that were named, or may be.
+    Named,
+    /// Only pods that leave were named. They have told where these are.
+    Found(Vec<Target>),
+    /// Only pods that leave can be reached from here.
+    Unreachable,
+}
+
+async fn find_staying(named: &[Target], wanted: u8) -> Staying {
+    let (mut leaving, mut otherwise) = (None, Staying::Unreachable);
+    for target in named {
+        match operate::status(target).await {
+            Ok(Some(status)) if status.pod < wanted => return Staying::Named,
+            Ok(Some(status)) => leaving = Some((target, status.pod)),
+            // It may be a pod that stays, and that will answer again.
+            Ok(None) | Err(_) => otherwise = Staying::Named,
+        }
+    }
+    let Some((target, pod)) = leaving else { return otherwise };
+    let reports = operate::reports(target).await;
+    let address = |report: &Report| Target::parse(&report.contact.as_ref()?.address).ok();
+    // Through a tunnel or a proxy the pods' addresses mean something else, and the token must not go there.
+    let own = reports.iter().find(|report| report.status.pod == pod).and_then(address);
+    if !own.is_some_and(|own| own.shares_address(target)) {
+        return otherwise;
+    }
+    let mut found = Vec::new();
+    for report in reports.iter().filter(|report| report.status.pod < wanted) {
+        if let Some(candidate) = address(report)
+            && let Ok(Some(there)) = operate::get::<Report>(&candidate, "/report/0").await
+            && there.contact == report.contact
+        {
+            found.push(candidate);
+        }
+    }
+    if found.is_empty() { otherwise } else { Staying::Found(found) }
+}
+
 /// Follows what moves, as the pod says that leads the cluster group.
-async fn watch(args: &ScaleArgs, targets: &[Target], began: Instant) -> anyhow::Result<()> {
+async fn watch(
+    args: &ScaleArgs,
+    targets: &[Target],
+    staying: &Staying,
+    began: Instant,
+) -> anyhow::Result<()> {
     let bar = ProgressBar::new(0).with_prefix(format!("{} pods", args.pods));
     if let Ok(style) =
         ProgressStyle::with_template("{prefix} {bar:24} {pos}/{len} moves, {elapsed}, {eta} left  {wide_msg}")
@@ -94,8 +149,24 @@ async fn watch(args: &ScaleArgs, targets: &[Target], began: Instant) -> anyhow::
     // What a pod says of itself may be a moment old.
     let mut is_heard = false;
     let mut told_at = began;
+    let (mut answered_at, mut is_silent) = (Instant::now(), false);
     while began.elapsed() < Duration::from_secs(args.seconds) {
         let planner = operate::planner(targets).await?;
+        if planner.is_some() {
+            (answered_at, is_silent) = (Instant::now(), false);
+        } else if !is_silent && answered_at.elapsed() >= SILENCE_MAX {
+            if matches!(staying, Staying::Unreachable) {
+                bar.abandon();
+                return Err(fail::impossible(format!(
+                    "the pod at {} was to leave and is gone, so it cannot tell whether all is in place; the data moves on\n\
+                     repeat this command with the --url of a pod that stays, such as pod 0",
+                    targets[0].url()
+                ))
+                .into());
+            }
+            is_silent = true;
+            bar.suspend(|| say(&format!("no pod answers at {}; waiting for one", urls(targets))));
+        }
         is_heard |= planner.as_ref().is_some_and(|status| args.is_known(&status.plan));
         if let Some(status) = planner.filter(|_| is_heard)
             && let Some(left) = status.plan.left_to_move
@@ -122,9 +193,20 @@ async fn watch(args: &ScaleArgs, targets: &[Target], began: Instant) -> anyhow::
         tokio::time::sleep(LOOK_EVERY).await;
     }
     bar.abandon();
-    let why =
-        format!("not all is in place after {} s; the data moves on\nlook at `kassa status`", args.seconds);
-    Err(fail::impossible(why).into())
+    let what = if is_silent {
+        format!("no pod answers at {}", urls(targets))
+    } else {
+        "not all is in place".to_owned()
+    };
+    Err(fail::impossible(format!(
+        "{what} after {} s; the data moves on\nlook at `kassa status`",
+        args.seconds
+    ))
+    .into())
+}
+
+fn urls(targets: &[Target]) -> String {
+    targets.iter().map(Target::url).collect::<Vec<_>>().join(", ")
 }
 
 /// The pods that are waited for, or else the speed; how many shards each pod holds; and what moves now.

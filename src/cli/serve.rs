@@ -51,14 +51,11 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 use stop::{Signals, Stop};
-use tokio::net::{TcpListener, TcpSocket};
+use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tracing::{info, warn};
 use tracing_subscriber::EnvFilter;
 
-/// Connections that the kernel keeps until they are accepted. A client that finds no room tries again only after a
-/// second. Linux allows no more unless it is told to.
-const BACKLOG: u32 = 4_096;
 /// Events that wait for the event loop. Clients may fill half of it.
 const INBOX_EVENTS_MAX: usize = 32_768;
 /// Of the storage engine only what goes wrong: it tells why a write in the background failed. We report a failed merge ourselves.
@@ -228,6 +225,7 @@ async fn serve(config: Config, limits: Limits, faults_from_stdin: bool) -> anyho
     let shop = Arc::new(api::Shop::new(handle.clone(), &limits.api, gate));
     let setup = operator::Setup {
         pod: config.pod,
+        peer_address: config.peers[&config.pod].clone(),
         hosts: config.hosts(),
         settings: terms::advised(&config),
         collector: config.otlp.clone(),
@@ -375,13 +373,8 @@ fn report(handle: &Handle) -> impl Fn(String) + Send + Sync + 'static {
 }
 
 fn listen(key: &str, address: SocketAddr) -> anyhow::Result<TcpListener> {
-    let bound = (|| {
-        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-        socket.set_reuseaddr(true)?;
-        socket.bind(address)?;
-        socket.listen(BACKLOG)
-    })();
-    Ok(bound.map_err(|error| fail::impossible(format!("`{key}` {address}: {error}")))?)
+    Ok(crate::net::listen(address)
+        .map_err(|error| fail::impossible(format!("`{key}` {address}: {error}")))?)
 }
 
 pub(super) fn node_config(config: &Config, formed: &Formed, limits: node::config::Limits) -> node::Config {

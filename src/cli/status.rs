@@ -1,8 +1,9 @@
 //! `kassa status`: whether all is well, what is wrong if it is not, and who leads and holds what.
 //!
-//! [`verdict`] judges, [`tables`] shows, and [`moves`] tells what is on its way between pods.
+//! [`survey`] asks, [`verdict`] judges, [`tables`] shows, and [`moves`] tells what is on its way between pods.
 
 mod moves;
+mod survey;
 mod tables;
 mod verdict;
 
@@ -11,18 +12,15 @@ use super::operate::Cluster;
 use crate::runtime::clock::wall_us;
 use anyhow::Context;
 use clap::Args;
-use kassa_contract::fail::{self, Exit};
+use kassa_contract::fail::Exit;
 use kassa_contract::print;
 use kassa_contract::status::{ShardStatus, Status};
-use kassa_lab::http::Target;
-use kassa_lab::status;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
+use survey::Survey;
 
 const WATCH_EVERY: Duration = Duration::from_secs(1);
-/// Empties a terminal, and begins at its top.
-const CLEAR: &str = "\x1b[H\x1b[2J\x1b[3J";
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -30,9 +28,9 @@ Example:
   kassa status --watch             every second, until Ctrl-C
   kassa status --url http://127.0.0.1:8101 --shards
 
-Without --url it asks every pod of the cluster in ./kassa-data. `--json` is for programs.
+Without --url it asks the cluster in ./kassa-data. One --url is enough: that pod asks the others. `--json` is for programs.
 Next: the log of a pod is kassa-data/pod-N/log; `kassa verify` tests what the cluster holds.
-Exit codes: 0 all is well, 1 something is not, 3 no cluster there.")]
+Exit codes: 0 all is well, 1 something is not, 3 no cluster there, or no pod tells.")]
 pub struct StatusArgs {
     #[command(flatten)]
     cluster: Cluster,
@@ -45,18 +43,6 @@ pub struct StatusArgs {
     /// For programs
     #[arg(long)]
     pub json: bool,
-}
-
-/// One pod, or why it says nothing.
-#[derive(Debug, Serialize)]
-struct Seen {
-    url: String,
-    /// By module: how many shards it holds and leads.
-    holds: BTreeMap<&'static str, Holds>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    status: Option<Status>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    error: Option<String>,
 }
 
 /// What one pod has of a module.
@@ -86,63 +72,36 @@ pub fn run(args: &StatusArgs) -> anyhow::Result<Exit> {
     let targets = args.cluster.pods()?;
     let runtime = super::runtime()?;
     loop {
-        let seen = runtime.block_on(all(&targets))?;
-        let problems = verdict::problems(&seen, wall_us() / 1_000_000);
+        let survey = runtime.block_on(Survey::take(&targets));
+        let problems = verdict::problems(&survey, wall_us() / 1_000_000);
         if args.watch {
-            print::line(&format!("{CLEAR}{}", text(&seen, &problems, args.shards)));
+            print::screen(&text(&survey, &problems, args.shards));
             if print::is_closed() {
                 return Ok(Exit::Done);
             }
             std::thread::sleep(WATCH_EVERY);
             continue;
         }
-        if let [first, ..] = seen.as_slice()
-            && seen.iter().all(|pod| pod.status.is_none())
-        {
-            return Err(fail::impossible(format!(
-                "no cluster at {}: {}\nstart one with `kassa up`, or name a pod with --url",
-                first.url,
-                first.error.as_deref().unwrap_or("no answer")
-            ))
-            .into());
-        }
+        survey.require_answer()?;
         print::line(&if args.json {
-            serde_json::to_string_pretty(&seen).context("cannot write JSON")?
+            serde_json::to_string_pretty(&survey.entries()).context("cannot write JSON")?
         } else {
-            text(&seen, &problems, args.shards)
+            text(&survey, &problems, args.shards)
         });
         return Ok(if problems.is_empty() { Exit::Done } else { Exit::Wrong });
     }
 }
 
-/// Every pod at once.
-async fn all(targets: &[Target]) -> anyhow::Result<Vec<Seen>> {
-    let asked: Vec<_> = targets.iter().cloned().map(|target| tokio::spawn(ask(target))).collect();
-    let mut seen = Vec::new();
-    for pod in asked {
-        seen.push(pod.await.context("a task of `status` failed")?);
-    }
-    Ok(seen)
-}
-
-fn text(seen: &[Seen], problems: &[String], each_shard: bool) -> String {
-    let shards = newest(seen);
-    let mut parts = vec![verdict::shown(seen, &shards, problems)];
+fn text(survey: &Survey, problems: &[String], each_shard: bool) -> String {
+    let statuses = survey.statuses();
+    let shards = newest(&statuses);
+    let mut parts = vec![verdict::shown(survey, &shards, problems)];
     parts.extend(copies(&shards).and_then(loss::warning).map(str::to_owned));
-    parts.extend(verdict::locks(seen));
-    parts.extend(moves::left(seen));
-    parts.push(format!("\n{}", tables::pods(seen)));
+    parts.extend(verdict::locks(&statuses));
+    parts.extend(moves::left(&statuses));
+    parts.push(format!("\n{}", tables::pods(survey)));
     parts.push(format!("\n{}", if each_shard { tables::shards(&shards) } else { tables::modules(&shards) }));
     parts.join("\n")
-}
-
-async fn ask(target: Target) -> Seen {
-    let (status, error) = match status::of(&target).await {
-        Ok(status) => (Some(status), None),
-        Err(error) => (None, Some(error)),
-    };
-    let holds = status.as_ref().map(holds).unwrap_or_default();
-    Seen { url: target.url(), holds, status, error }
 }
 
 /// What is known of one shard over all pods that answered.
@@ -154,9 +113,9 @@ struct Shard {
     behind: usize,
 }
 
-fn newest(seen: &[Seen]) -> BTreeMap<(String, u16), Shard> {
+fn newest(statuses: &[&Status]) -> BTreeMap<(String, u16), Shard> {
     let mut shards: BTreeMap<(String, u16), Shard> = BTreeMap::new();
-    for shard in seen.iter().filter_map(|pod| pod.status.as_ref()).flat_map(|status| &status.shards) {
+    for shard in statuses.iter().flat_map(|status| &status.shards) {
         let known = shards
             .entry((shard.module.clone(), shard.shard))
             .or_insert_with(|| Shard { newest: shard.clone(), behind: 0 });
@@ -180,7 +139,10 @@ fn copies(shards: &BTreeMap<(String, u16), Shard>) -> Option<usize> {
 
 #[cfg(test)]
 mod tests {
+    use super::survey::Asked;
     use super::*;
+    use kassa_lab::http::Broken;
+    use kassa_lab::status::NoStatus;
 
     pub(super) fn shard(committed: u64, leader: Option<u8>, behind: bool) -> ShardStatus {
         ShardStatus {
@@ -196,15 +158,22 @@ mod tests {
         }
     }
 
-    pub(super) fn seen(shards: Vec<ShardStatus>) -> Seen {
-        let status = Status { shards, ..Status::default() };
-        Seen { url: "http://x".into(), holds: holds(&status), status: Some(status), error: None }
+    pub(super) fn pod(pod: u8, shards: Vec<ShardStatus>) -> Status {
+        Status { pod, shards, ..Status::default() }
+    }
+
+    /// Of these pods, each at an address of its own, and of one more address if it has a `silent` reason.
+    pub(super) fn survey(pods: Vec<Status>, silent: Option<Broken>) -> Survey {
+        let answering = pods.into_iter().map(|status| Asked { url: "http://x".into(), answer: Ok(status) });
+        let silent = silent.map(|why| Asked { url: "http://y".into(), answer: Err(NoStatus::Silent(why)) });
+        Survey { asked: answering.chain(silent).collect(), reports: Vec::new() }
     }
 
     #[test]
     fn a_shard_is_as_the_pod_says_that_knows_the_most() {
-        let pods = [seen(vec![shard(9, None, true)]), seen(vec![shard(12, Some(2), false)]), seen(vec![])];
-        let shards = newest(&pods);
+        let pods =
+            [pod(0, vec![shard(9, None, true)]), pod(1, vec![shard(12, Some(2), false)]), pod(2, vec![])];
+        let shards = newest(&pods.each_ref());
         let shard = &shards[&("stock".to_owned(), 0)];
         assert_eq!((shard.behind, shard.newest.leader, shard.newest.open), (1, Some(2), 2));
         assert_eq!(copies(&shards), Some(3));

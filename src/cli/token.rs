@@ -6,6 +6,7 @@ use clap::{Args, Subcommand};
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
+use kassa_contract::text::escape;
 use kassa_lab::place::write_whole;
 use std::path::{Path, PathBuf};
 
@@ -91,8 +92,10 @@ pub fn run(TokenArgs { dir, command }: &TokenArgs) -> anyhow::Result<Exit> {
 fn list(dir: &Path) -> anyhow::Result<Exit> {
     let grants =
         Grants::read(dir).map_err(|error| fail::usage(format!("--dir {}: {error}", dir.display())))?;
-    let width = grants.by_name.keys().map(String::len).max().unwrap_or_default();
-    for (name, grant) in &grants.by_name {
+    // A name is that of a file, which need not come from `kassa token new`.
+    let names = || grants.by_name.keys().map(|name| escape(name));
+    let width = names().map(|name| name.chars().count()).max().unwrap_or_default();
+    for (name, grant) in names().zip(grants.by_name.values()) {
         let rights: Vec<String> = grant.rights.iter().map(Right::to_string).collect();
         print::line(&format!("{name:width$}  {}", rights.join(", ")));
     }

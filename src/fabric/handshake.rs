@@ -3,6 +3,7 @@
 use super::frame::{self, FrameError};
 use super::hello::{HELLO_BYTES_MAX, Hello, Refusal, Reply, shortened};
 use super::tls::{self, Sealer, Tls};
+use crate::net;
 use bytes::BytesMut;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::timeline::Timelines;
@@ -10,10 +11,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::io;
 use std::mem::discriminant;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
-use tokio::net::{TcpStream, lookup_host};
+use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 /// How long one address may take to accept a connection. Where a pod was before it moved, nobody answers at
@@ -92,27 +93,16 @@ pub struct Dialed {
 /// it was: a name server may say for half a minute longer that there is no such name.
 ///
 /// # Errors
-/// That of the last address that was tried.
+/// That of the address that failed last.
 pub async fn connect(address: &str, seen: Option<IpAddr>) -> io::Result<TcpStream> {
     let port = address.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
-    if let Some(seen) = seen.zip(port)
-        && let Ok(stream) = connect_to(seen.into()).await
+    // A listener on `[::]` sees IPv4 peers at addresses such as `::ffff:10.0.0.1`, which not every system can dial.
+    if let Some(seen) = seen.map(|seen| seen.to_canonical()).zip(port)
+        && let Ok(stream) = net::connect_to_any(vec![seen.into()], CONNECT_MAX).await
     {
         return Ok(stream);
     }
-    let mut error = io::Error::new(io::ErrorKind::NotFound, "its name has no address");
-    for found in lookup_host(address).await? {
-        match connect_to(found).await {
-            Ok(stream) => return Ok(stream),
-            Err(why) => error = why,
-        }
-    }
-    Err(error)
-}
-
-async fn connect_to(address: SocketAddr) -> io::Result<TcpStream> {
-    let connected = timeout(CONNECT_MAX, TcpStream::connect(address)).await;
-    connected.unwrap_or_else(|_| Err(io::Error::new(io::ErrorKind::TimedOut, "nobody is there")))
+    net::connect(address, CONNECT_MAX).await
 }
 
 /// Introduces this pod by `hello` to whom `stream` was dialed, which should be `peer`; gives what it said of

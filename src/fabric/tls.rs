@@ -16,7 +16,7 @@ use kassa_contract::status::Certificate;
 use parking_lot::Mutex;
 use rustls::ClientConnection;
 use rustls::pki_types::ServerName;
-use settings::{Contents, Settings};
+use settings::{Contents, Settings, Validity};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -57,7 +57,7 @@ pub struct Files {
 /// # Errors
 /// What is wrong with which.
 pub fn check(ca: &str, cert: &str, key: &str, files: &Files) -> Result<(), TlsError> {
-    Settings::new(&Contents::new(ca, cert, key), files).map(drop)
+    Settings::new(&Contents::new(ca, cert, key), files, seconds(SystemTime::now())).map(drop)
 }
 
 /// A pod's certificates, as its links use them.
@@ -68,8 +68,9 @@ pub struct Tls {
 
 struct Current {
     settings: Arc<Settings>,
-    /// What was read last, whether it is in use or not.
-    read: Result<Contents, TlsError>,
+    /// What the settings were made of.
+    contents: Contents,
+    /// Why the files, as they were read last, are of no use.
     problem: Option<TlsError>,
 }
 
@@ -81,15 +82,15 @@ impl Files {
 }
 
 impl Tls {
-    /// Reads the files. A certificate that has expired is taken, and warned of: a new one is then found
-    /// without the pod being started again.
+    /// Reads the files. A certificate that has expired or is not valid yet is taken, and warned of: the pod then gets its
+    /// links without being started again.
     ///
     /// # Errors
     /// What is wrong with the files.
     pub fn open(files: Files) -> Result<Self, TlsError> {
         let contents = Contents::read(&files)?;
-        let settings = Arc::new(Settings::new(&contents, &files)?);
-        let current = Current { settings, read: Ok(contents), problem: None };
+        let settings = Arc::new(Settings::new(&contents, &files, seconds(SystemTime::now()))?);
+        let current = Current { settings, contents, problem: None };
         Ok(Self { files, current: Mutex::new(current) })
     }
 
@@ -103,41 +104,52 @@ impl Tls {
         }
     }
 
-    /// Takes what the files hold now, if that has changed and is good.
     fn read_again(&self) {
-        let read = Contents::read(&self.files);
+        self.read_again_at(seconds(SystemTime::now()));
+    }
+
+    /// Takes what the files hold, if that is good. Files that are not in use are judged anew each time, since time alone
+    /// can make them good.
+    fn read_again_at(&self, now_s: u64) {
+        let problem = self.take_files(now_s).err();
         let mut current = self.current.lock();
-        if read == current.read {
-            return;
+        if let Some(error) = problem.as_ref().filter(|_| problem != current.problem) {
+            warn!("new certificates are not used: {error}");
         }
-        let settings = match &read {
-            Ok(contents) => Settings::new(contents, &self.files),
-            Err(error) => Err(error.clone()),
+        current.problem = problem;
+    }
+
+    fn take_files(&self, now_s: u64) -> Result<(), TlsError> {
+        let contents = Contents::read(&self.files)?;
+        let has_begun = |Validity { accepted_at_s, .. }| {
+            if accepted_at_s > now_s {
+                Err(TlsError::not_yet_valid(&self.files.cert, accepted_at_s))
+            } else {
+                Ok(())
+            }
         };
-        let now = seconds(SystemTime::now());
-        let settings = settings.and_then(|new| {
-            let is_worse = new.expires_at_s <= now && current.settings.expires_at_s > now;
-            if is_worse { Err(TlsError::expired(&self.files.cert)) } else { Ok(new) }
-        });
-        current.read = read;
-        match settings {
-            Ok(settings) => {
-                info!("new certificates are in use for the links that are made from now on");
-                current.settings = Arc::new(settings);
-                current.problem = None;
-            }
-            Err(error) => {
-                warn!("new certificates are not used, the former ones stay: {error}");
-                current.problem = Some(error);
-            }
+        let (is_same, in_use) = {
+            let current = self.current.lock();
+            (contents == current.contents, current.settings.validity)
+        };
+        if is_same {
+            return has_begun(in_use);
         }
+        let settings = Settings::new(&contents, &self.files, now_s)?;
+        has_begun(settings.validity)?;
+        if settings.validity.expires_at_s <= now_s && in_use.expires_at_s > now_s {
+            return Err(TlsError::expired(&self.files.cert));
+        }
+        info!("new certificates are in use for the links that are made from now on");
+        *self.current.lock() = Current { settings: Arc::new(settings), contents, problem: None };
+        Ok(())
     }
 
     #[must_use]
     pub fn status(&self) -> Certificate {
         let current = self.current.lock();
         let problem = current.problem.as_ref().map(ToString::to_string);
-        Certificate { expires_at_s: current.settings.expires_at_s, problem }
+        Certificate { expires_at_s: current.settings.validity.expires_at_s, problem }
     }
 
     /// The dialer's half of the TLS handshake.

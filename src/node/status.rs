@@ -39,6 +39,7 @@ impl Node {
             drained: self.pace.duty(self.config.me) == Duty::Drained,
             not_ready: self.not_ready(),
             peers: peers.map(|pod| PeerStatus { pod: pod.0, up: self.out.is_up(pod) }).collect(),
+            unheard: Vec::new(),
             shards,
             requests: self.ingress.len() as u64,
             checkouts: coordinators().map(|c| c.active() as u64).sum(),

@@ -213,7 +213,7 @@ impl Cluster {
     }
 
     async fn keep_traces(&self, collector: Option<Uri>) {
-        let exporter = collector.map(otlp::start);
+        let exporter = collector.as_ref().map(otlp::Exporter::start);
         let subject = |noted: &Noted| hash_id(noted.id.as_bytes()).0;
         loop {
             tokio::time::sleep(GATHER_EVERY).await;
@@ -226,8 +226,8 @@ impl Cluster {
                 Trace::new(self.peers.me, noted, steps)
             };
             let traces: Vec<Trace> = noted.into_iter().map(trace).collect();
-            if let Some(room) = exporter.as_ref().and_then(|exporter| exporter.try_reserve().ok()) {
-                room.send(traces.clone());
+            if let Some(exporter) = &exporter {
+                exporter.export(&traces);
             }
             let mut kept = self.kept.lock();
             for trace in traces {

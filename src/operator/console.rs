@@ -10,7 +10,8 @@ use axum::body::Body;
 use axum::response::IntoResponse;
 use axum::routing::get;
 use bytes::Bytes;
-use futures_util::stream;
+use futures_util::{StreamExt, stream};
+use hyper::Uri;
 use hyper::header::CONTENT_TYPE;
 use parking_lot::Mutex;
 use serde_json::{Value, json};
@@ -60,7 +61,8 @@ struct Feed {
 pub fn routes<S: Clone + Send + Sync + 'static>(source: Arc<impl Source>) -> Router<S> {
     let feed = Arc::new(Feed::default());
     tokio::spawn(feed.clone().run(source));
-    let events = Router::new().route("/events", get(async move || feed.stream()));
+    let stream = async move |uri: Uri| feed.stream(uri.query() == Some("once"));
+    let events = Router::new().route("/events", get(stream));
     FILES.into_iter().fold(events, |routes, (path, kind, text)| {
         routes.route(path, get(async move || ([(CONTENT_TYPE, kind)], text)))
     })
@@ -100,8 +102,8 @@ impl Feed {
         }
     }
 
-    /// First the history, then an event a second.
-    fn stream(&self) -> impl IntoResponse + use<> {
+    /// First the history, then an event a second. With `once` it ends after one of these, for a proxy that buffers answers.
+    fn stream(&self, once: bool) -> impl IntoResponse + use<> {
         let (events, until) = (self.events.subscribe(), Instant::now() + STREAM_FOR);
         self.opened.notify_one();
         let history = event(&json!({"points": self.history.lock().points(0)}));
@@ -112,6 +114,7 @@ impl Feed {
             let next = first.unwrap_or_else(|| events.borrow_and_update().clone());
             Some((Ok::<_, Infallible>(next), (None, events)))
         });
+        let events = events.take(if once { 2 } else { usize::MAX });
         // The second header tells an nginx in front to pass each event on at once.
         ([("content-type", "text/event-stream"), ("x-accel-buffering", "no")], Body::from_stream(events))
     }

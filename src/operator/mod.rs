@@ -38,7 +38,7 @@ use crate::runtime::faults::SlowDisk;
 use kassa_protocols::ids::PodId;
 use std::collections::BTreeMap;
 use std::io;
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use vitals::Vitals;
 
@@ -48,6 +48,8 @@ const CONNECTIONS_MAX: usize = 64;
 /// What the port takes from the pod's configuration.
 pub struct Setup {
     pub pod: PodId,
+    /// Where the other pods connect to this one: `HOST:PORT`.
+    pub peer_address: String,
     /// The names of the port.
     pub hosts: Vec<String>,
     /// What should be the same on all pods.
@@ -63,9 +65,10 @@ pub struct Setup {
 /// If the thread cannot be started.
 pub fn start(listener: TcpListener, sources: Sources, setup: Setup) -> io::Result<Arc<Cluster>> {
     listener.set_nonblocking(true)?;
+    let address = reachable_at(listener.local_addr()?, &setup.peer_address);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let guard = Guard::new(sources.shop.gate.clone(), setup.hosts);
-    let vitals = Vitals::new(sources.clone(), setup.settings, setup.slow_disk);
+    let vitals = Vitals::new(sources.clone(), address, setup.settings, setup.slow_disk);
     let cluster = Arc::new(Cluster::new(setup.pod, sources, vitals));
     let shared = cluster.clone();
     let serve = async move {
@@ -82,6 +85,14 @@ pub fn start(listener: TcpListener, sources: Sources, setup: Setup) -> io::Resul
         }
     };
     std::thread::Builder::new().name("kassa-operator".to_owned()).spawn(run).map(|_| shared)
+}
+
+/// A port that listens on every address of its machine is reached by the name that the other pods use.
+fn reachable_at(listening: SocketAddr, peer_address: &str) -> String {
+    match peer_address.rsplit_once(':') {
+        Some((host, _)) if listening.ip().is_unspecified() => format!("{host}:{}", listening.port()),
+        Some(_) | None => listening.to_string(),
+    }
 }
 
 #[cfg(test)]

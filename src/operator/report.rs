@@ -25,6 +25,18 @@ pub struct Report {
     /// By how much a clock jumped of late, if one did.
     pub clock_jump_ms: Option<u64>,
     pub sales: BTreeMap<u64, Sales>,
+    /// Pods of 0.1.0 do not tell it.
+    #[serde(default)]
+    pub contact: Option<Contact>,
+}
+
+/// Where a pod's port for operators is, so that a command can turn to it when the pod that it was given leaves.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Contact {
+    /// `HOST:PORT`, in the pods' own network.
+    pub address: String,
+    /// Drawn at each start. In another network the same address may be that of another cluster's pod.
+    pub process: u32,
 }
 
 /// So much of a limit is used.

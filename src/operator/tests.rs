@@ -34,8 +34,8 @@ impl Pod {
         let (handle, events) = Handle::channel(inbox, Clock::start());
         handle.readiness().open();
         let shop = Arc::new(Shop::new(handle.clone(), &Limits::default(), Gate::OPEN));
-        let (hosts, settings, slow_disk) = Default::default();
-        let setup = Setup { pod: PodId(0), hosts, settings, collector: None, slow_disk };
+        let (peer_address, hosts, settings, slow_disk) = Default::default();
+        let setup = Setup { pod: PodId(0), peer_address, hosts, settings, collector: None, slow_disk };
         start(listener, Sources::new(handle.clone(), shop, &std::env::temp_dir(), None), setup).unwrap();
         Self { address, handle, events }
     }
@@ -105,6 +105,15 @@ fn an_operator_has_a_disk_replaced() {
     is(&replace(Outcome::Done(Answer::Replaced(done))), 200, "disk");
     is(&replace(Outcome::Unknown), 504, "ask again");
     is(&pod.ask("POST", "/replace/two"), 404, "pod_not_found");
+}
+
+#[test]
+fn a_port_on_every_address_is_announced_by_the_name_of_its_pod() {
+    let at = |listening: &str| reachable_at(listening.parse().unwrap(), "kassa-2:8200");
+    assert_eq!(
+        ["[::]:8100", "0.0.0.0:8100", "[::1]:8100"].map(at),
+        ["kassa-2:8100", "kassa-2:8100", "[::1]:8100"]
+    );
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use super::metrics::Sources;
 use super::process;
-use super::report::{Disk, HISTORY_S, Report, Sales, Usage};
+use super::report::{Contact, Disk, HISTORY_S, Report, Sales, Usage};
 use crate::api::noted::is_failure;
 use crate::api::tally::CHECKOUT;
 use crate::runtime::clock::{span, wall_us};
@@ -25,6 +25,7 @@ const PROBE_COUNTS_FOR: Duration = Duration::from_secs(4);
 
 pub struct Vitals {
     sources: Sources,
+    contact: Contact,
     settings: BTreeMap<String, String>,
     slow_disk: SlowDisk,
     sales: Mutex<BTreeMap<u64, Sales>>,
@@ -42,10 +43,17 @@ struct Probes {
 }
 
 impl Vitals {
+    /// `address` is that of the operators' port.
     #[must_use]
-    pub fn new(sources: Sources, settings: BTreeMap<String, String>, slow_disk: SlowDisk) -> Self {
+    pub fn new(
+        sources: Sources,
+        address: String,
+        settings: BTreeMap<String, String>,
+        slow_disk: SlowDisk,
+    ) -> Self {
         Self {
             sources,
+            contact: Contact { address, process: rand::random() },
             settings,
             slow_disk,
             sales: Mutex::default(),
@@ -131,6 +139,7 @@ impl Vitals {
                 .range(now_s.saturating_sub(seconds)..)
                 .map(|(&at, &it)| (at, it))
                 .collect(),
+            contact: Some(self.contact.clone()),
         })
     }
 

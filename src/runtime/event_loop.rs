@@ -466,7 +466,9 @@ impl EventLoop {
             failure: self.failures.get(&peer).map(|(_, why)| why.clone()),
             ..self.links.status(peer)
         };
-        let links = self.node.peers().into_iter().map(link).collect();
+        let links: Vec<LinkStatus> = self.node.peers().into_iter().map(link).collect();
+        let unheard = links.iter().filter(|link| link.is_heard() == Some(false)).map(|link| link.pod);
+        let status = Status { unheard: unheard.collect(), ..status };
         let figures = Figures { node, status, links, syncs, busy: self.busy };
         self.handle.board().publish(figures);
     }

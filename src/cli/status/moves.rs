@@ -1,21 +1,16 @@
 //! What is on its way between pods, since their number was changed.
 
-use super::Seen;
-use crate::operator::report;
+use crate::operator::report::planner;
 use kassa_contract::status::{PlanStatus, Status};
 
-fn planner(seen: &[Seen]) -> Option<&Status> {
-    report::planner(&seen.iter().filter_map(|pod| pod.status.as_ref()).collect::<Vec<_>>())
-}
-
 /// What a pod does.
-pub fn state(seen: &[Seen], status: &Status) -> &'static str {
-    status.state(&planner(seen).unwrap_or(status).plan)
+pub fn state(statuses: &[&Status], status: &Status) -> &'static str {
+    status.state(&planner(statuses).unwrap_or(status).plan)
 }
 
 /// How much there is left to move, if anything.
-pub fn left(seen: &[Seen]) -> Option<String> {
-    let PlanStatus { pods, payment_pods, stock_pods, held, left_to_move, .. } = &planner(seen)?.plan;
+pub fn left(statuses: &[&Status]) -> Option<String> {
+    let PlanStatus { pods, payment_pods, stock_pods, held, left_to_move, .. } = &planner(statuses)?.plan;
     let left = left_to_move.filter(|left| *left > 0)?;
     let held: Vec<String> = held.iter().map(|(pod, held)| format!("{pod}:{held}")).collect();
     let some =
@@ -29,22 +24,21 @@ pub fn left(seen: &[Seen]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::seen;
     use super::*;
 
     #[test]
     fn pods_that_come_and_go_are_told_apart() {
-        let mut pod = seen(Vec::new());
-        let status = pod.status.as_mut().unwrap();
         let held = [(0, 48), (1, 48), (2, 40), (3, 2), (4, 6)].into();
-        status.plan =
-            PlanStatus { pods: 4, moving: 1, held, left_to_move: Some(30), ..PlanStatus::default() };
-        let mut pods = [pod];
-        let state = |pods: &[Seen], pod| state(pods, &Status { pod, ..Status::default() });
-        assert_eq!([0, 3, 4, 5].map(|pod| state(&pods, pod)), ["ready", "joining", "leaving", "not needed"]);
-        let told = left(&pods).expect("something moves");
+        let plan = PlanStatus { pods: 4, moving: 1, held, left_to_move: Some(30), ..PlanStatus::default() };
+        let mut planner = Status { plan, ..Status::default() };
+        let state = |planner: &Status, pod| state(&[planner], &Status { pod, ..Status::default() });
+        assert_eq!(
+            [0, 3, 4, 5].map(|pod| state(&planner, pod)),
+            ["ready", "joining", "leaving", "not needed"]
+        );
+        let told = left(&[&planner]).expect("something moves");
         assert!(told.contains("30 shards") && told.contains("0:48 1:48 2:40 3:2 4:6"), "{told}");
-        pods[0].status.as_mut().unwrap().plan.left_to_move = Some(0);
-        assert_eq!((left(&pods), state(&pods, 3)), (None, "ready"));
+        planner.plan.left_to_move = Some(0);
+        assert_eq!((left(&[&planner]), state(&planner, 3)), (None, "ready"));
     }
 }

@@ -1,7 +1,10 @@
 //! Who holds and leads what, as tables.
 
-use super::{Holds, MODULES, Seen, Shard, moves};
+use super::survey::{Asked, Survey};
+use super::{Holds, MODULES, Shard, holds, moves};
 use comfy_table::{CellAlignment, Table, presets};
+use kassa_contract::status::Status;
+use kassa_lab::status::NoStatus;
 use std::collections::BTreeMap;
 
 fn table(header: &[&str]) -> Table {
@@ -22,32 +25,47 @@ fn numbers(mut table: Table, from: usize) -> String {
     table.trim_fmt()
 }
 
-pub fn pods(seen: &[Seen]) -> String {
+/// A row for each address that was asked, and then for each other pod.
+pub fn pods(survey: &Survey) -> String {
+    let statuses = survey.statuses();
     let mut table =
         table(&["pod", "operators", "state", "links", "payment", "stock", "requests", "unfinished", "sold"]);
-    for pod in seen {
-        let Some(status) = &pod.status else {
-            table.add_row(["?", &pod.url, "silent"]);
-            continue;
+    for Asked { url, answer } in &survey.asked {
+        match answer {
+            Ok(status) => table.add_row(pod_row(&statuses, status, url)),
+            Err(NoStatus::Denied(_)) => table.add_row(["?", url, "denies access"]),
+            Err(NoStatus::Silent(_) | NoStatus::Other(_)) => table.add_row(["?", url, "silent"]),
         };
-        let [payment, stock] = MODULES.map(|module| match pod.holds.get(module) {
-            Some(Holds { shards: 0, .. }) | None => "-".to_owned(),
-            Some(Holds { shards, leads }) => format!("leads {leads} of {shards}"),
-        });
-        let up = status.peers.iter().filter(|peer| peer.up).count();
-        table.add_row([
-            status.pod.to_string(),
-            pod.url.clone(),
-            moves::state(seen, status).to_owned(),
-            format!("{up} of {}", status.peers.len()),
-            payment,
-            stock,
-            status.requests.to_string(),
-            status.unfinished.to_string(),
-            status.committed.to_string(),
-        ]);
+    }
+    table.add_rows(survey.others().map(|status| pod_row(&statuses, status, "-")));
+    // An address without an answer is most likely one of these pods, and has its row.
+    if survey.asked.iter().all(|asked| asked.answer.is_ok()) {
+        let rows = |pods: Vec<u8>, state: &'static str| {
+            pods.into_iter().map(move |pod| [pod.to_string(), "-".to_owned(), state.to_owned()])
+        };
+        table.add_rows(rows(survey.only_heard(), "heard").chain(rows(survey.silent(), "silent")));
     }
     numbers(table, 6)
+}
+
+fn pod_row(statuses: &[&Status], status: &Status, url: &str) -> Vec<String> {
+    let holds = holds(status);
+    let [payment, stock] = MODULES.map(|module| match holds[module] {
+        Holds { shards: 0, .. } => "-".to_owned(),
+        Holds { shards, leads } => format!("leads {leads} of {shards}"),
+    });
+    let up = status.peers.iter().filter(|peer| status.hears(peer.pod)).count();
+    vec![
+        status.pod.to_string(),
+        url.to_owned(),
+        moves::state(statuses, status).to_owned(),
+        format!("{up} of {}", status.peers.len()),
+        payment,
+        stock,
+        status.requests.to_string(),
+        status.unfinished.to_string(),
+        status.committed.to_string(),
+    ]
 }
 
 pub fn modules(shards: &BTreeMap<(String, u16), Shard>) -> String {
@@ -97,14 +115,17 @@ pub fn shards(shards: &BTreeMap<(String, u16), Shard>) -> String {
 #[cfg(test)]
 mod tests {
     use super::super::newest;
-    use super::super::tests::{seen, shard};
+    use super::super::tests::{pod, shard, survey};
     use super::*;
     use expect_test::expect;
+    use kassa_lab::http::Broken;
 
     #[test]
     fn tables_read_well() {
-        let silent = Seen { url: "http://y".into(), status: None, error: None, holds: BTreeMap::new() };
-        let all = [seen(vec![shard(7, Some(0), false), shard(9, Some(0), true)]), silent];
+        let all = survey(
+            vec![pod(0, vec![shard(7, Some(0), false), shard(9, Some(0), true)])],
+            Some(Broken::Refused),
+        );
         expect![[r#"
             pod  operators  state   links   payment  stock         requests  unfinished  sold
             0    http://x   ready   0 of 0  -        leads 2 of 2         0           0     0
@@ -113,10 +134,10 @@ mod tests {
         expect![[r#"
             module  led by (pod:shards)  shards  without leader  replicas behind  open
             stock   0:1                       1               0                1     2"#]]
-        .assert_eq(&modules(&newest(&all)));
+        .assert_eq(&modules(&newest(&all.statuses())));
         expect![[r#"
             module  replicas  leader  ballot  shard  committed  replicas behind  open
             stock   0 1 2     0       1.2.0       0          9                1     2"#]]
-        .assert_eq(&super::shards(&newest(&all)));
+        .assert_eq(&super::shards(&newest(&all.statuses())));
     }
 }

@@ -1,33 +1,49 @@
 //! Whether a cluster is well, in words.
 
-use super::{Seen, Shard};
-use crate::operator::findings::{Kind, of_statuses};
+use super::Shard;
+use super::survey::{Asked, Survey};
+use crate::operator::findings::{Kind, of_silent, of_statuses};
+use kassa_contract::status::Status;
+use kassa_lab::status::NoStatus;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What somebody should look at, the worst first; nothing if all is well.
-pub fn problems(seen: &[Seen], now_s: u64) -> Vec<String> {
-    let mut findings =
-        of_statuses(&seen.iter().filter_map(|pod| pod.status.as_ref()).collect::<Vec<_>>(), now_s);
-    let silent =
-        seen.iter().filter_map(|pod| Some(format!("{} does not answer: {}", pod.url, pod.error.as_ref()?)));
-    findings.extend(silent.map(|what| Kind::PodSilent.found(what)));
+pub fn problems(survey: &Survey, now_s: u64) -> Vec<String> {
+    let mut findings = of_statuses(&survey.statuses(), now_s);
+    for Asked { url, answer } in &survey.asked {
+        let what = match answer {
+            Ok(_) => continue,
+            Err(NoStatus::Denied(why)) => format!("{url} denies access: {why}"),
+            Err(why @ (NoStatus::Silent(_) | NoStatus::Other(_))) => format!("{url} does not answer: {why}"),
+        };
+        findings.push(Kind::PodSilent.found(what));
+    }
+    findings.extend(survey.silent().into_iter().map(|pod| of_silent(&survey.reports, pod)));
     findings.sort();
     findings.into_iter().map(|finding| finding.what).collect()
 }
 
 /// The first line, and one for each problem.
-pub fn shown(seen: &[Seen], shards: &BTreeMap<(String, u16), Shard>, problems: &[String]) -> String {
-    if problems.is_empty() {
-        let pods = if let [_] = seen { "1 pod is".to_owned() } else { format!("{} pods are", seen.len()) };
-        return format!("all is well: {pods} ready, and each of {} shards has a leader", shards.len());
+pub fn shown(survey: &Survey, shards: &BTreeMap<(String, u16), Shard>, problems: &[String]) -> String {
+    if !problems.is_empty() {
+        let lines: Vec<String> = problems.iter().map(|problem| format!("  {problem}")).collect();
+        return format!("something is wrong:\n{}", lines.join("\n"));
     }
-    let lines: Vec<String> = problems.iter().map(|problem| format!("  {problem}")).collect();
-    format!("something is wrong:\n{}", lines.join("\n"))
+    let pods = |count| if count == 1 { "1 pod is".to_owned() } else { format!("{count} pods are") };
+    let (ready, shards) = (pods(survey.statuses().len()), shards.len());
+    match survey.only_heard().len() {
+        0 => format!("all is well: {ready} ready, and each of {shards} shards has a leader"),
+        heard => format!(
+            "all is well as far as this address shows: {ready} ready, {} heard from, and each of {shards} shards has a \
+             leader\nthe operators' port of any pod also shows whether the other pods are ready",
+            pods(heard)
+        ),
+    }
 }
 
 /// What the blocking commit has locked, if anything.
-pub fn locks(seen: &[Seen]) -> Option<String> {
-    let locks = || seen.iter().filter_map(|pod| pod.status.as_ref()).map(|status| &status.locks);
+pub fn locks(statuses: &[&Status]) -> Option<String> {
+    let locks = || statuses.iter().map(|status| &status.locks);
     let (items, users) = locks().fold((0, 0), |(i, u), locks| (i + locks.items, u + locks.users));
     let in_doubt: u64 = locks().map(|locks| locks.in_doubt).sum();
     if items + users + in_doubt == 0 {
@@ -47,33 +63,43 @@ pub fn locks(seen: &[Seen]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::super::newest;
-    use super::super::tests::{seen, shard};
+    use super::super::tests::{pod, shard, survey};
     use super::*;
+    use kassa_contract::status::PeerStatus;
+    use kassa_lab::http::Broken;
+
+    fn judge(survey: &Survey) -> String {
+        shown(survey, &newest(&survey.statuses()), &problems(survey, 0))
+    }
 
     #[test]
     fn the_worst_comes_first_and_no_news_is_good_news() {
-        let judge = |pods: &[Seen]| {
-            let shards = newest(pods);
-            let problems = problems(pods, 0);
-            shown(pods, &shards, &problems)
-        };
-        let well = [seen(vec![shard(9, Some(1), false)])];
-        assert_eq!(judge(&well), "all is well: 1 pod is ready, and each of 1 shards has a leader");
-        let mut late = seen(vec![shard(9, None, false)]);
-        late.status.as_mut().unwrap().not_ready.push("it is catching up".to_owned());
-        let gone = Seen {
-            url: "http://y".into(),
-            status: None,
-            error: Some("refused".into()),
-            holds: BTreeMap::new(),
-        };
-        let said = judge(&[gone, late]);
+        let well = pod(0, vec![shard(9, Some(1), false)]);
+        let twice = survey(vec![well.clone(), well], None);
+        assert_eq!(judge(&twice), "all is well: 1 pod is ready, and each of 1 shards has a leader");
+        let mut late = pod(0, vec![shard(9, None, false)]);
+        late.not_ready.push("it is catching up".to_owned());
+        let said = judge(&survey(vec![late], Some(Broken::Refused)));
         let lines: Vec<&str> = said.lines().collect();
         assert_eq!(lines[0], "something is wrong:");
         assert!(lines[1].contains("stock shards without a leader: 1"), "{said}");
         assert_eq!(
             lines[2..],
-            ["  http://y does not answer: refused", "  pod 0 is not ready: it is catching up"]
+            ["  http://y does not answer: connection refused", "  pod 0 is not ready: it is catching up"]
         );
+    }
+
+    #[test]
+    fn without_reports_the_other_pods_are_judged_by_their_links() {
+        let mut asked = pod(0, vec![shard(9, Some(1), false)]);
+        (asked.plan.pods, asked.peers) = (3, [1, 2].map(|pod| PeerStatus { pod, up: true }).into());
+        let said = judge(&survey(vec![asked.clone()], None));
+        assert!(
+            said.starts_with("all is well as far as this address shows: 1 pod is ready, 2 pods are heard"),
+            "{said}"
+        );
+        (asked.peers[0].up, asked.unheard) = (false, vec![2]);
+        let said = judge(&survey(vec![asked], None));
+        assert_eq!(said, "something is wrong:\n  pod 1 does not answer\n  pod 2 does not answer");
     }
 }

@@ -129,7 +129,8 @@ async fn run_cluster(args: &UpArgs) -> anyhow::Result<()> {
             _ = look.tick() => {
                 let operators: Vec<Target> = cluster.operator_ports.iter().copied().map(Target::local).collect();
                 if let Some(plan) = status::plan(&operators).await
-                    && running.follow(&plan, &all_pods)
+                    // A pod that was leaving may be wanted again, without a start.
+                    && (running.follow(&plan, &all_pods) || operators.len() < usize::from(plan.pods))
                 {
                     listen(&mut cluster, args.http_port, 0..plan.pods);
                     write_place(&cluster);

@@ -10,7 +10,10 @@ use rustls::version::TLS13;
 use rustls::{CertificateError, ClientConfig, Error, RootCertStore, ServerConfig};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
+
+/// The latest time that a certificate can name: the end of the year 9999, in seconds since 1970.
+const END_OF_TIME_S: u64 = 253_402_300_799;
 
 /// What is wrong with which file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -27,6 +30,11 @@ impl TlsError {
 
     pub(super) fn expired(path: &Path) -> Self {
         Self::new(path, "it has expired")
+    }
+
+    pub(super) fn not_yet_valid(path: &Path, from_s: u64) -> Self {
+        let from = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_secs(from_s.min(END_OF_TIME_S)));
+        Self::new(path, format!("it is not valid before {from}, and counts from then on"))
     }
 }
 
@@ -65,13 +73,53 @@ impl Contents {
 pub struct Settings {
     pub client: Arc<ClientConfig>,
     pub server: Arc<ServerConfig>,
+    pub validity: Validity,
+}
+
+/// When peers accept a certificate, in seconds since 1970.
+///
+/// The dates of intermediate CAs count. Those of the CAs in `ca.crt` do not: rustls trusts them for as long as they are listed.
+#[derive(Clone, Copy, Debug)]
+pub struct Validity {
+    /// A second in which the certificate is accepted: the first one, if that was yet to come when the files were read.
+    pub accepted_at_s: u64,
+    /// The last one.
     pub expires_at_s: u64,
+}
+
+impl Validity {
+    /// Asks the verifier that peers use, so that no rule about chains is written a second time here.
+    fn find(verify: impl Fn(u64) -> Result<(), Error>, chain_len: usize, now_s: u64) -> Result<Self, Error> {
+        // An error about a date names one certificate's limit, and another certificate may have a closer one.
+        let mut accepted_at_s = now_s;
+        for _ in 0..chain_len {
+            accepted_at_s = match verify(accepted_at_s) {
+                Err(Error::InvalidCertificate(
+                    CertificateError::ExpiredContext { not_after: limit, .. }
+                    | CertificateError::NotValidYetContext { not_before: limit, .. },
+                )) => limit.as_secs(),
+                Ok(()) | Err(_) => break,
+            };
+        }
+        verify(accepted_at_s)?;
+        // Errors would not do for the end: a file may offer several chains, and the one that lasts longest counts.
+        let (mut expires_at_s, mut refused_at_s) = (accepted_at_s, END_OF_TIME_S + 1);
+        while expires_at_s + 1 < refused_at_s {
+            let middle = expires_at_s.midpoint(refused_at_s);
+            if verify(middle).is_ok() {
+                expires_at_s = middle;
+            } else {
+                refused_at_s = middle;
+            }
+        }
+        Ok(Self { accepted_at_s, expires_at_s })
+    }
 }
 
 impl Settings {
     /// # Errors
     /// If the peers could not accept what `contents` hold, other than for the date.
-    pub fn new(contents: &Contents, files: &Files) -> Result<Self, TlsError> {
+    pub fn new(contents: &Contents, files: &Files, now_s: u64) -> Result<Self, TlsError> {
         let chain = certificates(&contents.cert, &files.cert)?;
         let key = PrivateKeyDer::from_pem_slice(&contents.key)
             .map_err(|_| TlsError::new(&files.key, "it holds no private key in PEM format"))?;
@@ -92,14 +140,13 @@ impl Settings {
             .map_err(|error| in_ca(&error))?;
 
         // As the peers will, but for the date.
-        let by_clients =
-            |now| servers.verify_server_cert(&chain[0], &chain[1..], &name(), &[], now).map(drop);
-        let by_servers = |now| clients.verify_client_cert(&chain[0], &chain[1..], now).map(drop);
-        let own = |error: Error| TlsError::new(&files.cert, explain_own(&error, &files.ca));
-        let expires_at_s = expiry(by_clients).map_err(own)?;
-        let while_valid = UnixTime::now().as_secs().min(expires_at_s);
-        let while_valid = UnixTime::since_unix_epoch(Duration::from_secs(while_valid));
-        by_clients(while_valid).and_then(|()| by_servers(while_valid)).map_err(own)?;
+        let verify = |at_s| {
+            let at = UnixTime::since_unix_epoch(Duration::from_secs(at_s));
+            servers.verify_server_cert(&chain[0], &chain[1..], &name(), &[], at)?;
+            clients.verify_client_cert(&chain[0], &chain[1..], at).map(drop)
+        };
+        let validity = Validity::find(verify, chain.len(), now_s)
+            .map_err(|error| TlsError::new(&files.cert, explain_own(&error, &files.ca)))?;
 
         let in_key = |error: Error| {
             if matches!(error, Error::InconsistentKeys(_)) {
@@ -124,7 +171,7 @@ impl Settings {
         server.session_storage = Arc::new(NoServerSessionStorage {});
         // Nothing but an alert ever comes back on a link.
         server.send_tls13_tickets = 0;
-        Ok(Self { client: Arc::new(client), server: Arc::new(server), expires_at_s })
+        Ok(Self { client: Arc::new(client), server: Arc::new(server), validity })
     }
 }
 
@@ -157,16 +204,6 @@ fn certificates(pem: &[u8], path: &Path) -> Result<Vec<CertificateDer<'static>>,
     }
 }
 
-/// When a certificate ends, in seconds since 1970: `verify` names it when it is asked of a later time.
-fn expiry(verify: impl Fn(UnixTime) -> Result<(), Error>) -> Result<u64, Error> {
-    match verify(UnixTime::since_unix_epoch(Duration::from_secs(u64::MAX))) {
-        Err(Error::InvalidCertificate(CertificateError::ExpiredContext { not_after, .. })) => {
-            Ok(not_after.as_secs())
-        }
-        other => other.map(|()| u64::MAX),
-    }
-}
-
 /// Why peers would refuse this pod's own certificate.
 fn explain_own(error: &Error, ca: &Path) -> String {
     let Error::InvalidCertificate(why) = error else { return error.to_string() };
@@ -177,6 +214,11 @@ fn explain_own(error: &Error, ca: &Path) -> String {
     } else if matches!(why, CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. })
     {
         "it must be for server and client authentication: each pod is both".to_owned()
+    } else if matches!(
+        why,
+        CertificateError::ExpiredContext { .. } | CertificateError::NotValidYetContext { .. }
+    ) {
+        "it is never valid at the same time as its intermediate CAs".to_owned()
     } else {
         error.to_string()
     }

@@ -27,12 +27,33 @@ pub struct Cluster {
 /// In days from now.
 const VALID: (i64, i64) = (-1, 100);
 const EXPIRED: (i64, i64) = (-3, -1);
+const DAY_S: i64 = 24 * 60 * 60;
+
+/// In seconds since 1970.
+fn in_days(days: i64) -> u64 {
+    seconds(SystemTime::now()).saturating_add_signed(days * DAY_S)
+}
+
+fn valid(mut params: CertificateParams, (from, to): (i64, i64)) -> CertificateParams {
+    let time = |days| rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(in_days(days));
+    (params.not_before, params.not_after) = (time(from), time(to));
+    params
+}
+
+/// To the nearest day.
+fn days_left(tls: &Tls) -> i64 {
+    (tls.status().expires_at_s.cast_signed() - in_days(0).cast_signed() + DAY_S / 2).div_euclid(DAY_S)
+}
 
 impl Cluster {
     /// One whose pods have a good certificate.
     pub fn new() -> Self {
+        Self::with_ca(VALID)
+    }
+
+    fn with_ca(days: (i64, i64)) -> Self {
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap();
-        let mut params = CertificateParams::default();
+        let mut params = valid(CertificateParams::default(), days);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let ca = params.self_signed(&key).unwrap().pem();
         let cluster = Self { dir: tempfile::tempdir().unwrap(), issuer: Issuer::new(params, key), ca };
@@ -50,20 +71,29 @@ impl Cluster {
     }
 
     /// Gives the pods another certificate.
-    fn sign(&self, name: &str, (from, to): (i64, i64)) {
-        let day = |day: i64| {
-            let days = Duration::from_hours(24 * day.unsigned_abs());
-            let now = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_secs(seconds(SystemTime::now()));
-            if day < 0 { now - days } else { now + days }
-        };
-        let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
-        (params.not_before, params.not_after) = (day(from), day(to));
+    fn sign(&self, name: &str, days: (i64, i64)) {
+        self.sign_by(&self.issuer, "", name, days);
+    }
+
+    /// Gives the pods a certificate of an intermediate CA, followed by one certificate of that CA for each of `ca_days`.
+    fn sign_by_intermediate(&self, days: (i64, i64), ca_days: &[(i64, i64)]) {
+        let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap();
+        let mut params = CertificateParams::default();
+        params.distinguished_name.push(rcgen::DnType::CommonName, "intermediate");
+        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+        let issue = |&days| valid(params.clone(), days).signed_by(&key, &self.issuer).unwrap().pem();
+        let chain: String = ca_days.iter().map(issue).collect();
+        self.sign_by(&Issuer::new(params, key), &chain, NAME, days);
+    }
+
+    fn sign_by(&self, issuer: &Issuer<'_, KeyPair>, chain: &str, name: &str, days: (i64, i64)) {
+        let mut params = valid(CertificateParams::new(vec![name.to_owned()]).unwrap(), days);
         params.extended_key_usages =
             vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap();
-        let certificate = params.signed_by(&key, &self.issuer).unwrap();
+        let certificate = params.signed_by(&key, issuer).unwrap();
         std::fs::write(self.files().key, key.serialize_pem()).unwrap();
-        std::fs::write(self.files().cert, certificate.pem()).unwrap();
+        std::fs::write(self.files().cert, certificate.pem() + chain).unwrap();
     }
 
     /// A client that shows what the pods of this cluster show, if `shows`, and takes anybody for one.
@@ -269,6 +299,43 @@ async fn new_files_count_for_the_next_link_and_bad_ones_do_not() {
     changed.read_again();
     assert!(changed.status().problem.unwrap().contains("No such file"));
     assert_eq!(link(&changed, &changed).await, good);
+}
+
+#[test]
+fn a_certificate_that_comes_early_is_taken_once_it_is_valid() {
+    let cluster = Cluster::new();
+    let tls = cluster.tls();
+    // The intermediate CA begins last.
+    cluster.sign_by_intermediate((1, 300), &[(2, 400)]);
+    let started_early = cluster.tls();
+    for (tls, days) in [(tls, 100), (started_early, 300)] {
+        tls.read_again_at(in_days(1));
+        assert!(tls.status().problem.unwrap().contains("tls.crt: it is not valid before "));
+        assert_eq!(days_left(&tls), days);
+        tls.read_again_at(in_days(2));
+        assert_eq!((tls.status().problem, days_left(&tls)), (None, 300));
+    }
+}
+
+#[tokio::test]
+async fn the_expiry_is_when_peers_stop_to_accept_the_certificate() {
+    let cluster = Cluster::new();
+    let peer = cluster.tls();
+    for (intermediates, days) in [
+        (&[(-9, 200)][..], 100),
+        (&[(-9, 5)], 5),
+        (&[(-9, 5), (-9, 50)], 50),
+        (&[(-9, 50), (-9, 5)], 50),
+        (&[(-9, -2)], -2),
+    ] {
+        cluster.sign_by_intermediate((-5, 100), intermediates);
+        let tls = cluster.tls();
+        assert_eq!(days_left(&tls), days, "{intermediates:?}");
+        assert_eq!(link(&peer, &tls).await.0 == "good", days > 0, "{intermediates:?}");
+    }
+    let of_expired_ca = Cluster::with_ca(EXPIRED).tls();
+    assert_eq!(link(&of_expired_ca, &of_expired_ca).await.0, "good", "the date of a listed CA ends no trust");
+    assert_eq!(days_left(&of_expired_ca), 100);
 }
 
 #[test]

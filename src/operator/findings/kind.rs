@@ -1,5 +1,6 @@
 //! Every kind of finding, with what it means and what to do.
 
+use kassa_contract::text::escape;
 use serde::Serialize;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -19,10 +20,11 @@ macro_rules! kinds {
         pub enum Kind { $($name),* }
 
         impl Kind {
+            /// `what` may quote file names and errors of other pods, so it is escaped.
             #[must_use]
             pub fn found(self, what: String) -> Finding {
                 let (means, advice) = match self { $(Self::$name => ($means, $advice)),* };
-                Finding { kind: self, what, means, advice }
+                Finding { kind: self, what: escape(&what).into_owned(), means, advice }
             }
         }
     };
@@ -53,8 +55,8 @@ kinds! {
         "Find out what else uses the disk, or move the pod to a faster one.";
     LinkSlow: "Checkouts that need this link wait for it several times.",
         "Check the network between them, and whether their machines are overloaded.";
-    Certificate: "Pods refuse a pod whose certificate has expired.",
-        "Make a new one with `kassa certs leaf DIR --replace`, and copy it to the pod. No restart is needed.";
+    Certificate: "Pods refuse a pod whose certificate has expired. A certificate ends with the first of the intermediate CAs in its file, if that is sooner.",
+        "Have a new one issued, or make it with `kassa certs leaf DIR --replace`, and copy it to the pod. No restart is needed.";
     Configuration: "The pods behave differently, so what a client sees depends on which one answers.",
         "Give all pods the same setting. During a rolling update, wait for its end.";
     Tokens: "Clients with such a token may be told 401.",

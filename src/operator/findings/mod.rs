@@ -15,8 +15,6 @@ const MIB: u64 = 1 << 20;
 const SYNC_MAX_US: u64 = 40_000;
 /// A store needs that much to begin a journal and to merge tables. A large one needs a tenth of its size.
 const FREE_MIN_BYTES: u64 = 256 * MIB;
-/// A pod sends something several times a second. One whose link is down dials again within 2.5 s.
-const HEARD_WITHIN_MS: u64 = 3_500;
 const ROUND_TRIP_MAX_MS: u64 = 100;
 /// Reports are made within 2 s of each other.
 const CLOCKS_APART_MAX_S: u64 = 5;
@@ -57,7 +55,8 @@ fn link(from: &Report, to: u8) -> Option<&LinkStatus> {
 }
 
 /// The others may know why a pod does not answer.
-fn of_silent(reports: &[Report], pod: u8) -> Finding {
+#[must_use]
+pub fn of_silent(reports: &[Report], pod: u8) -> Finding {
     let links = || reports.iter().filter_map(|report| link(report, pod));
     if let Some(why) = links().find_map(|link| link.failure.as_ref()) {
         return Kind::DiskFailed.found(format!("pod {pod} has stopped itself: {why}"));
@@ -125,9 +124,8 @@ fn of_pair(one: &Report, other: &Report) -> Option<Finding> {
     let (a, b) = (one.status.pod, other.status.pod);
     let (at_a, at_b) = (link(one, b)?, link(other, a)?);
     // A pod that has just started has heard nothing, and nobody has failed to reach it.
-    let arrives = |sender: &LinkStatus, receiver: &LinkStatus| {
-        receiver.heard_ms_ago.map_or(sender.error.is_none(), |ago| ago < HEARD_WITHIN_MS)
-    };
+    let arrives =
+        |sender: &LinkStatus, receiver: &LinkStatus| receiver.is_heard().unwrap_or(sender.error.is_none());
     let why = |link: &LinkStatus| link.error.as_ref().map_or_else(String::new, |why| format!(" ({why})"));
     let one_way = |from, to, link| {
         Kind::LinkOneWay.found(format!(

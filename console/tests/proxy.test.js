@@ -1,0 +1,137 @@
+// The console and /docs behind a real nginx. The browser resolves every name under .test to this machine.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
+import { looksRight, openShop, podIs, press, shows } from "./shop.js";
+
+const PORT = Number(process.env.PORT ?? 9360);
+const PROXY = PORT + 50;
+const [SHOP, OPERATORS] = [PORT, PORT + 100].map((port) => `http://127.0.0.1:${port}`);
+const CONFIG = `
+  daemon off; master_process off; pid pid; events {}
+  http {
+    access_log off;
+    ${["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((kind) => `${kind}_temp_path temp;`).join(" ")}
+    server {
+      listen 127.0.0.1:${PROXY};
+      location / { proxy_pass ${OPERATORS}; }
+    }
+    server {
+      listen 127.0.0.1:${PROXY + 1};
+      location /stripped { rewrite ^/stripped/?(.*) /$1 break; proxy_pass ${OPERATORS}; }
+      location /of-up/ { proxy_pass http://127.0.0.1:${PORT + 99}/; }
+      location /buffered/ { proxy_pass ${OPERATORS}/; proxy_ignore_headers X-Accel-Buffering; proxy_buffer_size 256k; proxy_buffers 4 256k; }
+      location /shop/ { proxy_pass ${SHOP}/; }
+      location = /only/docs { proxy_pass ${SHOP}/docs; }
+      location ~ ^/(?:failing|swallowing|scriptless)/(.*) { proxy_pass ${OPERATORS}/$1; }
+      location = /failing/events { return 502; }
+      location = /swallowing/events { default_type text/html; return 200 "Please sign in"; }
+      location = /scriptless/console.js { return 404; }
+      location / { return 404; }
+    }
+  }`;
+/** Over plain HTTP a browser says that a request is of the same origin only to loopback's own names. */
+const [LOOPBACK, KNOWN, UNKNOWN] = ["127.0.0.1", "known.test", "unknown.test"].map((name) => `http://${name}:${PROXY}`);
+const BELOW = `http://known.test:${PROXY + 1}`;
+let shop, nginx, dir;
+
+before(async () => {
+  shop = await openShop(PORT, [], { KASSA_API_HOSTS: "known.test", KASSA_CLUSTER_SHARDS: "4" });
+  dir = mkdtempSync(join(tmpdir(), "kassa-proxy-"));
+  writeFileSync(join(dir, "nginx.conf"), CONFIG);
+  nginx = spawn(process.env.NGINX ?? "/usr/sbin/nginx", ["-p", dir, "-c", "nginx.conf", "-e", "stderr"], { stdio: "inherit" });
+  process.on("exit", () => nginx.kill());
+  while (!(await fetch(`${LOOPBACK}/healthz`).catch(() => null))) {
+    assert.equal(nginx.exitCode, null, "nginx runs");
+    await pause(20);
+  }
+});
+after(async () => {
+  nginx.kill();
+  await once(nginx, "exit");
+  rmSync(dir, { recursive: true });
+  await shop.close();
+});
+
+async function drainAndUndo(page) {
+  for (const [button, state] of [["Move leaders off", "drained"], ["Bring leaders back", "ready"]]) {
+    await press(page, `${button} pod 1`);
+    await press(page, "Confirm");
+    await podIs(page, 1, state);
+  }
+}
+
+for (const [what, url] of [
+  ["behind a plain proxy_pass", LOOPBACK],
+  ["at a name in api.hosts", KNOWN],
+  ["under a sub-path that is opened without its final slash", `${BELOW}/stripped`],
+  ["of `kassa up` under a sub-path", `${BELOW}/of-up/`],
+  ["behind a proxy that buffers", `${BELOW}/buffered/`],
+]) {
+  test(`the console ${what} shows the pods and acts`, async () => {
+    const page = await shop.visit(url);
+    await shows(page, "#connection", "live");
+    await drainAndUndo(page);
+    await page.close();
+  });
+}
+
+test("at a name that the pod does not know, an action is refused with the remedy", async () => {
+  const page = await shop.visit(UNKNOWN);
+  await press(page, "Move leaders off pod 1");
+  await press(page, "Confirm");
+  await shows(page, "#notice", /"unknown\.test".*add the name to api\.hosts/);
+  await looksRight(page, "proxy-unknown-name");
+  await page.close();
+});
+
+test("a page on another port of a known name cannot act", async () => {
+  const page = await shop.visit(`${BELOW}/swallowing/events`, "http://known.test");
+  const send = (options) => page.evaluate(([url, options]) => fetch(url, options).catch(() => {}), [`${KNOWN}/drain/2`, options]);
+  const answered = page.waitForResponse(`${KNOWN}/drain/2`);
+  await send({ method: "POST", mode: "no-cors" });
+  assert.equal((await answered).status(), 403);
+  const failed = page.waitForEvent("requestfailed", (request) => request.headers()["kassa-console"]);
+  await send({ method: "POST", headers: { "Kassa-Console": "1" } });
+  await failed;
+  assert.equal((await (await fetch(`http://127.0.0.1:${PORT + 102}/status`)).json()).drained, false);
+  await page.close();
+});
+
+test("a proxy that is in the way is named as the reason", async () => {
+  for (const [path, reason] of [
+    ["failing", "A proxy in front of the pod answers 502 Bad Gateway"],
+    ["swallowing", "Something other than the pod answers at /swallowing/events"],
+    ["scriptless", "console.js has not arrived"],
+  ]) {
+    const page = await shop.visit(`${BELOW}/${path}/`);
+    await shows(page, "#verdict-advice", reason);
+    await page.screenshot({ path: `screenshots/proxy-${path}.png` });
+    await page.close();
+  }
+});
+
+test("an id cannot reorder the text around it", async () => {
+  const page = await shop.visit(KNOWN);
+  await page.getByLabel("Kind").selectOption("user");
+  await page.getByLabel("Id", { exact: true }).fill("a`\u202eb");
+  await press(page, "Look up");
+  await shows(page, "#found p", 'There is no user "a`\\u202eb"');
+  await page.close();
+});
+
+test("/docs sends its requests below its sub-path, and says what it lacks", async () => {
+  const page = await shop.visit(`${BELOW}/shop/docs`, `${BELOW}/shop/`);
+  const operation = page.locator("details", { hasText: "/payment/create_user" });
+  await operation.locator("summary").click();
+  await operation.getByRole("button").click();
+  await shows(page, "output", /^200 OK.*user_id/s);
+  await page.close();
+  await shows(await shop.visit(`${BELOW}/only/docs`, BELOW), "#about", "/only/openapi.json answers 404");
+});

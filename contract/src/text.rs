@@ -1,0 +1,32 @@
+//! Keeps text that others chose, such as ids, file names and the answers of servers, from acting on a terminal or a log.
+//!
+//! A character that would act is written as `\u001b`. That is JSON's own notation, so an escaped JSON document has the
+//! same value as before.
+
+use std::borrow::Cow;
+
+/// Escapes every control character, so that `text` cannot end the line that quotes it.
+#[must_use]
+pub fn escape(text: &str) -> Cow<'_, str> {
+    escape_where(text, is_control)
+}
+
+/// Escapes control characters other than line feeds and tabs. All output of commands passes through this.
+#[must_use]
+pub fn escape_lines(text: &str) -> Cow<'_, str> {
+    escape_where(text, |c| is_control(c) && !matches!(c, '\n' | '\t'))
+}
+
+/// The C0 and C1 controls, Unicode's line and paragraph separators, and the characters that reorder the text around them.
+fn is_control(c: char) -> bool {
+    c.is_control()
+        || matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+fn escape_where(text: &str, is_escaped: impl Fn(char) -> bool) -> Cow<'_, str> {
+    if !text.contains(&is_escaped) {
+        return text.into();
+    }
+    let written = |c| if is_escaped(c) { format!("\\u{:04x}", u32::from(c)) } else { c.to_string() };
+    text.chars().map(written).collect::<String>().into()
+}

@@ -63,7 +63,7 @@ fn shop(target: Target, orders: u32) -> Rc<Shop> {
 
 /// Stops the server for a second in the middle of a load, and returns what was counted and how long it stood still
 /// in truth.
-async fn stalled(rate: Option<u32>, clients: u16) -> (Tally, Duration) {
+async fn stalled(rate: Option<f64>, clients: u16) -> (Tally, Duration) {
     const STALL: Duration = Duration::from_secs(1);
     let (server, target) = Server::start();
     let load = Load { rate, clients: Some(clients), seconds: 4, ..Load::default() };
@@ -85,7 +85,7 @@ async fn stalled(rate: Option<u32>, clients: u16) -> (Tally, Duration) {
 
 #[tokio::test]
 async fn an_open_loop_sees_a_stall_that_a_closed_one_hardly_does() {
-    let (open, still) = stalled(Some(500), 16).await;
+    let (open, still) = stalled(Some(500.0), 16).await;
     let still_us = u64::try_from(still.as_micros()).unwrap();
     assert!(open.errors.is_empty(), "{:?}", open.errors);
     // Some 2,000 requests were due, and 500 of them while the server stood still: a tenth of all waited more than
@@ -113,7 +113,7 @@ async fn an_open_loop_sees_a_stall_that_a_closed_one_hardly_does() {
 async fn a_rate_that_cannot_be_offered_is_told() {
     let (server, target) = Server::start();
     server.stand_still(true);
-    let load = Load { rate: Some(200), clients: Some(8), seconds: 1, ..Load::default() };
+    let load = Load { rate: Some(200.0), clients: Some(8), seconds: 1, ..Load::default() };
     let watch = |tally: &Tally| {
         // By then whatever was due in the first second has found no place.
         if tally.from.elapsed() > Duration::from_secs(2) {
@@ -124,6 +124,8 @@ async fn a_rate_that_cannot_be_offered_is_told() {
     // Eight were sent; whatever else was due in that second never was.
     assert!(tally.errors[engine::NEVER_SENT] > 100, "{:?}", tally.errors);
     assert_eq!((tally.errors.len(), tally.committed + tally.committed_outside), (1, 8));
+    let never_sent = tally.errors[engine::NEVER_SENT];
+    assert_eq!((tally.offered.due, tally.offered.never_sent), (never_sent + 8, never_sent));
 }
 
 #[tokio::test]
@@ -163,7 +165,7 @@ fn wrong_use_is_told_with_how_to_mend_it() {
     let strange = file("strange", r#"{"samples": {}}"#);
     let nowhere = dir.path().join("none/file").display().to_string();
     for (arguments, told) in [
-        (&["--rate", "0"][..], "0 is not in 1..=1000000"),
+        (&["--rate", "0"][..], "above 0, up to 1000000"),
         (&["--rate", "-5"], "'-5' for '--rate"),
         (&["--rate", "fast"], "'fast' for '--rate"),
         (&["--rate", "nan"], "'nan' for '--rate"),
@@ -184,7 +186,7 @@ fn wrong_use_is_told_with_how_to_mend_it() {
         (&["--compare", &nowhere], "it takes what `kassa bench --json` printed"),
         (&["--compare", &words], "it takes what `kassa bench --json` printed"),
         (&["--compare", &old], "missing field"),
-        (&["--compare", &strange], "expected a sequence"),
+        (&["--compare", &strange], "missing field"),
         (&["--merge", "129"], "not in 1..=128"),
         (&["--merge", "8", "--reconnect"], "--reconnect"),
         (&["--fail-if-slower"], "--compare"),

@@ -348,9 +348,11 @@ fn bench_replaces_nothing_unasked() {
         (output.status.code(), String::from_utf8(output.stderr).expect("text"))
     };
     assert_eq!(bench(&[]).0, Some(0));
-    let (code, error) = bench(&[]);
-    assert_eq!(code, Some(2), "{error}");
-    assert!(error.contains("--overwrite") && error.contains("--orders http"), "{error}");
+    for (more, exit) in [(&[][..], 0), (&["--orders", "changed"], 2), (&["--from-order", "1"], 2)] {
+        let (code, error) = bench(more);
+        assert_eq!(code, Some(exit), "{error}");
+        assert!(error.contains("--overwrite") && error.contains("--orders http"), "{error}");
+    }
     assert_eq!(bench(&["--overwrite"]).0, Some(0));
 }
 

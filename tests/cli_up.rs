@@ -207,9 +207,9 @@ fn a_cluster_sells_and_goes_down_whole() {
         {
             assert!(report.pointer(part).and_then(serde_json::Value::as_f64) > Some(0.0), "{part}");
         }
-        // Operators' paths are on no port of shops.
+        // Only the first release's paths for operators are on the ports of shops.
         for port in [up.shop().port(), up.http_port] {
-            for (method, path) in [("GET", "/status"), ("POST", "/replace/1"), ("GET", "/metrics")] {
+            for (method, path) in [("POST", "/scale/4"), ("GET", "/reports"), ("GET", "/metrics")] {
                 let (status, body) =
                     ask(SocketAddr::from(([127, 0, 0, 1], port)), method, path).expect("an answer");
                 assert!(status == 404 && body.contains("no_such_path"), "{path} on {port}: {status} {body}");
@@ -400,15 +400,11 @@ fn wrong_use_is_told() {
     drop(taken);
 
     if has_nginx() {
-        for port in [ports(5) + 1, ports(5) + 101] {
-            let (code, error) = refused(&mut up(&data, ports(5), &["--nginx", &port.to_string()]));
-            assert_eq!(code, Some(2), "{error}");
-            assert!(error.contains(&format!("port {port} would be for nginx and for a pod")), "{error}");
-        }
+        let port = ports(5) + 1;
+        let (code, error) = refused(&mut up(&data, ports(5), &["--nginx", &port.to_string()]));
+        assert_eq!(code, Some(2), "{error}");
+        assert!(error.contains(&format!("port {port} would be for nginx and for a pod")), "{error}");
     }
-    let (code, error) = refused(up(&data, ports(5), &[]).env("KASSA_STOCK_WRITE_QUORUMS", "2"));
-    assert_eq!(code, Some(2), "{error}");
-    assert!(error.contains("KASSA_STOCK_WRITE_QUORUMS: no key has this name"), "{error}");
     let full = File::create("/dev/full").expect("Linux has it");
     let (code, error) = refused(kassa().arg("--help").stdout(full));
     assert_eq!(code, Some(3), "{error}");

@@ -16,8 +16,10 @@ use crate::breaks;
 use crate::ids::{Member, PodId};
 use serde::{Deserialize, Serialize};
 
-/// Five replicas, and one that comes before another goes.
-pub const MEMBERS_MAX: usize = 6;
+/// The most copies of a shard that can be configured.
+pub const REPLICAS_MAX: usize = 7;
+/// All replicas, and one that comes before another goes.
+pub const MEMBERS_MAX: usize = REPLICAS_MAX + 1;
 
 /// How a leader sees a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -47,7 +47,7 @@ bodies! {
         order_id: String,
         /// Whether it is checked out.
         paid: bool,
-        /// Pairs of an item's id and its quantity, in the order of first adding.
+        #[schema(schema_with = super::document::order_lines)]
         items: Vec<(String, u64)>,
         user_id: String,
         total_cost: Decimal,

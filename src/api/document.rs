@@ -4,7 +4,9 @@ use super::problem::{Code, PROBLEM_JSON, Problem, ProblemDetails};
 use std::collections::BTreeMap;
 use utoipa::openapi::example::ExampleBuilder;
 use utoipa::openapi::path::{OperationBuilder, Parameter, ParameterBuilder, ParameterIn};
-use utoipa::openapi::schema::{Object, ObjectBuilder, Type};
+use utoipa::openapi::schema::{
+    AnyOfBuilder, Array, ArrayBuilder, KnownFormat, Object, ObjectBuilder, SchemaFormat, Type,
+};
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement, SecurityScheme};
 use utoipa::openapi::{
     Components, ContentBuilder, Header, HttpMethod, InfoBuilder, OpenApi, OpenApiBuilder, Paths, Ref,
@@ -101,7 +103,11 @@ impl Operation<'_> {
             problems.entry(code.status().as_u16()).or_default().push(code);
         }
         let module = self.path.split('/').nth(1).unwrap_or_default();
-        let name = self.path.replace(['{', '}'], "").replace('/', "_");
+        let mut name = self.path.replace(['{', '}'], "").replace('/', "_");
+        // Ids must be unique, and only a POST shares its path with an earlier operation.
+        if self.document.paths.get_path_item(&self.path).is_some() {
+            name.push_str("_post");
+        }
         let mut operation = OperationBuilder::new()
             .tag(module)
             .summary(Some(summary))
@@ -113,6 +119,18 @@ impl Operation<'_> {
         }
         self.document.paths.add_path_operation(&self.path, vec![self.method], operation);
     }
+}
+
+/// The lines of an order. A derived schema closes a pair with `"items": false`, which generators of clients cannot read.
+#[must_use]
+pub fn order_lines() -> Array {
+    let item = Object::with_type(Type::String);
+    let quantity = ObjectBuilder::new().schema_type(Type::Integer).minimum(Some(0));
+    let quantity = quantity.format(Some(SchemaFormat::KnownFormat(KnownFormat::Int64))).build();
+    let either = AnyOfBuilder::new().item(item.clone()).item(quantity.clone());
+    let pair = ArrayBuilder::new().prefix_items([item, quantity]).items(either);
+    let about = "Pairs of an item's id and its quantity, in the order of first adding.";
+    ArrayBuilder::new().items(pair.min_items(Some(2)).max_items(Some(2))).description(Some(about)).build()
 }
 
 /// An answer with one of several codes, each with an example.

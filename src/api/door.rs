@@ -22,6 +22,7 @@ pub struct Door {
     places: Semaphore,
     patience: Duration,
     room_max: usize,
+    places_max: usize,
     waiting: AtomicUsize,
 }
 
@@ -49,6 +50,7 @@ impl Door {
             places: Semaphore::const_new(places),
             patience,
             room_max: room,
+            places_max: places,
             waiting: AtomicUsize::new(0),
         }
     }
@@ -62,7 +64,7 @@ impl Door {
     /// Begins `work` when there is a place for it. `None` if there is no room, or no place in time: then it never began.
     pub async fn serve<F: Future>(&self, work: impl FnOnce() -> F) -> Option<F::Output> {
         let (room, place) = self.enter(1).await?;
-        Some(hold(room, place, work()).await)
+        Some(hold(room, Some(place), work()).await)
     }
 
     /// Begins all of `works` or none. Each gives its place back when it ends, so a slow one holds only its own.
@@ -71,17 +73,16 @@ impl Door {
         works: impl ExactSizeIterator<Item = F>,
     ) -> Option<Vec<F::Output>> {
         let (mut room, mut places) = self.enter(works.len()).await?;
-        let all = join_all(works.map(|work| {
-            let (room, place) = room.split(1).zip(places.split(1)).expect("there is one for each");
-            hold(room, place, work)
-        }));
+        let all = join_all(
+            works.map(|work| hold(room.split(1).expect("there is room for each"), places.split(1), work)),
+        );
         Some(all.await)
     }
 
-    /// Room and places for `count` operations.
+    /// Room and places for `count` operations. More operations than there are places share all places.
     async fn enter(&self, count: usize) -> Option<(SemaphorePermit<'_>, SemaphorePermit<'_>)> {
-        let permits = count.try_into().ok()?;
-        let room = self.room.try_acquire_many(permits).ok()?;
+        let room = self.room.try_acquire_many(count.try_into().ok()?).ok()?;
+        let permits = count.min(self.places_max.max(1)).try_into().ok()?;
         if let Ok(places) = self.places.try_acquire_many(permits) {
             return Some((room, places));
         }
@@ -90,7 +91,11 @@ impl Door {
     }
 }
 
-async fn hold<F: Future>(_room: SemaphorePermit<'_>, place: SemaphorePermit<'_>, work: F) -> F::Output {
+async fn hold<F: Future>(
+    _room: SemaphorePermit<'_>,
+    place: Option<SemaphorePermit<'_>>,
+    work: F,
+) -> F::Output {
     let mut work = pin!(work);
     if let Ok(output) = timeout(PLACE_KEPT, &mut work).await {
         return output;

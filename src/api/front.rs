@@ -26,6 +26,13 @@ use tower_http::set_header::SetResponseHeaderLayer;
 const DOCS_POLICY: HeaderValue =
     HeaderValue::from_static("default-src 'self'; script-src 'unsafe-inline'; style-src 'unsafe-inline'");
 
+/// Only requests below this path are marked as [`Direct`], since a mark costs an allocation.
+pub const DIRECT_ONLY: &str = "/replace/";
+
+/// Marks a request that has not come through nginx, which gives each request an id.
+#[derive(Clone, Copy, Debug)]
+pub struct Direct;
+
 /// The shops' port.
 #[derive(Clone)]
 pub struct Front {
@@ -36,12 +43,19 @@ pub struct Front {
 impl Front {
     #[must_use]
     pub fn new(shop: Arc<Shop>) -> Self {
+        Self::with_routes(shop, Router::new())
+    }
+
+    /// The port with further routes, which are no part of the contract and check their callers themselves.
+    #[must_use]
+    pub fn with_routes(shop: Arc<Shop>, further: Router<Arc<Shop>>) -> Self {
         let contract = contract();
         let document = Arc::new(contract.document.finish());
         let docs = get(async || Html(include_str!("docs.html")));
         let docs = docs.layer(SetResponseHeaderLayer::overriding(CONTENT_SECURITY_POLICY, DOCS_POLICY));
         let router = contract
             .routes
+            .merge(further)
             .merge(health::routes(shop.handle.clone()))
             .route("/openapi.json", get(async move || Json(&*document).into_response()))
             .route("/docs", docs)
@@ -59,6 +73,9 @@ impl Front {
         // Strangers must not push out the traces of customers.
         let is_known = self.shop.gate.check(request.headers(), Right::Shop).is_ok();
         let begun = is_known.then(|| Begun::new(request.method(), request.uri(), request.headers()));
+        if request.uri().path().starts_with(DIRECT_ONLY) && !request.headers().contains_key(key::ID_HEADER) {
+            request.extensions_mut().insert(Direct);
+        }
         let id = key::identify(request.headers_mut());
         let key = key::of_headers(request.headers());
         if !request.headers().contains_key(key::HEADER) {
@@ -101,7 +118,12 @@ impl Service for Front {
 }
 
 async fn no_such_path(State(shop): State<Arc<Shop>>) -> Response {
-    shop.refuse(Problem::new(Code::NoSuchPath, "this path does not exist: /docs lists all paths"))
+    shop.refuse(unknown_path())
+}
+
+#[must_use]
+pub fn unknown_path() -> Problem {
+    Problem::new(Code::NoSuchPath, "this path does not exist: /docs lists all paths")
 }
 
 /// The router adds `Allow`.

@@ -1,12 +1,18 @@
 //! A pod's configuration: a TOML file, the environment, flags; later ones win.
 //!
 //! Whatever is unknown, mistyped or out of range is refused with its place: a key that is silently
-//! left out is a setting that somebody believes in.
+//! left out is a setting that somebody believes in. Two things only get a warning: what an earlier release accepted and is
+//! now `retired`, and unknown `KASSA_` variables, which may be meant for another program.
 
+mod file;
 mod keys;
 mod parsers;
+mod print;
+mod retired;
 
+pub use file::{in_file, read_file, toml_value};
 pub use keys::Config;
+pub use print::{print, print_in_effect};
 
 use crate::api::access::has_token;
 use clap::{CommandFactory, Parser};
@@ -14,10 +20,6 @@ use kassa_contract::fail::{Failure, usage};
 use kassa_protocols::ids::PodId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
-use std::fmt::Write as _;
-use std::path::Path;
-use toml::Spanned;
-use toml::de::{DeTable, DeValue};
 
 /// A value as somebody wrote it.
 #[derive(Clone, Debug)]
@@ -39,6 +41,11 @@ impl Setting {
         &self.key
     }
 
+    #[must_use]
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
     fn refused(&self, why: &str) -> Failure {
         usage(format!("{}: `{}`: {why}", self.place, self.key))
     }
@@ -46,60 +53,6 @@ impl Setting {
     fn as_flag(&self) -> String {
         format!("--{}={}", self.key, self.text)
     }
-}
-
-/// The text of the file that `--config` names.
-///
-/// # Errors
-/// If it cannot be read.
-pub fn text(path: &Path) -> Result<String, Failure> {
-    std::fs::read_to_string(path).map_err(|error| usage(format!("--config {}: {error}", path.display())))
-}
-
-/// What a file says; `path` is for messages.
-///
-/// # Errors
-/// If it is no TOML.
-pub fn in_file(path: &Path, text: &str) -> Result<Vec<Setting>, Failure> {
-    let place = |at: usize| {
-        let lines_before = text.bytes().take(at).filter(|byte| *byte == b'\n').count();
-        format!("{}, line {}", path.display(), lines_before + 1)
-    };
-    let table = DeTable::parse(text).map_err(|error| {
-        let at = error.span().map_or(0, |span| span.start);
-        usage(format!("{}: {}", place(at), error.message().replace('\n', ", ")))
-    })?;
-    let mut settings = Vec::new();
-    for (name, value) in table.get_ref() {
-        let Some(section) = value.get_ref().as_table() else {
-            settings.push(Setting::new(place(name.span().start), name.get_ref(), written(value, text)));
-            continue;
-        };
-        settings.extend(section.iter().map(|(key, value)| {
-            let path = format!("{}.{}", name.get_ref(), key.get_ref());
-            Setting::new(place(key.span().start), &path, written(value, text))
-        }));
-    }
-    Ok(settings)
-}
-
-/// A value of a file as flags have it.
-fn written(value: &Spanned<DeValue<'_>>, file: &str) -> String {
-    let peer = |peer: &Spanned<DeValue<'_>>| {
-        let peer = peer.get_ref();
-        Some(format!(
-            "{}={}",
-            peer.get("pod")?.get_ref().as_integer()?.as_str(),
-            peer.get("fabric")?.get_ref().as_str()?
-        ))
-    };
-    let value_of = value.get_ref();
-    let peers = value_of.as_array().and_then(|peers| peers.iter().map(peer).collect::<Option<Vec<_>>>());
-    let text = value_of.as_str().or_else(|| value_of.as_integer().map(|number| number.as_str()));
-    peers
-        .map(|peers| peers.join(","))
-        .or(text.map(str::to_owned))
-        .unwrap_or_else(|| file[value.span()].to_owned())
 }
 
 /// Variables that are no keys.
@@ -112,35 +65,163 @@ fn variable(key: &str) -> String {
     format!("KASSA_{}", key.replace('.', "_").to_uppercase())
 }
 
-/// What the environment says, but for the keys that are not `wanted`.
-///
-/// # Errors
-/// If one looks like a key and is none: somebody would believe in it.
-pub fn in_environment(wanted: impl Fn(&str) -> bool) -> Result<Vec<Setting>, Failure> {
-    let variables = std::env::vars_os()
-        .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
-    Ok(of_variables(variables)?.into_iter().filter(|setting| wanted(&setting.key)).collect())
+/// What the environment says.
+#[derive(Debug, Default)]
+pub struct Environment {
+    pub settings: Vec<Setting>,
+    /// One for each variable that looks like a key and is none.
+    pub warnings: Vec<String>,
 }
 
-fn of_variables(variables: impl Iterator<Item = (String, String)>) -> Result<Vec<Setting>, Failure> {
-    let command = Config::command();
-    let keys = command.get_arguments().filter_map(|key| key.get_long());
-    let keys: BTreeMap<String, &str> = keys.map(|key| (variable(key), key)).collect();
-    let is_of_service =
-        |name: &str| name.ends_with("_PORT") || OF_SERVICES.iter().any(|part| name.contains(part));
-    let mut settings = Vec::new();
-    for (name, text) in variables.filter(|(name, _)| name.starts_with("KASSA_")) {
-        match keys.get(&name) {
-            Some(key) => settings.push(Setting::new(name, key, text)),
-            None if is_of_service(&name) || NOT_KEYS.contains(&&*name) => {}
-            None => {
-                return Err(usage(format!(
-                    "{name}: no key has this name; `kassa serve --print-config` shows all of them"
-                )));
+impl Environment {
+    #[must_use]
+    pub fn of_process() -> Self {
+        Self::of(
+            std::env::vars_os()
+                .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?))),
+        )
+    }
+
+    fn of(variables: impl Iterator<Item = (String, String)>) -> Self {
+        let command = Config::command();
+        let keys = command.get_arguments().filter_map(|key| key.get_long());
+        let keys = keys.chain(retired::KEYS.map(|(key, _)| key));
+        let keys: BTreeMap<String, &str> = keys.map(|key| (variable(key), key)).collect();
+        let is_of_service =
+            |name: &str| name.ends_with("_PORT") || OF_SERVICES.iter().any(|part| name.contains(part));
+        let mut environment = Self::default();
+        for (name, text) in variables {
+            let Some(rest) = name.strip_prefix("KASSA_") else { continue };
+            if let Some(key) = keys.get(&name) {
+                environment.settings.push(Setting::new(name, key, text));
+            } else if !is_of_service(&name) && !NOT_KEYS.contains(&&*name) {
+                let key = nearest_key(rest);
+                environment.warnings.push(format!(
+                    "{} is ignored: no key has this name; the nearest is `{key}` ({})",
+                    name.escape_debug(),
+                    variable(&key)
+                ));
             }
         }
+        environment
     }
-    Ok(settings)
+}
+
+/// The current key whose name is most like `name`. A key in the wrong section, or in none, is found by its last part.
+fn nearest_key(name: &str) -> String {
+    let last_part = |name: &str| name.rsplit('.').next().unwrap_or_default().to_lowercase();
+    let whole = |name: &str| name.replace('.', "_").to_lowercase();
+    let likeness = |key: &str| {
+        let by_whole = strsim::normalized_damerau_levenshtein(&whole(name), &whole(key));
+        (by_whole + strsim::normalized_damerau_levenshtein(&last_part(name), &last_part(key)))
+            .max(2.0 * by_whole)
+    };
+    let command = Config::command();
+    let keys = command.get_arguments().filter(|key| !key.is_hide_set()).filter_map(|key| key.get_long());
+    keys.max_by(|one, other| likeness(one).total_cmp(&likeness(other))).unwrap_or_default().to_owned()
+}
+
+/// The last setting of each key. Each is right by itself.
+#[derive(Debug, Default)]
+pub struct Settings {
+    by_key: BTreeMap<String, Setting>,
+    /// At most one for a key, however often it was set.
+    warnings: BTreeMap<String, String>,
+}
+
+impl Settings {
+    /// Checks `settings` one by one; later ones win.
+    ///
+    /// # Errors
+    /// The first thing that is wrong, with its place.
+    pub fn check(settings: impl IntoIterator<Item = Setting>) -> Result<Self, Failure> {
+        let command = Config::command();
+        let mut checked = Self::default();
+        for mut setting in settings {
+            let has_effect = command.get_arguments().any(|key| key.get_long() == Some(&setting.key));
+            let successor = retired::successor(&setting.key);
+            if !has_effect && successor.is_none() {
+                let (place, key, nearest) =
+                    (setting.place, setting.key.escape_debug(), nearest_key(&setting.key));
+                let advice = "`kassa serve --print-config` shows all of them";
+                return Err(usage(format!(
+                    "{place}: `{key}` is no key; the nearest is `{nearest}`, and {advice}"
+                )));
+            }
+            if has_token(&setting.text) {
+                let why = "this is a token, and no setting takes one: `api.tokens` names the directory of their hashes, \
+                           and commands take theirs from KASSA_TOKEN";
+                return Err(setting.refused(why));
+            }
+            let mut notes = Vec::new();
+            if let Some(successor) = successor {
+                let effect = if has_effect { "but still counts" } else { "and has no effect" };
+                notes
+                    .push(format!("this key is retired, {effect}; the nearest current key is `{successor}`"));
+            }
+            if let Some(value) = retired::nearest_value(&setting.key, &setting.text) {
+                notes.push(format!(
+                    "{value} is used instead of {}, as the nearest value that works",
+                    setting.text
+                ));
+                setting.text = value.to_string();
+            }
+            let why = if has_effect {
+                wrong(&setting)
+            } else {
+                setting.text.parse::<u64>().err().map(|_| "is not a whole number".to_owned())
+            };
+            if let Some(why) = why {
+                return Err(setting.refused(&format!("{:?} {why}", setting.text)));
+            }
+            checked.warnings.remove(&setting.key);
+            if !notes.is_empty() {
+                let warning = format!("{}: `{}`: {}", setting.place, setting.key, notes.join("; "));
+                checked.warnings.insert(setting.key.clone(), warning);
+            }
+            if has_effect {
+                checked.by_key.insert(setting.key.clone(), setting);
+            }
+        }
+        Ok(checked)
+    }
+
+    #[must_use]
+    pub fn get(&self, key: &str) -> Option<&Setting> {
+        self.by_key.get(key)
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &Setting> {
+        self.by_key.values()
+    }
+
+    /// About retired keys, and values that were replaced.
+    pub fn warnings(&self) -> impl Iterator<Item = &String> {
+        self.warnings.values()
+    }
+
+    /// The keys that have no default, and are not set.
+    #[must_use]
+    pub fn missing(&self) -> Vec<String> {
+        let command = Config::command();
+        let needed =
+            command.get_arguments().filter(|key| key.is_required_set()).filter_map(|key| key.get_long());
+        needed.filter(|key| self.get(key).is_none()).map(str::to_owned).collect()
+    }
+
+    /// # Errors
+    /// If a key is missing, or some do not go together.
+    pub fn config(&self) -> Result<Config, Failure> {
+        if let Some(key) = self.missing().first() {
+            let variable = variable(key);
+            return Err(usage(format!("`{key}`: it must be set: in the file, by {variable}, or by --set")));
+        }
+        let mut config =
+            Config::try_parse_from(self.iter().map(Setting::as_flag)).expect("each was read by itself");
+        config.is_operator_set = self.get("operator").is_some();
+        config.check(&self.by_key)?;
+        Ok(config)
+    }
 }
 
 impl Config {
@@ -149,34 +230,7 @@ impl Config {
     /// # Errors
     /// The first thing that is wrong, with its place.
     pub fn read(settings: impl IntoIterator<Item = Setting>) -> Result<Self, Failure> {
-        let command = Self::command();
-        let mut found = BTreeMap::new();
-        for setting in settings {
-            if !command.get_arguments().any(|key| key.get_long() == Some(&setting.key)) {
-                let (place, key) = (setting.place, setting.key);
-                let advice = "`kassa serve --print-config` shows all of them";
-                return Err(usage(format!("{place}: `{key}` is no key; {advice}")));
-            }
-            if has_token(&setting.text) {
-                let why = "this is a token, and no setting takes one: `api.tokens` names the directory of their hashes, \
-                           and commands take theirs from KASSA_TOKEN";
-                return Err(setting.refused(why));
-            }
-            if let Some(why) = wrong(&setting) {
-                return Err(setting.refused(&format!("{:?} {why}", setting.text)));
-            }
-            found.insert(setting.key.clone(), setting);
-        }
-        let mut needed =
-            command.get_arguments().filter(|key| key.is_required_set()).filter_map(|key| key.get_long());
-        if let Some(key) = needed.find(|key| !found.contains_key(*key)) {
-            let variable = variable(key);
-            return Err(usage(format!("`{key}`: it must be set: in the file, by {variable}, or by --set")));
-        }
-        let mut config =
-            Self::try_parse_from(found.values().map(Setting::as_flag)).expect("each was read by itself");
-        config.check(&found)?;
-        Ok(config)
+        Settings::check(settings)?.config()
     }
 
     /// The pods that form the cluster.
@@ -210,12 +264,19 @@ impl Config {
         if !self.peers.contains_key(&self.pod) {
             return refuse("peers", format!("this pod ({}) must be among them", self.pod.0));
         }
+        if pods > 1 && self.fabric.port() == 0 {
+            return refuse(
+                "fabric",
+                "with port 0 the other pods cannot find this one: use its port in `peers`".to_owned(),
+            );
+        }
         if !found.contains_key("cluster.replicas") {
             self.replicas = self.replicas.min(pods);
         }
         let replicas = self.replicas;
         if replicas > pods {
-            let why = format!("{replicas} replicas need as many pods, and `peers` has {pods}");
+            let source = if pods < known { "`cluster.pods` is" } else { "`peers` has" };
+            let why = format!("{replicas} replicas need as many pods, and {source} {pods}");
             return refuse("cluster.replicas", why);
         }
         self.write_quorum = match self.write_quorum {
@@ -281,37 +342,6 @@ fn wrong(setting: &Setting) -> Option<String> {
     let error = Config::try_parse_from([setting.as_flag()]).err()?;
     // Without a source it is of the keys that are not there.
     error.source().map(ToString::to_string)
-}
-
-/// What `--print-config` says: every key with its default and meaning, as a file to start from.
-#[must_use]
-pub fn print() -> String {
-    let mut text = "# Every key of a pod's configuration, with its default. Any can also be set in the\n\
-                    # environment (KASSA_CLUSTER_SHARDS) or by a flag (--set cluster.shards=24).\n"
-        .to_owned();
-    let (command, mut section) = (Config::command(), "");
-    for key in command.get_arguments().filter(|key| !key.is_hide_set()) {
-        let path = key.get_long().unwrap_or_default();
-        let (of, name) = path.split_once('.').unwrap_or(("", path));
-        if of != section {
-            section = of;
-            let _ = write!(text, "\n[{of}]\n");
-        }
-        // Whatever a value may not be says what it may be.
-        let allowed = wrong(&Setting::new("", path, "?")).unwrap_or_default().replace("is not ", "");
-        let _ = writeln!(text, "# {}", key.get_help().map(ToString::to_string).unwrap_or_default());
-        let _ = writeln!(text, "# {allowed}");
-        let default = key.get_default_values().first().map(|default| default.to_string_lossy());
-        let _ = match default {
-            Some(number) if number.parse::<u64>().is_ok() || number.parse::<bool>().is_ok() => {
-                writeln!(text, "{name} = {number}")
-            }
-            Some(value) => writeln!(text, "{name} = {value:?}"),
-            None if key.is_required_set() => writeln!(text, "# {name} =   (must be set)"),
-            None => writeln!(text, "# {name} ="),
-        };
-    }
-    text
 }
 
 #[cfg(test)]

@@ -17,6 +17,7 @@ pub mod health;
 mod loss;
 mod manual;
 pub mod nginx_config;
+mod noop;
 mod operate;
 pub mod parent;
 pub mod recover;
@@ -154,7 +155,7 @@ fn run_command() -> anyhow::Result<Exit> {
         Some(Command::Upgrade(args)) => upgrade::run(&args),
         Some(Command::Recover(args)) => recover::run(&args),
         Some(Command::Verify(args)) => verify::run(&args),
-        Some(Command::Bench(args)) => bench::run(&args),
+        Some(Command::Bench(args)) => bench::run(&args, noop::start),
         Some(Command::Compare(args)) => compare::run(&args, up::prepare_new),
         Some(Command::Torture(args)) => torture::run(&args, up::prepare_new),
         Some(Command::Check(args)) => check::run(&args),

@@ -15,7 +15,8 @@ Example:
   kassa nginx-config --for kubernetes --pods 9 > k8s/base/nginx.conf
 
 It lets nginx send a request again to another pod when one dies or stops: with another configuration clients see errors.
-In containers nginx listens on port 8080 and finds pod N as kassa-N:8000.")]
+In containers nginx listens on port 8080 and finds pod N as kassa-N:8000. It listens on IPv6 too if the machine has IPv6
+and k8s/base/nginx-ipv6.conf is in /config.")]
 pub struct NginxConfigArgs {
     /// Where nginx runs
     #[arg(long = "for", value_enum, default_value_t = Place::Up)]

@@ -14,7 +14,7 @@ mod statefulset;
 mod stop;
 mod terms;
 
-use super::config::{self, Config, Setting};
+use super::config::{self, Config, Environment, Setting, Settings};
 use super::{faults, loss, parent};
 use crate::fabric::formation::Forming;
 use crate::fabric::formed::Formed;
@@ -36,6 +36,7 @@ use anyhow::Context;
 use clap::{Args, ValueEnum};
 use crossbeam_channel::Receiver;
 use directory::{Pod, identity_failure};
+use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::level::Level;
 use kassa_contract::print;
@@ -44,7 +45,7 @@ use kassa_protocols::timeline::Timelines;
 use memory::Limits;
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use statefulset::StatefulSet;
-use std::io::IsTerminal;
+use std::io::{ErrorKind, IsTerminal};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -64,6 +65,7 @@ const LOG_DEFAULT: &str = "info,fjall=error,lsm_tree=error,lsm_tree::compaction=
 #[command(after_help = "\
 Example:
   kassa serve --print-config > pod.toml      every key, its default and what it means
+  kassa serve --config pod.toml --print-config      checks the file, and shows the settings in effect
   kassa serve --config pod.toml --set http=127.0.0.1:9000
 
 Later ones win: the file, the environment (KASSA_HTTP, KASSA_TIMING_ELECTION_MS), flags.
@@ -93,7 +95,7 @@ pub struct ServeArgs {
     /// Any key of the configuration; may be given more than once
     #[arg(long = "set", value_name = "KEY=VALUE")]
     set: Vec<String>,
-    /// Show every key with its default, unit and meaning, and end
+    /// Show every key with its default, unit and meaning, and end. With --config: check the file, and show the settings in effect
     #[arg(long)]
     print_config: bool,
     /// How log lines are written
@@ -105,6 +107,13 @@ pub struct ServeArgs {
     /// Be made ill as the lines on standard input say, for `kassa torture` and the console of `kassa up`
     #[arg(long, hide = true)]
     faults_from_stdin: bool,
+}
+
+impl ServeArgs {
+    /// Only `kassa up`, and the commands that start a cluster as it does, give both of these hidden flags.
+    const fn is_run_by_up(&self) -> bool {
+        self.with_parent.is_some() && self.faults_from_stdin
+    }
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -119,7 +128,8 @@ enum LogFormat {
 /// If the configuration is wrong, a port is taken, or the disk cannot be trusted.
 pub fn run(args: &ServeArgs) -> anyhow::Result<Exit> {
     if args.print_config {
-        print::line(config::print().trim_end());
+        let text = if args.config.is_some() { settings_in_effect(args)? } else { config::print() };
+        print::line(text.trim_end());
         return Ok(Exit::Done);
     }
     if let Some(parent) = args.with_parent {
@@ -128,8 +138,8 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<Exit> {
     if let Some(site) = failpoint::unknown() {
         return Err(fail::usage(format!("KASSA_FAILPOINT={site}: no such site")).into());
     }
-    let config = read_config(args)?;
     start_log(args.log_format)?;
+    let config = read_settings(args, |warning| warn!("{warning}"))?.config()?;
     raise_open_files();
     if let Some(warning) = loss::warning(config.replicas) {
         warn!("{warning}");
@@ -137,12 +147,12 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<Exit> {
     let mut limits = memory::limits(&config)?;
     limits.api.connections_max = limits.api.connections_max.min(OpenFiles::now().connections);
     let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(io_threads())
+        .worker_threads(config.retired.io_threads.unwrap_or_else(io_threads))
         .thread_name("kassa-io")
         .enable_all()
         .build()
         .context("the threads that serve cannot be started")?;
-    let served = runtime.block_on(serve(config, limits, args.faults_from_stdin));
+    let served = runtime.block_on(serve(config, limits, args));
     // What is still running holds nothing that needs an orderly end.
     runtime.shutdown_background();
     served.map(|()| Exit::Done)
@@ -153,12 +163,30 @@ fn io_threads() -> usize {
     std::thread::available_parallelism().map_or(1, |processors| (processors.get() / 2).clamp(1, 4))
 }
 
-fn read_config(args: &ServeArgs) -> anyhow::Result<Config> {
-    let mut settings = match &args.config {
-        Some(path) => config::in_file(path, &config::text(path)?)?,
-        None => Vec::new(),
-    };
-    settings.extend(config::in_environment(|_| true)?);
+/// Checks all that needs no other file, since the configuration may be meant for another machine.
+fn settings_in_effect(args: &ServeArgs) -> anyhow::Result<String> {
+    let settings = read_settings(args, say)?;
+    let missing = settings.missing();
+    if !missing.is_empty() {
+        // The file may be one that all pods share.
+        say(&format!(
+            "a pod also needs `{}`; until then each value is only checked by itself",
+            missing.join("`, `")
+        ));
+        return Ok(config::print_in_effect(&settings, None));
+    }
+    let config = settings.config()?;
+    if config.memory_mib > 0 {
+        memory::limits(&config)?;
+    }
+    Ok(config::print_in_effect(&settings, Some(&config)))
+}
+
+fn read_settings(args: &ServeArgs, warn: impl Fn(&str)) -> anyhow::Result<Settings> {
+    let mut settings = args.config.as_deref().map(config::read_file).transpose()?.unwrap_or_default();
+    let environment = Environment::of_process();
+    environment.warnings.iter().for_each(|warning| warn(warning));
+    settings.extend(environment.settings);
     let named = [
         ("pod", &args.pod),
         ("peers", &args.peers),
@@ -175,7 +203,9 @@ fn read_config(args: &ServeArgs) -> anyhow::Result<Config> {
             .ok_or_else(|| fail::usage(format!("--set {set}: write it as KEY=VALUE, such as pod=0")))?;
         settings.push(Setting::new(format!("--set {key}"), key, text));
     }
-    Ok(Config::read(settings)?)
+    let settings = Settings::check(settings)?;
+    settings.warnings().for_each(|warning| warn(warning));
+    Ok(settings)
 }
 
 fn start_log(format: LogFormat) -> anyhow::Result<()> {
@@ -204,10 +234,10 @@ fn raise_open_files() {
     }
 }
 
-async fn serve(config: Config, limits: Limits, faults_from_stdin: bool) -> anyhow::Result<()> {
+async fn serve(config: Config, limits: Limits, args: &ServeArgs) -> anyhow::Result<()> {
     let peers = config.peers.keys().copied().filter(|&peer| peer != config.pod);
     let faults = Faults::none(peers, Clock::start());
-    if faults_from_stdin {
+    if args.faults_from_stdin {
         faults::obey_stdin(faults.clone(), &config)?;
     }
     let peers = config.peers.iter().filter(|(peer, _)| **peer != config.pod);
@@ -218,10 +248,10 @@ async fn serve(config: Config, limits: Limits, faults_from_stdin: bool) -> anyho
     let gate = access::gate(&config)?;
     let signals = Signals::listen()?;
     let http = listen("http", config.http)?;
-    let operator = listen("operator", config.operator)?;
     let fabric = listen("fabric", config.fabric)?;
+    let listener = listen_to_operators(&config)?;
     let (handle, inbox) = Handle::channel(INBOX_EVENTS_MAX, faults.clock.clone());
-    let listener = operator.into_std().context("the operators' port cannot be served")?;
+    let moved_routes = operator::moved::routes(handle.clone(), &gate, config.hosts(), args.is_run_by_up());
     let shop = Arc::new(api::Shop::new(handle.clone(), &limits.api, gate));
     let setup = operator::Setup {
         pod: config.pod,
@@ -238,7 +268,12 @@ async fn serve(config: Config, limits: Limits, faults_from_stdin: bool) -> anyho
     )
     .context("the operators' port cannot be served")?;
     let (close, closed) = oneshot::channel::<()>();
-    let clients = tokio::spawn(api::serve(http, api::Front::new(shop), limits.api.clone(), closed));
+    let clients = tokio::spawn(api::serve(
+        http,
+        api::Front::with_routes(shop, moved_routes),
+        limits.api.clone(),
+        closed,
+    ));
     let start = Start { config, limits, handle: handle.clone(), inbox, fabric, network, faults };
     let running = tokio::select! {
         running = start.run() => Some(running?),
@@ -373,8 +408,27 @@ fn report(handle: &Handle) -> impl Fn(String) + Send + Sync + 'static {
 }
 
 fn listen(key: &str, address: SocketAddr) -> anyhow::Result<TcpListener> {
-    Ok(crate::net::listen(address)
-        .map_err(|error| fail::impossible(format!("`{key}` {address}: {error}")))?)
+    crate::net::listen(address).map_err(|error| cannot_listen(key, address, &error))
+}
+
+/// The first release had no operators' port, so its configurations for several pods on one machine name none.
+fn listen_to_operators(config: &Config) -> anyhow::Result<Option<std::net::TcpListener>> {
+    match crate::net::listen(config.operator).and_then(TcpListener::into_std) {
+        Ok(listener) => Ok(Some(listener)),
+        Err(error) if error.kind() == ErrorKind::AddrInUse && !config.is_operator_set => {
+            warn!(
+                "`operator` is not set, and its default {} is taken: this pod runs without an operators' port, and so without \
+                 console and metrics. Give each pod an `operator` of its own",
+                config.operator
+            );
+            Ok(None)
+        }
+        Err(error) => Err(cannot_listen("operator", config.operator, &error)),
+    }
+}
+
+fn cannot_listen(key: &str, address: SocketAddr, error: &std::io::Error) -> anyhow::Error {
+    fail::impossible(format!("`{key}` {address}: {error}")).into()
 }
 
 pub(super) fn node_config(config: &Config, formed: &Formed, limits: node::config::Limits) -> node::Config {

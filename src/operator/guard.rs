@@ -64,7 +64,7 @@ impl Guard {
         Guarded(self, TowerToHyperService::new(routes))
     }
 
-    fn check<B>(&self, request: &Request<B>, full: bool) -> Result<(), Problem> {
+    pub(super) fn check<B>(&self, request: &Request<B>, full: bool) -> Result<(), Problem> {
         self.needed_right(request, full)?.map_or(Ok(()), |right| self.gate.check(request.headers(), right))
     }
 

@@ -5,7 +5,7 @@
 //!
 //! # Layout
 //! A request passes the `guard` and comes to the table of `routes`. The connections are served as those of shops are, by
-//! [`api::serve`].
+//! [`api::serve`]. Two routes have [`moved`] here from the shops' port, and are still served there.
 //!
 //! - Monitoring: `metrics` lists what it is told, `page` writes it, and [`process`] asks the system.
 //! - The [`console`] shows an `overview` of all pods' [`report`]s, which each makes of its [`vitals`]. [`findings`] says what is wrong.
@@ -17,6 +17,7 @@ pub mod console;
 pub mod findings;
 mod guard;
 mod metrics;
+pub mod moved;
 mod otlp;
 mod overview;
 mod page;
@@ -59,22 +60,25 @@ pub struct Setup {
     pub slow_disk: SlowDisk,
 }
 
-/// Serves operators on `listener` for as long as the process lives. Gives the means to ask the other pods.
+/// Serves operators on `listener` for as long as the process lives. Without a listener, only the other pods are answered.
+/// Gives the means to ask the other pods.
 ///
 /// # Errors
 /// If the thread cannot be started.
-pub fn start(listener: TcpListener, sources: Sources, setup: Setup) -> io::Result<Arc<Cluster>> {
-    listener.set_nonblocking(true)?;
-    let address = reachable_at(listener.local_addr()?, &setup.peer_address);
+pub fn start(listener: Option<TcpListener>, sources: Sources, setup: Setup) -> io::Result<Arc<Cluster>> {
+    listener.iter().try_for_each(|listener| listener.set_nonblocking(true))?;
+    let listening = listener.as_ref().map(TcpListener::local_addr).transpose()?;
+    let address = listening.map(|listening| reachable_at(listening, &setup.peer_address));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let guard = Guard::new(sources.shop.gate.clone(), setup.hosts);
     let vitals = Vitals::new(sources.clone(), address, setup.settings, setup.slow_disk);
     let cluster = Arc::new(Cluster::new(setup.pod, sources, vitals));
     let shared = cluster.clone();
     let serve = async move {
-        let listener = tokio::net::TcpListener::from_std(listener)?;
         let limits = Limits { connections_max: CONNECTIONS_MAX, ..Limits::default() };
         tokio::spawn(cluster.clone().run(setup.collector));
+        let Some(listener) = listener else { return std::future::pending().await };
+        let listener = tokio::net::TcpListener::from_std(listener)?;
         api::serve(listener, guard.around(routes::operators(cluster)), limits, std::future::pending::<()>())
             .await;
         io::Result::Ok(())

@@ -158,7 +158,7 @@ async fn raise_level(
     raised.map(|()| Json(json!({"level": level})).into_response())
 }
 
-fn status(handle: &Handle) -> Result<Response, Problem> {
+pub(super) fn status(handle: &Handle) -> Result<Response, Problem> {
     Ok(Json(&figures(handle)?.status).into_response())
 }
 
@@ -231,7 +231,10 @@ async fn forget(State(handle): State<Handle>, Path(pod): Path<String>) -> Result
 }
 
 /// The disk of a pod is lost, and the empty one that waits takes its place.
-async fn replace(State(handle): State<Handle>, Path(pod): Path<String>) -> Result<Response, Problem> {
+pub(super) async fn replace(
+    State(handle): State<Handle>,
+    Path(pod): Path<String>,
+) -> Result<Response, Problem> {
     let number = pod_of(&pod)?;
     let answer = match handle.replace(PodId(number), REQUEST_WAIT).await {
         Outcome::Unknown => Err(Problem::new(

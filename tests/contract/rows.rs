@@ -175,8 +175,6 @@ fn what_is_no_path() {
         "/order/find/o",
         "/healthz/",
         "/readyz/x",
-        "/status",
-        "/replace/1",
         "/metrics",
         "/a/b/c/d/e/f/g/h/i/j",
     ] {

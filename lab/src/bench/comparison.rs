@@ -38,6 +38,9 @@ pub struct Measure {
     pub ratio: f64,
     pub low: f64,
     pub high: f64,
+    /// The ratio less 1, and how far it may be off, as a share of the ratio.
+    pub change: f64,
+    pub margin: f64,
     pub verdict: Verdict,
 }
 
@@ -80,7 +83,8 @@ impl Measure {
         } else {
             Verdict::Unclear
         };
-        Self { name, before: one.mean, after: other.mean, ratio, low, high, verdict }
+        let (before, after) = (one.mean, other.mean);
+        Self { name, before, after, ratio, low, high, change: ratio - 1.0, margin: margin - 1.0, verdict }
     }
 }
 

@@ -95,7 +95,7 @@ async fn closed(run: &Rc<Run>, until: Instant) {
 }
 
 /// Sends what is due as soon as fewer are on their way than may be.
-async fn open(run: &Rc<Run>, rate: u32, until: Instant) -> anyhow::Result<()> {
+async fn open(run: &Rc<Run>, rate: f64, until: Instant) -> anyhow::Result<()> {
     let mut arrivals = pace::arrivals(rate, Instant::now(), until)?;
     let mut clients = JoinSet::new();
     let room = Arc::new(Semaphore::new(run.load.clients()));
@@ -103,11 +103,20 @@ async fn open(run: &Rc<Run>, rate: u32, until: Instant) -> anyhow::Result<()> {
     let mut targets = run.shop.targets.iter().cycle();
     let first = run.shop.targets.iter().map(Client::new);
     let free = Rc::new(RefCell::new(first.collect::<VecDeque<_>>()));
+    // Whatever was due before this moment has waited for a connection.
+    let mut full_until = Instant::now();
     while let Some(due) = arrivals.recv().await
         && !run.is_over.get()
     {
+        let is_full = room.available_permits() == 0;
         // Time that is over still gives a place that is free.
-        let Ok(place) = timeout_at(until.into(), Arc::clone(&room).acquire_owned()).await else {
+        let place = timeout_at(until.into(), Arc::clone(&room).acquire_owned()).await;
+        let now = Instant::now();
+        if is_full {
+            full_until = now;
+        }
+        run.tally.borrow_mut().offer(due, place.is_ok().then_some(now), due < full_until);
+        let Ok(place) = place else {
             *run.tally.borrow_mut().errors.entry(NEVER_SENT.to_owned()).or_default() += 1;
             continue;
         };

@@ -1,9 +1,11 @@
 //! What is done to a shop: as the command line says it, and as a report repeats it.
 
+use crate::page::number::float;
 use clap::{Args, FromArgMatches, ValueEnum};
 use kassa_contract::request::{BATCH_MAX, CHECKOUTS_MAX};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 use std::collections::BTreeMap;
+use std::fmt;
 use std::time::Duration;
 
 /// As `wrk` users take on two cores: enough to keep a cluster busy.
@@ -13,6 +15,8 @@ const CLIENTS: u16 = 64;
 const OUTSTANDING: u16 = 512;
 /// Weights are small numbers; their sum must fit too.
 const WEIGHT_MAX: u32 = 1_000_000;
+/// Far beyond what one thread can send.
+const RATE_MAX: f64 = 1_000_000.0;
 /// Beyond this, one item gets all but a few in a million.
 const EXPONENT_MAX: f64 = 20.0;
 
@@ -54,6 +58,12 @@ pub enum Kind {
     Read,
 }
 
+impl fmt::Display for Kind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.to_possible_value().map_or(Ok(()), |value| f.write_str(value.get_name()))
+    }
+}
+
 #[derive(Args, Clone, Debug, Deserialize, PartialEq, Serialize)]
 pub struct Load {
     /// How many clients, each with a connection of its own; with --rate, how many requests may be on their way at
@@ -61,8 +71,9 @@ pub struct Load {
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=8192))]
     pub clients: Option<u16>,
     /// Open loop: so many requests a second over all, at random moments (a Poisson process)
-    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
-    pub rate: Option<u32>,
+    #[arg(long, value_name = "N", allow_negative_numbers = true, value_parser = rate)]
+    #[serde(serialize_with = "whole_as_integer")]
+    pub rate: Option<f64>,
     /// For how long
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u64).range(1..=3600))]
     pub seconds: u64,
@@ -135,13 +146,19 @@ impl Load {
         Duration::from_secs(self.warm_up + self.seconds)
     }
 
+    /// The same load, with the defaults that depend on other flags written out.
+    #[must_use]
+    pub fn explicit(&self) -> Self {
+        Self { clients: u16::try_from(self.clients()).ok(), orders: Some(self.source()), ..self.clone() }
+    }
+
     /// How many orders are made before the load.
     #[must_use]
     pub fn order_count(&self) -> u64 {
         let per_second = match (self.rate, self.source()) {
             (_, Source::Live) => return if self.mix.contains_key(&Kind::Read) { ORDERS_TO_READ } else { 0 },
             // By chance more come than the rate says.
-            (Some(rate), _) => u64::from(rate) * 5 / 4 + 10,
+            (Some(rate), _) => rounded_up(rate) * 5 / 4 + 10,
             (None, Source::Batch) => BATCH_ORDERS_PER_SECOND,
             (None, Source::Changed | Source::Http) => HTTP_ORDERS_PER_SECOND,
         };
@@ -151,8 +168,26 @@ impl Load {
     }
 }
 
+fn rate(text: &str) -> Result<f64, String> {
+    let rate = text.parse().ok().filter(|&rate: &f64| rate > 0.0 && rate <= RATE_MAX);
+    rate.ok_or_else(|| format!("it is no number of requests a second above 0, up to {RATE_MAX}"))
+}
+
+#[expect(clippy::cast_possible_truncation, reason = "a rate is positive and bounded")]
+fn rounded_up(rate: f64) -> u64 {
+    rate.ceil() as u64
+}
+
+/// Programs may read a whole rate into an integer.
+fn whole_as_integer<S: Serializer>(rate: &Option<f64>, serializer: S) -> Result<S::Ok, S::Error> {
+    match *rate {
+        Some(rate) if float(rounded_up(rate)) == rate => serializer.serialize_some(&rounded_up(rate)),
+        other => other.serialize(serializer),
+    }
+}
+
 /// The exponent of Zipf's law: the k-th most wanted item is wanted 1 / k^exponent times as often as the first.
-fn skew(text: &str) -> Result<f64, String> {
+pub(super) fn skew(text: &str) -> Result<f64, String> {
     match text.split_once(':') {
         None if text == "uniform" => Ok(0.0),
         None if text == "one" => Ok(f64::INFINITY),
@@ -165,18 +200,21 @@ fn skew(text: &str) -> Result<f64, String> {
     }
 }
 
-fn mix(text: &str) -> Result<BTreeMap<Kind, u32>, String> {
-    text.split(',').map(share).collect()
+/// The kinds that have a weight above 0.
+pub(super) fn mix(text: &str) -> Result<BTreeMap<Kind, u32>, String> {
+    let mut mix: BTreeMap<Kind, u32> = text.split(',').map(share).collect::<Result<_, _>>()?;
+    mix.retain(|_, weight| *weight > 0);
+    if mix.is_empty() { Err("all weights are 0".to_owned()) } else { Ok(mix) }
 }
 
 /// One kind of request, and its weight.
 fn share(text: &str) -> Result<(Kind, u32), String> {
     let (kind, weight) = text.split_once('=').unwrap_or((text, "1"));
-    let kind =
-        Kind::from_str(kind, false).map_err(|_| format!("`{kind}` is none of checkout, edit, read"))?;
-    let weight = weight.parse().ok().filter(|weight| (1..=WEIGHT_MAX).contains(weight));
+    let kind = Kind::from_str(kind.trim(), false)
+        .map_err(|_| format!("`{kind}` is none of checkout, edit, read"))?;
+    let weight = weight.trim().parse().ok().filter(|weight| *weight <= WEIGHT_MAX);
     let weight =
-        weight.ok_or_else(|| format!("the weight in `{text}` is no number from 1 to {WEIGHT_MAX}"))?;
+        weight.ok_or_else(|| format!("the weight in `{text}` is no number from 0 to {WEIGHT_MAX}"))?;
     Ok((kind, weight))
 }
 
@@ -189,8 +227,9 @@ mod tests {
         assert_eq!(share("checkout=8"), Ok((Kind::Checkout, 8)));
         assert_eq!(share("read"), Ok((Kind::Read, 1)));
         for bad in ["", "buy=1", "checkout=-1", "checkout=0", "read=99999999"] {
-            assert!(share(bad).is_err(), "{bad}");
+            assert!(mix(bad).is_err(), "{bad}");
         }
+        assert_eq!(mix("checkout=8, edit=0"), Ok([(Kind::Checkout, 8)].into()));
         assert_eq!(["uniform", "zipf:0.99", "one"].map(skew), [Ok(0.0), Ok(0.99), Ok(f64::INFINITY)]);
         for bad in
             ["", "zip:1", "zipf", "zipf:", "zipf:0", "zipf:-1", "zipf:NaN", "zipf:21", "uniform:1", "one:2"]
@@ -203,7 +242,7 @@ mod tests {
     fn there_are_more_orders_than_can_be_sold() {
         let load = Load::default();
         assert_eq!((load.clients(), load.source(), load.order_count()), (64, Source::Batch, 440_000));
-        let load = Load { rate: Some(100), skew: 1.0, ..load };
+        let load = Load { rate: Some(100.0), skew: 1.0, ..load };
         assert_eq!((load.clients(), load.source(), load.order_count()), (512, Source::Http, 1_485));
     }
 }

@@ -7,7 +7,7 @@
 //! # Layout
 //! The [`load`] says what is done. A [`shop`] is loaded, the [`engine`] has [`client`]s buy from it, in a closed loop or
 //! at a [`pace`], choosing by [`chance`]. They may [`merge`] their checkouts. The [`tally`] counts, and the shop's books are read back. What came of it is the
-//! [`report`], also as a [`page`] and as [`hgrm`]; a [`comparison`] sets the samples of two runs beside each other.
+//! [`report`], also as `json`, as a [`page`] and as [`hgrm`]; a [`comparison`] sets the samples of two runs beside each other.
 //! `compare` does all of that with clusters of its own.
 
 mod chance;
@@ -16,8 +16,10 @@ pub mod comparison;
 pub mod cost;
 pub mod engine;
 mod hgrm;
+mod json;
 pub mod load;
 mod merge;
+pub mod noop;
 mod pace;
 pub mod page;
 pub mod report;
@@ -63,8 +65,8 @@ Example:
 A comparison knows the noise within both runs, not what changed between them, such as another load on the machine or a
 store that has grown: run old and new in turns, more than once, before you believe a small difference.
 
-A batch (the default) makes the orders, items and users 0, 1, 2, … If there are any already, `bench` asks for
---overwrite, which replaces them, or for `--orders http`, which makes orders of its own. Exit code 1 if the books disagree, or with --fail-if-slower. TERM ends the load early, with a report.
+A batch (the default) makes the orders, items and users 0, 1, 2, … If there are any already, `bench` warns and goes on as
+`--orders http`, which makes orders of its own; --overwrite replaces them. Exit code 1 if the books disagree, or with --fail-if-slower. TERM ends the load early, with a report.
 
 A cluster is slower while it deletes the orders that a run has replaced. So for many runs, load one large batch:
   kassa bench --count 1000000
@@ -99,16 +101,25 @@ pub struct BenchArgs {
     /// For programs. Without --url it has the cost of a checkout: CPU by pod and thread, messages, syncs, lookups
     #[arg(long)]
     pub json: bool,
+    /// Retired: measure handlers that do nothing too
+    #[arg(long, hide = true)]
+    pub noop: bool,
 }
 
 /// Loads, measures, reads back and reports.
 ///
 /// # Errors
 /// Wrong use, or where the cluster cannot be loaded or read.
-pub fn run(args: &BenchArgs) -> anyhow::Result<Exit> {
+pub fn run(args: &BenchArgs, start_noop: noop::Start) -> anyhow::Result<Exit> {
+    if args.noop {
+        say(
+            "--noop is retired, but still works; `--mix read` measures the cheapest requests of a real cluster",
+        );
+    }
     let targets = place::shop(&args.url, args.data.as_deref())?;
     let mut load = Load { ends_on_term: true, ..args.load.clone() };
-    if args.hot || load.skew.is_infinite() {
+    let is_hot = args.hot || load.skew.is_infinite();
+    if is_hot {
         (load.items, load.skew) = (1, 0.0);
     }
     // Whatever can be found wrong before the load is.
@@ -135,6 +146,10 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Exit> {
         .build()
         .context("cannot start a runtime")?;
     let mut report = runtime.block_on(measure(&targets, &meter(args), &load, args.overwrite))?;
+    if args.noop {
+        report.noop =
+            Some(runtime.block_on(noop::measure(&start_noop()?, &load, report.committed_per_second))?);
+    }
     if let (Some(path), Some(before)) = (&args.compare, &before) {
         report.compare(path.display().to_string(), before);
     }
@@ -144,7 +159,7 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Exit> {
     if let Some(mut file) = hdr {
         file.write_all(report.hgrm.as_bytes()).context("cannot write the percentiles")?;
     }
-    print::line(&if args.json { serde_json::to_string_pretty(&report)? } else { report.text() });
+    print::line(&if args.json { json::write(&report, is_hot)? } else { report.text() });
     let good = report.is_good() && !(args.fail_if_slower && report.is_slower());
     Ok(if good { Exit::Done } else { Exit::Wrong })
 }
@@ -159,9 +174,7 @@ fn meter(args: &BenchArgs) -> Meter {
 /// Loads a shop, has it bought from, and reads it back.
 async fn measure(targets: &[Target], meter: &Meter, load: &Load, overwrite: bool) -> anyhow::Result<Report> {
     crowd::reach(targets).await?;
-    if load.source().is_batch() && !overwrite {
-        shop::refuse_to_replace(&targets[0]).await?;
-    }
+    let load = &if overwrite { load.clone() } else { sparing(&targets[0], load).await? };
     let shop = Rc::new(Shop::load(targets, load).await?);
     let style = ProgressStyle::with_template("{bar:20} {pos} of {len} s  {msg}")?;
     let bar = ProgressBar::new(load.whole().as_secs()).with_style(style);
@@ -187,6 +200,20 @@ async fn measure(targets: &[Target], meter: &Meter, load: &Load, overwrite: bool
     Ok(Report { cost, ..Report::new(&shop, load, tally, books) })
 }
 
+/// The load that replaces nothing in the shop.
+async fn sparing(target: &Target, load: &Load) -> anyhow::Result<Load> {
+    let replaced = if load.source().is_batch() { shop::replaced_by_batch(target).await? } else { None };
+    let Some(what) = replaced else { return Ok(load.clone()) };
+    let why = format!("{what} 0 exists, and a batch would replace it and those after it");
+    // These two mean nothing without a batch.
+    if load.source() == Source::Changed || load.from_order.is_some() {
+        let advice = "add --overwrite if they are worth nothing, or --orders http to make new ones";
+        return Err(fail::usage(format!("{why}\n{advice}")).into());
+    }
+    say(&format!("{why}: going on as with `--orders http`; add --overwrite if they are worth nothing"));
+    Ok(Load { orders: Some(Source::Http), ..load.clone() })
+}
+
 /// Reads the report of an earlier run.
 fn earlier(path: &Path) -> Result<Report, Failure> {
     let bad = |why: &dyn Display| {
@@ -194,7 +221,7 @@ fn earlier(path: &Path) -> Result<Report, Failure> {
         fail::usage(format!("--compare {path}: {why}; it takes what `kassa bench --json` printed"))
     };
     let text = std::fs::read_to_string(path).map_err(|error| bad(&error))?;
-    serde_json::from_str(&text).map_err(|error| bad(&error))
+    json::read(&text).map_err(|error| bad(&error))
 }
 
 fn create(flag: &str, path: &Path) -> Result<File, Failure> {

@@ -8,6 +8,8 @@ use tokio::sync::mpsc::{self, Receiver};
 
 /// Requests that are due and not taken yet wait here, and then in the schedule: their moments do not change.
 const WAITING_MAX: usize = 1024;
+/// Longer than any load. At a tiny rate a gap might else not fit a `Duration`.
+const GAP_S_MAX: f64 = 86_400.0;
 
 /// The moments at which requests are due, each told when it has come: a Poisson process, so that they come as customers
 /// do who know nothing of each other, sometimes several at once. Evenly spaced ones would never meet, and spare a server
@@ -18,13 +20,13 @@ const WAITING_MAX: usize = 1024;
 ///
 /// # Errors
 /// Where the system gives no thread.
-pub fn arrivals(per_second: u32, from: Instant, until: Instant) -> anyhow::Result<Receiver<Instant>> {
-    let gaps_s = Exp::new(f64::from(per_second)).context("a rate above 0")?;
+pub fn arrivals(per_second: f64, from: Instant, until: Instant) -> anyhow::Result<Receiver<Instant>> {
+    let gaps_s = Exp::new(per_second).context("a rate above 0")?;
     let (sender, receiver) = mpsc::channel(WAITING_MAX);
     let tell = move || {
         let mut due = from;
         loop {
-            due += Duration::from_secs_f64(gaps_s.sample(&mut rand::rng()));
+            due += Duration::from_secs_f64(GAP_S_MAX.min(gaps_s.sample(&mut rand::rng())));
             std::thread::sleep(due.min(until).saturating_duration_since(Instant::now()));
             if due >= until || sender.blocking_send(due).is_err() {
                 return;
@@ -44,7 +46,7 @@ mod tests {
         // What is past is due at once.
         let until = Instant::now();
         let from = until.checked_sub(Duration::from_secs(100)).expect("the machine runs for longer");
-        let mut arrivals = arrivals(1000, from, until).expect("a thread");
+        let mut arrivals = arrivals(1000.0, from, until).expect("a thread");
         let mut times = Vec::new();
         while let Some(due) = arrivals.recv().await {
             times.push(due);
@@ -61,7 +63,7 @@ mod tests {
     async fn none_is_told_too_early_and_the_end_is_on_time() {
         let from = Instant::now();
         let until = from + Duration::from_millis(50);
-        let mut arrivals = arrivals(1000, from, until).expect("a thread");
+        let mut arrivals = arrivals(1000.0, from, until).expect("a thread");
         while let Some(due) = arrivals.recv().await {
             assert!(due <= Instant::now() && due < until);
         }

@@ -5,11 +5,12 @@ use super::cost::Cost;
 use super::engine::NEVER_SENT;
 use super::hgrm;
 use super::load::Load;
+use super::noop::Noop;
 use super::shop::{Books, Shop};
-use super::tally::{Sample, Tally};
+use super::tally::{Offered, Sample, Tally};
 use crate::http::Target;
 use crate::machine::Machine;
-use crate::page::number::{float, grouped, short};
+use crate::page::number::{float, short};
 use crate::page::table::Table;
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
@@ -19,6 +20,8 @@ use std::time::Duration;
 
 /// Rows of the distribution for each halving of the distance to 100 %, as HdrHistogram's Java library prints by default.
 const TICKS_PER_HALF: u32 = 5;
+/// A rate counts as reached if at most one request in so many was never sent.
+const UNSENT_ONE_IN: u64 = 100;
 
 /// Units are in the names. `latency_ms` is of committed checkouts, as samples and distribution are; where the load has
 /// none, those are of edits and reads.
@@ -44,6 +47,10 @@ pub struct Report {
     pub orders_ran_out: bool,
     pub books: Books,
     pub cost: Option<Cost>,
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub open_loop: Option<OpenLoop>,
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub noop: Option<Noop>,
     #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
     pub comparison: Option<Comparison>,
     pub machine: Machine,
@@ -71,6 +78,15 @@ pub struct Quantile {
     pub ms: f64,
 }
 
+/// Whether the rate that was asked for was offered.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct OpenLoop {
+    pub rate_per_second: f64,
+    pub rate_reached: bool,
+    #[serde(flatten)]
+    pub offered: Offered,
+}
+
 /// This run beside an earlier one.
 #[derive(Debug, Serialize)]
 pub struct Comparison {
@@ -78,6 +94,9 @@ pub struct Comparison {
     /// Settings in which the runs differ.
     pub differing: Vec<String>,
     pub measures: [Measure; 3],
+    /// Whether any of the measures says so.
+    pub slower: bool,
+    pub faster: bool,
 }
 
 impl Latency {
@@ -124,6 +143,12 @@ impl Report {
             orders_ran_out: tally.ran_out,
             books,
             cost: None,
+            open_loop: load.rate.map(|rate_per_second| OpenLoop {
+                rate_per_second,
+                rate_reached: tally.offered.never_sent * UNSENT_ONE_IN <= tally.offered.due,
+                offered: tally.offered,
+            }),
+            noop: None,
             comparison: None,
             machine: Machine::this(),
             distribution: steps.collect(),
@@ -142,8 +167,7 @@ impl Report {
     /// Whether anything is slower than in the run that it was compared with.
     #[must_use]
     pub fn is_slower(&self) -> bool {
-        let measures = self.comparison.iter().flat_map(|comparison| &comparison.measures);
-        measures.into_iter().any(|measure| measure.verdict == Verdict::Slower)
+        self.comparison.as_ref().is_some_and(|comparison| comparison.slower)
     }
 
     /// Checkouts; where there are none, edits and reads.
@@ -161,7 +185,7 @@ impl Report {
     /// Sets an earlier run beside this one.
     pub fn compare(&mut self, with: String, before: &Self) {
         let settings = |report: &Self| {
-            let all = [serde_json::to_value(&report.load), serde_json::to_value(&report.machine)];
+            let all = [serde_json::to_value(report.load.explicit()), serde_json::to_value(&report.machine)];
             all.into_iter()
                 .flatten()
                 .filter_map(|part| part.as_object().cloned())
@@ -171,7 +195,9 @@ impl Report {
         let both = settings(before).into_iter().zip(settings(self)).filter(|(one, other)| one != other);
         let differing = both.map(|((name, one), (_, other))| format!("{name} {one} → {other}")).collect();
         let measures = measures(&before.samples, &self.samples);
-        self.comparison = Some(Comparison { with, differing, measures });
+        let [slower, faster] = [Verdict::Slower, Verdict::Faster]
+            .map(|verdict| measures.iter().any(|measure| measure.verdict == verdict));
+        self.comparison = Some(Comparison { with, differing, measures, slower, faster });
     }
 
     /// How it was loaded, in one line.
@@ -180,7 +206,7 @@ impl Report {
         let clients = self.load.clients();
         let who = match self.load.rate {
             Some(rate) => {
-                format!("{} requests a second, at most {clients} on their way", grouped(rate.into()))
+                format!("{rate} requests a second, at most {clients} on their way")
             }
             None => format!("{clients} clients"),
         };
@@ -220,6 +246,13 @@ impl Report {
             row("cost", cost.line());
         }
         row("longest silence", format!("{:.0} ms", self.longest_silence_ms));
+        if let Some(Noop { behind_nginx, requests_per_second, ratio }) = self.noop {
+            let how = if behind_nginx { "behind nginx" } else { "without nginx" };
+            row(
+                "doing nothing",
+                format!("{requests_per_second:.0} a second {how}: checkouts are {ratio:.2} of it"),
+            );
+        }
         row("books", self.books.to_string());
         if self.orders_ran_out {
             row(

@@ -48,13 +48,18 @@ pub struct Books {
     pub paid_but_untold: u64,
     /// Units sold, and as much credit spent, since each costs 1.
     pub told: i64,
+    /// Both equal `told`. The first release had these names.
+    #[serde(default)]
+    pub units_told: i64,
+    #[serde(default)]
+    pub credit_told: i64,
     pub units_gone: i64,
     pub credit_gone: i64,
 }
 
 impl fmt::Display for Books {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { agree, paid_but_untold, told, units_gone, credit_gone } = self;
+        let Self { agree, paid_but_untold, told, units_gone, credit_gone, .. } = self;
         if !agree {
             write!(f, "DISAGREE: {told} units told sold, {units_gone} gone, and {credit_gone} of credit")
         } else if *paid_but_untold > 0 {
@@ -206,7 +211,15 @@ impl Shop {
             let credit_gone = self.gone("/payment/find_user", &self.users, "credit").await?;
             let agree = told == units_gone && told == credit_gone;
             if agree || began.elapsed() > patience {
-                return Ok(Books { agree, paid_but_untold, told, units_gone, credit_gone });
+                return Ok(Books {
+                    agree,
+                    paid_but_untold,
+                    told,
+                    units_told: told,
+                    credit_told: told,
+                    units_gone,
+                    credit_gone,
+                });
             }
             tokio::time::sleep(SETTLE_POLL).await;
         }
@@ -224,11 +237,11 @@ impl Shop {
     }
 }
 
-/// A batch would take the place of entities that may be worth something.
+/// What a batch would replace, if anything: an `order`, `item` or `user` that may be worth something.
 ///
 /// # Errors
-/// What there is, or why that is not known.
-pub async fn refuse_to_replace(target: &Target) -> anyhow::Result<()> {
+/// If the shop does not answer.
+pub async fn replaced_by_batch(target: &Target) -> anyhow::Result<Option<&'static str>> {
     let mut connection = Connection::new(target);
     for (what, path) in
         [("order", "/orders/find/0"), ("item", "/stock/find/0"), ("user", "/payment/find_user/0")]
@@ -236,12 +249,8 @@ pub async fn refuse_to_replace(target: &Target) -> anyhow::Result<()> {
         let answer = connection.ask(&target.request("GET", path, None)).await;
         let answer = answer.with_context(|| target.url())?;
         if answer.status == 200 {
-            return Err(fail::usage(format!(
-                "{what} 0 exists, and a batch would replace it and those after it\n\
-                 add --overwrite if they are worth nothing, or --orders http to make new ones"
-            ))
-            .into());
+            return Ok(Some(what));
         }
     }
-    Ok(())
+    Ok(None)
 }

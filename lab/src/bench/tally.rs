@@ -28,6 +28,18 @@ pub struct Sample {
     pub max_ms: Option<f64>,
 }
 
+/// Whether an open loop could send what was due.
+#[derive(Clone, Copy, Debug, Default, Serialize)]
+pub struct Offered {
+    /// Requests that were due while the clock ran.
+    pub due: u64,
+    /// Time was over before a connection was free.
+    pub never_sent: u64,
+    pub waited_for_a_connection: u64,
+    /// The longest that a request was sent after it was due.
+    pub latest_ms: f64,
+}
+
 /// What a run counted.
 #[derive(Debug)]
 pub struct Tally {
@@ -57,6 +69,7 @@ pub struct Tally {
     pub longest: Duration,
     /// There was no order left.
     pub ran_out: bool,
+    pub offered: Offered,
     pub samples: Vec<Sample>,
     last_answer: Instant,
     /// Of the sample that is not over.
@@ -121,6 +134,7 @@ impl Tally {
             silence: Duration::ZERO,
             longest: Duration::ZERO,
             ran_out: false,
+            offered: Offered::default(),
             samples: Vec::new(),
             last_answer: from,
             done: 0,
@@ -163,6 +177,22 @@ impl Tally {
             all.saturating_record(us);
             if is_sampled {
                 self.sample_latency_us.saturating_record(us);
+            }
+        }
+    }
+
+    /// Counts a request of an open loop that was due at `due`, and is `sent` then, or never.
+    pub fn offer(&mut self, due: Instant, sent: Option<Instant>, has_waited: bool) {
+        if due < self.from {
+            return;
+        }
+        let offered = &mut self.offered;
+        offered.due += 1;
+        match sent {
+            None => offered.never_sent += 1,
+            Some(sent) => {
+                offered.waited_for_a_connection += u64::from(has_waited);
+                offered.latest_ms = offered.latest_ms.max((sent - due).as_secs_f64() * 1_000.0);
             }
         }
     }

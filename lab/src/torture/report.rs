@@ -59,9 +59,43 @@ impl Tally {
     }
 }
 
+/// Where something was found.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Part {
+    Book(Book),
+    /// An answer that the contract does not have, or an error that no fault explains.
+    Answers,
+    /// A process ended by itself, or did not end.
+    Processes,
+    /// Something has no end, though nothing is broken.
+    Progress,
+    Disks,
+    /// The checks themselves.
+    Checks,
+}
+
+impl Part {
+    #[must_use]
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::Book(Book::StockTold) => "stock told",
+            Self::Book(Book::StockHeld) => "stock held",
+            Self::Book(Book::PaymentTold) => "payment told",
+            Self::Book(Book::PaymentHeld) => "payment held",
+            Self::Answers => "answers",
+            Self::Processes => "processes",
+            Self::Progress => "progress",
+            Self::Disks => "disks",
+            Self::Checks => "checks",
+        }
+    }
+}
+
 /// Something that is wrong.
 #[derive(Clone, Debug, Serialize)]
 pub struct Finding {
+    /// The [`Part::word`] of where it was found.
+    pub part: &'static str,
     /// The book that it stands in, if it is about users, items or orders.
     pub book: Option<Book>,
     pub at_ms: u64,
@@ -89,6 +123,8 @@ pub struct Recovery {
     pub answers_per_second_before: u64,
     pub answers_per_second_after: u64,
     pub throughput_back_after_s: Option<usize>,
+    /// The same, in the first release's unit.
+    pub throughput_back_after_ms: Option<usize>,
     pub no_data_moves_after_ms: Option<u64>,
     pub requests_end_after_ms: Option<u64>,
     pub nothing_in_flight_after_ms: Option<u64>,
@@ -195,7 +231,22 @@ impl Report {
     /// # Errors
     /// None in practice: all of it has a JSON form.
     pub fn json(&self) -> anyhow::Result<String> {
-        serde_json::to_string_pretty(self).context("cannot write the report as JSON")
+        /// With the names that the first release had for parts of the tally.
+        #[derive(Serialize)]
+        struct Printed<'a> {
+            #[serde(flatten)]
+            report: &'a Report,
+            errors_while_at_most_one_pod_was_ill: usize,
+            bin_ms: u64,
+            told_and_failed_per_bin: &'a [[u64; 2]],
+        }
+        let printed = Printed {
+            report: self,
+            errors_while_at_most_one_pod_was_ill: self.tally.unexcused.len(),
+            bin_ms: SECOND_US / 1_000,
+            told_and_failed_per_bin: &self.tally.told_and_failed_per_second,
+        };
+        serde_json::to_string_pretty(&printed).context("cannot write the report as JSON")
     }
 }
 

@@ -4,7 +4,7 @@
 use super::cluster::Cluster;
 use super::disk::{REFILLED_WITHIN, kassa};
 use super::load::{Known, Load};
-use super::report::{Finding, Report};
+use super::report::{Finding, Part, Report};
 use super::schedule::{Fault, Kind, MORE_PODS, lines, schedule};
 use super::weather::Weather;
 use super::{TortureArgs, timeline};
@@ -185,14 +185,14 @@ impl Run<'_> {
         let ends: Vec<String> = self.cluster.ends.borrow_mut().drain(..).collect();
         for what in ends {
             self.load.weather.breaks(self.load.now_us(), true, &[]);
-            self.found(None, &what);
+            self.found(Part::Processes, &what);
         }
         let found = self.load.found.take();
-        found.iter().for_each(|(book, text)| self.found(*book, text));
+        found.iter().for_each(|(book, text)| self.found(book.map_or(Part::Answers, Part::Book), text));
         self.interrupted.get() || !(self.report.findings.is_empty() || self.args.keep_going)
     }
 
-    fn found(&mut self, book: Option<Book>, text: &str) {
+    fn found(&mut self, part: Part, text: &str) {
         let at_ms = self.load.now_us() / 1_000;
         let what = text.lines().next().unwrap_or_default().to_owned();
         if !self.args.json {
@@ -213,7 +213,8 @@ impl Run<'_> {
             }
             file.display().to_string()
         });
-        self.report.findings.push(Finding { book, at_ms, during, what, evidence });
+        let book = if let Part::Book(book) = part { Some(book) } else { None };
+        self.report.findings.push(Finding { part: part.word(), book, at_ms, during, what, evidence });
     }
 
     async fn finish(mut self) -> anyhow::Result<Report> {
@@ -221,7 +222,7 @@ impl Run<'_> {
         if !self.is_over()
             && let Err(why) = self.settle(healed_us).await
         {
-            self.found(None, &why);
+            self.found(Part::Progress, &why);
         }
         if !self.is_over() {
             self.ask_again().await;
@@ -230,9 +231,10 @@ impl Run<'_> {
         self.report.tally = self.load.tally.take();
         let stopped = self.cluster.stop().await;
         if !self.is_over() {
-            self.note(stopped);
+            self.note(Part::Processes, stopped);
             self.bar.set_message("looking at the disks");
             self.note(
+                Part::Disks,
                 kassa(&["check", &self.report.data.clone()]).await.map_err(|error| format!("{error:#}")),
             );
             self.report.checked.disks = u64::from(self.args.pods);
@@ -242,7 +244,7 @@ impl Run<'_> {
             };
             if undecided * UNDECIDED > histories {
                 self.found(
-                    None,
+                    Part::Checks,
                     &format!("{undecided} of {histories} histories are too tangled to be decided"),
                 );
             }
@@ -250,7 +252,7 @@ impl Run<'_> {
             if !errors.is_empty() {
                 let (count, all) = (errors.len(), errors.join("\n  "));
                 let what = "errors while at most one pod was ill and nginx was well";
-                self.found(None, &format!("clients saw {count} {what}:\n  {all}"));
+                self.found(Part::Answers, &format!("clients saw {count} {what}:\n  {all}"));
             }
             self.report.tally.unexcused = errors;
             self.report.complete = true;
@@ -269,9 +271,9 @@ impl Run<'_> {
         Ok(report)
     }
 
-    fn note(&mut self, done: Result<(), String>) {
+    fn note(&mut self, part: Part, done: Result<(), String>) {
         if let Err(why) = done {
-            self.found(None, &why);
+            self.found(part, &why);
         }
     }
 
@@ -296,6 +298,7 @@ impl Run<'_> {
             after.answers_per_second_after = tally.rate(healed_us, self.load.now_us());
             let wanted = after.answers_per_second_before * BACK.0 / BACK.1;
             after.throughput_back_after_s = tally.back_after_s(healed_us, wanted);
+            after.throughput_back_after_ms = after.throughput_back_after_s.map(|seconds| seconds * 1_000);
         }
         if after.throughput_back_after_s.is_none() {
             let (now, before) = (after.answers_per_second_after, after.answers_per_second_before);
@@ -365,7 +368,7 @@ impl Run<'_> {
                     let text = format!(
                         "{url} says otherwise than before of {op:?}\n  key {key:?}, at {told_us} µs: {answer:?}\n  now: {now:?}"
                     );
-                    self.found(Some(Book::of(op, true)), &text);
+                    self.found(Part::Book(Book::of(op, true)), &text);
                 }
             }
         }

@@ -1,22 +1,22 @@
 //! Every key of a pod's configuration: its default, what it may be, and what it means.
 
 use super::parsers::{
-    ALL, address, boolean, choice, millis, names, number, number_or_all, path, peers, pod, seconds, url,
+    ALL, address, boolean, choice, millis, names, number, number_or_all, object_name, path, peers, pod,
+    seconds, url,
 };
+use super::retired::{DIAL_MAX_MS, ELECTION_MS, RetiredLimits};
 use crate::runtime::stores::SHARDS_MAX;
 use clap::builder::TypedValueParser;
 use clap::{ArgAction, Parser};
 use kassa_protocols::ids::PodId;
+use kassa_protocols::members::REPLICAS_MAX;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// Half of an election time-out at the most, or healthy leaders would be deposed.
-const HEARTBEAT_MS: u64 = 50;
-
 /// A pod's configuration. clap reads each key as if it were a flag of that name. `--print-config` shows what is written
-/// here, and leaves out what is hidden: only tests need other values of that, to be faster.
+/// here, and leaves out the retired keys, which are hidden.
 #[derive(Clone, Debug, Parser)]
 #[command(no_binary_name = true, disable_help_flag = true)]
 pub struct Config {
@@ -30,9 +30,13 @@ pub struct Config {
     /// where shops are served
     #[arg(long, default_value = "127.0.0.1:8000", value_parser = address)]
     pub http: SocketAddr,
-    /// where operators and monitoring are served: the console, /status, /metrics, /replace, /healthz, /readyz; keep shops away from it
+    /// where operators and monitoring are served: the console, /status, /metrics, /replace, /healthz, /readyz; keep shops away from it.
+    /// If this key is not set and the default port is taken, the pod runs without such a port
     #[arg(long, default_value = "127.0.0.1:8100", value_parser = address)]
     pub operator: SocketAddr,
+    /// Whether somebody chose `operator`. Several pods on one machine cannot all have the default.
+    #[arg(skip)]
+    pub is_operator_set: bool,
     /// where the other pods connect; beyond loopback only with [tls]
     #[arg(long, default_value = "127.0.0.1:8200", value_parser = address)]
     pub fabric: SocketAddr,
@@ -84,7 +88,7 @@ pub struct Config {
     pub gathered: bool,
     /// on Kubernetes, the StatefulSet of the pods: its `replicas` say how many are to hold data, instead of `kassa scale`; each
     /// pod's service account must be allowed to get it
-    #[arg(long = "cluster.statefulset")]
+    #[arg(long = "cluster.statefulset", value_parser = object_name)]
     pub statefulset: Option<String>,
     /// the directory in which Kubernetes puts what a pod needs to ask the API server
     #[arg(long = "cluster.service_account", default_value = "/var/run/secrets/kubernetes.io/serviceaccount",
@@ -92,7 +96,7 @@ pub struct Config {
     pub service_account: PathBuf,
     /// copies of each shard, of which a majority must live: one or two bear no loss; as many as there are pods, if these are
     /// fewer than the default; fixed when the cluster forms
-    #[arg(long = "cluster.replicas", default_value = "3", value_parser = number::<usize>(1..=7))]
+    #[arg(long = "cluster.replicas", default_value = "3", value_parser = number::<usize>(1..=REPLICAS_MAX as u64))]
     pub replicas: usize,
     /// seconds that an empty pod waits until the others refill it without `kassa replace`, if they hold a complete majority;
     /// long enough for somebody to notice a pod that was started with the wrong directory; 0: never
@@ -132,17 +136,20 @@ pub struct Config {
     /// lowered until they fit
     #[arg(long = "limits.memory_mb", default_value = "0", value_parser = number::<u64>(0..=1 << 24))]
     pub memory_mib: u64,
-    /// bytes of log before a checkpoint
-    #[arg(long = "limits.log_bytes_max", hide = true, default_value = "8388608", value_parser = number::<usize>(65_536..=1 << 30))]
+    /// bytes of log before a checkpoint; the pod needs as much memory for it
+    #[arg(long = "limits.log_bytes_max", default_value = "8388608", value_parser = number::<usize>(65_536..=1 << 30))]
     pub log_bytes_max: usize,
 
-    /// milliseconds without a leader before an election
-    #[arg(long = "timing.election_ms", hide = true, default_value = "250", value_parser = millis(2 * HEARTBEAT_MS..=600_000))]
+    /// milliseconds without a leader before an election; the shards of a pod that dies sell nothing for this long
+    #[arg(long = "timing.election_ms", default_value = "250", value_parser = millis(ELECTION_MS))]
     pub election: Duration,
     /// milliseconds between attempts to reach a pod, at the most
-    #[arg(long = "timing.dial_max_ms", hide = true, default_value = "500", value_parser = millis(20..=600_000))]
+    #[arg(long = "timing.dial_max_ms", default_value = "500", value_parser = millis(DIAL_MAX_MS))]
     pub dial_max: Duration,
-    /// milliseconds for the handshake of a link
-    #[arg(long = "timing.handshake_ms", hide = true, default_value = "2000", value_parser = millis(10..=60_000))]
+    /// milliseconds for the handshake of a link, which takes up to three round trips
+    #[arg(long = "timing.handshake_ms", default_value = "2000", value_parser = millis(10..=60_000))]
     pub handshake: Duration,
+
+    #[command(flatten)]
+    pub retired: RetiredLimits,
 }

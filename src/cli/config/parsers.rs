@@ -66,12 +66,26 @@ pub fn names(text: &str) -> Result<String, &'static str> {
     }
 }
 
+/// As Kubernetes allows them (RFC 1123).
+pub fn object_name(text: &str) -> Result<String, &'static str> {
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "-.".contains(c);
+    let is_name = !text.is_empty() && text.chars().all(is_allowed);
+    is_name.then(|| text.to_owned()).ok_or("is not a name in Kubernetes, such as \"kassa\"")
+}
+
 pub fn address(text: &str) -> Result<SocketAddr, &'static str> {
     text.parse().map_err(|_| "is not an address to listen on, such as 127.0.0.1:8000")
 }
 
 pub fn url(text: &str) -> Result<hyper::Uri, &'static str> {
-    let url = text.parse().ok().filter(|_| text.starts_with("http://") && !text.contains(['@', '?']));
+    // The parser takes any digits for a port, and then reports none.
+    let is_reachable = |url: &hyper::Uri| {
+        let (Some(host), Some(authority)) = (url.host(), url.authority()) else { return false };
+        let has_no_port = authority.as_str().trim_end_matches(':') == host;
+        !host.is_empty() && (has_no_port || url.port_u16().is_some_and(|port| port > 0))
+    };
+    let is_plain = text.starts_with("http://") && !text.contains(['@', '?']);
+    let url = text.parse().ok().filter(|url| is_plain && is_reachable(url));
     url.ok_or("is not a plain http URL, such as http://127.0.0.1:4318")
 }
 

@@ -1,6 +1,7 @@
 use super::*;
 use expect_test::{Expect, expect};
 use kassa_protocols::ids::PodId;
+use std::path::Path;
 use std::time::Duration;
 
 const WHOLE: &str = r#"pod = 1
@@ -18,8 +19,8 @@ fabric = "localhost:8202"
 
 fn read(file: &str, environment: &[(&str, &str)], flags: &[(&str, &str)]) -> Result<Config, Failure> {
     let mut settings = in_file(Path::new("kassa.toml"), file)?;
-    settings
-        .extend(of_variables(environment.iter().map(|&(name, text)| (name.to_owned(), text.to_owned())))?);
+    let variables = environment.iter().map(|&(name, text)| (name.to_owned(), text.to_owned()));
+    settings.extend(Environment::of(variables).settings);
     settings.extend(flags.iter().map(|(key, text)| Setting::new(format!("--set {key}"), key, text)));
     Config::read(settings)
 }
@@ -178,9 +179,9 @@ fn what_does_not_go_together_is_refused() {
         &expect![[r#"kassa.toml, line 5: `stock.pods`: "true" is not a number, or "all""#]],
     );
     refused(
-        &and("[timing]\nelection_ms = 60\n"),
+        &and("[timing]\nelection_ms = 1\n"),
         &expect![[
-            r#"kassa.toml, line 13: `timing.election_ms`: "60" is not a whole number from 100 to 600000"#
+            r#"kassa.toml, line 13: `timing.election_ms`: "1" is not a whole number from 100 to 600000"#
         ]],
     );
 }

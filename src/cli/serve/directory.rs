@@ -49,7 +49,8 @@ impl Pod {
             ))
             .into());
         }
-        let stores = Stores::open(data, config.pod, identity.formed.is_some(), COMMIT_STALL)
+        let stall_max = config.retired.commit_stall.unwrap_or(COMMIT_STALL);
+        let stores = Stores::open(data, config.pod, identity.formed.is_some(), stall_max)
             .map_err(|error| fail::disk(error.to_string(), error.lacks_room()))?;
         let empty = stores.records.is_empty();
         if identity.formed.is_none() && !empty {

@@ -85,8 +85,8 @@ pub fn limits(config: &Config) -> Result<Limits, Failure> {
     let size = Size { peers: pods - 1, shards, all_shards: config.shards.into() };
     let lowered = limits.fit(size, allowed).map_err(|least| {
         fail::usage(format!(
-            "this pod may use {} MiB of memory, as {by} says, and needs {}: allow it more, or form the cluster with \
-             fewer `cluster.shards`",
+            "this pod may use {} MiB of memory, as {by} says, and needs {}: allow it more, lower \
+             `limits.log_bytes_max`, or form the cluster with fewer `cluster.shards`",
             allowed / MIB,
             least.div_ceil(MIB)
         ))
@@ -105,9 +105,21 @@ pub fn limits(config: &Config) -> Result<Limits, Failure> {
 impl Limits {
     /// As they are where memory is plenty.
     pub fn configured(config: &Config) -> Self {
-        let node =
-            node::config::Limits { log_bytes_max: config.log_bytes_max, ..node::config::Limits::default() };
-        Self { api: api::Limits::default(), node, links: fabric::Room::USUAL }
+        let (retired, api, node) = (&config.retired, api::Limits::default(), node::config::Limits::default());
+        let api = api::Limits {
+            connections_max: retired.connections_max.unwrap_or(api.connections_max),
+            requests_in_flight_max: retired.requests_max.unwrap_or(api.requests_in_flight_max),
+            served_max: retired.served_max.unwrap_or(api.served_max),
+            queue_wait: retired.queue_wait.unwrap_or(api.queue_wait),
+            idle_wait: retired.idle_wait.unwrap_or(api.idle_wait),
+            drain_wait: retired.drain_wait.unwrap_or(api.drain_wait),
+        };
+        let node = node::config::Limits {
+            requests_max: retired.requests_max.unwrap_or(node.requests_max),
+            log_bytes_max: config.log_bytes_max,
+            ..node
+        };
+        Self { api, node, links: fabric::Room::USUAL }
     }
 
     fn parts(&mut self, size: Size) -> [Part<'_>; 9] {

@@ -3,6 +3,7 @@
 //! It stays when any pod dies. It asks each pod for its own report, so it also sees one that is cut off from the others. All other
 //! requests are passed on to a pod.
 
+use super::ports::console_port;
 use crate::api::problem::{Code, PROBLEM_JSON, Problem};
 use crate::api::{self, Limits};
 use crate::cli::config::Config;
@@ -34,12 +35,13 @@ struct Local {
     trial: Arc<Trial>,
 }
 
-/// Serves the console on `port` from now on. `config` is that of pod 0.
-pub async fn start(port: u16, config: &Config, trial: Arc<Trial>) -> anyhow::Result<()> {
+/// Serves the console from now on. `first_port` and `config` are the operators' port and the configuration of pod 0.
+pub async fn start(first_port: u16, config: &Config, trial: Arc<Trial>) -> anyhow::Result<()> {
+    let port = console_port(first_port);
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
         .await
         .with_context(|| format!("port {port}, for the console"))?;
-    let local = Arc::new(Local { first_port: config.operator.port(), trial });
+    let local = Arc::new(Local { first_port, trial });
     let admit =
         |customers| post(async move |State(local): State<Arc<Local>>| local.trial.clone().admit(customers));
     let routes = console::routes(local.clone())

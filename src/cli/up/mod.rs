@@ -6,8 +6,10 @@
 mod console;
 mod follow;
 pub mod layout;
+mod logs;
 pub mod nginx;
 mod pods;
+mod ports;
 
 use super::config::Config;
 use super::{certs, loss, token};
@@ -26,8 +28,8 @@ use kassa_lab::trial::Trial;
 use layout::{PODS_MAX, Size};
 use nginx::{Front, Nginx};
 use pods::Shared;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::ops::RangeInclusive;
+use ports::{Chosen, console_port};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
@@ -35,16 +37,12 @@ use tokio::signal::unix::{SignalKind, signal};
 /// nginx listens this far below the pods, unless told otherwise.
 pub const NGINX_BELOW: u16 = 100;
 pub const HTTP_PORT_DEFAULT: u16 = 8000;
-/// All other ports of a cluster are near to it.
-const HTTP_PORTS: RangeInclusive<u16> = 1 + NGINX_BELOW..=65_000;
 /// How often a starting cluster is asked whether it is ready.
 const POLL: Duration = Duration::from_millis(20);
 /// How often it is looked how many pods are wanted.
 const FOLLOW_EVERY: Duration = Duration::from_millis(500);
 /// A cluster that starts slowly says after this long what it waits for.
 const SAY_WHY_AFTER: Duration = Duration::from_secs(5);
-/// Ports of a cluster that was killed a moment ago become free within this.
-const PORT_WAIT: Duration = Duration::from_secs(2);
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -60,7 +58,8 @@ It runs until Ctrl-C and prints the URLs and a tour once it can sell. Open the c
 pub struct UpArgs {
     #[command(flatten)]
     pub size: Size,
-    /// Pod n listens on this port + n, 100 above that for operators, and 200 above it for other pods; the console is on this port + 99
+    /// Pod n listens on this port + n, 100 above that for operators, and 200 above it for other pods; the console is on this port + 99.
+    /// Where those above are taken, free ones are found
     #[arg(long, default_value_t = HTTP_PORT_DEFAULT, value_name = "PORT")]
     pub http_port: u16,
     /// Where everything is kept; a second `up` on it continues where the first ended
@@ -104,9 +103,11 @@ async fn run_cluster(args: &UpArgs) -> anyhow::Result<()> {
     let shop = cluster.front.as_ref().map_or_else(|| cluster.http_ports.clone(), |front| vec![front.port]);
     let trial = Trial::new(all_pods.len(), shop.into_iter().map(Target::local).collect());
     let mut running = Running::new(trial.pods.clone());
-    console::start(console_port(args.http_port), &config, trial).await?;
+    console::start(cluster.operator_ports[0], &config, trial).await?;
+    let children = all_pods.iter().chain(cluster.front.iter().map(|front| &front.spec));
+    logs::bound(children.map(|spec| spec.log.clone()).collect())?;
     let here = pods_here(&all_pods, cluster.pods.len(), replicas);
-    listen(&mut cluster, args.http_port, here.iter().copied());
+    listen(&mut cluster, here.iter().copied());
     for number in here {
         running.start(Child::Pod(number), all_pods[usize::from(number)].clone());
     }
@@ -132,7 +133,7 @@ async fn run_cluster(args: &UpArgs) -> anyhow::Result<()> {
                     // A pod that was leaving may be wanted again, without a start.
                     && (running.follow(&plan, &all_pods) || operators.len() < usize::from(plan.pods))
                 {
-                    listen(&mut cluster, args.http_port, 0..plan.pods);
+                    listen(&mut cluster, 0..plan.pods);
                     write_place(&cluster);
                 }
             }
@@ -166,10 +167,11 @@ fn pods_here(all: &[Spec], with: usize, replicas: usize) -> Vec<u8> {
         .collect()
 }
 
-/// These are the pods that clients and operators find.
-fn listen(cluster: &mut Prepared, http_port: u16, pods: impl Iterator<Item = u8>) {
-    cluster.http_ports = pods.map(|pod| http_port + u16::from(pod)).collect();
-    cluster.operator_ports = cluster.http_ports.iter().copied().map(operator_port).collect();
+/// These are the pods that clients and operators find. Pod 0 is always the first.
+fn listen(cluster: &mut Prepared, pods: impl Iterator<Item = u8>) {
+    let (http, operator) = (cluster.http_ports[0], cluster.operator_ports[0]);
+    (cluster.http_ports, cluster.operator_ports) =
+        pods.map(u16::from).map(|pod| (http + pod, operator + pod)).unzip();
 }
 
 /// Why the cluster cannot go on without a child that has ended for good, if it cannot.
@@ -206,11 +208,11 @@ async fn prepare(args: &UpArgs, room: u16, leaders: &str) -> anyhow::Result<(Pre
     // What can be refused is refused before anything is emptied.
     let size = if args.fresh { args.size } else { args.size.of_cluster_in(&args.data)? };
     let nginx = find_nginx(args)?;
-    let ports = ports(args.http_port, size.pods(), nginx.as_ref().map(|(_, port)| *port))?;
+    let chosen = Chosen::new(args.http_port, size.pods(), nginx.as_ref().map(|(_, port)| *port))?;
     let (mut shared, config) =
-        Shared::read(args.config.as_deref(), size, room.max(size.pods()), args.http_port, leaders)?;
+        Shared::read(args.config.as_deref(), size, room.max(size.pods()), chosen.usual(), leaders)?;
     let (data, lock) = layout::take(&args.data)?;
-    wait_for(&ports).await?;
+    let ports = chosen.complete().await?;
     if let Some(dir) = &config.tokens {
         // Only this process ever knows the token, so its hash may stay behind.
         let (own, grant) = Grant::new(vec![Right::Load, Right::Operate]);
@@ -228,14 +230,15 @@ async fn prepare(args: &UpArgs, room: u16, leaders: &str) -> anyhow::Result<(Pre
         certs::ensure(&certificates)?;
         shared.encrypt(&certificates)?;
     }
-    let mut pods = shared.specs(&data, !args.no_restart)?;
+    let mut pods = shared.specs(&data, ports, !args.no_restart)?;
     let later = pods.split_off(usize::from(size.pods()));
     let http_ports: Vec<u16> = (args.http_port..args.http_port + size.pods()).collect();
-    let operator_ports = http_ports.iter().copied().map(operator_port).collect();
+    let operator_ports = (ports.operator..ports.operator + size.pods()).collect();
     let front = match nginx {
         Some((nginx, port)) => {
-            // nginx never reloads it. It passes over pods that do not run yet.
-            let all: Vec<u16> = (args.http_port..).take(pods.len() + later.len()).collect();
+            // A reload would close the connections of clients. So nginx knows all pods, and passes over those that do not run yet.
+            let all = (args.http_port..).take(pods.len() + later.len());
+            let all: Vec<u16> = all.filter(|pod| *pod != port).collect();
             let front = Front { ordered: config.gathered, ..front(&data, port, &all) };
             front.write()?;
             Some(PreparedFront { port, spec: front_spec(&nginx, &front, &pods[0].program) })
@@ -275,64 +278,6 @@ fn find_nginx(args: &UpArgs) -> anyhow::Result<Option<(Nginx, u16)>> {
         }
         (None, None) => Ok(None),
     }
-}
-
-/// Where operators reach the pod that listens to shops on this port.
-const fn operator_port(http_port: u16) -> u16 {
-    http_port + 100
-}
-
-/// Just below the operators' port of the first pod.
-const fn console_port(first_http_port: u16) -> u16 {
-    operator_port(first_http_port) - 1
-}
-
-/// Where the other pods reach it.
-const fn fabric_port(http_port: u16) -> u16 {
-    http_port + 200
-}
-
-/// All ports of a cluster, and what each is for.
-fn ports(http_port: u16, pods: u16, nginx: Option<u16>) -> anyhow::Result<Vec<(u16, &'static str)>> {
-    if !HTTP_PORTS.contains(&http_port) {
-        let (first, last) = HTTP_PORTS.into_inner();
-        let why = format!(
-            "--http-port {http_port}: choose one from {first} to {last}, as ports around it are used too"
-        );
-        return Err(fail::usage(why).into());
-    }
-    let of_pod = |port| {
-        let (operators, fabric) = (operator_port(port), fabric_port(port));
-        [(port, "a pod"), (operators, "a pod's operators"), (fabric, "the links between pods")]
-    };
-    let mut ports: Vec<_> = (http_port..http_port + pods).flat_map(of_pod).collect();
-    ports.push((console_port(http_port), "the console"));
-    if let Some(nginx) = nginx {
-        if let Some((_, whose)) = ports.iter().find(|(port, _)| *port == nginx) {
-            let why =
-                format!("port {nginx} would be for nginx and for {whose}\nchoose another with --nginx PORT");
-            return Err(fail::usage(why).into());
-        }
-        ports.push((nginx, "nginx"));
-    }
-    Ok(ports)
-}
-
-/// All ports are free, or become so as the last run of the cluster dies.
-async fn wait_for(ports: &[(u16, &str)]) -> anyhow::Result<()> {
-    let until = Instant::now() + PORT_WAIT;
-    for (port, whose) in ports {
-        while TcpListener::bind((Ipv4Addr::LOCALHOST, *port)).is_err() {
-            if Instant::now() >= until {
-                return Err(fail::impossible(format!(
-                    "port {port}, for {whose}, is taken\nstop what listens there, or choose other ports with --http-port PORT and --nginx PORT"
-                ))
-                .into());
-            }
-            tokio::time::sleep(POLL).await;
-        }
-    }
-    Ok(())
 }
 
 /// The nginx before pods of this machine, with its files under the data directory.
@@ -401,7 +346,7 @@ async fn welcome(cluster: &Prepared, replicas: usize, start: &mut Start) {
     if let Some(hint) = upgrade_hint {
         print::line(&hint);
     }
-    let console = Target::local(console_port(cluster.http_ports[0])).url();
+    let console = Target::local(console_port(cluster.operator_ports[0])).url();
     print::line(&format!("  console    {console}   open it in a browser: kill a pod, and see sales go on"));
     if nginx.is_some() {
         print::line(&format!("  nginx      {shop}"));

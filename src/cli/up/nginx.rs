@@ -27,13 +27,23 @@ const CONTAINER_PODS_MIN: usize = 3;
 const CONTAINER_PORT: u16 = 8080;
 const CONTAINER_POD_PORT: u16 = 8000;
 
+/// Only in containers, which others can reach. nginx has no condition for `listen`, and fails on a family that the kernel lacks.
+const OF_CONTAINERS: &str =
+    "        # This pattern matches nothing where the kernel has no IPv6, or where that file is missing.
+        include /proc/sys/net/ipv[6]/../../../../config/nginx-ipv6.conf;
+        # Pods answer it for operators. Shops have no business with it.
+        location = /status { internal; error_page 404 = @no_such_path; }
+";
+
 /// What the configuration depends on.
 #[derive(Clone, Debug)]
 pub struct Front {
     /// Where nginx keeps its files.
     pub dir: PathBuf,
-    /// A file, or `stderr`.
+    /// For errors and failed requests: a file, or `stderr`.
     pub error_log: String,
+    /// Whether nginx also listens on IPv6, and keeps `/status` from clients.
+    pub is_in_container: bool,
     pub listen: SocketAddr,
     /// `host:port` of each pod. nginx looks a name up once, when it starts.
     pub pods: Vec<String>,
@@ -55,6 +65,7 @@ impl Front {
         let open_files = rustix::process::getrlimit(rustix::process::Resource::Nofile).maximum;
         Self {
             error_log: dir.join("error.log").display().to_string(),
+            is_in_container: false,
             dir,
             listen,
             pods: pods.iter().map(SocketAddr::to_string).collect(),
@@ -72,6 +83,7 @@ impl Front {
         Self {
             dir: "/tmp".into(),
             error_log: "stderr".into(),
+            is_in_container: true,
             listen: SocketAddr::from((Ipv4Addr::UNSPECIFIED, CONTAINER_PORT)),
             pods: (0..pods).map(|pod| format!("kassa-{pod}:{CONTAINER_POD_PORT}")).collect(),
             ordered: false,
@@ -111,10 +123,19 @@ impl Front {
             Some(format!("max_fails=1 fail_timeout={left_out_s}s"))
         });
         // Two rounds over the pods, and one more attempt where an answer of 400 is asked for again.
-        let in_doubt = (0..=2 * self.pods.len()).map(|before| {
-            let before = format!("(?:[0-9-]+(?:, | : )){{{before}}}");
-            format!("        \"~^{before}(?!400|429|503)[0-9].*\\|{before}[1-9]\" 1;\n")
-        });
+        let attempts = 2 * self.pods.len() + 1;
+        let skip = |count: usize| format!("(?:[0-9-]+(?:, | : )){{{count}}}");
+        let in_doubt = (0..attempts)
+            .map(skip)
+            .map(|before| format!("        \"~^{before}(?!400|429|503)[0-9].*\\|{before}[1-9]\" 1;\n"));
+        // A name with several addresses makes more attempts than were counted. What those did is not known.
+        let in_doubt = in_doubt.chain([format!("        \"~^{}\" 1;\n", skip(attempts))]);
+        let access_log = if self.error_log == "stderr" {
+            // /dev/stderr cannot be opened where it is a socket, as under systemd.
+            "    # The file without a name is standard error.\n    access_log \"\"".to_owned()
+        } else {
+            format!("    access_log \"{}\"", escaped(&self.error_log))
+        };
         let user = self.worker_user.as_ref().map(|user| format!("user {user};\n"));
         let values = [
             ("@user@", user.unwrap_or_default()),
@@ -124,6 +145,8 @@ impl Front {
             ("@pods@", first + &servers(&|_| Some("backup max_fails=0".to_owned()))),
             ("@connect_within@", format!("{}ms", self.connect_within_ms)),
             ("@listen@", self.listen.to_string()),
+            ("@container@", if self.is_in_container { OF_CONTAINERS } else { "" }.to_owned()),
+            ("@access_log@", access_log + " failed if=$has_failed;\n"),
             ("@error_log@", escaped(&self.error_log)),
             ("@dir@", escaped(&self.dir.display().to_string())),
         ];

@@ -1,22 +1,54 @@
 //! What each pod of a local cluster is started with.
 
 use super::layout::Size;
-use super::{fabric_port, operator_port};
-use crate::cli::config::{self, Config, Setting};
+use super::ports::Ports;
+use crate::cli::config::{self, Config, Environment, Setting, Settings};
 use anyhow::Context;
+use kassa_contract::exit::say;
 use kassa_contract::fail;
 use kassa_lab::children::{OWN_KEYS, Spec};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use toml::{Table, Value};
 
+/// The shared keys that a build of cluster level 1 knows. It refuses a file with any other, and a pod must be able to go back to it.
+const KEYS_OF_LEVEL_1: [&str; 25] = [
+    "stop_delay_s",
+    "api.tokens",
+    "api.open",
+    "api.hosts",
+    "tls.ca",
+    "tls.cert",
+    "tls.key",
+    "cluster.shards",
+    "cluster.pods",
+    "cluster.leaders",
+    "cluster.statefulset",
+    "cluster.replicas",
+    "cluster.replace_lost_after_s",
+    "payment.protocol",
+    "payment.pods",
+    "stock.protocol",
+    "stock.write_quorum",
+    "stock.pods",
+    "checkout.commit",
+    "trace.otlp",
+    "limits.memory_mb",
+    "limits.log_bytes_max",
+    "timing.election_ms",
+    "timing.dial_max_ms",
+    "timing.handshake_ms",
+];
+
 /// The configuration that all pods have in common, from a file and from flags.
 #[derive(Debug)]
 pub struct Shared {
+    /// For each pod's file.
     table: Table,
+    /// The keys that may not be in that file, as arguments.
+    arguments: Vec<String>,
     /// So many have addresses: those that the cluster begins with, and those that may come.
     room: u16,
-    http_port: u16,
 }
 
 impl Shared {
@@ -28,25 +60,28 @@ impl Shared {
         file: Option<&Path>,
         size: Size,
         room: u16,
-        http_port: u16,
+        ports: Ports,
         leaders: &str,
     ) -> anyhow::Result<(Self, Config)> {
-        let (mut settings, mut table) = (Vec::new(), Table::new());
-        if let Some(file) = file {
-            let text = config::text(file)?;
-            settings = config::in_file(file, &text)?;
-            table = toml::from_str(&text).with_context(|| file.display().to_string())?;
-        }
-        if let Some(key) = OWN_KEYS.into_iter().find(|key| table.contains_key(*key)) {
+        let mut settings = file.map(config::read_file).transpose()?.unwrap_or_default();
+        if let Some(key) = settings.iter().map(Setting::key).find(|key| OWN_KEYS.contains(key)) {
             return Err(fail::usage(format!(
                 "--config: `{key}` is set by `kassa up` for each pod\nleave it out, or run the pods by hand with `kassa serve`"
             ))
             .into());
         }
-        settings.extend(config::in_environment(|key| !OWN_KEYS.contains(&key))?);
+        let mut table = Table::new();
+        let is_for_file = |setting: &&Setting| KEYS_OF_LEVEL_1.contains(&setting.key());
+        for setting in Settings::check(settings.clone())?.iter().filter(is_for_file) {
+            set(&mut table, setting.key(), setting.text());
+        }
+        let environment = Environment::of_process();
+        environment.warnings.iter().for_each(|warning| say(warning));
+        settings
+            .extend(environment.settings.into_iter().filter(|setting| !OWN_KEYS.contains(&setting.key())));
         if settings.iter().all(|setting| setting.key() != "cluster.leaders") {
             settings.push(Setting::new("`kassa up`", "cluster.leaders", leaders));
-            set(&mut table, "cluster.leaders", leaders.to_owned());
+            set(&mut table, "cluster.leaders", leaders);
         }
         let flags = [
             ("--payment-pods", "payment.pods", size.payment_pods),
@@ -54,14 +89,21 @@ impl Shared {
         ];
         for (flag, key, pods) in flags.into_iter().filter_map(|(flag, key, pods)| Some((flag, key, pods?))) {
             settings.push(Setting::new(flag, key, pods));
-            set(&mut table, key, pods.to_string());
+            set(&mut table, key, &pods.to_string());
         }
         settings.push(Setting::new("`kassa up`", "cluster.pods", size.pods()));
-        set(&mut table, "cluster.pods", size.pods().to_string());
-        let shared = Self { table, room, http_port };
-        settings
-            .extend(shared.own(0, Path::new("")).map(|(key, text)| Setting::new("`kassa up`", key, text)));
-        Ok((shared, Config::read(settings)?))
+        set(&mut table, "cluster.pods", &size.pods().to_string());
+        let mut shared = Self { table, arguments: Vec::new(), room };
+        settings.extend(
+            shared.own(0, Path::new(""), ports).map(|(key, text)| Setting::new("`kassa up`", key, text)),
+        );
+        let settings = Settings::check(settings)?;
+        settings.warnings().for_each(|warning| say(warning));
+        let others =
+            settings.iter().filter(|setting| !is_for_file(setting) && !OWN_KEYS.contains(&setting.key()));
+        shared.arguments =
+            others.map(|setting| format!("--set={}={}", setting.key(), setting.text())).collect();
+        Ok((shared, settings.config()?))
     }
 
     /// Has the links between pods encrypted, with the certificates in a directory.
@@ -75,21 +117,20 @@ impl Shared {
             return Err(fail::usage(why).into());
         }
         for (key, name) in [("tls.ca", "ca.crt"), ("tls.cert", "tls.crt"), ("tls.key", "tls.key")] {
-            set(&mut self.table, key, certificates.join(name).display().to_string());
+            set(&mut self.table, key, &certificates.join(name).display().to_string());
         }
         Ok(())
     }
 
     /// What each pod has of its own; its directory is in `data`.
-    fn own(&self, pod: u16, data: &Path) -> [(&'static str, String); OWN_KEYS.len()] {
+    fn own(&self, pod: u16, data: &Path, ports: Ports) -> [(&'static str, String); OWN_KEYS.len()] {
         let local = |port: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, port)).to_string();
-        let peer = |peer: u16| format!("{peer}={}", local(fabric_port(self.http_port + peer)));
-        let port = self.http_port + pod;
+        let peer = |peer: u16| format!("{peer}={}", local(ports.fabric + peer));
         [
             ("pod", pod.to_string()),
-            ("http", local(port)),
-            ("operator", local(operator_port(port))),
-            ("fabric", local(fabric_port(port))),
+            ("http", local(ports.http + pod)),
+            ("operator", local(ports.operator + pod)),
+            ("fabric", local(ports.fabric + pod)),
             ("peers", (0..self.room).map(peer).collect::<Vec<_>>().join(",")),
             ("data", data.join(format!("pod-{pod}")).display().to_string()),
         ]
@@ -99,12 +140,12 @@ impl Shared {
     ///
     /// # Errors
     /// Where the kassa binary is gone.
-    pub fn specs(&self, data: &Path, restart: bool) -> anyhow::Result<Vec<Spec>> {
+    pub fn specs(&self, data: &Path, ports: Ports, restart: bool) -> anyhow::Result<Vec<Spec>> {
         let program = std::env::current_exe().context("cannot find the kassa binary itself")?;
         let spec = |pod: u16| {
             let mut table = self.table.clone();
-            for (key, text) in self.own(pod, data) {
-                set(&mut table, key, text);
+            for (key, text) in self.own(pod, data, ports) {
+                set(&mut table, key, &text);
             }
             let dir = data.join(format!("pod-{pod}"));
             let (config, parent) = (dir.join("kassa.toml"), std::process::id().to_string());
@@ -113,7 +154,7 @@ impl Shared {
             Spec {
                 name: format!("pod {pod}"),
                 program: program.clone(),
-                arguments: arguments.map(str::to_owned).into(),
+                arguments: arguments.map(str::to_owned).into_iter().chain(self.arguments.clone()).collect(),
                 log: dir.join("log"),
                 config: Some((config, text)),
                 pid_file: Some(dir.join("pid")),
@@ -127,12 +168,12 @@ impl Shared {
 }
 
 /// Sets a key, which may be one of a section.
-fn set(table: &mut Table, key: &str, text: String) {
+fn set(table: &mut Table, key: &str, text: &str) {
     let (section, name) = key.split_once('.').unwrap_or(("", key));
     let mut within = table;
     if !section.is_empty() {
         let section = within.entry(section).or_insert_with(|| Value::Table(Table::new()));
         within = section.as_table_mut().expect("read as a configuration");
     }
-    within.insert(name.to_owned(), Value::String(text));
+    within.insert(name.to_owned(), config::toml_value(text));
 }

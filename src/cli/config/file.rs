@@ -1,0 +1,94 @@
+//! A configuration file: from its bytes to settings, and from a setting's text back to TOML.
+
+use super::Setting;
+use kassa_contract::fail::{Failure, usage};
+use std::path::Path;
+use toml::de::{DeTable, DeValue};
+use toml::{Spanned, Value};
+
+/// The settings in the file that `--config` names.
+///
+/// # Errors
+/// If the file cannot be read, or is no TOML.
+pub fn read_file(path: &Path) -> Result<Vec<Setting>, Failure> {
+    let bytes =
+        std::fs::read(path).map_err(|error| usage(format!("--config {}: {error}", path.display())))?;
+    let text = decode(&bytes).map_err(|line| {
+        usage(format!("{}, line {line}: this is not UTF-8 text; save the file as UTF-8", path.display()))
+    })?;
+    in_file(path, &text)
+}
+
+/// Reads UTF-8, or the UTF-16 with a byte order mark that `>` writes in Windows PowerShell. The error is the line of the first
+/// byte that is neither.
+fn decode(bytes: &[u8]) -> Result<String, usize> {
+    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
+        let (pairs, odd) = rest.as_chunks();
+        let units: Vec<u16> = pairs.iter().copied().map(unit).collect();
+        String::from_utf16(&units).ok().filter(|_| odd.is_empty()).ok_or(1)
+    };
+    match bytes {
+        [0xFF, 0xFE, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xFE, 0xFF, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        _ => str::from_utf8(bytes).map(str::to_owned).map_err(|error| line_at(bytes, error.valid_up_to())),
+    }
+}
+
+fn line_at(bytes: &[u8], offset: usize) -> usize {
+    bytes.iter().take(offset).filter(|byte| **byte == b'\n').count() + 1
+}
+
+/// What a file says; `path` is for messages.
+///
+/// # Errors
+/// If it is no TOML.
+pub fn in_file(path: &Path, text: &str) -> Result<Vec<Setting>, Failure> {
+    let place = |at: usize| format!("{}, line {}", path.display(), line_at(text.as_bytes(), at));
+    let table = DeTable::parse(text).map_err(|error| {
+        let at = error.span().map_or(0, |span| span.start);
+        usage(format!("{}: {}", place(at), error.message().replace('\n', ", ")))
+    })?;
+    let mut settings = Vec::new();
+    for (name, value) in table.get_ref() {
+        let Some(section) = value.get_ref().as_table() else {
+            settings.push(Setting::new(place(name.span().start), name.get_ref(), written(value, text)));
+            continue;
+        };
+        settings.extend(section.iter().map(|(key, value)| {
+            let path = format!("{}.{}", name.get_ref(), key.get_ref());
+            Setting::new(place(key.span().start), &path, written(value, text))
+        }));
+    }
+    Ok(settings)
+}
+
+/// A value of a file as flags have it.
+fn written(value: &Spanned<DeValue<'_>>, file: &str) -> String {
+    let peer = |peer: &Spanned<DeValue<'_>>| {
+        let peer = peer.get_ref();
+        Some(format!("{}={}", decimal(peer.get("pod")?.get_ref())?, peer.get("fabric")?.get_ref().as_str()?))
+    };
+    let value_of = value.get_ref();
+    let peers = value_of.as_array().and_then(|peers| peers.iter().map(peer).collect::<Option<Vec<_>>>());
+    peers
+        .map(|peers| peers.join(","))
+        .or_else(|| value_of.as_str().map(str::to_owned))
+        .or_else(|| decimal(value_of))
+        .unwrap_or_else(|| file[value.span()].to_owned())
+}
+
+/// TOML also has integers in the bases 2, 8 and 16.
+fn decimal(value: &DeValue<'_>) -> Option<String> {
+    let integer = value.as_integer()?;
+    i128::from_str_radix(integer.as_str(), integer.radix()).ok().map(|number| number.to_string())
+}
+
+/// The TOML value that is read back as exactly this text.
+#[must_use]
+pub fn toml_value(text: &str) -> Value {
+    let integer = text.parse().ok().filter(|number: &i64| number.to_string() == text);
+    integer
+        .map(Value::Integer)
+        .or_else(|| text.parse().ok().map(Value::Boolean))
+        .unwrap_or_else(|| text.into())
+}

@@ -1,0 +1,91 @@
+//! Keys and values of the first release that a new configuration has no use for. A pod still starts with them, and warns.
+
+use super::parsers::{millis, number};
+use clap::Args;
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+/// A request may wait this long for its turn. After a longer wait it could take effect when nginx has told its client otherwise.
+const QUEUE_WAIT_MS: RangeInclusive<u64> = 0..=600;
+/// A shorter wait would end connections before their first request has arrived.
+const IDLE_WAIT_MS: RangeInclusive<u64> = 1_000..=86_400_000;
+/// The storage engine itself pauses commits, in steps of 100 ms.
+const COMMIT_STALL_MS: RangeInclusive<u64> = 2_000..=600_000;
+/// Two heartbeats at least, or healthy leaders would be deposed.
+pub const ELECTION_MS: RangeInclusive<u64> = 100..=600_000;
+/// No less than the pause before the second attempt.
+pub const DIAL_MAX_MS: RangeInclusive<u64> = 20..=600_000;
+
+/// Retired keys that people rely on as limits, and that therefore still count.
+#[derive(Args, Clone, Debug)]
+pub struct RetiredLimits {
+    /// connections of clients
+    #[arg(long = "limits.connections_max", hide = true, value_parser = number::<usize>(1..=1_000_000))]
+    pub connections_max: Option<usize>,
+    /// requests held at a time; more are shed
+    #[arg(long = "limits.requests_max", hide = true, value_parser = number::<usize>(1..=1_000_000))]
+    pub requests_max: Option<usize>,
+    /// requests served at a time; more wait their turn
+    #[arg(long = "limits.served_max", hide = true, value_parser = number::<usize>(1..=1_000_000))]
+    pub served_max: Option<usize>,
+    /// threads that serve clients and links
+    #[arg(long = "limits.io_threads", hide = true, value_parser = number::<usize>(1..=256))]
+    pub io_threads: Option<usize>,
+    /// milliseconds in a commit to the disk, after which the pod stops itself
+    #[arg(long = "timing.commit_stall_ms", hide = true, value_parser = millis(COMMIT_STALL_MS))]
+    pub commit_stall: Option<Duration>,
+    /// milliseconds for the next request on a connection
+    #[arg(long = "timing.idle_wait_ms", hide = true, value_parser = millis(IDLE_WAIT_MS))]
+    pub idle_wait: Option<Duration>,
+    /// milliseconds for a request's turn, after which it is shed
+    #[arg(long = "timing.queue_wait_ms", hide = true, value_parser = millis(QUEUE_WAIT_MS))]
+    pub queue_wait: Option<Duration>,
+    /// milliseconds for the requests in flight when the pod stops
+    #[arg(long = "timing.drain_wait_ms", hide = true, value_parser = millis(0..=4_500))]
+    pub drain_wait: Option<Duration>,
+}
+
+/// Every retired key, and the current key that is nearest in meaning. Those that [`RetiredLimits`] lacks have no effect.
+pub const KEYS: [(&str, &str); 20] = [
+    ("limits.connections_max", "limits.memory_mb"),
+    ("limits.requests_max", "limits.memory_mb"),
+    ("limits.served_max", "limits.memory_mb"),
+    ("limits.io_threads", "limits.memory_mb"),
+    ("limits.inbox_events_max", "limits.memory_mb"),
+    ("limits.dirty_records_max", "limits.log_bytes_max"),
+    ("limits.confirm_batch_max", "limits.memory_mb"),
+    ("timing.heartbeat_ms", "timing.election_ms"),
+    ("timing.ask_again_ms", "timing.election_ms"),
+    ("timing.anywhere_after_ms", "timing.election_ms"),
+    ("timing.confirm_after_ms", "timing.election_ms"),
+    ("timing.finish_after_ms", "timing.election_ms"),
+    ("timing.watermark_every_ms", "timing.election_ms"),
+    ("timing.commit_stall_ms", "timing.election_ms"),
+    ("timing.dial_min_ms", "timing.dial_max_ms"),
+    ("timing.stall_ms", "timing.handshake_ms"),
+    ("timing.head_wait_ms", "timing.handshake_ms"),
+    ("timing.idle_wait_ms", "timing.handshake_ms"),
+    ("timing.queue_wait_ms", "limits.memory_mb"),
+    ("timing.drain_wait_ms", "stop_delay_s"),
+];
+
+/// Keys whose range has narrowed: the values that were accepted once, and those that work.
+const NARROWED: [(&str, RangeInclusive<u64>, RangeInclusive<u64>); 5] = [
+    ("timing.election_ms", 2..=600_000, ELECTION_MS),
+    ("timing.dial_max_ms", 1..=600_000, DIAL_MAX_MS),
+    ("timing.commit_stall_ms", 100..=600_000, COMMIT_STALL_MS),
+    ("timing.idle_wait_ms", 10..=86_400_000, IDLE_WAIT_MS),
+    ("timing.queue_wait_ms", 0..=9_000, QUEUE_WAIT_MS),
+];
+
+/// The current key that is nearest to `key`, if `key` is retired.
+pub fn successor(key: &str) -> Option<&'static str> {
+    KEYS.into_iter().find_map(|(retired, nearest)| (retired == key).then_some(nearest))
+}
+
+/// The nearest value that works, if `text` is a value that was accepted once and does not work.
+pub fn nearest_value(key: &str, text: &str) -> Option<u64> {
+    let (_, accepted, working) = NARROWED.into_iter().find(|(narrowed, ..)| *narrowed == key)?;
+    let value = text.parse().ok().filter(|value| accepted.contains(value) && !working.contains(value))?;
+    Some(u64::clamp(value, *working.start(), *working.end()))
+}

@@ -1,0 +1,170 @@
+//! `kassa up`: its ports, its files and its logs. What needs nginx is left out where there is none; CI installs one.
+
+use crate::pods::{Pod, eventually, field, kassa, kill, ports_of_up, scratch};
+use crate::retired::FIRST_TEMPLATE;
+use crate::shop::{credit, done, keys, run, sell, status_code, value};
+use kassa::cli::up::nginx::Nginx;
+use rustix::process::Signal;
+use std::io::Write;
+use std::net::TcpListener;
+use std::path::PathBuf;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// A cluster may move its ports into those of a neighbour. So all of these use the same, one after the other.
+fn turn() -> MutexGuard<'static, ()> {
+    static TURN: Mutex<()> = Mutex::new(());
+    TURN.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+struct Up {
+    process: Pod,
+    dir: tempfile::TempDir,
+    /// The port of nginx, or of pod 0 without one.
+    shop: u16,
+}
+
+impl Up {
+    fn start(config: &str, nginx: u16, more: &[&str]) -> Self {
+        let (dir, port, has_nginx) = (scratch(), ports_of_up(), Nginx::find().is_some());
+        std::fs::write(dir.path().join("shared.toml"), config).unwrap();
+        let mut command = kassa();
+        command.current_dir(dir.path()).args([
+            "up",
+            "--config",
+            "shared.toml",
+            "--http-port",
+            &port.to_string(),
+        ]);
+        command.args(has_nginx.then(|| format!("--nginx={nginx}"))).args(more);
+        let up = Self { process: Pod::start(command, port), dir, shop: if has_nginx { nginx } else { port } };
+        eventually("it says where it is", || up.path("urls").exists());
+        up.process.wait_ready();
+        up
+    }
+
+    fn path(&self, file: &str) -> PathBuf {
+        self.dir.path().join("kassa-data").join(file)
+    }
+
+    fn read(&self, file: &str) -> String {
+        std::fs::read_to_string(self.path(file)).unwrap()
+    }
+
+    fn operate(&self, arguments: &[&str]) {
+        let ended = run(kassa().current_dir(self.dir.path()).args(arguments));
+        assert_eq!(ended.code, Some(0), "{arguments:?}: {ended:?}");
+    }
+
+    fn stop(self) {
+        let (code, said) = self.process.terminate();
+        assert_eq!(code, Some(0), "{said:?}");
+    }
+}
+
+#[test]
+fn operators_and_links_make_way_and_the_moved_routes_answer() {
+    let (_turn, port) = (turn(), ports_of_up());
+    let _others = [port + 102, port + 201].map(|port| TcpListener::bind(("127.0.0.1", port)).unwrap());
+    let up = Up::start("cluster.shards = 2", port + 100, &[]);
+    up.process.wait_line(&format!("the ports for operators begin at {}", port + 120));
+    up.process.wait_line(&format!("the ports for the links between pods begin at {}", port + 220));
+    sell(up.shop);
+    assert_eq!(up.read("urls").lines().nth(2), Some(&*format!("http://127.0.0.1:{}", port + 121)));
+    assert_eq!(field(&done(port + 121, "GET /status"), "pod"), "1");
+    done(port + 119, "GET /status");
+
+    for port in [up.shop, port] {
+        done(port, "GET /status");
+        let url = format!("127.0.0.1:{port}");
+        eventually("all is well", || run(kassa().args(["status", "--url", &url])).code == Some(0));
+    }
+    eventually("a pod that is up is not replaced", || status_code(port, "POST /replace/1", "") == 409);
+    assert_eq!(status_code(port, "POST /replace/1", "Origin: http://other.example\r\n"), 403);
+    if up.shop != port {
+        assert_eq!(status_code(up.shop, "POST /replace/1", ""), 404);
+    }
+    up.stop();
+}
+
+#[test]
+fn the_files_of_pods_have_no_retired_key_and_the_limits_count() {
+    let _turn = turn();
+    let (_, sections) = FIRST_TEMPLATE.split_once("[limits]").unwrap();
+    let sections = sections
+        .replace("election_ms = 250", "election_ms = 80")
+        .replace("requests_max = 8192", "requests_max = 1");
+    let up = Up::start(
+        &format!("\u{feff}cluster.shards = 2\r\n[limits]{sections}"),
+        ports_of_up() - 100,
+        &["--pods=1"],
+    );
+    let written = up.read("pod-0/kassa.toml");
+    let names: Vec<String> = keys(&written).into_iter().map(|(key, _)| key).collect();
+    expect_test::expect!["cluster.leaders cluster.pods cluster.shards data fabric http limits.log_bytes_max operator peers pod timing.dial_max_ms timing.election_ms timing.handshake_ms"]
+        .assert_eq(&names.join(" "));
+    assert_eq!(value(&written, "timing.election_ms"), Some(100.into()));
+    assert_eq!(status_code(ports_of_up(), "POST /orders/checkout_many/a,b", ""), 429);
+    up.process.wait_line("`timing.watermark_every_ms`: this key is retired");
+    assert_eq!(up.process.lines_with("this key is retired"), 20);
+    up.stop();
+}
+
+#[test]
+fn a_healthy_cluster_logs_nothing_and_no_log_grows_without_a_bound() {
+    let (_turn, port) = (turn(), ports_of_up());
+    // nginx then tries every pod that may come, at once.
+    let config = "cluster.shards = 2\ncluster.leaders = \"spread\"";
+    let up = Up::start(config, port - 100, &["--pods=1", "--no-restart"]);
+    let logs = ["pod-0/log"].into_iter().chain((up.shop != port).then_some("nginx/error.log"));
+    let logs: Vec<&str> = logs.collect();
+    sell(port);
+    let before: Vec<String> = logs.iter().map(|log| up.read(log)).collect();
+    (0..5).for_each(|_| drop(sell(up.shop)));
+    for (log, before) in logs.iter().zip(before) {
+        let now = up.read(log);
+        // A busy machine may stall a pod, which is worth a warning.
+        let lines =
+            now[before.len()..].lines().filter(|line| !line.contains("WARN") && !line.contains(" after "));
+        assert_eq!(lines.collect::<Vec<_>>(), [""; 0], "{log}");
+    }
+
+    for log in &logs {
+        let mut file = std::fs::OpenOptions::new().append(true).open(up.path(log)).unwrap();
+        file.write_all(("a line of noise\n".repeat(2 << 20) + "the last line\n").as_bytes()).unwrap();
+        let length = |file: &str| up.path(file).metadata().map_or(0, |file| file.len());
+        eventually("the log is short again", || length(log) <= 8 << 20);
+        let older = format!("{log}.1");
+        assert!((1..=16 << 20).contains(&length(&older)), "{}", length(&older));
+    }
+
+    if up.shop != port {
+        let pod = up.read("pod-0/pid").trim().parse().unwrap();
+        kill(pod, Signal::STOP);
+        assert_eq!(status_code(up.shop, "GET /stock/find/1", ""), 503);
+        kill(pod, Signal::CONT);
+        eventually("the failure is logged", || {
+            up.read("nginx/error.log").contains("\"GET /stock/find/1 HTTP/1.1\" id ")
+        });
+    }
+    up.stop();
+}
+
+/// During a move a shard has one more member than it has replicas.
+#[test]
+fn the_most_replicas_move_to_a_new_pod_and_back() {
+    let _turn = turn();
+    let up = Up::start(
+        "[cluster]\nshards = 2\nreplicas = 7\n",
+        ports_of_up() - 100,
+        &["--pods=7", "--no-restart"],
+    );
+    let user = sell(up.shop);
+    up.operate(&["scale", "8", "--wait"]);
+    let status: serde_json::Value = serde_json::from_str(&done(ports_of_up() + 7, "GET /status")).unwrap();
+    assert!(status["plan"]["held"]["7"].as_u64() > Some(0), "{status}");
+    up.operate(&["scale", "7", "--wait"]);
+    assert_eq!(credit(up.shop, &user), "7");
+    sell(up.shop);
+    assert_eq!(up.process.lines_with(" ended ("), 0, "{:?}", up.process.lines());
+    up.stop();
+}

@@ -52,6 +52,19 @@ pub const SITES: [&str; 36] = [
     "close.after",
 ];
 
+/// The sites of a conversion. The first three are passed by any, the fourth by `kassa convert`, and the others by `kassa up`.
+pub const OF_CONVERT: [&str; 9] = [
+    "convert.begun",
+    "convert.shard-written",
+    "convert.pods-written",
+    "convert.renamed",
+    "convert.committed",
+    "convert.old-pod-moved",
+    "convert.old-kept",
+    "convert.new-pod-moved",
+    "convert.new-placed",
+];
+
 /// The site that the environment names, if it is none of those here.
 #[must_use]
 pub fn unknown() -> Option<&'static str> {
@@ -60,5 +73,6 @@ pub fn unknown() -> Option<&'static str> {
             .iter()
             .any(|store| site.strip_prefix(store).is_some_and(|site| OF_EACH_STORE.contains(&site)))
     };
-    kassa_storage::failpoint::site().filter(|site| !SITES.contains(site) && !of_a_store(site))
+    kassa_storage::failpoint::site()
+        .filter(|site| !SITES.contains(site) && !OF_CONVERT.contains(site) && !of_a_store(site))
 }

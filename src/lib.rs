@@ -9,6 +9,7 @@ pub mod checkout;
 pub mod cli;
 pub mod fabric;
 pub mod failpoint;
+mod litter;
 pub mod modules;
 pub mod net;
 pub mod node;

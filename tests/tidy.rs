@@ -79,10 +79,18 @@ const RULES: &[Rule] = &[
     Rule { folder: "src/cli", forbidden: &["fjall"] },
 ];
 
-/// Files that name storage or the fabric: those that start a pod, the one that only reads, the one that makes new ones, the one that makes
-/// certificates for links, and the one that lists where a test may have the process crash.
-const MAY_READ_DISKS: [&str; 4] =
-    ["src/cli/certs/make.rs", "src/cli/check.rs", "src/cli/recover.rs", "src/failpoint.rs"];
+/// Files and folders that name storage or the fabric: the commands that read or make the directories of pods, the one that makes
+/// certificates for links, and the files that pass on what storage knows of failpoints and of litter.
+const MAY_READ_DISKS: [&str; 8] = [
+    "src/cli/certs/make.rs",
+    "src/cli/check.rs",
+    "src/cli/convert",
+    "src/cli/data",
+    "src/cli/recover.rs",
+    "src/cli/up/admission.rs",
+    "src/failpoint.rs",
+    "src/litter.rs",
+];
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -224,7 +232,7 @@ fn one_command_reads_disks_and_one_opens_them() {
     for file in files("src") {
         let shown = file.display().to_string();
         let serves = shown.starts_with("src/runtime/") || shown.starts_with("src/cli/serve");
-        let may = serves || MAY_READ_DISKS.contains(&shown.as_str());
+        let may = serves || MAY_READ_DISKS.iter().any(|part| shown.starts_with(part));
         for path in paths_of(&file) {
             assert!(may || !begins_with(&path, "kassa_storage"), "{shown} names {path}");
             assert!(
@@ -240,6 +248,18 @@ fn only_the_command_line_knows_the_laboratory() {
     for file in files("src").into_iter().filter(|file| !file.starts_with("src/cli")) {
         for path in paths_of(&file) {
             assert!(!begins_with(&path, "kassa_lab"), "{} names {path}", file.display());
+        }
+    }
+}
+
+#[test]
+fn only_the_conversion_knows_the_types_of_an_earlier_release() {
+    for file in
+        files("src").into_iter().filter(|file| !file.display().to_string().starts_with("src/cli/convert"))
+    {
+        for path in paths_of(&file) {
+            let is_format = ["kassa_e732328", "kassa_e732328::FORMAT"].contains(&path.as_str());
+            assert!(is_format || !begins_with(&path, "kassa_e732328"), "{} names {path}", file.display());
         }
     }
 }

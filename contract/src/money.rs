@@ -81,6 +81,11 @@ impl Money {
     pub const fn whole(units: u32) -> Self {
         Self(units as i128 * ONE)
     }
+    /// From a count of 10^-18 units; `None` if it is negative.
+    #[must_use]
+    pub const fn from_units(units: i128) -> Option<Self> {
+        if units < 0 { None } else { Some(Self(units)) }
+    }
     /// The amount in whole units of the currency, if it is one.
     #[must_use]
     pub fn to_whole(self) -> Option<u64> {

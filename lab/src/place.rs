@@ -7,6 +7,8 @@ use std::path::Path;
 
 /// In the data directory while `up` runs: where shops ask, then the operators' port of each pod.
 const FILE: &str = "urls";
+/// Ends the name of a file until it is whole. No file of a user has this ending, so none is overwritten.
+pub const BEING_WRITTEN: &str = ".kassa-new";
 /// The data directory where none is named.
 pub const DATA_DEFAULT: &str = "kassa-data";
 /// Where a cluster is when nothing says so: the default ports of a pod.
@@ -80,7 +82,8 @@ pub fn write_whole(file: &Path, text: &str) -> anyhow::Result<()> {
     if std::fs::read(file).is_ok_and(|old| old == text.as_bytes()) {
         return Ok(());
     }
-    let beside = file.with_extension("new");
+    let mut beside = file.as_os_str().to_owned();
+    beside.push(BEING_WRITTEN);
     std::fs::write(&beside, text)
         .and_then(|()| std::fs::rename(&beside, file))
         .with_context(|| format!("cannot write {}", file.display()))

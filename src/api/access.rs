@@ -98,8 +98,8 @@ impl Grants {
     /// If the directory cannot be listed.
     pub fn read(dir: &Path) -> io::Result<Self> {
         let mut grants = Self::default();
-        for entry in fs::read_dir(dir)? {
-            let file = entry?.path();
+        for entry in crate::litter::entries(dir)? {
+            let file = entry.path();
             let is_token = file.extension().is_some_and(|it| it == EXTENSION);
             let Some(name) = file.file_stem().filter(|_| is_token) else { continue };
             // The parser's message would quote the file, into which somebody may have pasted the token itself.

@@ -1,5 +1,9 @@
 //! `kassa check`: whether a pod's data directory is whole, and what is in it. Changes nothing there.
 
+use super::data::release::{self, OtherRelease};
+use super::data::stopped::StoppedPod;
+use super::data::{self, IDENTITY, LAYOUT};
+use crate::fabric::formed::ClusterId;
 use crate::fabric::identity::Identity;
 use crate::node::log::{POSITION, STORES, Written, position_of};
 use crate::node::timelines;
@@ -9,9 +13,11 @@ use comfy_table::{Table, presets};
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
-use kassa_protocols::ids::PodId;
+use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::timeline::{Conflict, Speaker, Timelines};
 use kassa_storage::{Log, OpenError, Report};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 #[derive(Args, Clone, Debug)]
@@ -21,8 +27,9 @@ Example:
   kassa check kassa-data/pod-0 backup/pod-1 backup/pod-2      would these go together?
 
 A whole data directory of `kassa up` works too: all of its pods are checked. The pods must not be
-running. Of several pods it says as well whose directory is older than the others know it to be. Exit code 1 if
-something is damaged or old, and the message says what.
+running. Of several pods it says as well whose directory is older than the others know it to be, and of a whole
+cluster's directory whether each shard has a copy in it. Exit code 1 if something is damaged, old or missing, and the
+message says what. The directories may be read-only: working copies go to TMPDIR, or else to /dev/shm.
 Next: `kassa up` starts the cluster again; a pod that is damaged refuses, and the others sell on.")]
 pub struct CheckArgs {
     /// Directories of pods, or one that holds several
@@ -40,8 +47,14 @@ pub fn run(args: &CheckArgs) -> anyhow::Result<Exit> {
     table.load_style(presets::NOTHING);
     table.set_header(["store", "state", "shards", "records", "bytes", "journals", "table files"]);
     let (mut faults, mut known) = (Vec::new(), Vec::new());
-    let dirs: Vec<Vec<PathBuf>> = args.dir.iter().map(|dir| pods(dir)).collect::<anyhow::Result<_>>()?;
-    for pod in dirs.into_iter().flatten() {
+    let mut clusters: BTreeMap<ClusterId, Vec<PathBuf>> = BTreeMap::new();
+    let pods = data::all_pods(&args.dir)?;
+    for pod in &pods {
+        if let Err(old @ OtherRelease::E732328(_)) = release::require_current(pod) {
+            return Err(fail::impossible(old.to_string()).into());
+        }
+    }
+    for pod in pods {
         let identity = match identity(&pod) {
             Ok((identity, line)) => {
                 print::line(&line);
@@ -52,29 +65,11 @@ pub fn run(args: &CheckArgs) -> anyhow::Result<Exit> {
                 None
             }
         };
-        let mut reports = Vec::new();
-        for name in NAMES {
-            let dir = pod.join(name);
-            let checked = if name == JOURNAL {
-                Log::check(&dir)
-            } else {
-                kassa_storage::check_and_read(&dir, number(timelines::SHARD), &[POSITION, timelines::KEY])
-            };
-            match checked {
-                Ok(report) => {
-                    table.add_row(row(&dir, &report));
-                    reports.push((name, report));
-                }
-                Err(error) => {
-                    if !is_damage(&error) {
-                        return Err(fail::impossible(error.to_string()).into());
-                    }
-                    table.add_row([dir.display().to_string(), "DAMAGED".to_owned()]);
-                    faults.push(error.to_string());
-                }
-            }
-        }
+        let reports = stores(&pod, &mut table, &mut faults)?;
         if let Some(identity) = identity.filter(|_| reports.len() == NAMES.len()) {
+            if let Some(formed) = &identity.formed {
+                clusters.entry(formed.cluster).or_default().push(pod.clone());
+            }
             match past(&identity, reports) {
                 Ok(past) => known.push((pod, identity.pod, past)),
                 Err(fault) => faults.push(format!("{}: {fault}", pod.display())),
@@ -85,6 +80,11 @@ pub fn run(args: &CheckArgs) -> anyhow::Result<Exit> {
         faults.extend(known[n + 1..].iter().filter_map(|other| conflict(one, other)));
     }
     print::line(&table.to_string());
+    if faults.is_empty() && args.dir.iter().any(|dir| is_whole_cluster(dir)) {
+        for pods in clusters.values() {
+            faults.extend(missing_shards(pods)?);
+        }
+    }
     for fault in &faults {
         say(fault);
         exit = Exit::Wrong;
@@ -92,7 +92,74 @@ pub fn run(args: &CheckArgs) -> anyhow::Result<Exit> {
     Ok(exit)
 }
 
-const IDENTITY: &str = "identity";
+/// Checks the stores of a pod, adds a row for each, and gives the reports of those that are whole.
+fn stores(
+    pod: &Path,
+    table: &mut Table,
+    faults: &mut Vec<String>,
+) -> anyhow::Result<Vec<(&'static str, Report)>> {
+    let mut reports = Vec::new();
+    for name in NAMES {
+        let dir = pod.join(name);
+        let checked = if name == JOURNAL {
+            Log::check(&dir)
+        } else {
+            kassa_storage::check_and_read(&dir, number(timelines::SHARD), &[POSITION, timelines::KEY])
+        };
+        match checked {
+            Ok(report) => {
+                table.add_row(row(&dir, &report));
+                reports.push((name, report));
+            }
+            Err(error) if is_damage(&error) => {
+                table.add_row([dir.display().to_string(), "DAMAGED".to_owned()]);
+                faults.push(error.to_string());
+            }
+            Err(error) => return Err(fail::impossible(error.to_string()).into()),
+        }
+    }
+    Ok(reports)
+}
+
+/// Whether the directory is that of a cluster, and not of one of its pods.
+fn is_whole_cluster(dir: &Path) -> bool {
+    !data::is_pod(dir) && (dir.join(LAYOUT).exists() || data::pods_in(dir).is_ok_and(|pods| pods.len() > 1))
+}
+
+/// Says which shards have no copy in these pods of one cluster, if there are any. Notes those that have no majority.
+fn missing_shards(dirs: &[PathBuf]) -> anyhow::Result<Option<String>> {
+    // One pod at a time is in memory.
+    let (mut copies, mut plans) = (BTreeMap::<Shard, usize>::new(), Vec::new());
+    for dir in dirs {
+        let StoppedPod { node, .. } = &StoppedPod::read(dir)?;
+        let placement = node.placement();
+        for shard in placement.keys().filter(|shard| node.newest(**shard).is_some()) {
+            *copies.entry(*shard).or_default() += 1;
+        }
+        plans.push((Reverse(node.newest(Shard::CLUSTER)), placement));
+    }
+    let Some((_, mut placement)) = plans.into_iter().min() else { return Ok(None) };
+    // Orders lie with payment, and each pod has the cluster group.
+    placement.retain(|shard, _| matches!(shard.module, Module::Payment | Module::Stock));
+    let copies = |shard: &Shard| copies.get(shard).copied().unwrap_or_default();
+    let (all, missing): (usize, Vec<_>) =
+        (placement.len(), placement.iter().filter(|(it, _)| copies(it) == 0).collect());
+    if let Some((shard, pods)) = missing.first() {
+        let pods: Vec<String> = pods.iter().map(PodId::to_string).collect();
+        return Ok(Some(format!(
+            "{} of {all} shards have no copy here, such as {shard}, which was on {}: put the directory of one of these pods back",
+            missing.len(),
+            pods.join(", ")
+        )));
+    }
+    let stuck = placement.iter().filter(|(shard, pods)| copies(shard) <= pods.len() / 2).count();
+    if stuck > 0 {
+        print::line(&format!(
+            "{stuck} of {all} shards have no majority of their copies here: without the other pods, only `kassa recover` starts the cluster"
+        ));
+    }
+    Ok(None)
+}
 
 /// What a disk knows of all disks.
 fn past(identity: &Identity, reports: Vec<(&str, Report)>) -> Result<Timelines, String> {
@@ -140,30 +207,6 @@ fn identity(pod: &Path) -> Result<(Identity, String), String> {
     );
     let line = format!("{}: pod {}, disk {}, {cluster}", pod.display(), identity.pod.0, identity.disk);
     Ok((identity, line))
-}
-
-/// The directory itself if it is a pod's, else the pods in it.
-///
-/// # Errors
-/// Where there is no pod.
-pub fn pods(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
-    let is_pod = |dir: &Path| dir.join(IDENTITY).exists() || NAMES.iter().any(|name| dir.join(name).exists());
-    if is_pod(dir) {
-        return Ok(vec![dir.to_owned()]);
-    }
-    let entries = std::fs::read_dir(dir)
-        .map_err(|error| fail::impossible(format!("{} cannot be read: {error}", dir.display())))?;
-    let mut pods: Vec<PathBuf> =
-        entries.flatten().map(|entry| entry.path()).filter(|path| is_pod(path)).collect();
-    pods.sort();
-    if pods.is_empty() {
-        return Err(fail::impossible(format!(
-            "{} holds no pod\nname a directory such as kassa-data/pod-0",
-            dir.display()
-        ))
-        .into());
-    }
-    Ok(pods)
 }
 
 fn row(dir: &Path, report: &Report) -> Vec<String> {

@@ -2,13 +2,15 @@
 //!
 //! # Layout
 //! One file or folder a command. [`up`] runs a whole cluster on this machine, `serve` one pod of it; [`status`] asks a
-//! running cluster; [`check`] reads data directories, and [`recover`] makes new ones of them; [`certs`] makes certificates
+//! running cluster; [`check`] reads data directories, and [`recover`] and `convert` make new ones of them, all by way of `data`; [`certs`] makes certificates
 //! for links. [`bench`], [`verify`], [`compare`] and [`torture`] are the laboratory's. `anyhow` is used here and there, and
 //! in `main`.
 
 pub mod certs;
 pub mod check;
 pub mod config;
+pub mod convert;
+mod data;
 mod doctor;
 mod drain;
 mod faults;
@@ -82,6 +84,8 @@ enum Command {
     Upgrade(upgrade::UpgradeArgs),
     /// Start anew from what is left, where the majority of the disks is lost
     Recover(recover::RecoverArgs),
+    /// Make data directories of this release from those of release e732328
+    Convert(convert::ConvertArgs),
     /// Test that the cluster sells, charges and tells the truth
     Verify(verify::VerifyArgs),
     /// Measure how many checkouts are committed a second
@@ -154,6 +158,7 @@ fn run_command() -> anyhow::Result<Exit> {
         Some(Command::Forget(args)) => forget::run(&args),
         Some(Command::Upgrade(args)) => upgrade::run(&args),
         Some(Command::Recover(args)) => recover::run(&args),
+        Some(Command::Convert(args)) => convert::run(&args),
         Some(Command::Verify(args)) => verify::run(&args),
         Some(Command::Bench(args)) => bench::run(&args, noop::start),
         Some(Command::Compare(args)) => compare::run(&args, up::prepare_new),

@@ -3,37 +3,22 @@
 //!
 //! The new directories are of the same cluster, on new disks: should an old one come back it is refused.
 
-use super::check::pods;
-use super::config::{Config, Setting};
-use super::serve::{memory, node_config};
+use super::data::new_pod::NewPod;
+use super::data::stopped::StoppedPod;
+use super::data::workspace::{Workspace, write_file};
+use super::data::{self, LAYOUT};
 use crate::fabric::formed::Formed;
 use crate::fabric::identity::Identity;
-use crate::node::anew::POSITION;
-use crate::node::log::{Logged, STORES};
-use crate::node::{Node, store_of};
-use crate::runtime::clock::Clock;
-use crate::runtime::recovered::Recovered;
-use crate::runtime::stores::{JOURNAL, Stores, number};
 use anyhow::Context;
-use bytes::Bytes;
 use clap::Args;
 use comfy_table::{Table, presets};
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard};
 use kassa_protocols::timeline::{Conflict, Speaker};
-use kassa_storage::{CommitError, Log, OpenError, Options, Store};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
-
-/// Record bytes in one batch, about.
-const BATCH_BYTES: usize = 4 << 20;
-/// A slow disk is no fault here: no request waits for it.
-const STALL_MAX: Duration = Duration::from_secs(600);
-/// What `kassa up` needs of a data directory beside its pods.
-const LAYOUT: &str = "cluster.toml";
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -43,7 +28,7 @@ Example:
 
 Only for a cluster that cannot go on: as long as the majority of its disks is good, `kassa replace` refills the
 others and loses nothing. All pods must be stopped. Of each shard the newest copy in the directories is taken; what only
-other disks had is lost, and is named as far as anybody knows. The directories that you name are left as they are.
+other disks had is lost, and is named as far as anybody knows. The directories that you name are only read.
 Where pods went on from an old copy of a disk there are two histories: name the directories of the one to keep.
 On Kubernetes, copy each new directory into the volume of its pod.")]
 pub struct RecoverArgs {
@@ -55,14 +40,6 @@ pub struct RecoverArgs {
     pub into: PathBuf,
 }
 
-/// What is left of a pod.
-struct Left {
-    dir: PathBuf,
-    identity: Identity,
-    config: Config,
-    node: Node,
-}
-
 /// Makes the new directories.
 ///
 /// # Errors
@@ -71,33 +48,26 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<Exit> {
     if args.into.exists() {
         return Err(fail::usage(format!("--into {}: it is there already", args.into.display())).into());
     }
-    let dirs: Vec<Vec<PathBuf>> = args.dir.iter().map(|dir| pods(dir)).collect::<anyhow::Result<_>>()?;
-    let mut left: Vec<Left> = dirs.iter().flatten().map(|dir| open(dir)).collect::<anyhow::Result<_>>()?;
+    let dirs = data::all_pods(&args.dir)?;
+    let workspace = Workspace::beside(&args.into, &dirs)?;
+    let read = dirs.iter().map(|dir| StoppedPod::read_checked(dir, &workspace.copies()));
+    let mut left: Vec<StoppedPod> = read.collect::<anyhow::Result<_>>()?;
     check(&left)?;
-    let clock = Clock::start();
-    for pod in &mut left {
-        pod.node.force(clock.now());
-    }
     // The first directory has the plan that counts. Others may be from before a change of size.
     left.sort_by_key(|pod| Reverse(pod.node.newest(Shard::CLUSTER)));
     let sources = sources(&left)?;
     merge_orders(&mut left, &sources);
     let replaced = new_disks(&left);
-    // Written elsewhere first: a directory that is there is whole.
-    let unfinished = args.into.with_extension("unfinished");
-    if unfinished.exists() {
-        std::fs::remove_dir_all(&unfinished).with_context(|| unfinished.display().to_string())?;
-    }
     let pods = &left[0].node.placement()[&Shard::CLUSTER];
     for &pod in pods {
-        let dir = unfinished.join(format!("pod-{}", pod.0));
-        write(&dir, pod, &left, &sources, &replaced)?;
+        write(&workspace.output(), pod, &left, &sources, &replaced)?;
     }
     let layout = left[0].dir.parent().map(|parent| parent.join(LAYOUT)).filter(|layout| layout.is_file());
     if let Some(layout) = &layout {
-        std::fs::copy(layout, unfinished.join(LAYOUT)).with_context(|| layout.display().to_string())?;
+        let text = std::fs::read(layout).with_context(|| layout.display().to_string())?;
+        write_file(&workspace.output().join(LAYOUT), &text)?;
     }
-    std::fs::rename(&unfinished, &args.into).with_context(|| args.into.display().to_string())?;
+    workspace.finish(&args.into)?;
     print::line(&told(&left, &sources, pods));
     let into = args.into.display();
     print::line(&match layout {
@@ -107,40 +77,12 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<Exit> {
     Ok(Exit::Done)
 }
 
-fn open(dir: &Path) -> anyhow::Result<Left> {
-    let shown = dir.display();
-    let identity = Identity::read(dir).map_err(|error| fail::impossible(error.to_string()))?;
-    let identity = identity.ok_or_else(|| fail::usage(format!("{shown} is no directory of a pod")))?;
-    let formed = identity.formed.clone().ok_or_else(|| {
-        fail::usage(format!("{shown} has never been part of a cluster: there is nothing in it"))
-    })?;
-    let config = config(dir, &identity, &formed)?;
-    let stores = Stores::open_checked(dir, STALL_MAX)
-        .map_err(|error| fail::impossible(format!("{error}\nleave {shown} out, or stop the pod")))?;
-    let limits = memory::limits(&config)?.node;
-    let node_config = node_config(&config, &formed, limits);
-    let recovered = Recovered::read(node_config, stores, &Clock::start())
-        .map_err(|error| fail::impossible(format!("{shown}: {error}")))?;
-    Ok(Left { dir: dir.to_owned(), identity, config, node: recovered.into_node() })
-}
-
-/// As the pod was configured, as far as its directory says so: all that its state depends on.
-fn config(dir: &Path, identity: &Identity, formed: &Formed) -> anyhow::Result<Config> {
-    let peers: BTreeSet<&PodId> = formed.disks.keys().chain(formed.replaced.keys()).collect();
-    let peers: Vec<String> = peers.into_iter().map(|pod| format!("{}=127.0.0.1:1", pod.0)).collect();
-    let (pod, peers, data) = (identity.pod.0.to_string(), peers.join(","), dir.display().to_string());
-    let own = [("pod", &*pod), ("peers", &*peers), ("data", &*data)];
-    let fixed = identity.fixed.iter().filter(|(name, _)| name.contains('.'));
-    let settings = fixed.chain(own).map(|(key, text)| Setting::new(data.clone(), key, text));
-    Ok(Config::read(settings).map_err(|error| fail::impossible(error.to_string()))?)
-}
-
 /// That all are of one cluster, of one history, and of different pods.
-fn check(left: &[Left]) -> anyhow::Result<()> {
+fn check(left: &[StoppedPod]) -> anyhow::Result<()> {
     for (n, one) in left.iter().enumerate() {
         for other in &left[n + 1..] {
             let (a, b) = (one.dir.display(), other.dir.display());
-            let cluster = |left: &Left| left.identity.formed.as_ref().map(|formed| formed.cluster);
+            let cluster = |left: &StoppedPod| left.identity.formed.as_ref().map(|formed| formed.cluster);
             if cluster(one) != cluster(other) {
                 return Err(fail::usage(format!("{a} and {b} are of different clusters")).into());
             }
@@ -163,7 +105,7 @@ fn check(left: &[Left]) -> anyhow::Result<()> {
 }
 
 /// Which of the directories has the newest copy of each shard.
-fn sources(left: &[Left]) -> anyhow::Result<BTreeMap<Shard, usize>> {
+fn sources(left: &[StoppedPod]) -> anyhow::Result<BTreeMap<Shard, usize>> {
     let mut sources = BTreeMap::new();
     for (shard, pods) in left[0].node.placement() {
         let newest = (0..left.len()).filter_map(|at| Some((left[at].node.newest(shard)?, at))).max();
@@ -181,7 +123,7 @@ fn sources(left: &[Left]) -> anyhow::Result<BTreeMap<Shard, usize>> {
 }
 
 /// An edit of a cart may be on any of the disks: what a shard's new orders begin with is all that is known.
-fn merge_orders(left: &mut [Left], sources: &BTreeMap<Shard, usize>) {
+fn merge_orders(left: &mut [StoppedPod], sources: &BTreeMap<Shard, usize>) {
     for (shard, &source) in sources.iter().filter(|(shard, _)| shard.module == Module::Order) {
         for other in (0..left.len()).filter(|other| *other != source) {
             let sets = left[other].node.orders(shard.no);
@@ -191,7 +133,7 @@ fn merge_orders(left: &mut [Left], sources: &BTreeMap<Shard, usize>) {
 }
 
 /// Every pod that the cluster ever had gets a new disk, whether its old one is good or not.
-fn new_disks(left: &[Left]) -> BTreeMap<PodId, Replacement> {
+fn new_disks(left: &[StoppedPod]) -> BTreeMap<PodId, Replacement> {
     let known = |pod: PodId| {
         left.iter().filter_map(move |left| left.node.replaced_disks().get(&pod)).map(|known| known.count)
     };
@@ -205,55 +147,26 @@ fn new_disks(left: &[Left]) -> BTreeMap<PodId, Replacement> {
 }
 
 fn write(
-    dir: &Path,
+    data: &Path,
     pod: PodId,
-    left: &[Left],
+    left: &[StoppedPod],
     sources: &BTreeMap<Shard, usize>,
     replaced: &BTreeMap<PodId, Replacement>,
 ) -> anyhow::Result<()> {
-    let shown = dir.display();
-    std::fs::create_dir_all(dir).with_context(|| format!("{shown} cannot be made"))?;
-    let placement = left[0].node.placement();
-    let opening = |error: &OpenError| fail::disk(error.to_string(), error.lacks_room());
-    let failed = |error: CommitError| fail::disk(error.to_string(), false);
-    let options = || Options { pod: pod.0, stall_max: STALL_MAX, ..Options::default() };
-    for module in STORES {
-        let store = Store::open(&dir.join(module.name()), options()).map_err(|error| opening(&error))?;
-        let here =
-            placement.iter().filter(|(shard, pods)| store_of(shard.module) == module && pods.contains(&pod));
-        for (shard, pods) in here {
-            let records = left[sources[shard]].node.anew(*shard, pods, replaced);
-            for batch in batches(&records) {
-                let tables = batch.iter().map(|(key, value)| (number(*shard), &key[..], Some(&value[..])));
-                store.commit(tables, true).map_err(failed)?;
-            }
-        }
+    let new = NewPod::create(data, pod)?;
+    for (shard, pods) in left[0].node.placement().iter().filter(|(_, pods)| pods.contains(&pod)) {
+        new.write(*shard, &left[sources[shard]].node.anew(*shard, pods, replaced))?;
     }
-    let log = Log::inspect(&dir.join(JOURNAL), options()).and_then(|log| log.open());
-    let (mut log, _) = log.map_err(|error| opening(&error))?;
-    log.append(POSITION, &Logged::default().pack(), None, true).map_err(failed)?;
     let identity = &left[0].identity;
     let level = left.iter().map(|left| left.identity.level).max().unwrap_or_default();
     let formed =
         identity.formed.as_ref().map(|formed| Formed { replaced: replaced.clone(), ..formed.clone() });
     let identity = Identity { pod, disk: replaced[&pod].disk, fixed: identity.fixed.clone(), formed, level };
-    Ok(identity.persist(dir).map_err(|error| fail::disk(error.to_string(), false))?)
-}
-
-fn batches(records: &[(Bytes, Bytes)]) -> impl Iterator<Item = &[(Bytes, Bytes)]> {
-    let mut bytes = 0;
-    records.chunk_by(move |(key, value), _| {
-        bytes += key.len() + value.len();
-        let fits = bytes < BATCH_BYTES;
-        if !fits {
-            bytes = 0;
-        }
-        fits
-    })
+    Ok(new.finish(&identity)?)
 }
 
 /// Where what came from, and what nobody has any more.
-fn told(left: &[Left], sources: &BTreeMap<Shard, usize>, pods: &[PodId]) -> String {
+fn told(left: &[StoppedPod], sources: &BTreeMap<Shard, usize>, pods: &[PodId]) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     table.set_header(["directory", "pod", "payment and order shards", "stock shards"]);

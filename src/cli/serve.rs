@@ -12,7 +12,7 @@ mod majority;
 pub(super) mod memory;
 mod statefulset;
 mod stop;
-mod terms;
+pub(super) mod terms;
 
 use super::config::{self, Config, Environment, Setting, Settings};
 use super::{faults, loss, parent};

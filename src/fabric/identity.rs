@@ -39,6 +39,9 @@ pub enum IdentityError {
     /// The configuration is of another pod or cluster.
     #[error("{0}")]
     Configuration(String),
+    /// The file is as it was written, by a kassa that this one does not know.
+    #[error("{0}")]
+    OtherVersion(String),
     /// The disk may not be used.
     #[error("{0}")]
     Refused(String),
@@ -126,6 +129,9 @@ impl Identity {
         match std::fs::read(&path) {
             Ok(bytes) => match Self::parse(&bytes) {
                 Ok(identity) => Ok(Some(identity)),
+                Err(why) if checked(&bytes).is_ok() => {
+                    Err(IdentityError::OtherVersion(format!("{} {why}", path.display())))
+                }
                 Err(why) => Err(IdentityError::Refused(format!("{} {why}", path.display()))),
             },
             Err(source) if source.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -195,11 +201,7 @@ impl Identity {
                 "is damaged: {why}; this disk must not vote from a guess: refill the pod in a new directory"
             )
         };
-        let text = std::str::from_utf8(bytes).map_err(|_| damaged("it is not text"))?;
-        let (body, sum) = text.rsplit_once(CHECKSUM).ok_or_else(|| damaged("it has no checksum line"))?;
-        if sum.strip_suffix("\"\n") != Some(&format!("{:016x}", xxh3_64(body.as_bytes()))) {
-            return Err(damaged("it fails its checksum"));
-        }
+        let body = checked(bytes).map_err(damaged)?;
         let table: toml::Table = toml::from_str(body).map_err(|error| damaged(error.message()))?;
         // First of all: what else a later version writes is not known here.
         let number = |name| table.get(name).and_then(toml::Value::as_integer);
@@ -273,6 +275,14 @@ impl Lines {
     }
 }
 
+/// The file's text before its checksum, or why that is not as it was written.
+fn checked(bytes: &[u8]) -> Result<&str, &'static str> {
+    let text = std::str::from_utf8(bytes).map_err(|_| "it is not text")?;
+    let (body, sum) = text.rsplit_once(CHECKSUM).ok_or("it has no checksum line")?;
+    let is_right = sum.strip_suffix("\"\n") == Some(&format!("{:016x}", xxh3_64(body.as_bytes())));
+    if is_right { Ok(body) } else { Err("it fails its checksum") }
+}
+
 fn by_pod<T>(map: &BTreeMap<PodId, T>, show: impl Fn(&T) -> String) -> BTreeMap<String, String> {
     map.iter().map(|(pod, value)| (pod.0.to_string(), show(value))).collect()
 }
@@ -285,7 +295,7 @@ fn of_pods<T>(
 }
 
 fn holds_data(directory: &Path) -> bool {
-    std::fs::read_dir(directory).is_ok_and(|mut entries| entries.next().is_some())
+    crate::litter::entries(directory).is_ok_and(|entries| !entries.is_empty())
 }
 
 impl fmt::Display for ClusterId {

@@ -117,6 +117,12 @@ impl Cluster {
         self.batches.values().filter(|entry| !entry.loaded).map(|entry| &entry.batch)
     }
 
+    /// Stores a batch of a converted cluster. They come oldest first.
+    pub fn import(&mut self, view: &mut State, batch: BatchRecord, loaded: bool) {
+        view.set(Bytes::from_static(COUNTER), encode(&batch.incarnation.0));
+        self.save(view, Entry { batch, loaded });
+    }
+
     fn load(&mut self, view: &mut State, key: OpId, load: &Load) -> Outcome {
         if let Some(entry) = self.batches.values().find(|entry| entry.batch.key == key) {
             return Outcome::Logged(entry.batch.clone());

@@ -1,5 +1,5 @@
 //! A cluster that has lost the majority of its disks begins anew: what its new disks hold, taken from the newest
-//! replicas that are left. See `kassa recover`.
+//! replicas that are left. See `kassa recover`. A cluster that `kassa convert` makes begins with records as well.
 
 use super::disks::member;
 use super::orders::{OrderShard, meta};
@@ -8,12 +8,13 @@ use super::replicated::{META, Meta, Replicated};
 use crate::modules::disks::Disks;
 use crate::modules::keys::Expiry;
 use crate::modules::machine::encode;
+use crate::modules::order::OrderSet;
 use bytes::Bytes;
 use kassa_protocols::eventual::{self, Sets};
 use kassa_protocols::ids::{Ballot, Member, Module, PodId, Replacement, Shard, ShardNo};
 use kassa_protocols::members::Members;
-use kassa_protocols::paxos::Replica;
-use kassa_protocols::time::Time;
+use kassa_protocols::paxos::{self, Replica};
+use kassa_protocols::time::{ShardTime, Time};
 use std::collections::BTreeMap;
 
 /// Log records up to this position are covered by what a new disk begins with.
@@ -94,6 +95,35 @@ impl Node {
         records.extend(new);
         records
     }
+}
+
+impl Node {
+    /// The checkpoint of a shard of payment, stock or the cluster group, where this new cluster begins with records. All
+    /// transactions in the records have rounds below `round`.
+    #[must_use]
+    pub fn first_checkpoint(&self, shard: Shard, time: ShardTime, round: u64) -> (Bytes, Bytes) {
+        let plan = &self.cluster.group.machine.plan;
+        let members =
+            if shard == Shard::CLUSTER { Members::first(&plan.cluster_voters()) } else { plan.formed(shard) };
+        let ballot = Ballot { round, ..Ballot::ZERO };
+        // With nothing applied, a later replica would be sent the log from its first entry, and no snapshot.
+        let durable =
+            paxos::Durable { promised: ballot, accepted: ballot, applied: 1, time, lead: ballot, members };
+        let meta = Meta { position: POSITION, replica: 0, durable, expiry: Expiry::default() };
+        (Bytes::from_static(META), encode(&meta))
+    }
+}
+
+/// The checkpoint of an order shard of a new cluster, which begins with these records of orders.
+#[must_use]
+pub fn first_order_checkpoint(records: &[(Bytes, Bytes)]) -> (Bytes, Bytes) {
+    let mut digests = vec![0_u64; eventual::BUCKETS.into()];
+    for (key, record) in records {
+        // A key is the table, the bucket and the order's id.
+        let digest = &mut digests[usize::from(key[1])];
+        *digest = digest.wrapping_add(OrderSet::record_digest(record));
+    }
+    meta(POSITION, 0, eventual::Durable { digests, ..eventual::Durable::default() })
 }
 
 impl OrderShard {

@@ -54,7 +54,8 @@ pub struct Logged {
 pub enum LogError {
     #[error(
         "log record {position} has format version {found}, and this kassa knows {LOG_VERSION}: \
-         start the pod with the kassa that wrote it"
+         start the pod with the kassa that wrote it{}",
+        if *found > LOG_VERSION { ", a newer release" } else { "" }
     )]
     Version { position: u64, found: u8 },
     #[error("log record {position} does not decode: refill this pod under a new disk id")]
@@ -67,6 +68,17 @@ impl Logged {
     #[must_use]
     pub fn pack(&self) -> Bytes {
         encode_as(LOG_VERSION, self)
+    }
+
+    /// Fails only if the record is of another version.
+    ///
+    /// # Errors
+    /// [`LogError::Version`].
+    pub fn check_version(position: u64, packed: &[u8]) -> Result<(), LogError> {
+        match packed.first() {
+            Some(&found) if found != LOG_VERSION => Err(LogError::Version { position, found }),
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// What [`Self::pack`] packed.

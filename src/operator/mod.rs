@@ -68,7 +68,7 @@ pub struct Setup {
 pub fn start(listener: Option<TcpListener>, sources: Sources, setup: Setup) -> io::Result<Arc<Cluster>> {
     listener.iter().try_for_each(|listener| listener.set_nonblocking(true))?;
     let listening = listener.as_ref().map(TcpListener::local_addr).transpose()?;
-    let address = listening.map(|listening| reachable_at(listening, &setup.peer_address));
+    let address = listening.map(|listening| reachable_at(listening, &setup.peer_address)).unwrap_or_default();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let guard = Guard::new(sources.shop.gate.clone(), setup.hosts);
     let vitals = Vitals::new(sources.clone(), address, setup.settings, setup.slow_disk);

@@ -6,7 +6,7 @@ use kassa_contract::exit::fail_stop;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::tables::{Change, Disk, overlay};
 pub use kassa_storage::lacks_room;
-use kassa_storage::{Inspected, Log, OpenError, Options, Store};
+use kassa_storage::{Inspected, InspectedLog, Log, OpenError, Options, PrivateCopy, Store};
 use parking_lot::RwLock;
 use rustix::process::{Resource, getrlimit};
 use std::path::{Path, PathBuf};
@@ -72,6 +72,13 @@ impl OpenFiles {
     }
 }
 
+/// The stores of a pod, locked and found whole. Nothing in them has been changed.
+pub struct InspectedStores {
+    pub log: InspectedLog,
+    /// Of orders, stock and payment.
+    modules: [Inspected; 3],
+}
+
 impl Stores {
     /// Opens the stores side by side. Those of a pod that has formed must be there.
     ///
@@ -83,43 +90,68 @@ impl Stores {
         formed: bool,
         stall_max: Duration,
     ) -> Result<Self, OpenError> {
-        Self::open_with(pod_directory, || Options {
-            pod: pod.0,
-            must_exist: formed,
-            stall_max,
-            ..Options::default()
-        })
+        Self::inspect(pod_directory, pod, formed, stall_max)?.open()
     }
 
-    /// Opens the stores of a pod that has formed, once all their files are found whole.
+    /// The first half of [`Self::open`].
     ///
     /// # Errors
     /// As above.
-    pub fn open_checked(pod_directory: &Path, stall_max: Duration) -> Result<Self, OpenError> {
-        let checked_at_start_bytes = u64::MAX;
-        Self::open_with(pod_directory, || Options {
-            must_exist: true,
-            stall_max,
-            checked_at_start_bytes,
-            ..Options::default()
-        })
+    pub fn inspect(
+        pod_directory: &Path,
+        pod: PodId,
+        formed: bool,
+        stall_max: Duration,
+    ) -> Result<InspectedStores, OpenError> {
+        let options = || Options { pod: pod.0, must_exist: formed, stall_max, ..Options::default() };
+        InspectedStores::of(NAMES.map(|name| pod_directory.join(name)), options)
     }
 
-    fn open_with(pod_directory: &Path, given: impl Fn() -> Options + Sync) -> Result<Self, OpenError> {
+    /// Opens private copies of the stores of a pod that has formed, which go to the first of the `places` that takes them. The
+    /// copies must outlive the stores. Of each store about `checked_bytes` of table files are compared with their checksums first.
+    ///
+    /// # Errors
+    /// As above, or if no place takes the copies.
+    pub fn open_copies(
+        pod_directory: &Path,
+        places: &[PathBuf],
+        checked_bytes: u64,
+        stall_max: Duration,
+    ) -> Result<(Self, [PrivateCopy; 4]), OpenError> {
+        let [journal, order, stock, payment] = NAMES.map(|name| pod_directory.join(name));
+        let copy = |dir: PathBuf| PrivateCopy::of_store(&dir, checked_bytes, places);
+        let copies = [PrivateCopy::of_log(&journal, places)?, copy(order)?, copy(stock)?, copy(payment)?];
+        let options = || Options { must_exist: true, stall_max, compacts: false, ..Options::default() };
+        let stores =
+            InspectedStores::of(copies.each_ref().map(|copy| copy.path().to_owned()), options)?.open()?;
+        Ok((stores, copies))
+    }
+}
+
+impl InspectedStores {
+    /// All stores are found whole before any is opened, so a start that is refused changes none of them.
+    fn of(
+        [journal, order, stock, payment]: [PathBuf; 4],
+        given: impl Fn() -> Options + Sync,
+    ) -> Result<Self, OpenError> {
         let options = || Options {
             open_files_max: OpenFiles::now().each_store,
             on_fault: Arc::new(|fault| fail_stop(&fault.to_string())),
             ..given()
         };
-        // All are whole before any is opened: a start that is refused changes none of them.
-        let [journal, order, stock, payment] = NAMES.map(|name| pod_directory.join(name));
         let log = Log::inspect(&journal, options())?;
         let modules = [(order, options()), (stock, options().small()), (payment, options())];
         let [order, stock, payment] = at_once(modules, |(dir, options)| Store::inspect(&dir, options));
-        let [order, stock, payment] = at_once([order?, stock?, payment?], Inspected::open);
+        Ok(Self { log, modules: [order?, stock?, payment?] })
+    }
+
+    /// # Errors
+    /// If a store cannot be opened or written.
+    pub fn open(self) -> Result<Stores, OpenError> {
+        let [order, stock, payment] = at_once(self.modules, Inspected::open);
         let tables = Tables { order: order?, stock: stock?, payment: payment?, pending: RwLock::default() };
-        let (log, records) = log.open()?;
-        Ok(Self { log, records, tables: Arc::new(tables) })
+        let (log, records) = self.log.open()?;
+        Ok(Stores { log, records, tables: Arc::new(tables) })
     }
 }
 

@@ -10,12 +10,16 @@ pub enum OpenError {
     #[error("{} is in use by another process: stop that one first", dir.display())]
     Locked { dir: PathBuf },
     #[error(
-        "{} has format {found}, and this kassa knows {known}: start the pod with the kassa that wrote it",
-        dir.display()
+        "{} has format {found}, and this kassa knows {known}: start the pod with the kassa that wrote it{}",
+        dir.display(), if found > known { ", a newer release" } else { "" }
     )]
     OtherFormat { dir: PathBuf, found: u32, known: u32 },
     #[error("{} is not a store, and not empty: give another directory", dir.display())]
     Foreign { dir: PathBuf },
+    #[error("{} is no file of kassa, and keeps its store from opening: move it away", path.display())]
+    Stray { path: PathBuf },
+    #[error("{} is read from a copy, and no place takes one ({tried}): name a directory in TMPDIR", dir.display())]
+    NoPlaceForCopy { dir: PathBuf, tried: String },
     #[error("{} holds no store", dir.display())]
     Missing { dir: PathBuf },
     #[error("{0}: refill this pod under a new disk id (move the directory away)")]

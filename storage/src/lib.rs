@@ -22,7 +22,7 @@
 //! hang, `record` is the form of records, `marker` the store's own small file, `preflight` the reading
 //! of journals, manifests and table files before fjall is let near them, `scrub` the reading of a large store's older
 //! table files after the start, `compaction` their merging, `generations` the clearing of shards,
-//! `check` what `kassa check` says;
+//! `check` what `kassa check` says, `copy` the private copies that such commands open, [`litter`] the files of other programs;
 //! [`failpoint`] crashes the process where a test wants it to.
 
 mod background;
@@ -30,10 +30,12 @@ pub mod breaks;
 mod check;
 mod commit;
 mod compaction;
+mod copy;
 mod error;
 pub mod failpoint;
 mod filter;
 mod generations;
+pub mod litter;
 mod log;
 mod marker;
 mod preflight;
@@ -45,9 +47,11 @@ mod watchdog;
 
 pub use check::{check, check_and_read};
 pub use commit::Change;
+pub use copy::{COPY_PREFIX, PrivateCopy, places_for_copies};
 pub use error::{CommitError, Damage, OpenError, ReadError, lacks_room};
 pub use filter::Filters;
 pub use log::{InspectedLog, Log};
+pub use marker::check_format;
 pub use report::{Report, ShardReport};
 pub use store::{Inspected, Options, Store};
 pub use watchdog::{Fault, OnFault};

@@ -75,6 +75,14 @@ impl Marker {
     }
 }
 
+/// Fails only if `dir` holds a store or a log of another format. Changes nothing.
+pub fn check_format(dir: &Path) -> Result<(), OpenError> {
+    match Marker::read(dir) {
+        Err(error @ OpenError::OtherFormat { .. }) => Err(error),
+        Ok(_) | Err(_) => Ok(()),
+    }
+}
+
 fn checksum_of(body: &str) -> String {
     format!("{:016x}", xxh3_64(body.as_bytes()))
 }

@@ -7,6 +7,7 @@ use crate::failpoint;
 use crate::filter::Filter;
 use crate::filter::saved::{self, Saved};
 use crate::generations::{Durable, Generations};
+use crate::litter;
 use crate::marker::{self, Marker};
 use crate::preflight::{self, Inventory};
 use crate::record::{HEADER_KEY, Header, PREFIX_BYTES, Prefix, RECORDS, RECORDS_ID};
@@ -47,6 +48,8 @@ pub struct Options {
     pub stall_max: Duration,
     /// A start reads so much of the table files, the newest first. The others are read beside the work.
     pub checked_at_start_bytes: u64,
+    /// Whether table files are merged. Those of a [`crate::PrivateCopy`] need not be.
+    pub compacts: bool,
     pub on_fault: OnFault,
 }
 
@@ -65,6 +68,7 @@ impl Default for Options {
             open_files_max: 900,
             stall_max: Duration::from_secs(10),
             checked_at_start_bytes: 16 * MIB,
+            compacts: true,
             on_fault: Arc::new(|fault| {
                 tracing::error!("{fault}");
                 std::process::abort();
@@ -92,7 +96,7 @@ const JITTER_STEPS: u64 = 8;
 pub struct Store {
     watchdog: Option<Background>,
     _scrub: Option<Background>,
-    pub(crate) _compaction: Background,
+    pub(crate) _compaction: Option<Background>,
     pub(crate) watched: Arc<Watched>,
     pub(crate) state: Mutex<State>,
     pub(crate) records: Keyspace,
@@ -169,6 +173,8 @@ impl Inspected {
         let Self { dir, options, lock, marker, inventory, filter } = self;
         let dir = dir.as_path();
         let database = |source| OpenError::Database { dir: dir.to_owned(), source };
+        preflight::cut_torn_tail(&inventory)?;
+        preflight::rename_false_journals(dir)?;
         preflight::shorten_journal(dir, &inventory)?;
         let generations = Arc::<Durable>::default();
         let replaced = compaction::Replaced::before_start(dir);
@@ -193,9 +199,9 @@ impl Inspected {
         let watched = Arc::new(Watched::new(dir.to_owned(), marker, options.stall_max));
         let scrub =
             scrub::start(dir, inventory.unchecked, options.on_fault.clone()).map_err(OpenError::io(dir))?;
-        let compaction =
-            compaction::start(dir, &db, &records, generations.clone(), replaced, options.on_fault.clone())
-                .map_err(OpenError::io(dir))?;
+        let compact =
+            || compaction::start(dir, &db, &records, generations.clone(), replaced, options.on_fault.clone());
+        let compaction = options.compacts.then(compact).transpose().map_err(OpenError::io(dir))?;
         let watchdog = watchdog::start(watched.clone(), options.on_fault).map_err(OpenError::io(dir))?;
         let state = State { commit: header.commit, previous_seqno: inventory.seqno, failed: false };
         let (watchdog, state) = (Some(watchdog), Mutex::new(state));
@@ -366,8 +372,7 @@ fn clear_unfinished(dir: &Path, must_exist: bool) -> Result<(), OpenError> {
     }
     let unmarked = || no_marker(dir);
     let mut leftovers = Vec::new();
-    for entry in fs::read_dir(dir).map_err(OpenError::io(dir))? {
-        let entry = entry.map_err(OpenError::io(dir))?;
+    for entry in litter::entries(dir).map_err(OpenError::io(dir))? {
         let name = entry.file_name();
         match name.to_str() {
             Some("keyspaces" | "lock" | "version" | "kassa.new") => {}
@@ -384,7 +389,7 @@ fn clear_unfinished(dir: &Path, must_exist: bool) -> Result<(), OpenError> {
         leftovers.push(entry.path());
     }
     let tables = dir.join("keyspaces").join(RECORDS_ID.to_string()).join("tables");
-    if fs::read_dir(tables).is_ok_and(|mut files| files.next().is_some()) {
+    if litter::entries(&tables).is_ok_and(|files| !files.is_empty()) {
         return Err(unmarked().into());
     }
     for path in leftovers {
@@ -396,7 +401,7 @@ fn clear_unfinished(dir: &Path, must_exist: bool) -> Result<(), OpenError> {
 
 /// What is wrong with a directory without a marker, in which there should be a store.
 pub fn unmarked(dir: &Path) -> Result<OpenError, OpenError> {
-    let is_empty = fs::read_dir(dir).map_err(OpenError::io(dir))?.next().is_none();
+    let is_empty = litter::entries(dir).map_err(OpenError::io(dir))?.is_empty();
     Ok(if is_empty { OpenError::Missing { dir: dir.to_owned() } } else { no_marker(dir).into() })
 }
 

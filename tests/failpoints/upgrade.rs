@@ -92,6 +92,10 @@ fn the_level_is_raised_only_when_confirmed_and_all_pods_are_ready() {
     upgrade(&plan);
     let (code, said) = printed(&mut plan.operate(1, &["upgrade"]));
     assert!(code == Some(0) && said.contains("the cluster is at level 2"), "{said}");
+    for command in ["status", "doctor"] {
+        let (_, said) = printed(&mut plan.operate(0, &[command]));
+        assert!(said.contains(env!("CARGO_PKG_VERSION")) && said.contains("level 2"), "{said}");
+    }
     assert!(good(plan.operator(2), "GET", "/metrics").contains("\nkassa_cluster_level 2\n"));
 
     // A new disk takes the cluster's level.

@@ -6,6 +6,8 @@ pub const CORRECTED: &[(&str, &str)] = &[
     ("502ec2a/surface/openapi.json", "paths /payment/status/{user_id}/{order_id} post operationId ="),
     // Generators of clients cannot read this.
     ("502ec2a/surface/openapi.json", "components schemas Order properties items items items = false"),
-    // A cluster with seven replicas never started.
-    ("surface/keys.txt", "cluster.replicas=7:"),
+    // 502ec2a prints an array, and the newer release stands.
+    ("e732328/surface/bench.json", ".samples"),
+    ("e732328/surface/bench-rate.json", ".samples"),
+    ("e732328/surface/bench-compare.json", ".samples"),
 ];

@@ -96,7 +96,7 @@ async fn start(
     prepare: Prepare,
     configuration: &Configuration,
 ) -> anyhow::Result<Cluster> {
-    let config = args.out.join(format!("{}.toml", configuration.name));
+    let config = args.out.join(format!("compare-{}.toml", configuration.name));
     std::fs::write(&config, configuration.toml)
         .with_context(|| format!("cannot write {}", config.display()))?;
     let wanted = Wanted {

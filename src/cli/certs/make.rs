@@ -2,6 +2,7 @@
 
 use crate::fabric::tls::{self, Files, Tls};
 use kassa_contract::fail::{self, Failure};
+use kassa_lab::place::BEING_WRITTEN;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer,
     KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, date_time_ymd,
@@ -122,7 +123,7 @@ fn read(dir: &Path, name: &str) -> Result<String, Failure> {
 
 /// Writes a file so that it is the old one or the new one, and a secret never anybody else's to read.
 fn write(dir: &Path, name: &str, text: &str, mode: u32) -> Result<(), Failure> {
-    let (file, beside) = (dir.join(name), dir.join(format!("{name}.new")));
+    let (file, beside) = (dir.join(name), dir.join(format!("{name}{BEING_WRITTEN}")));
     let written = || -> io::Result<()> {
         std::fs::create_dir_all(dir)?;
         match std::fs::remove_file(&beside) {

@@ -1,11 +1,15 @@
-//! Opens a pod's directory: its lock, its identity and its stores.
+//! Opens a pod's directory: its lock, its identity and its stores. Whatever can be refused without opening the stores is refused
+//! before anything is written.
 
 use super::terms;
 use crate::cli::config::Config;
+use crate::cli::data::release;
 use crate::fabric::identity::{Identity, IdentityError};
+use crate::node::log::Logged;
 use crate::runtime::stores::{Stores, directories, lacks_room};
 use kassa_contract::fail;
 use kassa_protocols::ids::PodId;
+use kassa_storage::OpenError;
 use rustix::fs::{FlockOperation, flock};
 use std::fs::File;
 use std::time::Duration;
@@ -34,7 +38,7 @@ impl Pod {
                 io(error.into())
             }
         })?;
-        std::fs::write(data.join("pid"), format!("{}\n", std::process::id())).map_err(io)?;
+        release::require_current(data).map_err(|other| fail::refused(other.to_string()))?;
         let identity = Identity::load(data, config.pod, &directories(data), &terms::fixed(config))
             .map_err(identity_failure)?;
         if let Some(formed) = &identity.formed
@@ -50,16 +54,23 @@ impl Pod {
             .into());
         }
         let stall_max = config.retired.commit_stall.unwrap_or(COMMIT_STALL);
-        let stores = Stores::open(data, config.pod, identity.formed.is_some(), stall_max)
-            .map_err(|error| fail::disk(error.to_string(), error.lacks_room()))?;
-        let empty = stores.records.is_empty();
-        if identity.formed.is_none() && !empty {
+        let opening = |error: OpenError| fail::disk(error.to_string(), error.lacks_room());
+        let stores =
+            Stores::inspect(data, config.pod, identity.formed.is_some(), stall_max).map_err(opening)?;
+        let records = stores.log.records();
+        for (position, record) in records {
+            Logged::check_version(*position, record)
+                .map_err(|error| fail::refused(format!("{shown}: {error}")))?;
+        }
+        if identity.formed.is_none() && !records.is_empty() {
             return Err(fail::refused(format!(
                 "{shown}: the stores hold data, but the identity says that the pod never joined a cluster: \
                  put the right identity back, or refill the pod in a new directory"
             ))
             .into());
         }
+        let stores = stores.open().map_err(opening)?;
+        std::fs::write(data.join("pid"), format!("{}\n", std::process::id())).map_err(io)?;
         Ok(Self { identity, stores, lock })
     }
 }
@@ -69,6 +80,6 @@ pub fn identity_failure(error: IdentityError) -> fail::Failure {
     match error {
         IdentityError::Configuration(_) => fail::usage(message),
         IdentityError::Io { source, .. } => fail::disk(message, lacks_room(&source)),
-        IdentityError::Refused(_) => fail::refused(message),
+        IdentityError::OtherVersion(_) | IdentityError::Refused(_) => fail::refused(message),
     }
 }

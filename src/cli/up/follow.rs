@@ -85,7 +85,7 @@ impl Running {
             if !runs && let Some(dir) = self.leaves.remove(&which) {
                 changed = true;
                 if !plan.is_needed(number)
-                    && let Err(error) = std::fs::remove_dir_all(&dir)
+                    && let Err(error) = crate::cli::data::remove_pod(&dir)
                 {
                     say(&format!("{} cannot be removed: {error}", dir.display()));
                 }

@@ -4,20 +4,25 @@
 //! pods there are, and how many of them hold each module. The lock is on the directory itself, so that it goes
 //! with the process that held it.
 
+use crate::cli::config::Config;
+use crate::cli::data::{self, LAYOUT as MARKER, is_number, is_pod_name, stopped};
+use crate::litter;
 use anyhow::Context;
 use clap::Args;
 use kassa_contract::fail;
-use kassa_lab::place::write_whole;
+use kassa_lab::place::{BEING_WRITTEN, write_whole};
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
-use std::fs::{DirEntry, File};
+use std::cell::LazyCell;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 
-const MARKER: &str = "cluster.toml";
 /// How the marker begins.
 const MADE_BY: &str = "# Made by `kassa up`";
 /// What there may be besides it and the pods.
 const OWN: [&str; 6] = ["cluster.new", "nginx", "tls", "urls", "urls.new", "torture.html"];
+/// A cluster from before a conversion is kept under this name in the data directory, or beside it with this ending.
+pub const KEPT: &str = "e732328";
 /// As many as survive the loss of one.
 pub const PODS_DEFAULT: u16 = 3;
 /// Pods of one machine; beyond this the machine, not the cluster, is what one learns about.
@@ -43,24 +48,51 @@ impl Size {
         self.pods.unwrap_or(PODS_DEFAULT)
     }
 
-    /// The size of the cluster in `data`; this one, if there is none.
+    /// The size that `config` forms a cluster with.
+    #[must_use]
+    pub fn of_config(config: &Config) -> Self {
+        let count = |pods: usize| u16::try_from(pods).ok();
+        let unless_all = |pods: usize| count(pods).filter(|_| pods < config.pods);
+        Self {
+            pods: count(config.pods),
+            payment_pods: unless_all(config.payment_pods),
+            stock_pods: unless_all(config.stock_pods),
+        }
+    }
+
+    /// The text of the marker of a cluster that forms with this size.
     ///
     /// # Errors
-    /// If this one says otherwise, or the directory's is damaged.
+    /// None: numbers have a form.
+    pub fn marker(self) -> anyhow::Result<String> {
+        let size = toml::to_string(&Self { pods: Some(self.pods()), ..self })
+            .context("cannot write down the size")?;
+        Ok(format!("{MADE_BY}; what is fixed for this cluster.\n{size}"))
+    }
+
+    /// The size that the cluster in `data` formed with; this one, if there is none.
+    ///
+    /// # Errors
+    /// If this one is neither that size nor the one that the cluster was scaled to, or the marker is damaged.
     pub fn of_cluster_in(self, data: &Path) -> anyhow::Result<Self> {
         let marker = data.join(MARKER);
         let Ok(text) = std::fs::read_to_string(&marker) else { return Ok(self) };
         let known: Self = toml::from_str(&text)
             .map_err(|error| fail::usage(format!("{} is damaged: {}", marker.display(), error.message())))?;
-        for (what, wanted, has) in [
-            ("", self.pods, known.pods),
-            ("payment on ", self.payment_pods, known.payment_pods),
-            ("stock on ", self.stock_pods, known.stock_pods),
-        ] {
-            let has = has.unwrap_or(known.pods());
-            if let Some(wanted) = wanted.filter(|wanted| *wanted != has) {
+        let formed = [known.pods, known.payment_pods, known.stock_pods].map(|it| it.unwrap_or(known.pods()));
+        // Only the stores know of `kassa scale`, and only a size that differs needs them.
+        let scaled = LazyCell::new(|| -> anyhow::Result<[u16; 3]> {
+            let (data, _lock) = lock(data)?;
+            let plan = stopped::newest_plan(&data::pods_in(&data)?);
+            Ok(plan.map_or(formed, |plan| [plan.pods, plan.payment_pods, plan.stock_pods].map(u16::from)))
+        });
+        let wanted = [("", self.pods), ("payment on ", self.payment_pods), ("stock on ", self.stock_pods)];
+        for (at, (what, wanted)) in wanted.into_iter().enumerate() {
+            let Some(wanted) = wanted.filter(|wanted| *wanted != formed[at]) else { continue };
+            let has = scaled.as_ref().map_err(|error| fail::impossible(format!("{error:#}")))?[at];
+            if wanted != has {
                 return Err(fail::usage(format!(
-                    "{what}{wanted} pods: the cluster in {} has {what}{has}\nleave that out, start anew with --fresh, or choose another --data",
+                    "{what}{wanted} pods: the cluster in {} has {what}{has}\nleave that out and change it with `kassa scale`, start anew with --fresh, or choose another --data",
                     data.display()
                 ))
                 .into());
@@ -70,13 +102,12 @@ impl Size {
     }
 }
 
-/// Takes the directory for as long as the lock lives. Makes it where it is not there.
+/// Locks a directory that is there, and gives its full path.
 ///
 /// # Errors
-/// Where it is another's, is in use, or cannot be read or written.
-pub fn take(path: &Path) -> anyhow::Result<(PathBuf, File)> {
+/// Where it is in use, or cannot be read.
+pub fn lock(path: &Path) -> anyhow::Result<(PathBuf, File)> {
     let shown = path.display();
-    std::fs::create_dir_all(path).with_context(|| format!("cannot make the data directory {shown}"))?;
     let path = path.canonicalize().with_context(|| format!("cannot find the data directory {shown}"))?;
     let lock = File::open(&path).with_context(|| format!("cannot open the data directory {shown}"))?;
     flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|_| {
@@ -84,8 +115,21 @@ pub fn take(path: &Path) -> anyhow::Result<(PathBuf, File)> {
             "another `kassa up` is running on {shown}\nstop it first, or choose another directory with --data"
         ))
     })?;
+    Ok((path, lock))
+}
+
+/// Takes the directory for as long as the lock lives. Makes it where it is not there.
+///
+/// # Errors
+/// Where it is another's, is in use, or cannot be read or written.
+pub fn take(path: &Path) -> anyhow::Result<(PathBuf, File)> {
+    let shown = path.display();
+    std::fs::create_dir_all(path).with_context(|| format!("cannot make the data directory {shown}"))?;
+    let (path, lock) = lock(path)?;
     let marker = path.join(MARKER);
-    let is_empty = std::fs::read_dir(&path).with_context(|| format!("cannot read {shown}"))?.next().is_none();
+    let entries = litter::entries(&path).with_context(|| format!("cannot read {shown}"))?;
+    // The first start may have been killed while it wrote the marker.
+    let is_empty = entries.iter().all(|entry| entry.file_name().to_string_lossy().ends_with(BEING_WRITTEN));
     if !is_empty && !std::fs::read_to_string(&marker).is_ok_and(|text| text.starts_with(MADE_BY)) {
         return Err(fail::usage(format!(
             "{shown} was not made by kassa (it has no {MARKER} of kassa's) and is left as it is\nchoose an empty or new directory with --data"
@@ -103,26 +147,24 @@ pub fn begin(path: &Path, fresh: bool, size: Size) -> anyhow::Result<()> {
     if fresh {
         clear(path)?;
     }
-    let size =
-        toml::to_string(&Size { pods: Some(size.pods()), ..size }).context("cannot write down the size")?;
-    write_whole(&path.join(MARKER), &format!("{MADE_BY}; what is fixed for this cluster.\n{size}"))
+    write_whole(&path.join(MARKER), &size.marker()?)
 }
 
 fn is_own(name: &str) -> bool {
-    let is_number = |no: &str| !no.is_empty() && no.bytes().all(|digit| digit.is_ascii_digit());
     let evidence = name.strip_prefix("evidence-").and_then(|rest| rest.strip_suffix(".txt"));
     // `kassa torture` keeps the log of a pod that has left.
     let pod = name.strip_prefix("pod-").map(|rest| rest.strip_suffix(".log").unwrap_or(rest));
-    OWN.contains(&name) || pod.or(evidence).is_some_and(is_number)
+    OWN.contains(&name) || name.ends_with(BEING_WRITTEN) || pod.or(evidence).is_some_and(is_number)
 }
 
 /// Everything but the marker, which goes last by being written anew: a run that was cut short can be
-/// repeated. If anything is there that kassa does not make, all is left.
+/// repeated. If anything is there that kassa does not make, all is left. Litter stays, and so does a cluster from before a conversion.
 fn clear(path: &Path) -> anyhow::Result<()> {
-    let entries: Vec<DirEntry> = std::fs::read_dir(path)
-        .and_then(Iterator::collect)
-        .with_context(|| format!("cannot read {}", path.display()))?;
-    let entries: Vec<DirEntry> = entries.into_iter().filter(|entry| entry.file_name() != MARKER).collect();
+    let mut entries = litter::entries(path).with_context(|| format!("cannot read {}", path.display()))?;
+    entries.retain(|entry| {
+        let name = entry.file_name();
+        name != MARKER && Path::new(&name).file_prefix().is_none_or(|prefix| prefix != KEPT)
+    });
     if let Some(foreign) = entries.iter().find(|entry| !entry.file_name().to_str().is_some_and(is_own)) {
         return Err(fail::usage(format!(
             "--fresh would delete {}, which is not kassa's\nmove it away first, or choose another directory with --data",
@@ -132,8 +174,8 @@ fn clear(path: &Path) -> anyhow::Result<()> {
     }
     for entry in entries {
         let file = entry.path();
-        let is_dir = entry.file_type().is_ok_and(|kind| kind.is_dir());
-        let removed = if is_dir { std::fs::remove_dir_all(&file) } else { std::fs::remove_file(&file) };
+        let is_pod = is_pod_name(&entry.file_name()) && entry.file_type().is_ok_and(|kind| kind.is_dir());
+        let removed = if is_pod { data::remove_pod(&file) } else { data::remove(&file) };
         removed.with_context(|| format!("cannot empty the data directory: {}", file.display()))?;
     }
     Ok(())

@@ -3,7 +3,9 @@
 //! Pods are child processes, each a `kassa serve` with a configuration of its own; nginx stands in front
 //! where there is one. All files are under the data directory.
 
+mod admission;
 mod console;
+mod conversion;
 mod follow;
 pub mod layout;
 mod logs;
@@ -155,7 +157,7 @@ async fn run_cluster(args: &UpArgs) -> anyhow::Result<()> {
 /// The pods that the cluster has: as many as it begins `with`, or those that have a directory, since `kassa scale` may have
 /// changed them. As many as there are copies of a shard never leave: one of them without a directory has lost it.
 fn pods_here(all: &[Spec], with: usize, replicas: usize) -> Vec<u8> {
-    let has_directory = |spec: &Spec| spec.log.parent().is_some_and(Path::exists);
+    let has_directory = |spec: &Spec| spec.log.parent().is_some_and(super::data::is_used);
     let is_new = !all.iter().any(has_directory);
     let is_here = |number: usize, spec| {
         if is_new { number < with } else { number < replicas || has_directory(spec) }
@@ -205,7 +207,8 @@ fn last_line(log: &Path) -> String {
 ///
 /// Up to `room` pods may come to it later.
 async fn prepare(args: &UpArgs, room: u16, leaders: &str) -> anyhow::Result<(Prepared, Config)> {
-    // What can be refused is refused before anything is emptied.
+    conversion::resume(&args.data)?;
+    // What can be refused is refused before anything is written.
     let size = if args.fresh { args.size } else { args.size.of_cluster_in(&args.data)? };
     let nginx = find_nginx(args)?;
     let chosen = Chosen::new(args.http_port, size.pods(), nginx.as_ref().map(|(_, port)| *port))?;
@@ -213,6 +216,13 @@ async fn prepare(args: &UpArgs, room: u16, leaders: &str) -> anyhow::Result<(Pre
         Shared::read(args.config.as_deref(), size, room.max(size.pods()), chosen.usual(), leaders)?;
     let (data, lock) = layout::take(&args.data)?;
     let ports = chosen.complete().await?;
+    let certificates = data.join("tls");
+    if args.tls {
+        shared.encrypt(&certificates)?;
+    }
+    if !args.fresh {
+        admission::admit(&data, &config).await?;
+    }
     if let Some(dir) = &config.tokens {
         // Only this process ever knows the token, so its hash may stay behind.
         let (own, grant) = Grant::new(vec![Right::Load, Right::Operate]);
@@ -226,9 +236,7 @@ async fn prepare(args: &UpArgs, room: u16, leaders: &str) -> anyhow::Result<(Pre
     layout::begin(&data, args.fresh, size)?;
 
     if args.tls {
-        let certificates = data.join("tls");
         certs::ensure(&certificates)?;
-        shared.encrypt(&certificates)?;
     }
     let mut pods = shared.specs(&data, ports, !args.no_restart)?;
     let later = pods.split_off(usize::from(size.pods()));

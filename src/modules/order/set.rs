@@ -16,8 +16,6 @@ const RECORD_VERSION: u8 = 2;
 const HEADER_BYTES: usize = 9;
 
 /// The operations of one life of one order.
-///
-/// Older versions stored more fields behind these: they are skipped when such a record is read.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrderSet {
     pub incarnation: Incarnation,
@@ -113,7 +111,7 @@ impl OrderSet {
         match operation {
             Operation::Created { user } => lower(&mut self.created, (id, user)),
             Operation::Closed => {
-                // A removed order is nothing but that, and whose it was. Older versions kept the rest.
+                // A removed order is nothing but that, and whose it was.
                 let (was, had) = (self.closed, self.receipt.is_some() || self.refunded.is_some());
                 let changes = !was || had || !self.open.is_empty();
                 let (created, initial) = (self.created.take(), self.initial.take());

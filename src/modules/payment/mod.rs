@@ -10,15 +10,17 @@
 //! nothing.
 
 mod charge;
+mod import;
 mod prepared;
 mod reads;
 mod records;
 mod repeats;
 
 pub use charge::{Charge, Promise};
+pub use import::History;
 pub use prepared::{Prepared, prepared_key};
 pub use records::{
-    KeyAnswer, OrderPayments, OrderRef, Payment, User, is_overwritten, order_of_key, order_payments,
+    KeyAnswer, KeyEntry, OrderPayments, OrderRef, Payment, User, is_overwritten, order_of_key, order_payments,
 };
 
 use super::batch::{BatchRecord, Load, insert_and_prune, newest_covering};

@@ -46,11 +46,11 @@ pub enum KeyAnswer {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct KeyEntry {
-    pub(super) key: OpId,
-    pub(super) time: ShardTime,
-    pub(super) user_incarnation: Incarnation,
-    pub(super) answer: KeyAnswer,
+pub struct KeyEntry {
+    pub key: OpId,
+    pub time: ShardTime,
+    pub user_incarnation: Incarnation,
+    pub answer: KeyAnswer,
 }
 
 /// Keys in an order's own record at the most. Of an order that is paid for and cancelled again and again, the
@@ -143,6 +143,12 @@ impl OrderPayments {
             self.has_more_keys = true;
         }
         self.payments.retain(|payment| payment.receipt.is_none());
+    }
+
+    /// Has the shard's keys remember an edit that no receipt here covers.
+    pub(super) fn remember_edit(&mut self, view: &mut State, edit: OpId) {
+        keys::remember(view, edit, self.incarnation, &EDITED);
+        self.has_more_keys = true;
     }
 }
 

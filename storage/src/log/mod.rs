@@ -9,6 +9,7 @@ mod sector;
 
 use crate::background::Background;
 use crate::error::{CommitError, OpenError};
+use crate::litter;
 use crate::marker::{self, Marker};
 use crate::report::{Report, ShardReport};
 use crate::store::{self, Options};
@@ -22,7 +23,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-const FILE: &str = "records";
+pub const FILE: &str = "records";
 const SEGMENT_BYTES: usize = 256 << 10;
 const PAGE_BYTES: usize = 4 << 10;
 
@@ -52,6 +53,16 @@ pub struct InspectedLog {
 }
 
 impl InspectedLog {
+    /// The records that [`Self::open`] will give.
+    #[must_use]
+    pub fn records(&self) -> &[(u64, Bytes)] {
+        &self.contents.records
+    }
+
+    pub(crate) fn into_lock(self) -> File {
+        self.lock
+    }
+
     /// Opens the log, or makes it. Gives the records that are not cut, in order; the newest always is among them.
     pub fn open(self) -> Result<(Log, Vec<(u64, Bytes)>), OpenError> {
         let Self { dir, options, lock, contents: Contents { records, segments, end, torn } } = self;
@@ -102,8 +113,7 @@ fn segment_of(offset: u64) -> usize {
 
 /// Whether there is no more in `dir` than a crash leaves while a log is made.
 fn is_unused(dir: &Path) -> io::Result<bool> {
-    fs::read_dir(dir)?.try_fold(true, |unused, entry| {
-        let entry = entry?;
+    litter::entries(dir)?.iter().try_fold(true, |unused, entry| {
         let is_empty_log = entry.file_name() == FILE && entry.metadata()?.len() == 0;
         Ok(unused && (is_empty_log || entry.file_name() == marker::TEMPORARY))
     })

@@ -81,7 +81,14 @@ fn read_sectors(path: &Path, segments: u64) -> Result<BTreeMap<u64, Found>, Open
     };
     let mut file = File::open(path).map_err(|error| failed(0, error))?;
     // After a failed sync the page cache may hold what never reached the disk.
-    let uncached = file.sync_data().and_then(|()| Ok(fadvise(&file, 0, None, Advice::DontNeed)?));
+    let synced = match file.sync_data() {
+        // A read-only file system has nothing to write, and may not know the call.
+        Err(error) if matches!(error.kind(), ErrorKind::ReadOnlyFilesystem | ErrorKind::InvalidInput) => {
+            Ok(())
+        }
+        synced => synced,
+    };
+    let uncached = synced.and_then(|()| Ok(fadvise(&file, 0, None, Advice::DontNeed)?));
     uncached.map_err(OpenError::io(path))?;
     // Reading ahead would cache the file in large pages, which make each later sync more work. It is only advice.
     let _ = fadvise(&file, 0, None, Advice::Random);

@@ -11,8 +11,8 @@
 //! - what is in the table files: each matches its checksum, from `current` down (`tree`);
 //! - the newest journal that the marker names is there, and so is the batch.
 //!
-//! After fjall has opened, `store` compares the newest batch. Only two things are written here: the cut of a torn tail,
-//! and a journal without the batches that table files hold (`shorten`).
+//! After fjall has opened, `store` compares the newest batch. [`inspect`] changes nothing. Just before fjall opens the store, a torn
+//! tail is cut, and so are the batches that table files hold (`shorten`).
 
 mod file;
 mod journal;
@@ -25,6 +25,7 @@ pub use tree::TableFile;
 use crate::error::{Damage, OpenError};
 use crate::failpoint;
 use crate::filter::saved::Saved;
+use crate::litter::is_litter;
 use crate::marker::{Marker, journal_number};
 use crate::record::{META_ID, RECORDS_ID};
 use file::Window;
@@ -63,12 +64,12 @@ pub struct Files {
 
 const VERSION: &[u8] = b"FJL\x03";
 
-/// Reads the files of the store in `dir`, of its tables about `table_bytes_max`. With `repair`, syncs the journals first and
-/// cuts a torn tail. The keys in the journals go into `filter`.
+/// Reads the files of the store in `dir`, of its tables about `table_bytes_max`. With `sync`, syncs the journals first.
+/// The keys in the journals go into `filter`.
 pub fn inspect(
     dir: &Path,
     marker: Marker,
-    repair: bool,
+    sync: bool,
     table_bytes_max: u64,
     filter: Option<&mut Saved>,
 ) -> Result<Inventory, OpenError> {
@@ -89,12 +90,9 @@ pub fn inspect(
     let mut torn = None;
     for (index, path) in paths.into_iter().enumerate() {
         let newest = index + 1 == count;
-        let mut window = Window::open(&path, repair).map_err(OpenError::io(&path))?;
+        let mut window = Window::open(&path, sync).map_err(OpenError::io(&path))?;
         let whole;
         (whole, torn) = read_journal(&mut window, newest, marker.commit, &mut chain)?;
-        if let (Some(torn), true) = (&torn, repair) {
-            cut(&path, whole, torn)?;
-        }
         journals.push((path, whole));
     }
     if let (Some(last), Some((path, whole))) = (chain.last, journals.last())
@@ -175,7 +173,23 @@ fn check_tables_reach(dir: &Path, chain: &Chain<'_>, records: &Tree) -> Result<(
     Ok(())
 }
 
-fn cut(path: &Path, whole: u64, torn: &TornTail) -> Result<(), OpenError> {
+/// fjall takes every `*.jnl` for a journal, and fails on `._0.jnl`. Such a file is not ours to delete, so it gets another name.
+pub fn rename_false_journals(dir: &Path) -> Result<(), OpenError> {
+    for entry in fs::read_dir(dir).map_err(OpenError::io(dir))? {
+        let entry = entry.map_err(OpenError::io(dir))?;
+        let path = entry.path();
+        if is_litter(&entry.file_name()) && path.extension().is_some_and(|it| it == "jnl") {
+            fs::rename(&path, path.with_extension("jnl-attributes")).map_err(OpenError::io(&path))?;
+        }
+    }
+    Ok(())
+}
+
+/// Cuts off what a crash tore at the end of the newest journal.
+pub fn cut_torn_tail(inventory: &Inventory) -> Result<(), OpenError> {
+    let (Some(torn), Some(&(ref path, whole))) = (&inventory.torn, inventory.journals.last()) else {
+        return Ok(());
+    };
     tracing::warn!(
         "{}: cut {} bytes at byte {} that a crash tore; nothing there was acknowledged",
         path.display(),

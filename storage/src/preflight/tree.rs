@@ -12,6 +12,7 @@ use super::Files;
 use super::file::Window;
 use super::journal::{u32_at, u64_at};
 use crate::error::{Damage, OpenError};
+use crate::litter::is_litter;
 use std::cmp::Reverse;
 use std::fs;
 use std::os::unix::fs::MetadataExt;
@@ -270,14 +271,29 @@ fn missing_or_io(path: &Path) -> impl FnOnce(std::io::Error) -> OpenError + '_ {
     }
 }
 
-/// Whether the keyspaces folder holds these keyspaces and nothing else: fjall panics over a name that
-/// is no number, and deletes a keyspace that it does not know.
+/// Whether the keyspaces folder holds these keyspaces and nothing else: fjall panics over a folder whose name
+/// is no number, and deletes a keyspace that it does not know. Among table files it skips only what macOS leaves.
 pub fn check_folders(keyspaces: &Path, ids: &[u64]) -> Result<(), OpenError> {
     for entry in fs::read_dir(keyspaces).map_err(missing_or_io(keyspaces))? {
         let entry = entry.map_err(OpenError::io(keyspaces))?;
         let name = entry.file_name();
-        if !ids.iter().any(|id| name == *id.to_string()) {
+        if ids.iter().any(|id| name == *id.to_string()) {
+            check_table_names(&entry.path().join("tables"))?;
+        } else if !is_litter(&name) {
             return Err(Damage::new(&entry.path(), 0, "it does not belong here").into());
+        } else if entry.path().is_dir() {
+            return Err(OpenError::Stray { path: entry.path() });
+        }
+    }
+    Ok(())
+}
+
+fn check_table_names(tables: &Path) -> Result<(), OpenError> {
+    // A table file that is missing is found by its name in the version file.
+    for entry in fs::read_dir(tables).into_iter().flatten().flatten() {
+        let name = entry.file_name().to_string_lossy().into_owned();
+        if name.parse::<u64>().is_err() && name != ".DS_Store" && !name.starts_with("._") {
+            return Err(OpenError::Stray { path: entry.path() });
         }
     }
     Ok(())

@@ -1,0 +1,128 @@
+//! Where a command builds a new data directory. The result gets its name by one rename, so a directory of that name is whole.
+
+use super::remove;
+use anyhow::Context;
+use kassa_contract::fail;
+use rustix::fs::{FlockOperation, flock};
+use std::fs::{self, File};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+/// Appended to the name of the result. It is no name that somebody would choose for a directory of their own.
+const UNFINISHED: &str = ".kassa-unfinished";
+/// The result, while it is written.
+pub const OUTPUT: &str = "new";
+/// Private copies of the stores that are read.
+const COPIES: &str = "copies";
+
+/// A locked directory with [`OUTPUT`] and [`COPIES`] in it. Dropping it deletes those two, and then the directory if it is empty.
+pub struct Workspace {
+    dir: PathBuf,
+    is_kept: bool,
+    _lock: File,
+}
+
+impl Workspace {
+    /// For a result that is to be named `into`, and is made from the directories `sources`.
+    ///
+    /// # Errors
+    /// As [`Self::at`], or if a source lies where the workspace would be.
+    pub fn beside(into: &Path, sources: &[PathBuf]) -> anyhow::Result<Self> {
+        let unnamed = || fail::usage(format!("--into {}: name a new directory", into.display()));
+        let mut name = into.file_name().ok_or_else(unnamed)?.to_owned();
+        name.push(UNFINISHED);
+        let dir = into.with_file_name(name);
+        let is_inside = |source: &&PathBuf| {
+            dir.canonicalize()
+                .is_ok_and(|dir| source.canonicalize().is_ok_and(|source| source.starts_with(dir)))
+        };
+        if let Some(source) = sources.iter().find(is_inside) {
+            let (source, dir) = (source.display(), dir.display());
+            return Err(fail::usage(format!(
+                "{source} lies in {dir}, where this command works\nchoose another --into"
+            ))
+            .into());
+        }
+        Self::at(dir)
+    }
+
+    /// Makes `dir`, or deletes what an interrupted run left in it.
+    ///
+    /// # Errors
+    /// If another process works there, or the directory cannot be written.
+    pub fn at(dir: PathBuf) -> anyhow::Result<Self> {
+        let shown = dir.display().to_string();
+        let lock = fs::create_dir_all(&dir).and_then(|()| File::open(&dir));
+        let lock = lock.with_context(|| format!("{shown} cannot be made"))?;
+        flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|_| {
+            fail::impossible(format!("{shown} is in use by another process: wait for that one"))
+        })?;
+        let workspace = Self { dir, is_kept: false, _lock: lock };
+        for part in [workspace.output(), workspace.copies()] {
+            let made = remove(&part).and_then(|()| fs::create_dir(&part));
+            made.with_context(|| format!("{} cannot be made", part.display()))?;
+        }
+        Ok(workspace)
+    }
+
+    pub fn output(&self) -> PathBuf {
+        self.dir.join(OUTPUT)
+    }
+
+    pub fn copies(&self) -> PathBuf {
+        self.dir.join(COPIES)
+    }
+
+    /// Gives the result its name.
+    ///
+    /// # Errors
+    /// If the file system refuses, as it does where `into` has come to hold something meanwhile.
+    pub fn finish(&self, into: &Path) -> anyhow::Result<()> {
+        let renamed = sync_directory(&self.output()).and_then(|()| rename(&self.output(), into));
+        renamed.with_context(|| format!("{} cannot be made", into.display()))
+    }
+
+    /// Leaves the result where it is, durably, for a caller that moves it piece by piece.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub fn keep(mut self) -> io::Result<()> {
+        remove(&self.copies())?;
+        [&self.output(), &self.dir, parent(&self.dir)].into_iter().try_for_each(sync_directory)?;
+        self.is_kept = true;
+        Ok(())
+    }
+}
+
+impl Drop for Workspace {
+    fn drop(&mut self) {
+        if !self.is_kept {
+            // Whatever stays is deleted by the next run.
+            let _ = remove(&self.output())
+                .and_then(|()| remove(&self.copies()))
+                .and_then(|()| fs::remove_dir(&self.dir));
+        }
+    }
+}
+
+/// Renames, durably.
+pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    fs::rename(from, to)?;
+    sync_directory(parent(to))?;
+    sync_directory(parent(from))
+}
+
+/// Writes a new file, durably but for its name in the directory.
+pub fn write_file(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
+    let written =
+        File::create_new(path).and_then(|mut file| file.write_all(bytes).and_then(|()| file.sync_all()));
+    written.with_context(|| format!("{} cannot be written", path.display()))
+}
+
+pub fn sync_directory(dir: &Path) -> io::Result<()> {
+    File::open(dir)?.sync_all()
+}
+
+fn parent(path: &Path) -> &Path {
+    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}

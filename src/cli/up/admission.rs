@@ -1,0 +1,59 @@
+//! Whether `kassa up` can run the pods in its data directory. It decides that before it writes anything there.
+
+use super::conversion;
+use crate::cli::config::Config;
+use crate::cli::convert::Sources;
+use crate::cli::data::release::{self, OtherRelease};
+use crate::cli::data::{is_pod_name, pods_in};
+use crate::cli::serve::terms;
+use crate::fabric::hello::Terms;
+use crate::fabric::identity::Identity;
+use anyhow::Context;
+use kassa_contract::fail;
+use std::path::{Path, PathBuf};
+
+/// Converts the pods in `data` if release e732328 wrote them. The caller holds the directory's lock.
+///
+/// A damaged pod passes: it refuses to start, and the others sell on.
+///
+/// # Errors
+/// If a pod is of a newer release, none would start with `config`, or the conversion fails.
+pub async fn admit(data: &Path, config: &Config) -> anyhow::Result<()> {
+    let mut pods = pods_in(data).with_context(|| format!("cannot read {}", data.display()))?;
+    pods.retain(|pod| pod.file_name().is_some_and(is_pod_name));
+    let mut is_old = false;
+    for pod in &pods {
+        match release::require_current_with_log(pod) {
+            Ok(()) => {}
+            Err(OtherRelease::E732328(_)) => is_old = true,
+            Err(OtherRelease::Unknown(why)) => {
+                return Err(fail::impossible(format!("{why}\n{} is left as it is", data.display())).into());
+            }
+        }
+    }
+    if !is_old {
+        return require_settings(data, config, &fixed_settings(&pods));
+    }
+    let sources = Sources::inspect(&pods)?;
+    require_settings(data, config, &[terms::fixed(&sources.config)])?;
+    conversion::run(data, pods, sources).await
+}
+
+/// The settings that each pod formed its cluster with.
+fn fixed_settings(pods: &[PathBuf]) -> Vec<Terms> {
+    let identities = pods.iter().filter_map(|pod| Identity::read(pod).ok().flatten());
+    identities.filter(|identity| identity.formed.is_some()).map(|identity| identity.fixed).collect()
+}
+
+/// Fails if `config` differs from the settings of every pod.
+fn require_settings(data: &Path, config: &Config, of_pods: &[Terms]) -> anyhow::Result<()> {
+    let wanted = terms::fixed(config);
+    let differences: Option<Vec<_>> = of_pods.iter().map(|fixed| wanted.check(fixed).err()).collect();
+    let Some([difference, ..]) = differences.as_deref() else { return Ok(()) };
+    Err(fail::impossible(format!(
+        "{}: a setting cannot change once a cluster has formed: {difference} (there: on disk)\n\
+         name the configuration that the cluster formed with in --config; the directory is left as it is",
+        data.display()
+    ))
+    .into())
+}

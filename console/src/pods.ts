@@ -28,6 +28,7 @@ function facts(figures: Figures | null): [string, string][] {
     ["Data", show(figures?.disk.data_bytes || null, bytes)],
     ["Disk free", show(figures?.disk.free_bytes, bytes)],
     ["Sync", show(figures?.disk.sync_us, (us) => `${count(us / 1000)} ms`)],
+    ["Build", figures?.build ?? "–"],
   ];
 }
 

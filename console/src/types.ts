@@ -4,6 +4,7 @@ export interface Finding { kind: string; what: string; means: string; advice: st
 
 export interface Figures {
   shards: [name: string, role: string][];
+  build: string;
   drained: boolean;
   lag: number;
   disk: { data_bytes: number; free_bytes: number | null; sync_us: number | null };
@@ -14,7 +15,9 @@ export interface Pod { pod: number; state: string; figures: Figures | null }
 
 export interface Move { shard: string; from: number; to: number }
 
-export interface Overview { findings: Finding[]; pods: Pod[]; wanted: number; left_to_move: number; moves: Move[] }
+export interface Builds { level: number | null; hints: string[] }
+
+export interface Overview { findings: Finding[]; builds: Builds; pods: Pod[]; wanted: number; left_to_move: number; moves: Move[] }
 
 export type Point = [second: number, outcomes: number[], percentilesUs: (number | null)[]];
 

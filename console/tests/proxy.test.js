@@ -77,6 +77,8 @@ for (const [what, url] of [
   test(`the console ${what} shows the pods and acts`, async () => {
     const page = await shop.visit(url);
     await shows(page, "#connection", "live");
+    await shows(page, "#level", /^The cluster is at level \d+\.$/);
+    await shows(page, '[aria-label="Pod 0"] dd', /^\d+\.\d+\.\d+ \(.+\)$/);
     await drainAndUndo(page);
     await page.close();
   });

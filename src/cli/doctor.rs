@@ -1,8 +1,9 @@
 //! `kassa doctor`: what is wrong with this machine and with the cluster, what it means, and what to do.
 
 use super::operate::{self, Cluster};
+use crate::operator::builds::{self, Builds};
 use crate::operator::findings::{self, Finding, Kind};
-use crate::operator::report::{Report, Usage};
+use crate::operator::report::{self, Report, Usage};
 use crate::operator::vitals::probe;
 use crate::runtime::faults::SlowDisk;
 use clap::Args;
@@ -14,7 +15,6 @@ use kassa_contract::print;
 use kassa_lab::http::Target;
 use rustix::process::{Resource, getrlimit};
 use serde_json::json;
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -69,10 +69,14 @@ pub fn run(args: &DoctorArgs) -> anyhow::Result<Exit> {
         }
     };
     found.sort();
+    let builds = Builds::of(&reports.iter().map(|report| &report.status).collect::<Vec<_>>());
     print::line(&if args.json {
-        format!("{:#}", json!({"findings": found, "pods": reports}))
+        format!(
+            "{:#}",
+            json!({"findings": found, "pods": reports, "level": builds.level, "hints": builds.hints})
+        )
     } else {
-        text(&found, &reports)
+        text(&found, &reports, &builds)
     });
     Ok(if found.is_empty() { Exit::Done } else { Exit::Wrong })
 }
@@ -92,33 +96,44 @@ async fn look(pods: &[Target]) -> anyhow::Result<Vec<Report>> {
         answers = join_all(pods.iter().map(|pod| operate::get::<Vec<Report>>(pod, "/reports"))).await;
     }
     bar.finish_and_clear();
-    let reports = answers.iter().flatten().flatten().flatten();
-    let reports: BTreeMap<u8, Report> = reports.map(|report| (report.status.pod, report.clone())).collect();
+    let reports = report::merge(answers.iter().flatten().flatten().flatten().cloned());
     match answers.into_iter().find_map(Result::err) {
         Some(refusal) if reports.is_empty() => Err(refusal),
-        _ => Ok(reports.into_values().collect()),
+        _ => Ok(reports),
     }
 }
 
-fn text(found: &[Finding], reports: &[Report]) -> String {
+fn text(found: &[Finding], reports: &[Report], builds: &Builds) -> String {
     let verdict = match found.len() {
         0 => "nothing is wrong".to_owned(),
         1 => "1 finding".to_owned(),
         count => format!("{count} findings, the worst first"),
     };
     let told = found.iter().map(|it| format!("{}\n  means  {}\n  do     {}", it.what, it.means, it.advice));
-    let measured = (!reports.is_empty()).then(|| table(reports));
+    let measured =
+        (!reports.is_empty()).then(|| builds.lines().chain([table(reports)]).collect::<Vec<_>>().join("\n"));
     [verdict].into_iter().chain(told).chain(measured).collect::<Vec<_>>().join("\n\n")
 }
 
 fn table(reports: &[Report]) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
-    table.set_header(["pod", "sync", "data", "free", "memory", "open files", "slowest link", "certificate"]);
+    table.set_header([
+        "pod",
+        "build",
+        "sync",
+        "data",
+        "free",
+        "memory",
+        "open files",
+        "slowest link",
+        "certificate",
+    ]);
     for Report { status, disk, memory, files, links, now_s, .. } in reports {
         let days = status.certificate.as_ref().map(|it| it.expires_at_s.saturating_sub(*now_s) / 86_400);
         let cells = [
             Some(status.pod.to_string()),
+            Some(builds::name(&status.build)),
             disk.sync_us.map(|us| format!("{}.{} ms", us / 1_000, us % 1_000 / 100)),
             Some(HumanBytes(disk.data_bytes).to_string()),
             disk.free_bytes.map(|free| HumanBytes(free).to_string()),

@@ -9,6 +9,7 @@ mod verdict;
 
 use super::loss;
 use super::operate::Cluster;
+use crate::operator::builds::Builds;
 use crate::runtime::clock::wall_us;
 use anyhow::Context;
 use clap::Args;
@@ -97,6 +98,7 @@ fn text(survey: &Survey, problems: &[String], each_shard: bool) -> String {
     let shards = newest(&statuses);
     let mut parts = vec![verdict::shown(survey, &shards, problems)];
     parts.extend(copies(&shards).and_then(loss::warning).map(str::to_owned));
+    parts.extend(Builds::of(&statuses).lines());
     parts.extend(verdict::locks(&statuses));
     parts.extend(moves::left(&statuses));
     parts.push(format!("\n{}", tables::pods(survey)));

@@ -10,8 +10,9 @@
 //! - Monitoring: `metrics` lists what it is told, `page` writes it, and [`process`] asks the system.
 //! - The [`console`] shows an `overview` of all pods' [`report`]s, which each makes of its [`vitals`]. [`findings`] says what is wrong.
 //! - `cluster` gathers reports, lookups and [`trace`]s from the `peers`. `otlp` exports traces.
-//! - [`upgrade`] raises the cluster level.
+//! - [`builds`] says what the pods run, and [`upgrade`] raises the cluster level.
 
+pub mod builds;
 mod cluster;
 pub mod console;
 pub mod findings;

@@ -1,5 +1,6 @@
 //! What the console shows of a cluster, made of its pods' reports. `console/src/types.ts` has the same types.
 
+use super::builds::{self, Builds};
 use super::findings::{self, Finding};
 use super::report::{Disk, HISTORY_S, Report, Sales, planner, silent};
 use kassa_contract::status::{Move, Status};
@@ -9,6 +10,7 @@ use std::collections::BTreeMap;
 #[derive(Debug, Serialize)]
 pub struct Overview {
     findings: Vec<Finding>,
+    builds: Builds,
     pods: Vec<Pod>,
     /// So many pods are to hold data, and so many replicas have yet to move for that.
     wanted: u8,
@@ -28,6 +30,7 @@ struct Pod {
 struct Figures {
     /// The name of each shard, and what the replica here does.
     shards: Vec<(String, &'static str)>,
+    build: String,
     drained: bool,
     lag: u64,
     disk: Disk,
@@ -53,6 +56,7 @@ impl Overview {
         let left_to_move = plan.left_to_move.unwrap_or(plan.moving);
         Self {
             findings: findings::of_reports(reports),
+            builds: Builds::of(&statuses),
             pods,
             wanted: plan.pods,
             left_to_move,
@@ -74,6 +78,7 @@ impl Figures {
         });
         Self {
             shards: shards.collect(),
+            build: builds::name(&status.build),
             drained: status.drained,
             lag: *lag,
             disk: disk.clone(),

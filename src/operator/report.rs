@@ -1,12 +1,15 @@
 //! What a pod tells the console and `kassa doctor` of itself.
 
 use crate::node::counts::Histogram;
+use kassa_contract::level::Build;
 use kassa_contract::status::{LinkStatus, Status};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Charts go back so many seconds.
 pub const HISTORY_S: u64 = 15 * 60;
+/// The key of a pod's version among its settings.
+pub const VERSION: &str = "version";
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Report {
@@ -65,6 +68,24 @@ pub struct Sales {
     pub took: Histogram,
 }
 
+/// One report for each pod, in order of number, from those that several pods have passed on.
+///
+/// A pod of 0.1.0 drops the fields that it does not know, and so makes every pod look like one of its own build. Of such a
+/// report only the version among its settings is true, and any other report of the same pod is preferred.
+pub fn merge(reports: impl IntoIterator<Item = Report>) -> Vec<Report> {
+    let mut by_pod: BTreeMap<u8, Report> = BTreeMap::new();
+    for mut report in reports {
+        if let Some(version) = report.settings.get(VERSION).filter(|it| **it != report.status.build.version) {
+            report.status.build =
+                Build { version: version.clone(), commit: "unknown".to_owned(), ..Build::default() };
+        }
+        if by_pod.get(&report.status.pod).is_none_or(|known| known.contact.is_none()) {
+            by_pod.insert(report.status.pod, report);
+        }
+    }
+    by_pod.into_values().collect()
+}
+
 /// The pod that knows the most of the plan: the one that leads the cluster group, if it answers.
 pub fn planner<'a>(statuses: &[&'a Status]) -> Option<&'a Status> {
     statuses.iter().find(|status| status.leads_cluster()).or(statuses.first()).copied()
@@ -76,4 +97,23 @@ pub fn silent(statuses: &[&Status]) -> BTreeSet<u8> {
     let Some(Status { peers, plan, .. }) = planner(statuses) else { return BTreeSet::new() };
     let known = peers.iter().map(|peer| peer.pod).chain(0..plan.pods).filter(|&pod| plan.is_needed(pod));
     known.filter(|&pod| statuses.iter().all(|status| status.pod != pod)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pod_of_the_first_release_does_not_make_others_look_old() {
+        let stripped =
+            Report { settings: [(VERSION.to_owned(), "0.2.0".to_owned())].into(), ..Report::default() };
+        let mut whole =
+            Report { contact: Some(Contact { address: String::new(), process: 1 }), ..stripped.clone() };
+        whole.status.build =
+            Build { version: "0.2.0".to_owned(), commit: "abc".to_owned(), ..Build::default() };
+        let build =
+            |reports: &[Report]| crate::operator::builds::name(&merge(reports.to_vec())[0].status.build);
+        assert_eq!(build(std::slice::from_ref(&stripped)), "0.2.0 (unknown)");
+        assert_eq!(build(&[stripped.clone(), whole, stripped]), "0.2.0 (abc)");
+    }
 }

@@ -3,6 +3,7 @@
 use crate::FEW_SHARDS;
 use crate::pods::{Plan, Pod, eventually, kassa, kill, ports_of_up, printed, scratch, told};
 use crate::wait::eventually_some;
+use kassa_contract::level::Level;
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -20,6 +21,9 @@ fn one_address_shows_a_pod_that_hangs_or_is_dead() {
     let plan = Plan::new(dir.path(), 3, &[FEW_SHARDS]);
     let mut pods = plan.start_all();
     says(plan.operator(1), 0, "all is well: 3 pods are ready");
+
+    says(plan.operator(1), 0, &format!("the cluster is at level {}", Level::HIGHEST));
+    says(plan.operator(1), 0, concat!(env!("CARGO_PKG_VERSION"), " ("));
 
     kill(pods[2].pid(), Signal::STOP);
     says(plan.operator(1), 1, "pod 2 does not answer");

@@ -66,9 +66,7 @@ impl Survey {
             // Each of them is asked, since a pod that is cut off reaches fewer pods than another does.
             let answering = targets.iter().zip(&survey.asked).filter(|(_, asked)| asked.answer.is_ok());
             let reports = join_all(answering.map(|(target, _)| operate::reports(target))).await;
-            let by_pod: BTreeMap<u8, Report> =
-                reports.into_iter().flatten().map(|report| (report.status.pod, report)).collect();
-            survey.reports = by_pod.into_values().collect();
+            survey.reports = report::merge(reports.into_iter().flatten());
         }
         survey
     }

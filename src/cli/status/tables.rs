@@ -2,6 +2,7 @@
 
 use super::survey::{Asked, Survey};
 use super::{Holds, MODULES, Shard, holds, moves};
+use crate::operator::builds;
 use comfy_table::{CellAlignment, Table, presets};
 use kassa_contract::status::Status;
 use kassa_lab::status::NoStatus;
@@ -28,8 +29,18 @@ fn numbers(mut table: Table, from: usize) -> String {
 /// A row for each address that was asked, and then for each other pod.
 pub fn pods(survey: &Survey) -> String {
     let statuses = survey.statuses();
-    let mut table =
-        table(&["pod", "operators", "state", "links", "payment", "stock", "requests", "unfinished", "sold"]);
+    let mut table = table(&[
+        "pod",
+        "operators",
+        "state",
+        "build",
+        "links",
+        "payment",
+        "stock",
+        "requests",
+        "unfinished",
+        "sold",
+    ]);
     for Asked { url, answer } in &survey.asked {
         match answer {
             Ok(status) => table.add_row(pod_row(&statuses, status, url)),
@@ -45,7 +56,7 @@ pub fn pods(survey: &Survey) -> String {
         };
         table.add_rows(rows(survey.only_heard(), "heard").chain(rows(survey.silent(), "silent")));
     }
-    numbers(table, 6)
+    numbers(table, 7)
 }
 
 fn pod_row(statuses: &[&Status], status: &Status, url: &str) -> Vec<String> {
@@ -59,6 +70,7 @@ fn pod_row(statuses: &[&Status], status: &Status, url: &str) -> Vec<String> {
         status.pod.to_string(),
         url.to_owned(),
         moves::state(statuses, status).to_owned(),
+        builds::name(&status.build),
         format!("{up} of {}", status.peers.len()),
         payment,
         stock,
@@ -127,8 +139,8 @@ mod tests {
             Some(Broken::Refused),
         );
         expect![[r#"
-            pod  operators  state   links   payment  stock         requests  unfinished  sold
-            0    http://x   ready   0 of 0  -        leads 2 of 2         0           0     0
+            pod  operators  state   build            links   payment  stock         requests  unfinished  sold
+            0    http://x   ready   0.1.0 (502ec2a)  0 of 0  -        leads 2 of 2         0           0     0
             ?    http://y   silent"#]]
         .assert_eq(&pods(&all));
         expect![[r#"

@@ -6,7 +6,7 @@ mod kind;
 pub use cluster::of_statuses;
 pub use kind::{Finding, Kind};
 
-use super::report::{Disk, Report, Usage, silent};
+use super::report::{Disk, Report, Usage, VERSION, silent};
 use kassa_contract::status::{LinkStatus, Status};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -155,7 +155,8 @@ fn of_pair(one: &Report, other: &Report) -> Option<Finding> {
 fn of_settings(reports: &[Report]) -> Vec<Finding> {
     let mut keys: BTreeMap<&str, BTreeMap<&str, BTreeSet<u8>>> = BTreeMap::new();
     for report in reports {
-        for (key, value) in &report.settings {
+        // Different builds are worth a hint, and are no fault.
+        for (key, value) in report.settings.iter().filter(|(key, _)| *key != VERSION) {
             keys.entry(key).or_default().entry(value).or_default().insert(report.status.pod);
         }
     }
@@ -186,7 +187,8 @@ mod tests {
                 ..Status::default()
             },
             links: (0..3).map(link).collect(),
-            settings: [("version".to_owned(), "1".to_owned())].into(),
+            settings: [(VERSION.to_owned(), pod.to_string()), ("stop_delay_s".to_owned(), "1".to_owned())]
+                .into(),
             files: Usage { used: 50, limit: 4_096 },
             ..Report::default()
         };
@@ -217,7 +219,7 @@ mod tests {
                 (pods[1].disk.sync_us, pods[1].status.aside) = (Some(200_000), true);
             },
             |pods| pods[1].status.aside = true,
-            |pods| drop(pods[2].settings.insert("version".to_owned(), "2".to_owned())),
+            |pods| drop(pods[2].settings.insert("stop_delay_s".to_owned(), "2".to_owned())),
             |pods| pods[2].token_problem = Some("a.token".to_owned()),
             |pods| pods[0].files.used = 4_000,
             |pods| pods[0].memory = Usage { used: 250 * MIB, limit: 256 * MIB },
@@ -241,7 +243,7 @@ mod tests {
             LinkSlow: the link between pods 0 and 1 is slow, a round trip takes 200 ms
             DiskSlow: pod 1: its disk is slow, a sync takes 200 ms
             Lagging: pod 1: it is much slower than the other pods
-            Configuration: the configuration differs: `version` is 1 on pods 0, 1, but 2 on pod 2
+            Configuration: the configuration differs: `stop_delay_s` is 1 on pods 0, 1, but 2 on pod 2
             Tokens: pod 2: tokens cannot be read: a.token
             Files: pod 0: only 4096 files may be open, and 4000 are
             Memory: pod 0: it uses 250 of 256 MiB of memory

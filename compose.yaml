@@ -51,7 +51,9 @@ services:
     read_only: true
     cap_drop: [ALL]
     tmpfs: ["/tmp:mode=1777"]
-    volumes: ["./k8s/base/nginx.conf:/config/nginx.conf:ro"]
+    volumes:
+      - ./k8s/base/nginx.conf:/config/nginx.conf:ro
+      - ./k8s/base/nginx-ipv6.conf:/config/nginx-ipv6.conf:ro
     ports: ["127.0.0.1:7900:8080"]
     # nginx.conf names the six pods that there may be on Kubernetes. Here there are three, and these addresses refuse at once.
     extra_hosts: ["kassa-3:127.0.0.1", "kassa-4:127.0.0.1", "kassa-5:127.0.0.1"]

@@ -9,7 +9,7 @@ resources:
 configMapGenerator:
   # Printed by `kassa nginx-config --for kubernetes`; a test compares the two.
   - name: nginx
-    files: [nginx.conf]
+    files: [nginx.conf, nginx-ipv6.conf]
     options:
       labels: {app.kubernetes.io/name: nginx}
 labels:

@@ -19,6 +19,7 @@ use axum::{Json, Router};
 use hyper::header::CONTENT_TYPE;
 use kassa_contract::level::Level;
 use kassa_contract::request::{Answer, Op, Outcome, Request, Scale};
+use kassa_contract::status::Status;
 use kassa_protocols::ids::{OpId, PodId};
 use serde::Deserialize;
 use serde_json::json;
@@ -208,11 +209,28 @@ async fn scale(
     let Ok(number) = pods.parse() else {
         return Err(Problem::new(Code::NotScaled, "the number of pods is from 1 to 255"));
     };
-    let request = Request::new(Op::Scale(Scale { pods: number, payment, stock }), OpId(rand::random()));
+    let scale = Scale { pods: number, payment, stock };
+    if handle.board().newest().is_some_and(|(_, figures)| needs_higher_level(&figures.status, scale)) {
+        let why = "at cluster level 1, shards with 6 or more replicas cannot move: run `kassa upgrade` first";
+        return Err(Problem::new(Code::NotScaled, why));
+    }
+    let request = Request::new(Op::Scale(scale), OpId(rand::random()));
     let answer = outcome::tell(handle.ask(request, REQUEST_WAIT).await);
     let answered = answer.as_ref().map_or_else(|problem| problem.code.word(), |_| "done");
     info!(pods = number, payment, stock, answered, "an operator asked for another number of pods");
     answer
+}
+
+/// Whether `scale` would give a shard more members than a build of level 1 can read. A shard that moves has one more than usual.
+fn needs_higher_level(status: &Status, scale: Scale) -> bool {
+    const MEMBERS_MAX_OF_LEVEL_1: usize = 6;
+    let plan = &status.plan;
+    let asked =
+        [(Some(scale.pods), plan.pods), (scale.payment, plan.payment_pods), (scale.stock, plan.stock_pods)];
+    let moves_data = asked.into_iter().any(|(asked, now)| asked.is_some_and(|asked| asked != now));
+    let of_modules = status.shards.iter().filter(|shard| shard.module != "cluster");
+    let replicas = of_modules.map(|shard| shard.replicas.len()).min();
+    status.level == Level::FIRST && moves_data && replicas >= Some(MEMBERS_MAX_OF_LEVEL_1)
 }
 
 /// The number of a pod, as a path has it.

@@ -9,7 +9,7 @@ images:
   - {name: kassa, newTag: 0.2.0}
 configMapGenerator:
   # Printed by `kassa nginx-config --for minikube`. It prefers the pod on which leaders gather.
-  - {name: nginx, behavior: replace, files: [nginx.conf]}
+  - {name: nginx, behavior: merge, files: [nginx.conf]}
   # The name must stay the same, since the volumes of a pod cannot change.
   - name: certs
     files: [create-secrets.sh]

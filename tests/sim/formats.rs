@@ -14,7 +14,7 @@ use kassa_protocols::tables::Change;
 use serde::Serialize;
 
 /// How many variants these enums have at level 1.
-const MESSAGES: u8 = 26;
+const MESSAGES: u8 = 27;
 const CALLS: u8 = 7;
 const OPERATIONS: u8 = 23;
 const LOG_RECORDS: u8 = 3;

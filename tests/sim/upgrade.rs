@@ -146,8 +146,12 @@ fn the_level_waits_for_an_old_pod_that_came_after_the_survey() {
         let status = world.pods[3].status();
         status.is_some_and(|it| it.plan.pods == 4 && it.peers.iter().all(|peer| peer.up))
     };
-    until(&mut world, 4_000_000, is_linked).unwrap();
-    assert!(is_linked(&world));
+    while !is_linked(&world) {
+        assert!(world.now_us < 4_000_000, "the fourth pod does not join");
+        world.scale_again();
+        let next_us = world.now_us + 100_000;
+        until(&mut world, next_us, |_| false).unwrap();
+    }
     world.pods[3].build = Level::FIRST;
 
     let marked = (0..3).map(|pod| (pod_id(pod), world.pods[pod].disk_id)).collect();

@@ -61,22 +61,26 @@ fn what_is_wrong_is_told_with_its_line() {
     refused(
         "pod = 1\n\n[timing]\nhartbeat_ms = 5\n",
         &expect![
-            "kassa.toml, line 4: `timing.hartbeat_ms` is no key; `kassa serve --print-config` shows all of them"
+            "kassa.toml, line 4: `timing.hartbeat_ms` is no key; the nearest is `timing.handshake_ms`, and `kassa serve --print-config` shows all of them"
         ],
     );
     refused(
         "pod = 1\ncolour = 1\n",
-        &expect!["kassa.toml, line 2: `colour` is no key; `kassa serve --print-config` shows all of them"],
+        &expect![
+            "kassa.toml, line 2: `colour` is no key; the nearest is `checkout.commit`, and `kassa serve --print-config` shows all of them"
+        ],
     );
     refused(
         "[colours]\nred = 1\n",
         &expect![
-            "kassa.toml, line 2: `colours.red` is no key; `kassa serve --print-config` shows all of them"
+            "kassa.toml, line 2: `colours.red` is no key; the nearest is `tls.key`, and `kassa serve --print-config` shows all of them"
         ],
     );
     refused(
         "timing = 3\n",
-        &expect!["kassa.toml, line 1: `timing` is no key; `kassa serve --print-config` shows all of them"],
+        &expect![
+            "kassa.toml, line 1: `timing` is no key; the nearest is `timing.dial_max_ms`, and `kassa serve --print-config` shows all of them"
+        ],
     );
     refused(
         "pod = \"one\"\n",
@@ -222,7 +226,7 @@ fn a_bad_flag_or_variable_names_itself() {
     expect![[r#"KASSA_STOCK_WRITE_QUORUM: `stock.write_quorum`: "most" is not a number, or "all""#]]
         .assert_eq(&error);
     let error = read(WHOLE, &[], &[("colour", "x")]).unwrap_err().to_string();
-    expect!["--set colour: `colour` is no key; `kassa serve --print-config` shows all of them"]
+    expect!["--set colour: `colour` is no key; the nearest is `checkout.commit`, and `kassa serve --print-config` shows all of them"]
         .assert_eq(&error);
 }
 
@@ -234,6 +238,6 @@ fn what_is_printed_is_a_configuration_and_shows_every_key() {
     }
     let flags = [("pod", "0"), ("data", "/tmp/x"), ("peers", "0=h:1,1=h:2,2=h:3")];
     let config = read(&printed, &[], &flags).unwrap();
-    let defaults = read("", &[], &flags).unwrap();
+    let defaults = Config { is_operator_set: true, ..read("", &[], &flags).unwrap() };
     assert_eq!(format!("{config:?}"), format!("{defaults:?}"));
 }

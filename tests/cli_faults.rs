@@ -3,12 +3,15 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking, and this file is nothing else")]
 
 use std::io::{BufRead, BufReader, Write};
+use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 
 /// A pod that waits for two others that never come.
 fn pod(directory: &std::path::Path, http: &str) -> Child {
     let peers = "0=127.0.0.1:1,1=127.0.0.1:2,2=127.0.0.1:3";
     let data = directory.to_str().unwrap();
+    // Port 0 is refused where there are other pods, which could not find it.
+    let fabric = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
     let flags = [
         "serve",
         "--pod",
@@ -16,7 +19,7 @@ fn pod(directory: &std::path::Path, http: &str) -> Child {
         "--peers",
         peers,
         "--fabric",
-        "127.0.0.1:0",
+        &fabric,
         "--http",
         http,
         "--operator",

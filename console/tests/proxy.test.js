@@ -67,15 +67,16 @@ async function drainAndUndo(page) {
   }
 }
 
-for (const [what, url] of [
+for (const [what, url, within] of [
   ["behind a plain proxy_pass", LOOPBACK],
   ["at a name in api.hosts", KNOWN],
-  ["under a sub-path that is opened without its final slash", `${BELOW}/stripped`],
+  // The browser asks for the page's files beside the path, before the page has added the slash.
+  ["under a sub-path that is opened without its final slash", `${BELOW}/stripped`, BELOW],
   ["of `kassa up` under a sub-path", `${BELOW}/of-up/`],
   ["behind a proxy that buffers", `${BELOW}/buffered/`],
 ]) {
   test(`the console ${what} shows the pods and acts`, async () => {
-    const page = await shop.visit(url);
+    const page = await shop.visit(url, within);
     await shows(page, "#connection", "live");
     await shows(page, "#level", /^The cluster is at level \d+\.$/);
     await shows(page, '[aria-label="Pod 0"] dd', /^\d+\.\d+\.\d+ \(.+\)$/);

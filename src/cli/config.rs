@@ -113,8 +113,10 @@ fn nearest_key(name: &str) -> String {
     let whole = |name: &str| name.replace('.', "_").to_lowercase();
     let likeness = |key: &str| {
         let by_whole = strsim::normalized_damerau_levenshtein(&whole(name), &whole(key));
-        (by_whole + strsim::normalized_damerau_levenshtein(&last_part(name), &last_part(key)))
-            .max(2.0 * by_whole)
+        let by_last_part = strsim::normalized_damerau_levenshtein(&last_part(name), &last_part(key));
+        // The right name under the wrong heading is the likeliest mistake.
+        let is_misplaced = last_part(name) == last_part(key);
+        (by_whole + by_last_part).max(2.0 * by_whole) + f64::from(is_misplaced)
     };
     let command = Config::command();
     let keys = command.get_arguments().filter(|key| !key.is_hide_set()).filter_map(|key| key.get_long());

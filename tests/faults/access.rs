@@ -41,7 +41,10 @@ fn check(port: u16, request: &str, tokens: &BTreeMap<&str, String>, allowed: &[&
             None => [200, 404, 409].contains(&status),
         };
         assert!(is_right, "{request} on {port} with {header:?}: {head}");
-        assert_eq!(head.contains("www-authenticate: bearer"), status == 401, "{head}");
+        // The console, which has a policy, needs to tell a token's missing right from a refused origin.
+        let lacks_scope = status == 403 && head.contains("content-security-policy");
+        assert_eq!(head.contains("www-authenticate: bearer"), status == 401 || lacks_scope, "{head}");
+        assert_eq!(head.contains("insufficient_scope"), lacks_scope, "{head}");
     }
 }
 

@@ -27,7 +27,7 @@ fn runs(store: &Store) -> usize {
 /// A store whose compaction the test steps.
 fn open_by_hand(dir: &Path) -> (Store, Compactor) {
     let mut store = Store::open(dir, Options::default()).unwrap();
-    store._compaction = Background::start("none", drop).unwrap();
+    store._compaction = Some(Background::start("none", drop).unwrap());
     let compactor = Compactor::new(&store.db, &store.records, store.generations.clone());
     (store, compactor)
 }

@@ -11,8 +11,8 @@ ENV RUSTFLAGS="-C target-feature=+crt-static" CARGO_PROFILE_RELEASE_STRIP=symbol
 # Volumes take the owner of the folder that they are mounted on.
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/src/target \
     target=$(rustc --print host-tuple) && \
-    cargo build --release --locked --bin kassa --target "$target" && \
-    install -D "target/$target/release/kassa" /out/kassa && \
+    cargo build --profile dist --locked --bin kassa --target "$target" && \
+    install -D "target/$target/dist/kassa" /out/kassa && \
     mkdir -p /out/volumes/data /out/volumes/certs
 
 FROM ${RUN_IMAGE}

@@ -55,8 +55,6 @@ services:
       - ./k8s/base/nginx.conf:/config/nginx.conf:ro
       - ./k8s/base/nginx-ipv6.conf:/config/nginx-ipv6.conf:ro
     ports: ["127.0.0.1:7900:8080"]
-    # nginx.conf names the six pods that there may be on Kubernetes. Here there are three, and these addresses refuse at once.
-    extra_hosts: ["kassa-3:127.0.0.1", "kassa-4:127.0.0.1", "kassa-5:127.0.0.1"]
     depends_on:
       # nginx looks its pods' addresses up when it starts.
       kassa-0: {condition: service_healthy, restart: true}

@@ -21,7 +21,7 @@ for program in curl jq; do
 done
 
 # With a target, cargo builds its build scripts without these flags.
-build() { RUSTFLAGS="${RUSTFLAGS:-} $1" cargo build --locked --release --bin kassa --target "$host"; }
+build() { RUSTFLAGS="${RUSTFLAGS:-} $1" cargo build --locked --profile dist --bin kassa --target "$host"; }
 
 buy() {
   echo "  kassa bench $*"
@@ -33,7 +33,7 @@ buy() {
 echo '1/4: building kassa with counters'
 rm -rf "$out/counts"
 build "-Cprofile-generate=$out/counts"
-set -- "$target/$host/release/kassa" "${PORT:-18000}"
+set -- "$target/$host/dist/kassa" "${PORT:-18000}"
 . tests/faults/lib.sh
 
 # Code that does not run here becomes small instead of fast. So the load has all that a cluster spends much time on.

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """Draws what long.sh, failover.sh or scale.sh has kept: rate and latency over time, with the name of each phase.
+Of scale-out.sh it draws the rate by the number of pods.
 
 Needs matplotlib.
 Example: KEEP=/tmp/long benches/long.sh && benches/plot.py /tmp/long docs/long.png
@@ -25,6 +26,18 @@ except (ImportError, OSError) as error:
 def draw(plot, rows, field, label=None):
     plot.plot([row["at_s"] for row in rows], [row[field] for row in rows], linewidth=1, label=label)
 
+
+if "sizes" in run:
+    pods, rates, lowest, highest = ([size[field] for size in run["sizes"]] for field in ["pods", "per_second", "lowest", "highest"])
+    figure, plot = pyplot.subplots(figsize=(6, 3.4), layout="constrained")
+    plot.plot([0, pods[-1]], [0, rates[0] / pods[0] * pods[-1]], color="0.6", linestyle="--", linewidth=1, label="linear")
+    plot.fill_between(pods, lowest, highest, alpha=0.15, linewidth=0, label="lowest to highest")
+    plot.plot(pods, rates, marker="o", label="median")
+    plot.set(xlabel="pods, each with the same share of a processor", ylabel="purchases a second", xticks=pods, xlim=(0, None), ylim=(0, None))
+    plot.spines[["top", "right"]].set_visible(False)
+    plot.legend(frameon=False)
+    figure.savefig(args.picture, dpi=90)
+    sys.exit()
 
 titles = ["checkouts a second", "latency, ms"] + (["memory, MiB", "disk, MiB"] if run["pods"] else [])
 figure, plots = pyplot.subplots(len(titles), sharex=True, figsize=(10, 0.8 + 1.7 * len(titles)), layout="constrained")

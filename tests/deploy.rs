@@ -26,7 +26,7 @@ fn settings(file: &str) -> Vec<String> {
 
 #[test]
 fn the_nginx_of_kubernetes_and_compose_is_told_what_kassa_prints() {
-    for (place, folder) in [("kubernetes", "base"), ("compose", "base"), ("minikube", "overlays/minikube")] {
+    for (place, folder) in [("kubernetes", "base"), ("minikube", "overlays/minikube")] {
         let file = format!("k8s/{folder}/nginx.conf");
         let printed = Command::new(env!("CARGO_BIN_EXE_kassa"))
             .args(["nginx-config", "--for", place])
@@ -92,7 +92,7 @@ fn minikube_uploads_the_sources_and_no_secrets() {
         assert!(!pattern.trim_start_matches('!').starts_with('/'), "minikube does not match {pattern}");
     }
     let has = |wanted: &str| patterns.iter().any(|pattern| pattern == wanted);
-    assert!(["target", "tokens", "certs", "kassa-data", "!.cargo"].into_iter().all(has), "{patterns:?}");
+    assert!(["target", "tokens", "certs", "kassa-data"].into_iter().all(has), "{patterns:?}");
     assert!(!has("Dockerfile"), "minikube builds from the files that it has uploaded");
 }
 

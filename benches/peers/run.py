@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures kassa beside other systems with three synced replicas, in turns, and prints a table of medians.
 
-Needs Debian's nginx, wrk, postgresql and etcd-server. docs/benchmarks.md says what a checkout is in each system.
+Needs Debian's nginx, wrk, postgresql and etcd-server. docs/benchmarks.md says what a purchase is in each system.
 Example: benches/peers/run.py --tigerbeetle ./tigerbeetle
 """
 
@@ -25,12 +25,10 @@ from interval import ratio
 TARGET = HERE.parent.parent / "target"
 # Clients, and items that they choose from.
 CASES = {"one client": (1, 1000), "64 clients": (64, 1000), "256 clients": (256, 1000), "64 clients, one item": (64, 1)}
-# The largest batch of kassa.
-ORDERS = 1_000_000
 
 
 class System:
-    """Servers on loopback. `load` gives checkouts a second, and p50 and p99 in ms."""
+    """Servers on loopback. `load` gives purchases a second, and p50 and p99 in ms."""
 
     user = None
 
@@ -76,25 +74,36 @@ def summary(times_us):
 
 
 class Kassa(System):
-    def start(self):
-        self.serve(args.kassa, "up", "--http-port", self.port + 100, "--nginx", self.port)
-        self.wait_until(lambda: "is ready" in (self.folder / "log").read_text())
-        self.make_orders()
+    orders = "purchases"
 
-    def make_orders(self):
-        """For many runs, since no other system has to delete what it sold before. The second batch covers a part of the first."""
-        self.unsold = {1000: range(ORDERS // 3, ORDERS), 1: range(ORDERS // 3)}
-        for items, orders in self.unsold.items():
-            self.run("curl", "-fsSX", "POST", f"http://127.0.0.1:{self.port}/orders/batch_init/{orders.stop}/{items}/1000/1")
+    def program(self):
+        return args.kassa
+
+    def start(self):
+        self.serve(self.program(), "up", "--http-port", self.port + 100, "--nginx", self.port)
+        self.wait_until(lambda: "is ready" in (self.folder / "log").read_text())
 
     def load(self, clients, items, *more):
-        orders = ["--items", items, "--from-order", self.unsold[items].start, "--count", len(self.unsold[items])]
-        load = ["--clients", clients, "--seconds", args.seconds, *orders, *more]
-        report = json.loads(self.run(args.kassa, "bench", "--json", "--overwrite", *load))
-        self.unsold[items] = self.unsold[items][report["committed"] + report["errors_total"] + clients :]
-        if len(self.unsold[items]) < 2 * report["committed"]:
-            self.make_orders()
+        load = ["--orders", self.orders, "--clients", clients, "--items", items, "--seconds", args.seconds, *more]
+        report = json.loads(self.run(self.program(), "bench", "--json", *load))
+        if report["errors_total"]:
+            sys.exit(f"requests to {self.folder.name} failed: {report['errors']}")
         return report["committed_per_second"], report["latency_ms"]["p50"], report["latency_ms"]["p99"]
+
+
+class Holds(Kassa):
+    """Two requests: a hold, and its capture. The latency is that of the capture."""
+
+    orders = "holds"
+
+
+class Released(Kassa):
+    """Four requests, since 0.1.0 has only carts. The latency is that of the checkout."""
+
+    orders = "live"
+
+    def program(self):
+        return args.released
 
 
 class NoNginx(Kassa):
@@ -104,8 +113,8 @@ class NoNginx(Kassa):
         return super().load(clients, items, "--url", f"http://127.0.0.1:{self.port + 100}")
 
 
-class Merged(Kassa):
-    """Clients share connections, and the checkouts that wait go in one request, as TigerBeetle's do."""
+class Bulk(Kassa):
+    """Clients share connections, and the purchases that wait go in one request, as TigerBeetle's do."""
 
     def load(self, clients, items):
         return super().load(clients, items, "--merge", 128)
@@ -181,7 +190,9 @@ class Etcd(System):
 
 SYSTEMS = {
     "kassa": Kassa,
-    "merged": Merged,
+    "bulk": Bulk,
+    "holds": Holds,
+    "released": Released,
     "no-nginx": NoNginx,
     "tigerbeetle": TigerBeetle,
     "postgresql": Postgres,
@@ -213,10 +224,10 @@ def measure(names):
             print(f"starting {name}", file=sys.stderr)
             ends.callback(system.stop)
             system.start()
-        results = {(case, name): [] for case in CASES for name in names}
+        results = {(case, name): [] for case in args.cases for name in names}
         # A system may leave work, such as compaction, to its next run. So all rounds of a load follow each other,
         # after one that does not count.
-        turns = [(case, name) for case in CASES for name in names * (1 + args.rounds)]
+        turns = [(case, name) for case in args.cases for name in names * (1 + args.rounds)]
         for turn, (case, name) in enumerate(turns, 1):
             results[case, name].append(timed(systems[name], case))
             print(f"{turn}/{len(turns)} {name}, {case}: {results[case, name][-1][0]:,.0f} a second", file=sys.stderr)
@@ -224,7 +235,7 @@ def measure(names):
 
 
 def show(results):
-    bases = [base for base in ("kassa", "merged") if base in args.only and args.rounds >= 5]
+    bases = [base for base in ("kassa", "bulk") if base in args.only and args.rounds >= 5]
     titles = "".join(f" {f'times {base} (95 %)':21} |" for base in bases)
     print(f"| {'load':20} | {'system':11} | a second | lowest to highest | p50, ms | p99, ms | cores busy |{titles}")
     print("|---" * (7 + len(bases)) + "|")
@@ -239,14 +250,16 @@ def show(results):
 parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
 parser.add_argument("--kassa", type=os.path.abspath, default=TARGET / "release/kassa", help="the program")
 parser.add_argument("--tigerbeetle", type=os.path.abspath, help="the program, of version 0.17.9; else it is left out")
+parser.add_argument("--released", type=os.path.abspath, help="kassa 0.1.0, as tests/upgrade/build.sh 502ec2a builds it; else it is left out")
+parser.add_argument("--cases", nargs="+", choices=CASES, default=CASES, help="measure only these loads")
 parser.add_argument("--only", nargs="+", choices=SYSTEMS, default=SYSTEMS, help="measure only these")
 parser.add_argument("--rounds", type=int, default=5, help="runs of each system and load; intervals need five [5]")
 parser.add_argument("--seconds", type=int, default=6, help="of each run [6]")
-parser.add_argument("--port", type=int, default=21000, help="the first of 2,800 ports [21000]")
+parser.add_argument("--port", type=int, default=21000, help="the first of 3,600 ports [21000]")
 args = parser.parse_args()
 os.environ["PATH"] += "".join(f":{path}" for path in ["/usr/sbin", *Path("/usr/lib/postgresql").glob("*/bin")])
 try:
-    show(measure([name for name in args.only if name != "tigerbeetle" or args.tigerbeetle]))
+    show(measure([name for name in args.only if getattr(args, name, True) is not None]))
 except FileNotFoundError as error:
     sys.exit(f"{error.filename} is missing: install it, or leave its system out with --only")
 except subprocess.CalledProcessError as error:

@@ -21,6 +21,8 @@ impl Level {
     pub const FIRST: Self = Self(1);
     /// The first level at which shards keep a ledger.
     pub const LEDGER: Self = Self(2);
+    /// The first level at which idle shards go quiet.
+    pub const QUIET: Self = Self(2);
     /// The highest level that this build supports.
     pub const HIGHEST: Self = Self(2);
 

@@ -88,6 +88,23 @@ pub struct PlanStatus {
     /// How many replicas have to come to other pods yet, or have not settled there. Told by the pod that leads the cluster
     /// group.
     pub left_to_move: Option<u16>,
+    /// The shards of each module. Zero from a pod of release 0.1.0.
+    #[serde(default)]
+    pub shards: u16,
+}
+
+impl PlanStatus {
+    /// A warning, if a module is on more pods than it has shards. Three pods are never too many, since they bear the loss of one.
+    #[must_use]
+    pub fn too_wide(&self) -> Option<String> {
+        let (pods, shards) = (self.payment_pods.max(self.stock_pods), self.shards);
+        (shards > 0 && u16::from(pods) > shards.max(3)).then(|| {
+            format!(
+                "{pods} pods are more than the {shards} shards can keep busy: some pods lead nothing. For more shards, take a \
+                 backup and restore it with `kassa restore --shards N`"
+            )
+        })
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -28,8 +28,7 @@ metadata:
   labels: {app.kubernetes.io/name: kassa}
 spec:
   serviceName: kassa-fabric
-  # For a new installation. `kubectl scale` goes up to the six pods that KASSA_PEERS, services.yaml and nginx.conf name, and
-  # k8s/apply.sh keeps that number.
+  # For a new installation. `kubectl scale` changes the number, and k8s/apply.sh keeps it.
   replicas: 3
   # The first pod is ready only once it reaches others, so they start together. Updates still go one pod at a time.
   podManagementPolicy: Parallel
@@ -66,6 +65,7 @@ spec:
           # Any key of `kassa serve --print-config` can be set like this.
           env:
             - {name: KASSA_POD, value: hostname}
+            # Pods continue this pattern up to kassa-63. Those of release 0.1.0 know only the listed ones.
             - name: KASSA_PEERS
               value: "0=kassa-0.kassa-fabric:8200,1=kassa-1.kassa-fabric:8200,2=kassa-2.kassa-fabric:8200,\
                 3=kassa-3.kassa-fabric:8200,4=kassa-4.kassa-fabric:8200,5=kassa-5.kassa-fabric:8200"

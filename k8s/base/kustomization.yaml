@@ -7,9 +7,9 @@ resources:
   - kassa.yaml
   - nginx.yaml
 configMapGenerator:
-  # Printed by `kassa nginx-config --for kubernetes`; a test compares the two.
+  # nginx.conf is printed by `kassa nginx-config --for kubernetes`; a test compares the two.
   - name: nginx
-    files: [nginx.conf, nginx-ipv6.conf]
+    files: [nginx.conf, nginx-ipv6.conf, nginx-start.sh]
     options:
       labels: {app.kubernetes.io/name: nginx}
 labels:

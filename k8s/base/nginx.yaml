@@ -41,7 +41,7 @@ spec:
         - name: nginx
           image: nginxinc/nginx-unprivileged:1.30-alpine
           imagePullPolicy: IfNotPresent
-          command: [nginx, -e, stderr, -c, /config/nginx.conf]
+          command: [sh, /config/nginx-start.sh]
           ports: [{name: http, containerPort: 8080}]
           # Whether nginx listens, and not whether a pod behind it can answer: it tells clients itself if none can.
           readinessProbe:

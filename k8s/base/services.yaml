@@ -20,8 +20,20 @@ spec:
   selector: {app.kubernetes.io/name: kassa}
   ports: [{name: http, port: 8000, targetPort: http}]
 ---
-# One address for each pod, which stays when the pod is replaced. So nginx knows which pod it has asked, and sends a
-# request that failed to another one. A connection to a pod that is not there is refused, or times out after 100 ms (25 ms on minikube).
+# The addresses of all ready pods, which nginx follows. So nginx knows which pod it has asked, and sends a request that failed to
+# another one.
+apiVersion: v1
+kind: Service
+metadata:
+  name: kassa-ready
+  labels: {app.kubernetes.io/name: kassa}
+spec:
+  clusterIP: None
+  selector: {app.kubernetes.io/name: kassa}
+  ports: [{name: http, port: 8000, targetPort: http}]
+---
+# The first three pods also have an address that stays when the pod is replaced, since DNS may lag by half a minute. A connection to
+# a pod that is not there is refused, or times out after 100 ms (25 ms on minikube).
 apiVersion: v1
 kind: Service
 metadata:
@@ -47,31 +59,4 @@ metadata:
   labels: {app.kubernetes.io/name: kassa}
 spec:
   selector: {statefulset.kubernetes.io/pod-name: kassa-2}
-  ports: [{name: http, port: 8000, targetPort: http}]
----
-apiVersion: v1
-kind: Service
-metadata:
-  name: kassa-3
-  labels: {app.kubernetes.io/name: kassa}
-spec:
-  selector: {statefulset.kubernetes.io/pod-name: kassa-3}
-  ports: [{name: http, port: 8000, targetPort: http}]
----
-apiVersion: v1
-kind: Service
-metadata:
-  name: kassa-4
-  labels: {app.kubernetes.io/name: kassa}
-spec:
-  selector: {statefulset.kubernetes.io/pod-name: kassa-4}
-  ports: [{name: http, port: 8000, targetPort: http}]
----
-apiVersion: v1
-kind: Service
-metadata:
-  name: kassa-5
-  labels: {app.kubernetes.io/name: kassa}
-spec:
-  selector: {statefulset.kubernetes.io/pod-name: kassa-5}
   ports: [{name: http, port: 8000, targetPort: http}]

@@ -7,6 +7,7 @@ use hyper::{Method, StatusCode, Uri};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
+use tokio::sync::Notify;
 
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 const SLOW: Duration = Duration::from_millis(250);
@@ -93,7 +94,10 @@ impl Begun {
 }
 
 #[derive(Debug, Default)]
-pub struct Notes(Mutex<Vec<Noted>>);
+pub struct Notes {
+    waiting: Mutex<Vec<Noted>>,
+    added: Notify,
+}
 
 impl Notes {
     pub(super) fn answered(
@@ -107,7 +111,7 @@ impl Notes {
         if !(is_bad || parent.is_some_and(|parent| parent.sampled)) || health::PATHS.contains(&uri.path()) {
             return;
         }
-        let mut waiting = self.0.lock();
+        let mut waiting = self.waiting.lock();
         if waiting.len() < if is_bad { WAITING_MAX } else { WAITING_MAX / 2 } {
             let took_us = span(took).0;
             waiting.push(Noted {
@@ -119,13 +123,19 @@ impl Notes {
                 took_us,
                 parent,
             });
+            self.added.notify_one();
         }
+    }
+
+    /// Waits until a request was noted since the last call.
+    pub async fn wait(&self) {
+        self.added.notified().await;
     }
 
     /// Those that were noted since the last call.
     #[must_use]
     pub fn take(&self) -> Vec<Noted> {
-        std::mem::take(&mut self.0.lock())
+        std::mem::take(&mut self.waiting.lock())
     }
 }
 

@@ -7,6 +7,7 @@
 mod file;
 mod keys;
 pub(super) mod parsers;
+mod pattern;
 mod print;
 mod retired;
 
@@ -241,10 +242,15 @@ impl Config {
         self.peers.keys().copied().take(self.pods).collect()
     }
 
+    /// Every pod that there is or may be, with its fabric address.
+    pub fn addresses(&self) -> impl Iterator<Item = (PodId, &String)> {
+        self.peers.iter().chain(&self.further_peers).map(|(&pod, address)| (pod, address))
+    }
+
     /// The names that the operators' port answers to.
     #[must_use]
     pub fn hosts(&self) -> Vec<String> {
-        let of_peers = self.peers.values().filter_map(|address| Some(address.rsplit_once(':')?.0));
+        let of_peers = self.addresses().filter_map(|(_, address)| Some(address.rsplit_once(':')?.0));
         let further = self.hosts.iter().flat_map(|names| names.split(',')).map(str::trim);
         of_peers.chain(further).map(str::to_owned).collect()
     }
@@ -263,7 +269,10 @@ impl Config {
         if !(1..=known).contains(&pods) {
             return refuse("cluster.pods", format!("{pods} of {known} pods that `peers` has"));
         }
-        if !self.peers.contains_key(&self.pod) {
+        if let Some(statefulset) = &self.statefulset {
+            self.further_peers = pattern::further_peers(statefulset, &self.peers);
+        }
+        if !self.addresses().any(|(pod, _)| pod == self.pod) {
             return refuse("peers", format!("this pod ({}) must be among them", self.pod.0));
         }
         if pods > 1 && self.fabric.port() == 0 {

@@ -1,27 +1,30 @@
 //! `kassa nginx-config`: the configuration of the nginx in front of the pods, wherever it runs.
 
-use super::up::{self, layout, nginx::Front};
+use super::up::nginx::{CONTAINER_PODS_MIN, Front};
+use super::up::{self, layout};
 use anyhow::Context;
 use clap::{Args, ValueEnum};
 use kassa_contract::print;
 use kassa_lab::place::DATA_DEFAULT;
 
-/// As many as `k8s/base` has addresses for.
+/// As many as may be in a file for Docker Compose.
 const CONTAINERS: u16 = 6;
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Example:
-  kassa nginx-config --for kubernetes --pods 9 > k8s/base/nginx.conf
+  kassa nginx-config --for kubernetes > k8s/base/nginx.conf
 
 It lets nginx send a request again to another pod when one dies or stops: with another configuration clients see errors.
-In containers nginx listens on port 8080 and finds pod N as kassa-N:8000. It listens on IPv6 too if the machine has IPv6
-and k8s/base/nginx-ipv6.conf is in /config.")]
+In containers nginx listens on port 8080 and finds pod N as kassa-N:8000. On Kubernetes it knows three pods so, and looks
+up all others as k8s/base/nginx-start.sh tells it to. It listens on IPv6 too if the machine has IPv6 and
+k8s/base/nginx-ipv6.conf is in /config.")]
 pub struct NginxConfigArgs {
     /// Where nginx runs
     #[arg(long = "for", value_enum, default_value_t = Place::Up)]
     place: Place,
-    /// How many pods it may spread requests over, whether they are there or not [default: 16 beside `kassa up`, else 6]
+    /// How many pods it may spread requests over, whether they are there or not [default: 16 beside `kassa up`, 6 for
+    /// compose; on Kubernetes all that are ready]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=i64::from(layout::PODS_MAX)))]
     pods: Option<u16>,
 }
@@ -30,7 +33,7 @@ pub struct NginxConfigArgs {
 enum Place {
     /// Beside `kassa up` with its default ports
     Up,
-    /// In a container of `compose.yaml`
+    /// In a container, or on a machine of its own
     Compose,
     /// In a pod of `k8s/base`
     Kubernetes,
@@ -43,6 +46,10 @@ enum Place {
 /// # Errors
 /// Where the current directory is gone.
 pub fn run(args: &NginxConfigArgs) -> anyhow::Result<()> {
+    let on_kubernetes = match args.pods {
+        Some(pods) => Front::in_container(pods),
+        None => Front { looks_up: true, ..Front::in_container(CONTAINER_PODS_MIN.try_into()?) },
+    };
     let front = match args.place {
         Place::Up => {
             let data = std::path::absolute(DATA_DEFAULT).context("cannot tell the current directory")?;
@@ -50,13 +57,14 @@ pub fn run(args: &NginxConfigArgs) -> anyhow::Result<()> {
                 (0..args.pods.unwrap_or(layout::PODS_MAX)).map(|pod| up::HTTP_PORT_DEFAULT + pod).collect();
             up::front(&data, up::HTTP_PORT_DEFAULT - up::NGINX_BELOW, &ports)
         }
-        Place::Compose | Place::Kubernetes => Front::in_container(args.pods.unwrap_or(CONTAINERS)),
+        Place::Compose => Front::in_container(args.pods.unwrap_or(CONTAINERS)),
+        Place::Kubernetes => on_kubernetes,
         Place::Minikube => Front {
             ordered: true,
             absent_s: None,
             // On one node no network lies between nginx and a pod. Requests to a pod that has just stopped wait this long.
             connect_within_ms: 25,
-            ..Front::in_container(args.pods.unwrap_or(CONTAINERS))
+            ..on_kubernetes
         },
     };
     print::line("# Printed by `kassa nginx-config`: change it there.");

@@ -56,6 +56,16 @@ impl ScaleArgs {
         format!("/scale/{}?{}", self.pods, said.collect::<Vec<_>>().join("&"))
     }
 
+    /// The sizes as they will be. The plan may or may not have them yet.
+    fn applied_to(&self, plan: PlanStatus) -> PlanStatus {
+        let size = |asked: Option<u8>, now: u8| {
+            asked.unwrap_or(if now < plan.pods { now.min(self.pods) } else { self.pods })
+        };
+        let (payment_pods, stock_pods) =
+            (size(self.payment_pods, plan.payment_pods), size(self.stock_pods, plan.stock_pods));
+        PlanStatus { pods: self.pods, payment_pods, stock_pods, ..plan }
+    }
+
     /// Whether a pod has heard of it.
     fn is_known(&self, plan: &PlanStatus) -> bool {
         plan.pods == self.pods
@@ -78,6 +88,9 @@ pub fn run(args: &ScaleArgs) -> anyhow::Result<Exit> {
             targets.splice(..0, found.iter().cloned());
         }
         operate::tell(&targets, &args.command()).await?;
+        if let Ok(Some(status)) = operate::planner(&targets).await {
+            args.applied_to(status.plan).too_wide().inspect(|warning| say(warning));
+        }
         if !args.wait {
             let pods = args.pods;
             print::line(&format!("{pods} pods are to hold data: `kassa status` shows what moves for that"));

@@ -45,6 +45,7 @@ use kassa_protocols::timeline::Timelines;
 use memory::Limits;
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 use statefulset::StatefulSet;
+use std::collections::BTreeMap;
 use std::io::{ErrorKind, IsTerminal};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -235,13 +236,12 @@ fn raise_open_files() {
 }
 
 async fn serve(config: Config, limits: Limits, args: &ServeArgs) -> anyhow::Result<()> {
-    let peers = config.peers.keys().copied().filter(|&peer| peer != config.pod);
-    let faults = Faults::none(peers, Clock::start());
+    let others = config.addresses().filter(|(peer, _)| *peer != config.pod);
+    let peers: BTreeMap<PodId, String> = others.map(|(peer, address)| (peer, address.clone())).collect();
+    let faults = Faults::none(peers.keys().copied(), Clock::start());
     if args.faults_from_stdin {
         faults::obey_stdin(faults.clone(), &config)?;
     }
-    let peers = config.peers.iter().filter(|(peer, _)| **peer != config.pod);
-    let peers = peers.map(|(&peer, address)| (peer, address.clone())).collect();
     let network = Network { peers, tls: links::tls(&config)?, timing: links::timing(&config, limits.links) };
     let (delay, hold_max) = (config.stop_delay, config.stop_hold);
     let statefulset = StatefulSet::configured(&config)?;
@@ -255,7 +255,12 @@ async fn serve(config: Config, limits: Limits, args: &ServeArgs) -> anyhow::Resu
     let shop = Arc::new(api::Shop::new(handle.clone(), &limits.api, gate));
     let setup = operator::Setup {
         pod: config.pod,
-        peer_address: config.peers[&config.pod].clone(),
+        peer_address: config
+            .addresses()
+            .find(|(pod, _)| *pod == config.pod)
+            .expect("it was checked")
+            .1
+            .clone(),
         hosts: config.hosts(),
         settings: terms::advised(&config),
         collector: config.otlp.clone(),
@@ -377,7 +382,8 @@ impl Start {
     /// Waits until the pods know each other's disks, and writes them down.
     async fn form(&self, hello: &Hello, identity: &mut Identity) -> anyhow::Result<Formed> {
         let config = &self.config;
-        let forming = Forming::new(hello.clone(), config.first_pods(), replace_lost_after(config));
+        let forming = Forming::new(hello.clone(), config.first_pods(), replace_lost_after(config))
+            .sparing(config.further_peers.keys().copied().collect());
         let formed = meet(&self.fabric, forming, self.network.clone(), report(&self.handle)).await;
         identity.formed = Some(formed.clone());
         identity.persist(&config.data).map_err(identity_failure)?;
@@ -436,7 +442,7 @@ pub(super) fn node_config(config: &Config, formed: &Formed, limits: node::config
     node::Config {
         me: config.pod,
         pods: formed.disks.keys().copied().collect(),
-        pods_max: config.peers.keys().map(|pod| pod.0 + 1).max().unwrap_or_default(),
+        pods_max: config.addresses().map(|(pod, _)| pod.0 + 1).max().unwrap_or_default(),
         disks: formed.disks.clone(),
         replaced: formed.replaced.clone(),
         shards: config.shards,

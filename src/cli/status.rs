@@ -101,6 +101,7 @@ fn text(survey: &Survey, problems: &[String], each_shard: bool) -> String {
     parts.extend(Builds::of(&statuses).lines());
     parts.extend(verdict::locks(&statuses));
     parts.extend(moves::left(&statuses));
+    parts.extend(moves::too_wide(&statuses));
     parts.push(format!("\n{}", tables::pods(survey)));
     parts.push(format!("\n{}", if each_shard { tables::shards(&shards) } else { tables::modules(&shards) }));
     parts.join("\n")

@@ -20,6 +20,8 @@ use std::time::Duration;
 #[derive(Clone, Debug)]
 pub struct Forming {
     pods: BTreeSet<PodId>,
+    /// Pods that have an address, but of which nothing says that they exist.
+    unknown: BTreeSet<PodId>,
     hello: Hello,
     heard: BTreeMap<PodId, DiskId>,
     formed: Option<Formed>,
@@ -34,9 +36,17 @@ impl Forming {
     #[must_use]
     pub fn new(hello: Hello, pods: BTreeSet<PodId>, refilled_after: Option<Duration>) -> Self {
         let heard = [(hello.pod, hello.disk)].into();
-        let mut forming = Self { pods, hello, heard, formed: None, other_disk: None, refilled_after };
+        let unknown = BTreeSet::new();
+        let mut forming =
+            Self { pods, unknown, hello, heard, formed: None, other_disk: None, refilled_after };
         forming.conclude();
         forming
+    }
+
+    /// These pods are not dialed until a formed pod names them. Most of them will never exist.
+    #[must_use]
+    pub fn sparing(self, unknown: BTreeSet<PodId>) -> Self {
+        Self { unknown, ..self }
     }
 
     fn conclude(&mut self) {
@@ -51,6 +61,9 @@ impl Meeting for Forming {
 
     fn hello(&self) -> &Hello {
         &self.hello
+    }
+    fn asks(&self, pod: PodId) -> bool {
+        !self.unknown.contains(&pod)
     }
     fn learn(&mut self, theirs: &Hello) -> Result<(), Refusal> {
         self.hello.check(theirs)?;
@@ -67,6 +80,7 @@ impl Meeting for Forming {
         if !same_pods || !formed.is_consistent() || formed.disk_of(theirs.pod) != Some(theirs.disk) {
             return Err(Refusal::UnknownPod { theirs: theirs.pod });
         }
+        self.unknown.retain(|pod| formed.disk_of(*pod).is_none());
         let (pod, disk) = (self.hello.pod, self.hello.disk);
         // One that comes to a running cluster waits until it is let in.
         let Some(known) = formed.disk_of(pod) else { return Ok(()) };
@@ -192,6 +206,17 @@ mod tests {
         vector.replaced.insert(PodId(2), Replacement { disk: DiskId(99), count: 2 });
         wiped.learn(&Hello { formed: Some(vector.clone()), ..hello(0, 10) }).unwrap();
         assert_eq!(wiped.found(), Some(vector));
+    }
+
+    #[test]
+    fn a_pod_that_only_a_pattern_names_is_dialed_once_the_cluster_has_it() {
+        let mut vector = Formed::new([(0, 10), (1, 11), (2, 12)].map(|(p, d)| (PodId(p), DiskId(d))).into());
+        vector.replaced.insert(PodId(6), Replacement { disk: DiskId(16), count: 1 });
+        let mut newcomer = forming(7, 17).sparing((6..64).map(PodId).collect());
+        let asked = |forming: &Forming| [0, 5, 6, 8].map(|pod| forming.asks(PodId(pod)));
+        assert_eq!(asked(&newcomer), [true, true, false, false]);
+        newcomer.learn(&Hello { formed: Some(vector), ..hello(0, 10) }).unwrap();
+        assert_eq!(asked(&newcomer), [true, true, true, false]);
     }
 
     #[test]

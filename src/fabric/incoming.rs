@@ -26,8 +26,11 @@ use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 use tracing::info;
 
-/// Pods say something to each other several times as often.
+/// Busy pods say something to each other several times as often.
 const ALIVE: Duration = Duration::from_millis(300);
+/// A pod that rests says something within this time.
+const ALIVE_AT_REST: Duration = Duration::from_millis(1_200);
+const ALIVE_POLL: Duration = Duration::from_millis(10);
 
 /// What a reader reserves at a time: a busy round's frame in one read.
 const READ_BYTES: usize = 256 << 10;
@@ -113,6 +116,9 @@ impl Incoming {
             Err(LinkError::Closed) => return,
             Err(error) => return self.say_of_stranger(from.ip(), &error.kind(), &error.to_string()),
         };
+        if let Some(peer) = self.peers.get(&hello.pod) {
+            peer.wait_for_sign_of_life(hello.boot).await;
+        }
         let ours = shared.hello.lock().clone();
         let peer = match ours.check(&hello).and_then(|()| self.peer(&hello)) {
             Ok(peer) => peer,
@@ -160,7 +166,8 @@ impl Incoming {
     /// The peer that says `hello`, unless another process speaks for its disk. One that died without a word is silent soon.
     fn peer(&self, hello: &Hello) -> Result<&Peer, Refusal> {
         let peer = self.peers.get(&hello.pod).ok_or(Refusal::UnknownPod { theirs: hello.pod })?;
-        peer.other_process(hello.boot).map_or(Ok(peer), |from| Err(Refusal::Twice { pod: hello.pod, from }))
+        peer.other_process(hello.boot, ALIVE)
+            .map_or(Ok(peer), |from| Err(Refusal::Twice { pod: hello.pod, from }))
     }
 
     /// Tells one that may not speak why.
@@ -226,11 +233,18 @@ impl Incoming {
 }
 
 impl Peer {
-    /// Where another process than `boot` is connected from, and was heard just now.
-    fn other_process(&self, boot: u64) -> Option<SocketAddr> {
+    /// Where another process than `boot` is connected from, if it was heard `within` that time.
+    fn other_process(&self, boot: u64, within: Duration) -> Option<SocketAddr> {
         let latest = self.latest.lock();
         let other = latest.as_ref().filter(|latest| latest.boot != boot && !latest.ends.is_closed())?;
-        (other.heard.elapsed() < ALIVE).then_some(other.from)
+        (other.heard.elapsed() < within).then_some(other.from)
+    }
+
+    /// Another process than `boot` that has been silent for a moment may be dead, or may rest. Waits until that is clear.
+    async fn wait_for_sign_of_life(&self, boot: u64) {
+        while self.other_process(boot, ALIVE).is_none() && self.other_process(boot, ALIVE_AT_REST).is_some() {
+            sleep(ALIVE_POLL).await;
+        }
     }
 
     /// Where it is connected from, while it is.

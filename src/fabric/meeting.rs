@@ -29,6 +29,11 @@ pub trait Meeting: Send + 'static {
     /// How this pod introduces itself.
     fn hello(&self) -> &Hello;
 
+    /// Whether the pod is worth dialing, as far as this one knows by now.
+    fn asks(&self, _pod: PodId) -> bool {
+        true
+    }
+
     /// Takes what a peer said of itself; its terms have been checked.
     ///
     /// # Errors
@@ -143,6 +148,9 @@ impl<M: Meeting> Shared<M> {
 
 /// Asks one peer again and again.
 async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
+    while !shared.meeting.lock().asks(peer) {
+        sleep(shared.timing.dial_max).await;
+    }
     let mut wait = shared.timing.dial_min;
     loop {
         let (hello, within) = (shared.meeting.lock().hello().clone(), shared.timing.handshake);

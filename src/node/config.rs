@@ -72,6 +72,8 @@ pub struct Setup<'a> {
 pub struct Timing {
     pub heartbeat: Span,
     pub election: Span,
+    /// How long a shard is idle before it goes quiet, and a pod before it rests.
+    pub quiet_after: Span,
     /// How long a question waits for an answer before it is asked again.
     pub ask_again: Span,
     /// How long a majority of replicas is waited for before a read is asked of the leader.
@@ -145,6 +147,7 @@ impl Default for Timing {
         Self {
             heartbeat: Span::from_millis(50),
             election: Span::from_millis(250),
+            quiet_after: Span::from_millis(500),
             ask_again: Span::from_millis(500),
             // Some round trips and fsyncs: a replica that takes longer is ill.
             read_patience: Span::from_millis(20),

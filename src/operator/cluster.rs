@@ -216,6 +216,7 @@ impl Cluster {
         let exporter = collector.as_ref().map(otlp::Exporter::start);
         let subject = |noted: &Noted| hash_id(noted.id.as_bytes()).0;
         loop {
+            self.sources.shop.notes.wait().await;
             tokio::time::sleep(GATHER_EVERY).await;
             let noted = self.sources.shop.notes.take();
             let Some(oldest) = noted.iter().map(|noted| noted.began_us).min() else { continue };

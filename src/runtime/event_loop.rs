@@ -42,6 +42,8 @@ use tracing::info;
 const INPUTS_MAX: usize = 4_096;
 /// What the pod says of itself to health checks is looked at this often.
 const LOOK_EVERY: Span = Span::from_millis(50);
+/// The same while the pod rests. Its beats are far more frequent, so one of them does it.
+const LOOK_AT_REST_EVERY: Span = Span::from_millis(450);
 /// After a round that nothing came into, the loop rests for at least this long, even if the node
 /// wants to be woken at once again: it must not keep a core busy.
 const REST_MIN: Span = Span(200);
@@ -92,7 +94,7 @@ impl Recovered {
             replies,
             own_frames: VecDeque::new(),
             news,
-            look_at: Time(0),
+            looked_at: None,
             rounds: 0,
             leaving: None,
             busy: Duration::ZERO,
@@ -139,7 +141,7 @@ struct EventLoop {
     /// What the node said to itself in the last round.
     own_frames: VecDeque<Vec<Message>>,
     news: News,
-    look_at: Time,
+    looked_at: Option<Time>,
     rounds: u64,
     /// Who waits until this pod has handed over what it leads.
     leaving: Option<oneshot::Sender<()>>,
@@ -164,7 +166,8 @@ impl EventLoop {
                 break;
             }
             let inputs = began.elapsed();
-            if now >= self.look_at {
+            let looks = now >= self.look_at();
+            if looks {
                 let waiting = self.links.waiting().into_iter();
                 let waiting =
                     waiting.map(|(pod, (disk, waited))| (pod, Waiting { disk, waited: span(waited) }));
@@ -186,7 +189,9 @@ impl EventLoop {
                 let _ = self.leaving.take().map(|done| done.send(()));
             }
             self.handle.readiness().stand_aside(self.node.refuses_clients(now));
-            self.look(now);
+            if looks {
+                self.look(now);
+            }
             self.rounds += 1;
             let took = began.elapsed();
             self.busy += took;
@@ -203,7 +208,8 @@ impl EventLoop {
     /// Waits until there is something to do, and takes what is there, up to a bound.
     fn wait(&self, events: &mut Vec<Event>, idle: bool) {
         if self.own_frames.is_empty() {
-            let mut until = self.node.next_wakeup().min(self.look_at);
+            let look_at = if self.node.is_resting() { Time::NEVER } else { self.look_at() };
+            let mut until = self.node.next_wakeup().min(look_at);
             if idle {
                 until = until.max(self.clock.now() + REST_MIN);
             }
@@ -450,12 +456,14 @@ impl EventLoop {
         }
     }
 
-    /// Publishes what the pod says of itself, now and then.
+    fn look_at(&self) -> Time {
+        let every = if self.node.is_resting() { LOOK_AT_REST_EVERY } else { LOOK_EVERY };
+        self.looked_at.map_or(Time(0), |at| at + every)
+    }
+
+    /// Publishes what the pod says of itself.
     fn look(&mut self, now: Time) {
-        if now < self.look_at {
-            return;
-        }
-        self.look_at = now + LOOK_EVERY;
+        self.looked_at = Some(now);
         self.links.remember(self.node.timelines().clone());
         self.links.expect(&self.node.peers());
         // An upgrade does not ask a pod that has left and still runs.

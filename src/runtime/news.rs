@@ -27,6 +27,7 @@ pub struct News {
     /// Empty pods that this pod is to have refilled, and what keeps it from that.
     waiting: BTreeMap<u8, Option<String>>,
     not_ready: Option<Vec<String>>,
+    too_wide: Option<String>,
     /// When the last long round in the log began, and how long it took.
     long_round: Option<(Instant, Duration)>,
 }
@@ -34,7 +35,14 @@ pub struct News {
 impl News {
     #[must_use]
     pub const fn new(me: PodId) -> Self {
-        Self { me, leads: BTreeMap::new(), waiting: BTreeMap::new(), not_ready: None, long_round: None }
+        Self {
+            me,
+            leads: BTreeMap::new(),
+            waiting: BTreeMap::new(),
+            not_ready: None,
+            too_wide: None,
+            long_round: None,
+        }
     }
 
     /// Warns of a round that kept clients waiting, and says where its time went.
@@ -56,7 +64,7 @@ impl News {
     }
 
     /// Logs the shards that this pod leads since the last time, or leads no longer: one line a module. Warns of
-    /// empty pods that are refilled unless somebody stops them.
+    /// empty pods that are refilled unless somebody stops them, and of more pods than shards.
     pub fn tell(&mut self, status: &Status) {
         for line in self.lines(status) {
             info!("{line}");
@@ -71,7 +79,9 @@ impl News {
         let now = counted.clone().map(|waiting| (waiting.pod, waiting.held_up.clone())).collect();
         let before = std::mem::replace(&mut self.waiting, now);
         let is_new = |waiting: &&WaitingStatus| before.get(&waiting.pod) != Some(&waiting.held_up);
-        counted.filter(is_new).map(ToString::to_string).collect()
+        let was_too_wide = std::mem::replace(&mut self.too_wide, status.plan.too_wide());
+        let too_wide = self.too_wide.clone().filter(|_| self.too_wide != was_too_wide);
+        counted.filter(is_new).map(ToString::to_string).chain(too_wide).collect()
     }
 
     fn lines(&mut self, status: &Status) -> Vec<String> {
@@ -118,7 +128,7 @@ impl News {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use kassa_contract::status::ShardStatus;
+    use kassa_contract::status::{PlanStatus, ShardStatus};
 
     fn status(leaders: &[(&str, u16, u8)]) -> Status {
         let shard = |&(module, shard, leader): &(&str, u16, u8)| ShardStatus {
@@ -167,6 +177,23 @@ mod tests {
         assert!(news.warnings(&status(Some(55), Some("pod 0 is refilled first"))).is_empty());
         assert!(news.warnings(&Status::default()).is_empty());
         assert_eq!(news.warnings(&status(Some(60), None)).len(), 1);
+    }
+
+    #[test]
+    fn more_pods_than_shards_are_warned_of_once() {
+        let mut news = News::new(PodId(1));
+        let mut warnings = |pods, shards| {
+            let plan =
+                PlanStatus { pods, payment_pods: pods, stock_pods: pods, shards, ..PlanStatus::default() };
+            news.warnings(&Status { plan, ..Status::default() })
+        };
+        assert_eq!([(24, 24), (3, 1), (30, 0)].map(|(pods, shards)| warnings(pods, shards).len()), [0; 3]);
+        let warning = warnings(25, 24).concat();
+        assert!(
+            warning.starts_with("25 pods are more than the 24 shards")
+                && warning.contains("restore --shards")
+        );
+        assert!(warnings(25, 24).is_empty());
     }
 
     #[test]

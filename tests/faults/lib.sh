@@ -39,8 +39,9 @@ start() {
 }
 
 start_behind_nginx() {
+  : >"$work/up"
   shop=http://127.0.0.1:$((port - 100))
-  PATH=$PATH:/usr/sbin "$kassa" up --data "$data" --http-port "$port" --nginx $((port - 100)) >"$work/up" 2>&1 &
+  PATH=$PATH:/usr/sbin "$kassa" up --data "$data" --http-port "$port" --nginx $((port - 100)) "$@" >"$work/up" 2>&1 &
   up=$!
   eventually grep 'is ready' "$work/up"
 }

@@ -34,6 +34,7 @@ fn timing(scenario: &Scenario) -> Timing {
     Timing {
         stamp_within: fitted(usual.stamp_within),
         given_up_after: fitted(usual.given_up_after),
+        quiet_after: Span(scenario.quiet_after_us),
         replace_lost_after: Some(REPLACE_LOST_AFTER),
         ..usual
     }

@@ -10,6 +10,8 @@ pub struct Counts {
     /// Copies of shards whose last part was sent, and links reset for having too much queued.
     pub copies: u64,
     pub overflows: u64,
+    /// How often a follower has gone quiet.
+    pub quieted: u64,
     /// Reads that a quorum of replicas has settled, but for those of lives that ended in a crash.
     pub reads_settled: u64,
     /// Disks refused for being older than what they had told.

@@ -15,6 +15,7 @@ use serde::Serialize;
 
 /// How many variants these enums have at level 1.
 const MESSAGES: u8 = 27;
+const PAXOS_MESSAGES: u8 = 17;
 const CALLS: u8 = 7;
 const OPERATIONS: u8 = 23;
 const LOG_RECORDS: u8 = 3;
@@ -44,7 +45,7 @@ pub fn is_level_1(message: &Message) -> bool {
             paxos::Message::Promise { tail: entries, .. } | paxos::Message::Chosen { entries, .. } => {
                 entries.iter().all(|entry| entry_is_level_1(*shard, entry))
             }
-            _ => true,
+            message => is_among_first(PAXOS_MESSAGES, message),
         },
         Message::Call(call) => match &call.kind {
             CallKind::Op(operation) | CallKind::Anywhere(operation) => {

@@ -40,6 +40,7 @@ mod outage;
 mod ownerless;
 mod pod;
 mod promised;
+mod quiet;
 mod readers;
 mod removed;
 mod replicas;

@@ -19,6 +19,8 @@ pub const SHORT_LOG: usize = 8 << 10;
 pub const LONG_LOG: usize = 4 << 20;
 /// A replica that was away for a second needs a copy.
 const SHORT_HISTORY: usize = 1_536;
+/// As in a real pod.
+const QUIET_AFTER_US: u64 = 500_000;
 /// nginx gives a pod up after that.
 pub const NGINX_TIMEOUT_US: u64 = 2_000_000;
 
@@ -88,6 +90,8 @@ pub struct Scenario {
     /// When nginx gives up on a pod and asks another, in microseconds.
     pub proxy_timeout_us: u64,
     pub think_us: u64,
+    /// How long a shard is idle before it goes quiet. Where that is short, shards go quiet and wake between any two requests.
+    pub quiet_after_us: u64,
     /// When faults end and all is mended.
     pub faults_end_us: u64,
     /// How long a pod's log gets before a shard is checkpointed: where it is long, few ever are.
@@ -162,6 +166,7 @@ impl Scenario {
             write_us: 20,
             proxy_timeout_us: NGINX_TIMEOUT_US,
             think_us: 5_000,
+            quiet_after_us: QUIET_AFTER_US,
             faults_end_us: 12_000_000,
             log_bytes_max: SHORT_LOG,
             history_bytes_max: SHORT_HISTORY,
@@ -225,6 +230,7 @@ impl Scenario {
             write_us: rng.random_range(5..50),
             proxy_timeout_us: rng.random_range(1_000_000..3_000_000),
             think_us: rng.random_range(0..150_000),
+            quiet_after_us: QUIET_AFTER_US,
             faults_end_us: rng.random_range(4_000_000..10_000_000),
             log_bytes_max: SHORT_LOG,
             history_bytes_max: SHORT_HISTORY,
@@ -244,6 +250,9 @@ impl Scenario {
         drawn.wrong_clocks =
             [WrongClocks::None, WrongClocks::One, WrongClocks::All][apart.random_range(0..3)];
         drawn.uses_v1 = apart.random_ratio(2, 3);
+        if apart.random_bool(0.5) {
+            drawn.quiet_after_us = apart.random_range(0..50_000);
+        }
         drawn
     }
 }

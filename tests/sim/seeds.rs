@@ -92,6 +92,7 @@ struct Totals {
     faults: u64,
     frames: u64,
     copies: u64,
+    quieted: u64,
     reads_settled: u64,
     replaced_disks: u64,
     upgrades: u64,
@@ -113,6 +114,7 @@ impl Totals {
         self.faults += ran.counts.faults;
         self.frames += ran.counts.frames;
         self.copies += ran.counts.copies;
+        self.quieted += ran.counts.quieted;
         self.reads_settled += ran.counts.reads_settled;
         self.replaced_disks += u64::from(ran.counts.replaced_disks);
         self.upgrades += u64::from(ran.counts.is_upgraded);
@@ -129,7 +131,7 @@ impl Totals {
     fn print(&self) {
         println!(
             "{} seeds, {} s of virtual time: {} operations, {} checkouts answered, {} effects of /v1 ({} expiries), {} refusals, {} repeats, \
-             {} faults, {} frames, {} copies of shards, {} reads settled by a quorum, \
+             {} faults, {} frames, {} copies of shards, {} followers gone quiet, {} reads settled by a quorum, \
              {} disks replaced, {} levels raised, {} events of the feed, {} audits, {} restores, {} trims, {} events with trace {:016x}; {} histories checked \
              ({} undecided), {} sums; slowest seed {} took {} ms",
             self.seeds,
@@ -143,6 +145,7 @@ impl Totals {
             self.faults,
             self.frames,
             self.copies,
+            self.quieted,
             self.reads_settled,
             self.replaced_disks,
             self.upgrades,
@@ -169,6 +172,7 @@ impl Totals {
         assert!(self.faults > self.seeds, "hardly a fault");
         if setting.has_copies() {
             assert!(self.copies * 4 > self.seeds, "hardly a copy of a shard");
+            assert!(self.quieted > self.seeds * 10, "hardly a quiet shard");
         }
         if setting.reads_by_quorum() {
             assert!(self.reads_settled > self.seeds * 10, "hardly a read of a quorum");

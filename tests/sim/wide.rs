@@ -4,6 +4,7 @@ use crate::adapter::{ClientId, Input, Message, Outcome, Request};
 use crate::faults::Fault;
 use crate::scenario::{Replication, Scenario};
 use crate::world::World;
+use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::request::Op;
 use kassa_protocols::ids::OpId;
@@ -90,13 +91,16 @@ struct Cost {
     frames: f64,
     bytes: f64,
     cpu_us: f64,
-    /// Of each pod in each second, while nobody asks for anything.
+    /// Of each pod in each second, while nobody asks for anything: with heartbeats, as at level 1, and at rest.
     idle_frames: f64,
     idle_bytes: f64,
+    rest_frames: f64,
 }
 
-fn measure(pods: usize) -> Cost {
+/// A cluster that nobody has asked for anything, and what it sends in a second.
+fn idle(pods: usize, founding_level: Level) -> (World, Traffic) {
     let scenario = Scenario {
+        founding_level,
         pods,
         formed: pods,
         payment_pods: pods,
@@ -108,11 +112,17 @@ fn measure(pods: usize) -> Cost {
         ..Scenario::steady(Replication::Paxos, Replication::Paxos)
     };
     let rng = ChaCha8Rng::seed_from_u64(1);
-    let mut shop = Shop { world: World::with_faults(scenario, Vec::<Fault>::new(), rng, false), asked: 0 };
-    while shop.world.step(QUIET_US) {}
-    shop.world.traffic = Some(Traffic::default());
-    while shop.world.step(QUIET_US + 1_000_000) {}
-    let idle = shop.world.traffic.take().expect("it was measured");
+    let mut world = World::with_faults(scenario, Vec::<Fault>::new(), rng, false);
+    while world.step(QUIET_US) {}
+    world.traffic = Some(Traffic::default());
+    while world.step(QUIET_US + 1_000_000) {}
+    let traffic = world.traffic.take().expect("it was measured");
+    (world, traffic)
+}
+
+fn measure(pods: usize) -> Cost {
+    let ((_, idle), (world, rest)) = (idle(pods, Level::FIRST), idle(pods, Level::HIGHEST));
+    let mut shop = Shop { world, asked: 0 };
     let n = 100 * pods as u64;
     shop.done(Op::LoadItems { n, stock: 1_000_000, price: Money::whole(1) });
     shop.done(Op::LoadUsers { n, credit: Money::whole(1_000_000) });
@@ -148,6 +158,7 @@ fn measure(pods: usize) -> Cost {
         cpu_us: cpu.as_secs_f64() * 1e6 / sold,
         idle_frames: idle.frames as f64 / pods as f64,
         idle_bytes: idle.bytes as f64 / pods as f64,
+        rest_frames: rest.frames as f64 / pods as f64,
     };
     println!("{cost:.1?}");
     for (what, per, kinds) in [("idle", pods as f64, idle.kinds), ("checkout", sold, traffic.kinds)] {
@@ -171,4 +182,6 @@ fn a_pod_has_no_more_to_do_for_a_checkout_where_there_are_many() {
     }
     assert!(many.idle_frames <= MORE_MAX * some.idle_frames, "{many:?} {some:?}");
     assert!(many.idle_bytes <= MORE_MAX * some.idle_bytes, "{many:?} {some:?}");
+    // A pod that rests pings all others, but rarely.
+    assert!(many.rest_frames <= 3.0 * many.pods, "{many:?}");
 }

@@ -18,6 +18,7 @@ use crate::wall::WallClock;
 use crate::wide::Traffic;
 use kassa_contract::request::Scale;
 use kassa_protocols::ids::PodId;
+use kassa_protocols::paxos;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
@@ -351,6 +352,9 @@ impl World {
             matches!(message, Message::Copy(Part { position: Some(_), .. }) | Message::Copied { .. })
         };
         self.replicas.copied |= messages.iter().any(copy);
+        let quieted =
+            |it: &&Message| matches!(it, Message::Paxos { message: paxos::Message::Quieted { .. }, .. });
+        self.counts.quieted += messages.iter().filter(quieted).count() as u64;
         if self.talks {
             self.say(|| format!("p{from} → p{to} {messages:?}"));
         }

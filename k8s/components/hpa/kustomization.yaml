@@ -1,4 +1,4 @@
-# From 3 to 6 pods, as the processors are busy.
+# From 3 to 12 pods, as the processors are busy.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

@@ -3,6 +3,7 @@
 use super::chance::Chance;
 use super::load::{Kind, Load, Source};
 use super::merge::Merger;
+use super::purchases::Purchase;
 use super::shop::{Shop, UNITS};
 use super::tally::{Failed, Tally};
 use crate::http::{Connection, Target, field};
@@ -21,6 +22,15 @@ pub struct Run {
     pub tally: RefCell<Tally>,
     /// The orders ran out, or the load was told to end.
     pub is_over: Cell<bool>,
+}
+
+impl Run {
+    /// Counts what a merged request has said of one order.
+    fn count(&self, order: &str, due: Instant, told: Result<(), Failed>) -> Option<()> {
+        let is_paid = told.is_ok();
+        self.tally.borrow_mut().count(Some(order), due, Instant::now(), told);
+        is_paid.then_some(())
+    }
 }
 
 #[derive(Debug)]
@@ -42,6 +52,7 @@ impl Client {
         let kind = run.chance.borrow_mut().kind();
         match kind {
             Kind::Checkout if run.load.source() == Source::Live => self.buy(run, due).await,
+            Kind::Checkout if run.load.source().is_v1() => self.purchase(run, due).await,
             Kind::Checkout => self.check_out_next(run, due).await,
             Kind::Edit => self.edit(run, due).await,
             Kind::Read => self.read(run, due).await,
@@ -55,6 +66,22 @@ impl Client {
             self.add(run, &order, Instant::now()).await?;
         }
         self.check_out(run, &order, Instant::now()).await
+    }
+
+    /// Makes a purchase of `/v1`. A hold counts when it is captured.
+    async fn purchase(&mut self, run: &Run, due: Instant) -> Option<()> {
+        let number = run.next_order.replace(run.next_order.get() + 1);
+        let purchase = Purchase::draw(&run.shop, &mut run.chance.borrow_mut(), number);
+        let path = purchase.path();
+        if let Some(merger) = &run.merger {
+            return run.count(&path, due, merger.send(purchase.row(), purchase.id).await);
+        }
+        let request = self.target.request_with_body("PUT", &path, None, &purchase.body());
+        if run.load.source() == Source::Purchases {
+            return self.send_bytes(run, &request, Some(&path), due).await.map(drop);
+        }
+        self.send_bytes(run, &request, None, due).await?;
+        self.send(run, "POST", &format!("{path}/capture"), Some(&path), Instant::now()).await.map(drop)
     }
 
     async fn check_out_next(&mut self, run: &Run, due: Instant) -> Option<()> {
@@ -104,10 +131,7 @@ impl Client {
                 .await
                 .map(drop);
         };
-        let told = merger.check_out(order).await;
-        let is_paid = told.is_ok();
-        run.tally.borrow_mut().count(Some(order), due, Instant::now(), told);
-        is_paid.then_some(())
+        run.count(order, due, merger.send(order.to_owned(), order.to_owned()).await)
     }
 
     /// Sends one request and counts its answer. Gives the body of a 200. `sold` is the order of a checkout.
@@ -119,10 +143,21 @@ impl Client {
         sold: Option<&str>,
         due: Instant,
     ) -> Option<&[u8]> {
+        let request = self.target.request(method, path, None);
+        self.send_bytes(run, &request, sold, due).await
+    }
+
+    async fn send_bytes(
+        &mut self,
+        run: &Run,
+        request: &[u8],
+        sold: Option<&str>,
+        due: Instant,
+    ) -> Option<&[u8]> {
         if run.load.reconnect {
             self.connection = Connection::new(&self.target);
         }
-        let answer = self.connection.send(&self.target.request(method, path, None)).await;
+        let answer = self.connection.send(request).await;
         let told = Failed::unless_done(answer);
         let body = told.as_ref().ok().copied();
         run.tally.borrow_mut().count(sold, due, Instant::now(), told.map(drop));

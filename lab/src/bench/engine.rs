@@ -42,7 +42,7 @@ pub async fn run(shop: &Rc<Shop>, load: &Load, mut watch: impl FnMut(&Tally)) ->
         load: load.clone(),
         chance: RefCell::new(Chance::new(load)?),
         next_order: Cell::new(0),
-        merger: load.merge.map(|orders| Merger::start(&tasks, &shop.targets, load.clients(), orders.into())),
+        merger: load.merge.map(|orders| Merger::start(&tasks, shop, load.clients(), orders.into())),
         tally: RefCell::new(Tally::new(load)?),
         is_over: Cell::new(false),
     });

@@ -28,10 +28,11 @@ const HTTP_ORDERS_PER_SECOND: u64 = 10_000;
 const ORDERS_TO_READ: u64 = 10_000;
 
 /// Where orders come from.
-#[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, Serialize, ValueEnum)]
+#[derive(Clone, Copy, Debug, Default, Deserialize, PartialEq, Eq, Serialize, ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Source {
     /// One `batch_init`; it overwrites the ids 0, 1, 2, … of all three kinds
+    #[default]
     Batch,
     /// A batch, and then a third unit added to each order, so that all orders are records on the disks
     Changed,
@@ -39,12 +40,27 @@ pub enum Source {
     Http,
     /// Each client fills a new order and checks it out, so they never run out; touches nothing that is there
     Live,
+    /// Purchases of /v1, each of two lines and paid from a wallet; makes items and customers of its own, which stay in the ledger
+    Purchases,
+    /// The same as holds for an outside payment, each with its capture
+    Holds,
 }
 
 impl Source {
     #[must_use]
     pub const fn is_batch(self) -> bool {
         matches!(self, Self::Batch | Self::Changed)
+    }
+
+    #[must_use]
+    pub const fn is_v1(self) -> bool {
+        matches!(self, Self::Purchases | Self::Holds)
+    }
+
+    /// Whether the clients make their orders themselves.
+    #[must_use]
+    pub const fn is_endless(self) -> bool {
+        matches!(self, Self::Live) || self.is_v1()
     }
 }
 
@@ -105,7 +121,7 @@ pub struct Load {
     /// Open a new connection for each request, as clients do that come once
     #[arg(long)]
     pub reconnect: bool,
-    /// Clients share connections, and up to N checkouts that wait go in one request (/orders/checkout_many)
+    /// Clients share connections, and up to N checkouts that wait go in one request (/orders/checkout_many, or /v1/orders)
     #[arg(long, value_name = "N", conflicts_with = "reconnect", value_parser = clap::value_parser!(u16).range(1..=i64::from(CHECKOUTS_MAX)))]
     pub merge: Option<u16>,
     /// TERM ends the load early; what it came to until then is reported all the same.
@@ -157,6 +173,7 @@ impl Load {
     pub fn order_count(&self) -> u64 {
         let per_second = match (self.rate, self.source()) {
             (_, Source::Live) => return if self.mix.contains_key(&Kind::Read) { ORDERS_TO_READ } else { 0 },
+            (_, Source::Purchases | Source::Holds) => return 0,
             // By chance more come than the rate says.
             (Some(rate), _) => rounded_up(rate) * 5 / 4 + 10,
             (None, Source::Batch) => BATCH_ORDERS_PER_SECOND,

@@ -2,6 +2,7 @@
 //!
 //! A shop's server can do the same for its customers. No checkout waits for a request to fill.
 
+use super::shop::Shop;
 use super::tally::Failed;
 use crate::http::{Broken, Connection, Target};
 use serde::Deserialize;
@@ -11,8 +12,14 @@ use tokio::sync::{Mutex, mpsc, oneshot};
 use tokio::task::LocalSet;
 
 type Told = Result<(), Failed>;
-/// An order, and where its client waits.
-type Waiting = (String, oneshot::Sender<Told>);
+
+#[derive(Debug)]
+struct Waiting {
+    /// What stands for the order in the request, and in the answer.
+    row: String,
+    id: String,
+    reply: oneshot::Sender<Told>,
+}
 
 /// The queue of checkouts. Each client has at most one in it.
 #[derive(Debug)]
@@ -20,7 +27,8 @@ pub struct Merger(mpsc::UnboundedSender<Waiting>);
 
 impl Merger {
     /// Opens as many connections as `clients` can fill with `orders_max` each, and one to every target. They end when this is dropped.
-    pub fn start(tasks: &LocalSet, targets: &[Target], clients: usize, orders_max: usize) -> Self {
+    pub fn start(tasks: &LocalSet, shop: &Shop, clients: usize, orders_max: usize) -> Self {
+        let (targets, is_v1) = (&shop.targets, shop.source.is_v1());
         let (sender, queue) = mpsc::unbounded_channel();
         let queue = Rc::new(Mutex::new(queue));
         for target in targets.iter().cycle().take(clients.div_ceil(orders_max).max(targets.len())) {
@@ -28,27 +36,31 @@ impl Merger {
             tasks.spawn_local(async move {
                 let (mut connection, mut waiting) = (Connection::new(&target), Vec::new());
                 while queue.lock().await.recv_many(&mut waiting, orders_max).await > 0 {
-                    send(&mut connection, &target, std::mem::take(&mut waiting)).await;
+                    send(&mut connection, &target, is_v1, std::mem::take(&mut waiting)).await;
                 }
             });
         }
         Self(sender)
     }
 
-    pub async fn check_out(&self, order: &str) -> Told {
+    pub async fn send(&self, row: String, id: String) -> Told {
         let (reply, told) = oneshot::channel();
-        self.0.send((order.to_owned(), reply)).expect("the connections run");
+        self.0.send(Waiting { row, id, reply }).expect("the connections run");
         told.await.expect("each checkout gets an answer")
     }
 }
 
-async fn send(connection: &mut Connection, target: &Target, waiting: Vec<Waiting>) {
-    let orders: Vec<&str> = waiting.iter().map(|(order, _)| order.as_str()).collect();
-    let request = target.request("POST", &format!("/orders/checkout_many/{}", orders.join(",")), None);
+async fn send(connection: &mut Connection, target: &Target, is_v1: bool, waiting: Vec<Waiting>) {
+    let rows = waiting.iter().map(|it| it.row.as_str()).collect::<Vec<_>>().join(",");
+    let request = if is_v1 {
+        target.request_with_body("POST", "/v1/orders", None, &format!(r#"{{"orders":[{rows}]}}"#))
+    } else {
+        target.request("POST", &format!("/orders/checkout_many/{rows}"), None)
+    };
     let mut by_order = Failed::unless_done(connection.send(&request).await).and_then(read);
-    for (order, reply) in waiting {
+    for Waiting { id, reply, .. } in waiting {
         let told = match &mut by_order {
-            Ok(by_order) => by_order.remove(order.as_str()).unwrap_or_else(|| Err(Broken::Malformed.into())),
+            Ok(by_order) => by_order.remove(id.as_str()).unwrap_or_else(|| Err(Broken::Malformed.into())),
             Err(failed) => Err(failed.clone()),
         };
         // An error means that the load has ended.
@@ -56,20 +68,22 @@ async fn send(connection: &mut Connection, target: &Target, waiting: Vec<Waiting
     }
 }
 
-/// What the body of a 200 says of each order.
+/// What the body of a 200 says of each order. `/v1` has other names for the same fields.
 fn read(body: &[u8]) -> Result<HashMap<&str, Told>, Failed> {
     #[derive(Deserialize)]
     struct Checkouts<'a> {
-        #[serde(borrow)]
+        #[serde(borrow, alias = "done")]
         paid: Vec<Paid<'a>>,
         refused: Vec<Refused<'a>>,
     }
     #[derive(Deserialize)]
     struct Paid<'a> {
+        #[serde(alias = "id")]
         order_id: &'a str,
     }
     #[derive(Deserialize)]
     struct Refused<'a> {
+        #[serde(alias = "id")]
         order_id: &'a str,
         problem: Problem,
     }

@@ -6,7 +6,7 @@
 //!
 //! # Layout
 //! The [`load`] says what is done. A [`shop`] is loaded, the [`engine`] has [`client`]s buy from it, in a closed loop or
-//! at a [`pace`], choosing by [`chance`]. They may [`merge`] their checkouts. The [`tally`] counts, and the shop's books are read back. What came of it is the
+//! at a [`pace`], choosing by [`chance`]. They check out carts, or make [`purchases`] of `/v1`, and may [`merge`] their checkouts. The [`tally`] counts, and the shop's books are read back. What came of it is the
 //! [`report`], also as `json`, as a [`page`] and as [`hgrm`]; a [`comparison`] sets the samples of two runs beside each other.
 //! `compare` does all of that with clusters of its own.
 
@@ -22,6 +22,7 @@ mod merge;
 pub mod noop;
 mod pace;
 pub mod page;
+mod purchases;
 pub mod report;
 pub mod shop;
 pub mod tally;
@@ -36,7 +37,7 @@ use indicatif::{ProgressBar, ProgressStyle};
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit, Failure};
 use kassa_contract::print;
-use load::{Load, Source};
+use load::{Kind, Load, Source};
 use report::Report;
 use shop::Shop;
 use std::fmt::Display;
@@ -53,6 +54,9 @@ asks, and a stall of a second that would have kept thousands waiting counts as o
 requests come when they come, at random, and each is timed from when it was due, so that a stall shows in the percentiles.
 
 Example:
+  kassa bench --orders purchases --clients 256                 whole purchases of /v1, one a request
+  kassa bench --orders purchases --clients 256 --merge 128     the same in bulk
+  kassa bench --orders holds                                   holds, each with its capture
   kassa bench --url http://127.0.0.1:7900 --clients 256 --seconds 30
   kassa bench --rate 2000 --warm-up 5 --report bench.html      open loop: what would 2,000 customers a second see
   kassa bench --mix checkout=8,edit=1,read=1 --skew zipf:0.99  a few items that many want, and window-shoppers
@@ -135,8 +139,19 @@ pub fn run(args: &BenchArgs, start_noop: noop::Start) -> anyhow::Result<Exit> {
         )
         .into());
     }
-    if load.source() == Source::Live && load.count.is_some() {
+    if load.source().is_endless() && load.count.is_some() {
         return Err(fail::usage("--count: live orders never run out; end the load with --seconds").into());
+    }
+    if load.source().is_v1() && load.mix.keys().any(|kind| *kind != Kind::Checkout) {
+        return Err(fail::usage(
+            "--mix: edits and reads are of carts, which /v1 has none of; use `--orders live`",
+        )
+        .into());
+    }
+    if load.source() == Source::Holds && load.merge.is_some() {
+        return Err(
+            fail::usage("--merge: each capture is a request of its own; use `--orders purchases`").into()
+        );
     }
     let before = args.compare.as_deref().map(earlier).transpose()?;
     let page = args.report.as_deref().map(|path| create("--report", path)).transpose()?;

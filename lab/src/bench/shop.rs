@@ -31,6 +31,7 @@ const SETTLE_POLL: Duration = Duration::from_millis(250);
 #[derive(Clone, Debug, Default)]
 pub struct Shop {
     pub targets: Vec<Target>,
+    pub source: Source,
     pub items: Vec<String>,
     pub users: Vec<String>,
     pub orders: Vec<String>,
@@ -48,7 +49,7 @@ pub struct Books {
     pub paid_but_untold: u64,
     /// Units sold, and as much credit spent, since each costs 1.
     pub told: i64,
-    /// Both equal `told`. The first release had these names.
+    /// Both equal `told`, but holds take no credit.
     #[serde(default)]
     pub units_told: i64,
     #[serde(default)]
@@ -78,18 +79,23 @@ impl Shop {
     pub async fn load(targets: &[Target], load: &Load) -> anyhow::Result<Self> {
         let (orders, items, users) = (load.order_count(), load.items, load.users);
         let added_units = u64::from(load.source() == Source::Changed);
-        let for_sale = if load.source() == Source::Live { LIVE_ORDERS_MAX } else { orders };
+        let for_sale = if load.source().is_endless() { LIVE_ORDERS_MAX } else { orders };
         let began_with = for_sale * (UNITS + added_units);
         let ids = |count: u64| (0..count).map(|id| id.to_string()).collect();
         let first = load.from_order.unwrap_or(0);
         let mut shop = Self {
             targets: targets.to_vec(),
+            source: load.source(),
             items: ids(items),
             users: ids(users),
             orders: (first..first + orders).map(|id| id.to_string()).collect(),
             began_with,
             added_units,
         };
+        if load.source().is_v1() {
+            shop.open_accounts().await?;
+            return Ok(shop);
+        }
         if !load.source().is_batch() {
             shop.make(load).await?;
             return Ok(shop);
@@ -210,7 +216,7 @@ impl Shop {
         self.ask(asks.collect()).await
     }
 
-    async fn ask(&self, asks: Vec<Ask>) -> anyhow::Result<Vec<String>> {
+    pub(super) async fn ask(&self, asks: Vec<Ask>) -> anyhow::Result<Vec<String>> {
         // Shown on a terminal only.
         let bar = ProgressBar::new(u64::try_from(asks.len())?);
         let progress = |done| bar.set_position(u64::try_from(done).unwrap_or(u64::MAX));
@@ -227,22 +233,25 @@ impl Shop {
         let began = Instant::now();
         let patience = if tally.open.is_empty() { SETTLE_KNOWN_WITHIN } else { SETTLE_WITHIN };
         loop {
-            let open = tally.open.iter().map(|order| Ask::get(format!("/orders/find/{order}")));
-            let open = self.ask(open.collect()).await?;
-            let paid = open.iter().filter(|body| field(body, "paid") == Some("true")).count();
-            let paid_but_untold = u64::try_from(paid)?;
+            let paid_but_untold = u64::try_from(self.paid_among(&tally.open).await?)?;
             let sold = tally.committed + tally.committed_outside + paid_but_untold;
             let told = i64::try_from(sold * (UNITS + self.added_units))?;
-            let units_gone = self.gone("/stock/find", &self.items, "stock").await?;
-            let credit_gone = self.gone("/payment/find_user", &self.users, "credit").await?;
-            let agree = told == units_gone && told == credit_gone;
+            let credit_told = if self.source == Source::Holds { 0 } else { told };
+            let (items, users) = if self.source.is_v1() {
+                (("/v1/items", "on_hand"), ("/v1/customers", "balance"))
+            } else {
+                (("/stock/find", "stock"), ("/payment/find_user", "credit"))
+            };
+            let units_gone = self.gone(&self.items, items).await?;
+            let credit_gone = self.gone(&self.users, users).await?;
+            let agree = told == units_gone && credit_told == credit_gone;
             if agree || began.elapsed() > patience {
                 return Ok(Books {
                     agree,
                     paid_but_untold,
                     told,
                     units_told: told,
-                    credit_told: told,
+                    credit_told,
                     units_gone,
                     credit_gone,
                 });
@@ -251,8 +260,17 @@ impl Shop {
         }
     }
 
-    /// By how much they have less than they began with, in all.
-    async fn gone(&self, path: &str, ids: &[String], name: &str) -> anyhow::Result<i64> {
+    async fn paid_among(&self, orders: &[String]) -> anyhow::Result<usize> {
+        if self.source.is_v1() {
+            return self.count_paid(orders).await;
+        }
+        let found =
+            self.ask(orders.iter().map(|order| Ask::get(format!("/orders/find/{order}"))).collect()).await?;
+        Ok(found.iter().filter(|body| field(body, "paid") == Some("true")).count())
+    }
+
+    /// By how much they have less than they began with, in all. Each is read under `path`, in the field `name`.
+    async fn gone(&self, ids: &[String], (path, name): (&str, &str)) -> anyhow::Result<i64> {
         let mut sum = 0;
         for body in self.ask(ids.iter().map(|id| Ask::get(format!("{path}/{id}"))).collect()).await? {
             let now = field(&body, name).and_then(|text| text.parse::<i64>().ok());

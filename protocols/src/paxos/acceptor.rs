@@ -199,7 +199,7 @@ impl Replica {
         self.acknowledge(from, ballot);
     }
 
-    fn acknowledge(&mut self, from: PodId, ballot: Ballot) {
+    pub(super) fn acknowledge(&mut self, from: PodId, ballot: Ballot) {
         let (accepted, applied) = (self.accepted_in(ballot), self.log.applied());
         self.out.send.push((from, Message::Accepted { ballot, accepted, applied }));
     }

@@ -85,7 +85,7 @@ impl Replica {
         let keeps_up = |peer: &Peer| {
             peer.up
                 && (peer.has_said || breaks::is("silent-joins"))
-                && now.since(peer.heard_at) < Span(2 * self.config.timing.heartbeat.0)
+                && self.silence(now, peer) < Span(2 * self.config.timing.heartbeat.0)
                 && peer.acked + LAG_MAX >= leader.last
                 && peer.applied + self.config.timing.untold_max + LAG_MAX >= self.committed
         };
@@ -96,7 +96,7 @@ impl Replica {
     #[must_use]
     pub fn presence(&self, now: Time, pod: PodId) -> Presence {
         let timeout = self.config.timing.election_timeout;
-        let is_silent = |peer: &Peer| peer.id == pod && now.since(peer.heard_at) >= timeout;
+        let is_silent = |peer: &Peer| peer.id == pod && self.silence(now, peer) >= timeout;
         if self.keeps_up(now, pod) {
             Presence::KeepsUp
         } else if self.peers.iter().any(is_silent) {

@@ -74,7 +74,9 @@ impl Replica {
             peer.read = 0;
             peer.heard_at = now;
             peer.has_said = false;
+            peer.is_quiet = false;
         }
+        self.stir(now);
         let ballot = self.promised;
         assert_eq!(ballot.by, self.config.me, "proposes only in a ballot of its own");
         let mut entries = tail;
@@ -118,6 +120,7 @@ impl Replica {
 
     /// Adds an entry to the own log and has the others accept it.
     fn append_own(&mut self, now: Time, body: Body) -> u64 {
+        self.stir(now);
         let ballot = self.promised;
         let Role::Leader(leader) = &mut self.role else { unreachable!("only a leader proposes") };
         let time = leader.clock.stamp(now);
@@ -222,6 +225,7 @@ impl Replica {
         let id = peer.id;
         peer.applied = peer.applied.max(applied);
         peer.has_said = true;
+        peer.is_quiet = false;
         if accepted > peer.acked {
             peer.acked = accepted;
             peer.sent = peer.sent.max(accepted);
@@ -321,6 +325,12 @@ impl Replica {
             return;
         }
         self.pace_catch_up();
+        let (ballot, committed, is_idle) = (self.promised, self.committed, self.is_idle(now));
+        let heartbeat = if is_idle {
+            Message::Quiet { ballot, committed }
+        } else {
+            Message::Heartbeat { ballot, committed }
+        };
         for i in 0..self.peers.len() {
             let peer = &mut self.peers[i];
             if peer.sent > peer.acked && now.since(peer.progress_at) >= timing.retry {
@@ -333,11 +343,11 @@ impl Replica {
             if peer.told < self.committed && !may_wait || now.since(peer.sent_at) >= timing.heartbeat {
                 peer.told = self.committed;
                 peer.sent_at = now;
-                let message = Message::Heartbeat { ballot: self.promised, committed: self.committed };
-                self.out.send_early.push((peer.id, message));
+                self.out.send_early.push((peer.id, heartbeat.clone()));
             }
         }
         self.hand_over(now);
+        self.go_quiet(now);
     }
 
     /// Sets how far members may catch up until the next heartbeat. There is no limit if nothing was chosen since the

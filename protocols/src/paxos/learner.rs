@@ -221,6 +221,7 @@ impl Replica {
     /// The node holds a whole snapshot: takes its position if that is ahead. The tables must be
     /// replaced in the batch that holds the record this asks for. The own promise stays as it is.
     pub fn install(&mut self, now: Time, durable: Durable) -> bool {
+        self.wake(now);
         self.catch_up_at = now;
         if durable.applied <= self.log.applied() {
             return false;

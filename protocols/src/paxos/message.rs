@@ -160,6 +160,16 @@ pub enum Message {
     },
     /// Answers a `CatchUp` for entries that the sender has only in its tables.
     Compacted(Prefix),
+    /// A heartbeat of a leader that is idle, and whose log ends at `committed`. From cluster level 2 on, like its answer.
+    Quiet {
+        ballot: Ballot,
+        committed: u64,
+    },
+    /// This follower has applied the whole log, and expects no more heartbeats. Its next `Accepted` takes that back.
+    Quieted {
+        ballot: Ballot,
+        applied: u64,
+    },
 }
 
 /// Names chosen entries: the log that the leader of `lead` had, up to `applied`. The last `Lead` among them is that leader's.

@@ -19,6 +19,7 @@
 //! | Prepare, Promise | candidate → voters → | phase 1, the log in chunks |
 //! | Accept, Accepted, Missing | leader → all → | phase 2, cumulative answers |
 //! | Heartbeat | leader → all | commit index; answered by Accepted |
+//! | Quiet, Quieted | leader → all → | the shard is idle: expect no heartbeats |
 //! | Read, ReadOk | leader → voters → | a read-index round |
 //! | CatchUp, Chosen | any → any → | chosen entries from a peer's log |
 //! | Compacted | any → any | these chosen entries have left my log; look in yours |
@@ -49,6 +50,7 @@ mod learner;
 mod log;
 mod message;
 mod peers;
+mod quiet;
 mod quorum_reads;
 mod reads;
 
@@ -66,6 +68,7 @@ use election::{Candidate, Shown};
 use leader::Leader;
 use log::Log;
 use peers::Peer;
+use quiet::Quiet;
 use std::collections::BTreeMap;
 
 /// Own entries in flight. A round of the loop makes one entry, and a round trip lasts a few rounds; past
@@ -107,6 +110,8 @@ pub struct Timing {
     pub untold_max: u64,
     /// Whether a member that is far behind catches up slowly, because it takes its processor time from the others.
     pub paces_catch_up: bool,
+    /// A shard that was idle for so long goes quiet, where that is allowed: see [`Replica::allow_quiet`].
+    pub quiet_after: Span,
 }
 
 impl Default for Timing {
@@ -119,6 +124,7 @@ impl Default for Timing {
             handover: Span::from_millis(2_000),
             untold_max: 0,
             paces_catch_up: false,
+            quiet_after: Span::from_millis(500),
         }
     }
 }
@@ -174,6 +180,7 @@ pub struct Replica {
     reached: Option<Vec<PodId>>,
     tickets: u64,
     patience: Patience,
+    quiet: Quiet,
     /// What steps have asked for: the caller takes it before the next one.
     pub out: Effects,
 }
@@ -221,6 +228,7 @@ impl Replica {
             reached: None,
             tickets: 0,
             patience: Patience::default(),
+            quiet: Quiet::default(),
             out: Effects::new(),
             config,
         };
@@ -245,6 +253,9 @@ impl Replica {
     /// Takes one message, of the disk that the pod has now.
     pub fn handle(&mut self, now: Time, from: PodId, message: Message) {
         let members = *self.log.members();
+        if !matches!(message, Message::Quiet { .. } | Message::Quieted { .. }) {
+            self.wake(now);
+        }
         match message {
             Message::PreVote { ballot, poll, applied } => {
                 self.on_pre_vote(now, from, ballot, poll, applied);
@@ -276,6 +287,8 @@ impl Replica {
             Message::Offer(ballot) => self.on_offer(now, from, ballot),
             Message::Ready(ballot) => self.on_ready(now, from, ballot),
             Message::Handover { ballot, committed } => self.on_handover(now, from, ballot, committed),
+            Message::Quiet { ballot, committed } => self.on_quiet(now, from, ballot, committed),
+            Message::Quieted { ballot, applied } => self.on_quieted(now, from, ballot, applied),
         }
         if members != *self.log.members() {
             self.follow_members(now);
@@ -284,6 +297,10 @@ impl Replica {
 
     /// Time has passed. Call it when [`Self::next_wakeup`] is due, after the inputs of the round.
     pub fn tick(&mut self, now: Time) {
+        if self.quiet.until.is_some_and(|until| now < until) {
+            return;
+        }
+        self.wake(now);
         match &self.role {
             Role::Follower | Role::PreVote { .. } => {
                 if now >= self.stand_at {
@@ -303,6 +320,9 @@ impl Replica {
     /// When `tick` has something to do; at once (zero) if barriers wait for their round.
     #[must_use]
     pub fn next_wakeup(&self) -> Time {
+        if let Some(until) = self.quiet.until {
+            return until;
+        }
         match &self.role {
             Role::Follower | Role::PreVote { .. } => {
                 let behind = self.log.applied() < self.committed && self.leader.is_some();
@@ -318,6 +338,7 @@ impl Replica {
     /// without waiting for the time-out. Only a hint: nothing but the moment of asking rests on it.
     pub fn link(&mut self, now: Time, peer: PodId, up: bool) {
         let Some(i) = self.peers.iter().position(|p| p.id == peer) else { return };
+        self.stir(now);
         self.peers[i].up = up;
         self.catch_up_at = now;
         self.missing_at = now;
@@ -327,6 +348,9 @@ impl Replica {
             self.peers[i].snapshot_at = now;
             self.greet(now, i);
             self.prepare(now, Some(peer));
+            if self.leader == Some(peer) {
+                self.tell_awake();
+            }
         } else {
             self.snapshot_given_up(now, peer);
         }
@@ -341,6 +365,9 @@ impl Replica {
     /// for a while before. Only ever a reason to hand over, or no longer to: nothing goes to those who were
     /// preferred until now.
     pub fn prefer(&mut self, pods: Vec<PodId>, urgent: bool) {
+        if pods != self.preferred {
+            self.wake_soon();
+        }
         self.preferred = pods;
         self.urgent = urgent;
         if !breaks::is("handover-unended") {

@@ -23,6 +23,8 @@ pub(super) struct Peer {
     pub applied: u64,
     /// Whether it has said how far it is, since this replica leads.
     pub has_said: bool,
+    /// Whether its last word was that it expects no heartbeats.
+    pub is_quiet: bool,
     /// The highest read-index round it confirmed.
     pub read: u64,
     pub sent_at: Time,
@@ -86,6 +88,7 @@ impl Replica {
     /// These are sent all entries, so that they can become members.
     pub fn teach(&mut self, now: Time, learners: Vec<PodId>) {
         if learners != self.learners {
+            self.stir(now);
             self.learners = learners;
             self.follow_members(now);
         }
@@ -100,6 +103,7 @@ impl Replica {
     /// nothing of it may be handed to this replica any more.
     pub fn replaced(&mut self, now: Time, pod: PodId, disk: u32) {
         if self.hears_of(pod, disk) {
+            self.stir(now);
             self.follow_members(now);
         }
     }

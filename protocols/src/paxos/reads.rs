@@ -36,6 +36,10 @@ impl Reads {
     pub fn are_due(&self) -> bool {
         self.waiting.is_some() && self.in_flight.len() < ROUNDS_IN_FLIGHT_MAX
     }
+    /// Whether no ticket waits.
+    pub fn is_empty(&self) -> bool {
+        self.waiting.is_none() && self.in_flight.is_empty()
+    }
     /// The newest round in flight: whoever confirms it confirms all before it.
     pub fn unanswered(&self) -> Option<u64> {
         self.in_flight.back().map(|round| round.no)
@@ -56,6 +60,7 @@ impl Replica {
         let ticket = self.tickets;
         let first = leader.reads.waiting.map_or(ticket, |(first, _)| first);
         leader.reads.waiting = Some((first, ticket));
+        self.wake_soon();
         Some(ticket)
     }
 
@@ -76,6 +81,7 @@ impl Replica {
         for peer in self.peers.iter().filter(|peer| peer.voter) {
             self.out.send_early.push((peer.id, message.clone()));
         }
+        self.stir(now);
         self.pass_reads();
     }
 

@@ -100,7 +100,9 @@ impl Oracle {
     pub fn sent(&mut self, pod: PodId, message: &Message) {
         let told = self.told.entry(pod).or_default();
         match message {
-            Message::Promise { ballot, .. } | Message::Accepted { ballot, .. } => {
+            Message::Promise { ballot, .. }
+            | Message::Accepted { ballot, .. }
+            | Message::Quieted { ballot, .. } => {
                 assert!(*ballot >= *told, "{pod} promised {told} and then {message:?}");
                 *told = *ballot;
             }
@@ -111,6 +113,7 @@ impl Oracle {
             | Message::Accept { .. }
             | Message::Missing { .. }
             | Message::Heartbeat { .. }
+            | Message::Quiet { .. }
             | Message::Read { .. }
             | Message::ReadOk { .. }
             | Message::CatchUp { .. }

@@ -40,9 +40,13 @@ pub struct Config {
     /// where the other pods connect; beyond loopback only with [tls]
     #[arg(long, default_value = "127.0.0.1:8200", value_parser = address)]
     pub fabric: SocketAddr,
-    /// every pod's number and fabric address, this one's included; in the environment and in flags: 0=HOST:PORT,1=HOST:PORT
+    /// every pod's number and fabric address, this one's included; in the environment and in flags: 0=HOST:PORT,1=HOST:PORT.
+    /// With `cluster.statefulset`, addresses such as kassa-0.kassa-fabric:8200 are continued for all further pods
     #[arg(long, value_parser = peers)]
     pub peers: BTreeMap<PodId, String>,
+    /// The pods that continue the pattern of `peers`.
+    #[arg(skip)]
+    pub further_peers: BTreeMap<PodId, String>,
     /// seconds that a pod goes on serving once it is told to stop (TERM), so that load balancers learn of it; a second TERM
     /// ends them
     #[arg(long = "stop_delay_s", default_value = "0", value_parser = seconds(0..=3_600))]

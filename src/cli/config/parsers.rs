@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// The most pods: a handshake names them all, and each holds a link to each.
-const PODS_MAX: u8 = 64;
+pub const PODS_MAX: u8 = 64;
 /// What the number of a pod may be instead.
 const HOSTNAME: &str = "hostname";
 const HOSTNAME_FILE: &str = "/proc/sys/kernel/hostname";

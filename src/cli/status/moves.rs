@@ -22,6 +22,10 @@ pub fn left(statuses: &[&Status]) -> Option<String> {
     ))
 }
 
+pub fn too_wide(statuses: &[&Status]) -> Option<String> {
+    planner(statuses)?.plan.too_wide()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

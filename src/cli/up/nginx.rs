@@ -22,7 +22,9 @@ const CONNECTIONS: u64 = 8192;
 /// Of the first pods, where they are asked in order. With `least_conn`, each later one still holds one request at a time.
 const WEIGHTS: [&str; 2] = ["weight=1000000 ", "weight=1000 "];
 /// So many pods are always there in containers.
-const CONTAINER_PODS_MIN: usize = 3;
+pub const CONTAINER_PODS_MIN: usize = 3;
+/// Attempts at so many pods that nginx has looked up are told apart. After more of them, the outcome counts as unknown.
+const LOOKED_UP_MAX: usize = 16;
 /// Where nginx listens in a container, and where the pods do.
 const CONTAINER_PORT: u16 = 8080;
 const CONTAINER_POD_PORT: u16 = 8000;
@@ -33,6 +35,24 @@ const OF_CONTAINERS: &str =
         include /proc/sys/net/ipv[6]/../../../../config/nginx-ipv6.conf;
         # Pods answer it for operators. Shops have no business with it.
         location = /status { internal; error_page 404 = @no_such_path; }
+";
+
+/// Where nginx looks pods up, in `upstream pods`. A container without that file has the first pods alone.
+const READY_PODS: &str =
+    "        # nginx-start.sh writes this file, by which nginx follows all pods that are ready.
+        include /tmp/ready-pods[.]conf;
+";
+/// nginx repeats no request whose list of pods has changed since its first attempt. It ends that request with 502.
+const AGAIN: &str = "error_page 502 = @first_pods; ";
+const FIRST_PODS: &str = "        # nginx gives a request up if the list of pods changes between two attempts. This list never changes.
+        location @first_pods {
+            proxy_pass http://first_pods;
+            proxy_read_timeout 2s;
+            proxy_next_upstream error timeout http_502 http_503 http_504 non_idempotent;
+            proxy_intercept_errors on;
+            error_page 429 = /.kassa/overloaded;
+            error_page 500 502 503 504 = /.kassa/unavailable;
+        }
 ";
 
 /// What the configuration depends on.
@@ -47,6 +67,8 @@ pub struct Front {
     pub listen: SocketAddr,
     /// `host:port` of each pod. nginx looks a name up once, when it starts.
     pub pods: Vec<String>,
+    /// Whether nginx also follows the ready pods of a StatefulSet, by DNS.
+    pub looks_up: bool,
     /// Whether the first pod that answers gets nearly all requests, since leaders gather there.
     pub ordered: bool,
     /// For how many seconds nginx leaves out a pod after the third that has failed. It may not exist. With `None`, nginx asks
@@ -69,6 +91,7 @@ impl Front {
             dir,
             listen,
             pods: pods.iter().map(SocketAddr::to_string).collect(),
+            looks_up: false,
             ordered: false,
             absent_s: Some(1),
             connect_within_ms: 300,
@@ -86,6 +109,7 @@ impl Front {
             is_in_container: true,
             listen: SocketAddr::from((Ipv4Addr::UNSPECIFIED, CONTAINER_PORT)),
             pods: (0..pods).map(|pod| format!("kassa-{pod}:{CONTAINER_POD_PORT}")).collect(),
+            looks_up: false,
             ordered: false,
             // Kubernetes refuses a connection to a service without a pod by ICMP, and Linux holds most such messages back.
             // So a request that tries such a pod waits for the time-out. This lets one try in two seconds.
@@ -123,7 +147,8 @@ impl Front {
             Some(format!("max_fails=1 fail_timeout={left_out_s}s"))
         });
         // Two rounds over the pods, and one more attempt where an answer of 400 is asked for again.
-        let attempts = 2 * self.pods.len() + 1;
+        let further = if self.looks_up { LOOKED_UP_MAX + 1 + self.pods.len() } else { 0 };
+        let attempts = 2 * self.pods.len() + 1 + further;
         let skip = |count: usize| format!("(?:[0-9-]+(?:, | : )){{{count}}}");
         let in_doubt = (0..attempts)
             .map(skip)
@@ -137,7 +162,15 @@ impl Front {
             format!("    access_log \"{}\"", escaped(&self.error_log))
         };
         let user = self.worker_user.as_ref().map(|user| format!("user {user};\n"));
+        let if_looks_up = |text: &str| if self.looks_up { text.to_owned() } else { String::new() };
+        let first_pods =
+            format!("    upstream first_pods {{\n{}    }}\n", servers(&|_| Some("max_fails=0".to_owned())));
         let values = [
+            ("@ready_pods@", if_looks_up(READY_PODS)),
+            ("@first_upstream@", if_looks_up(&first_pods)),
+            ("@recursive@", if_looks_up("            recursive_error_pages on;\n")),
+            ("@again@", if_looks_up(AGAIN)),
+            ("@first_location@", if_looks_up(FIRST_PODS)),
             ("@user@", user.unwrap_or_default()),
             ("@open_files@", self.open_files_max.to_string()),
             ("@connections@", CONNECTIONS.min(self.open_files_max).to_string()),

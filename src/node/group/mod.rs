@@ -135,6 +135,7 @@ impl<M: Machine, T> Group<M, T> {
             // Pods repeat their reports to the cluster group until they hear that these are chosen.
             untold_max: if shard == Shard::CLUSTER { 0 } else { config.limits.untold_max },
             paces_catch_up: config.gathered,
+            quiet_after: config.timing.quiet_after,
             ..usual
         };
         let discard_bytes_max = config.limits.copy_part_bytes;

@@ -20,6 +20,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// So many are asked on a beat: in a large cluster, pods would else do little but ask each other.
 const ASKED_MAX: usize = 8;
+/// The beat of a pod that rests. A longer one would count as a pause of its process: see `router::pauses`.
+const REST_BEAT: Span = Span::from_millis(80);
+/// How often such a pod asks each other one. It is a multiple of its beat.
+const REST_PING_EVERY: Span = Span::from_millis(960);
 /// So many waits go with a question.
 const TOLD_MAX: usize = 2 * ASKED_MAX;
 /// A wait is the median of so many answers, so that one slow fsync is none.
@@ -80,6 +84,8 @@ struct Peer {
     asked_at: Time,
     again_at: Time,
     answers: VecDeque<Span>,
+    /// Whether its answer is overdue, here or at another pod.
+    is_silent: bool,
     /// What it said of its waits, and when.
     told: Option<(Time, Vec<(PodId, Span)>)>,
 }
@@ -116,6 +122,41 @@ impl Pace {
 
     pub const fn next_wakeup(&self) -> Time {
         self.next_at
+    }
+
+    /// The next beat is now.
+    pub const fn hurry(&mut self, now: Time) {
+        self.next_at = now;
+    }
+
+    /// Whether no pod is silent, lags or seems about to, no duty has just changed, and this pod is not to stop.
+    pub fn is_settled(&self) -> bool {
+        let all_answer = self.peers.values().all(|peer| !peer.is_silent);
+        all_answer && self.lagging.is_empty() && self.changing.is_empty() && !self.news && !self.is_stopping()
+    }
+
+    /// Marks the pods whose answers take half a beat longer than usual. Gives those that were not marked yet.
+    pub fn find_silent(&mut self, now: Time) -> Vec<PodId> {
+        let mut silent = Vec::new();
+        for (&pod, peer) in self.peers.iter_mut().filter(|(_, peer)| !peer.is_silent) {
+            let Some(asked) = peer.asked else { continue };
+            let usual = median(peer.answers.iter().copied()).unwrap_or_default();
+            peer.is_silent = now.since(asked) > Span(usual.0 + self.beat.0 / 2);
+            silent.extend(peer.is_silent.then_some(pod));
+        }
+        silent
+    }
+
+    /// Another pod has found this one silent. That holds until it answers here.
+    pub fn handle_silent(&mut self, now: Time, pod: PodId) {
+        if let Some(peer) = self.peers.get_mut(&pod).filter(|peer| !peer.is_silent) {
+            peer.is_silent = true;
+            self.next_at = now;
+        }
+    }
+
+    pub fn answers(&self, pod: PodId) -> bool {
+        self.peers.get(&pod).is_none_or(|peer| !peer.is_silent)
     }
 
     /// The pods that cannot keep up with the others.
@@ -220,31 +261,39 @@ impl Pace {
                 peer.answers.pop_front();
             }
             peer.answers.push_back(now.since(asked));
+            peer.is_silent = false;
         }
     }
 
     /// On the beat: asks those that owe no answer, and judges. Whether somebody began or ceased to lag or to stop.
-    pub fn tick(&mut self, now: Time, out: &mut Outbox) -> bool {
+    pub fn tick(&mut self, now: Time, rests: bool, out: &mut Outbox) -> bool {
         if now < self.next_at {
             return false;
         }
-        self.next_at = now.next_beat(self.beat);
+        self.next_at = now.next_beat(if rests { REST_BEAT } else { self.beat });
+        let is_due = |peer: &Peer| !rests || now >= peer.asked_at.next_beat(REST_PING_EVERY);
+        if rests && !self.peers.iter().any(|(pod, peer)| is_due(peer) && out.is_up(*pod)) {
+            return false;
+        }
         let waits: Vec<(PodId, Span)> =
             self.peers.iter().filter_map(|(&pod, peer)| Some((pod, peer.wait(now)?))).collect();
-        self.ask(now, &waits, out);
+        self.ask(now, &waits, is_due, out);
         let changed = self.judge(now, waits);
         std::mem::take(&mut self.news) || changed
     }
 
     /// Asks those whose turn it is. That a pod is to stop, all hear at once.
-    fn ask(&mut self, now: Time, waits: &[(PodId, Span)], out: &mut Outbox) {
+    fn ask(&mut self, now: Time, waits: &[(PodId, Span)], is_due: impl Fn(&Peer) -> bool, out: &mut Outbox) {
         let mut newest: Vec<(PodId, Span)> = waits.to_vec();
         newest.sort_by_key(|(pod, _)| std::cmp::Reverse(self.peers[pod].asked_at));
         newest.truncate(TOLD_MAX);
         let (duty, stopping) = (self.duty(self.me), self.is_stopping());
         let owes = |peer: &Peer| peer.asked.is_some() && peer.again_at > now;
-        let mut due: Vec<(&PodId, &mut Peer)> =
-            self.peers.iter_mut().filter(|(pod, peer)| !owes(peer) && out.is_up(**pod)).collect();
+        let mut due: Vec<(&PodId, &mut Peer)> = self
+            .peers
+            .iter_mut()
+            .filter(|(pod, peer)| is_due(peer) && !owes(peer) && out.is_up(**pod))
+            .collect();
         due.sort_by_key(|(_, peer)| peer.asked_at);
         for (&pod, peer) in due.into_iter().take(if stopping { usize::MAX } else { ASKED_MAX }) {
             let sent = *peer.asked.get_or_insert(now);
@@ -442,7 +491,7 @@ mod tests {
         let mut out = Outbox::new(PodId(0));
         out.link(PodId(1), true);
         let mut asks = |pace: &mut Pace, now: Time| {
-            pace.tick(now, &mut out);
+            pace.tick(now, false, &mut out);
             let messages = out.drain().early.into_iter().flat_map(|(_, messages)| messages);
             let sent = messages.map(|message| {
                 let Message::Ping { sent, .. } = message else { panic!("{message:?}") };

@@ -89,6 +89,8 @@ pub enum Message {
     Deliver { shard: ShardNo, payment: ShardNo, deliveries: Vec<Delivery> },
     /// Its answer: all deliveries up to `mark` are applied.
     Delivered { shard: ShardNo, payment: ShardNo, mark: DeliveryNo },
+    /// Any pod → any pod: this pod does not answer my ping. Wake your shards until it answers yours.
+    Silent(PodId),
 }
 
 impl Message {
@@ -113,7 +115,7 @@ impl Message {
             Self::Response { .. } | Self::NotCoordinator { .. } | Self::Relay { .. } => return None,
             Self::Read { .. } | Self::ReadAnswer { .. } | Self::Leads(_) | Self::Refilling(_) => return None,
             Self::Ping { .. } | Self::Pong(_) | Self::Timelines(_) | Self::Synced { .. } => return None,
-            Self::Operator(_) | Self::Failed(_) | Self::Clock { .. } => return None,
+            Self::Operator(_) | Self::Failed(_) | Self::Clock { .. } | Self::Silent(_) => return None,
         };
         Some(Shard { module, no })
     }

@@ -111,6 +111,12 @@ impl Node {
             || self.readiness.applies_backlog(&self.shards)
     }
 
+    /// Whether all shards here are quiet, and no client asks.
+    #[must_use]
+    pub const fn is_resting(&self) -> bool {
+        self.rest.is_resting()
+    }
+
     #[must_use]
     pub const fn trace(&self) -> &Trace {
         self.out.trace()
@@ -153,7 +159,7 @@ impl Node {
             reads_settled: self.router.reads_settled(),
             disks: self.refills.status(&self.disks, &self.shards),
             waiting: self.disks.waiting(),
-            plan: PlanStatus { left_to_move, deciding, ..plan.status() },
+            plan: PlanStatus { left_to_move, deciding, shards: self.config.shards, ..plan.status() },
             level: self.level(),
             backup_ms: self.shards.cluster().backup.map(|time| time.0),
             ..self.shards.status(self.router.routes())

@@ -7,7 +7,7 @@ use crate::modules::cluster::Command;
 use crate::node::config::Config;
 use crate::node::disks::{DiskRegistry, Refills};
 use crate::node::health::handover::prefer_leaders;
-use crate::node::health::{Pace, Readiness};
+use crate::node::health::{Pace, Readiness, Rest};
 use crate::node::io::Outbox;
 use crate::node::io::message::{Duty, Message};
 use crate::node::placement::{Receiving, Reconciler, Replicas, Sending};
@@ -31,6 +31,7 @@ pub struct Node {
     wal: Wal,
     rollback: RollbackCheck,
     pace: Pace,
+    rest: Rest,
     readiness: Readiness,
     disks: DiskRegistry,
     refills: Refills,
@@ -45,6 +46,7 @@ impl Node {
         if !self.wake(now) {
             return;
         }
+        self.rest.note_input(now, &input, &mut self.pace);
         match input {
             Input::Request { client, request, deadline } => {
                 self.route(now, |router, pod| router.handle_request(pod, client, request, deadline));
@@ -76,8 +78,18 @@ impl Node {
         if !self.wake(now) {
             return;
         }
-        if self.pace.tick(now, &mut self.out) {
+        if self.router.waiting().0 > 0 {
+            self.rest.note_client(now, &mut self.pace);
+        }
+        if now >= self.pace.next_wakeup() {
+            let peers = |shards: &Shards, out: &Outbox| self.disks.peers(shards.plan(), out);
+            self.rest.judge(now, &mut self.pace, &mut self.shards, &mut self.out, peers);
+        }
+        if self.pace.tick(now, self.rest.is_resting(), &mut self.out) {
             prefer_leaders(&self.pace, &mut self.shards);
+        }
+        if self.rest.is_asleep(now) {
+            return;
         }
         self.shards.tick(now, self.router.routes(), &mut self.out);
         self.sending.tick(now, &mut self.shards, &mut self.out);
@@ -92,12 +104,19 @@ impl Node {
     /// When `tick` has something to do.
     #[must_use]
     pub fn next_wakeup(&self) -> Time {
-        let pod = self.pace.next_wakeup().min(self.refills.next_wakeup(&self.shards));
-        pod.min(self.shards.next_wakeup()).min(self.router.next_wakeup())
+        let shards = self.rest.asleep_until().unwrap_or_else(|| shards_wakeup(&self.shards, &self.refills));
+        shards.min(self.pace.next_wakeup()).min(self.router.next_wakeup())
     }
 
     /// Ends the round, and gives what its inputs led to.
     pub fn flush(&mut self, now: Time) -> Round {
+        let mut round = if self.rest.is_asleep(now) { self.out.drain() } else { self.flush_shards(now) };
+        self.rollback.tell(&mut round);
+        self.shards.tell_clock(now, &mut round);
+        round
+    }
+
+    fn flush_shards(&mut self, now: Time) -> Round {
         self.shards.flush(now, &mut self.out);
         self.run_to_rest(now);
         if self.is_replaced() {
@@ -105,10 +124,8 @@ impl Node {
             return Round::default();
         }
         let commit = self.wal.commit(now, &mut self.shards, &mut self.rollback, &mut self.out);
-        let mut round = Round { commit, ..self.out.drain() };
-        self.rollback.tell(&mut round);
-        self.shards.tell_clock(now, &mut round);
-        round
+        self.rest.fall_asleep(now, &self.shards, || shards_wakeup(&self.shards, &self.refills));
+        Round { commit, ..self.out.drain() }
     }
 
     /// The disks that were replaced since the last call. Frames of the old ones count no more, so ask after every step.
@@ -222,6 +239,9 @@ impl Node {
                 out.send_after_sync(from, Pong(sent));
             }
             Pong(sent) => self.pace.handle_pong(now, from, sent),
+            // Without a link, the pod could never answer. Its shards are awake anyway.
+            Silent(pod) if !out.is_up(pod) => {}
+            Silent(pod) => self.pace.handle_silent(now, pod),
             Timelines(theirs) => {
                 self.rollback.compare(from, &theirs);
                 self.rollback.learn(&theirs, |pod| self.disks.of(pod));
@@ -324,4 +344,8 @@ impl Node {
         prefer_leaders(&self.pace, &mut self.shards);
         self.shards.touch_all();
     }
+}
+
+fn shards_wakeup(shards: &Shards, refills: &Refills) -> Time {
+    shards.next_wakeup().min(refills.next_wakeup(shards))
 }

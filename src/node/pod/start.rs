@@ -1,7 +1,7 @@
 //! How a pod starts: from its checkpoints, then its log, and then what its peers know of its disk.
 
 use super::{
-    DiskRegistry, Node, Outbox, Pace, Readiness, Receiving, Reconciler, Refills, RollbackCheck, Router,
+    DiskRegistry, Node, Outbox, Pace, Readiness, Receiving, Reconciler, Refills, Rest, RollbackCheck, Router,
     Sending, Shards, Wal,
 };
 use crate::node::config::{Config, Setup};
@@ -26,6 +26,7 @@ impl Node {
             wal: Wal::new(config.limits, tables),
             rollback: RollbackCheck::new(me, disks.of(me), tables.as_ref()),
             pace: Pace::new(me, &config.pods, config.timing.heartbeat, config.gathered, now),
+            rest: Rest::new(config.timing.quiet_after, now),
             readiness: Readiness::default(),
             refills: Refills::new(&disks, now),
             disks,

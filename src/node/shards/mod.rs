@@ -167,6 +167,18 @@ impl Shards {
         self.touch_all();
     }
 
+    pub fn are_quiet(&self) -> bool {
+        self.groups().all(|group| group.replica().is_quiet())
+    }
+
+    /// Says whether idle shards may be quiet. Those that are quiet, and may not be, wake.
+    pub fn allow_quiet(&mut self, now: Time, is_allowed: bool, out: &mut Outbox) {
+        for group in self.groups_mut() {
+            group.step(&|replica| replica.allow_quiet(now, is_allowed));
+            out.take(group.out());
+        }
+    }
+
     /// The link to a pod is up, so the decisions of that pod can be asked for.
     pub fn inquire_of(&mut self, now: Time, pod: PodId, out: &mut Outbox) {
         for payment in self.payment.values_mut() {

@@ -41,6 +41,9 @@ use std::time::{Duration, Instant};
 
 const FIRST_LEVEL_FILES: usize = 16;
 const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// A store that has not changed for so many looks is looked at less often. It takes far longer to fill level 0.
+const IDLE_LOOKS: u32 = 20;
+const LOOK_IDLE_EVERY: Duration = Duration::from_secs(1);
 /// A pod that starts needs its processors and its disk to catch up.
 const REST_AT_START: Duration = Duration::from_millis(if cfg!(debug_assertions) { 100 } else { 3_000 });
 /// Shards leave one after the other. One merge, so long after the last of them, drops the records of all.
@@ -75,8 +78,12 @@ pub fn start(
     let can_wait = delay(records).is_zero() && replaced::has_room(&dir);
     let mut pause = if can_wait { REST_AT_START } else { LOOK_EVERY };
     Background::start("store-compact", move |stop| {
+        let (mut seqno, mut idle_looks) = (0, 0_u32);
         while !stop.comes_within(pause) {
-            pause = LOOK_EVERY;
+            let before = std::mem::replace(&mut seqno, compactor.tree.db.seqno());
+            let is_idle = before == seqno && compactor.merges.is_empty() && compactor.replaced.is_empty();
+            idle_looks = if is_idle { idle_looks.saturating_add(1) } else { 0 };
+            pause = if idle_looks >= IDLE_LOOKS { LOOK_IDLE_EVERY } else { LOOK_EVERY };
             if let Err(source) = compactor.step(replaced::free_bytes(&dir) / FREE_PARTS) {
                 scrub::suspect(&dir);
                 return on_fault(Fault::Compaction(CommitError::Database { dir, source }));

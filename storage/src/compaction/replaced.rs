@@ -49,6 +49,11 @@ impl Replaced {
         Self { held, ..Self::default() }
     }
 
+    /// Whether no file waits to be deleted.
+    pub fn is_empty(&self) -> bool {
+        self.files.is_empty() && self.held.is_empty()
+    }
+
     pub fn step(&mut self, tree: &Tree) -> fjall::Result<()> {
         self.held.pop();
         let version = tree.records.tree.current_version();

@@ -29,6 +29,7 @@ const TIMING: Timing = Timing {
     handover: Span(u64::MAX),
     untold_max: 0,
     paces_catch_up: false,
+    quiet_after: Span(0),
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -328,6 +329,8 @@ const fn ballot_of(message: &Message) -> Ballot {
         | Message::Accepted { ballot, .. }
         | Message::Missing { ballot, .. }
         | Message::Heartbeat { ballot, .. }
+        | Message::Quiet { ballot, .. }
+        | Message::Quieted { ballot, .. }
         | Message::Read { ballot, .. }
         | Message::ReadOk { ballot, .. }
         | Message::CatchUp { ballot, .. }

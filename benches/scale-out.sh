@@ -1,0 +1,66 @@
+#!/usr/bin/env bash
+# Purchases a second of 3, 6, 9 and 12 pods, each of which gets the same small share of a processor, as if it had a slow machine of
+# its own. Needs root for the cgroups, nginx and jq. With PICTURE it also draws them, which needs matplotlib.
+#   [ROUNDS=10] [SIZES='3 6 9 12'] [PERCENT=10] [PICTURE=docs/scale-out.png] benches/scale-out.sh [KASSA [PORT]]
+# shellcheck source=tests/faults/lib.sh
+. "$(dirname "$0")/../tests/faults/lib.sh"
+percent=${PERCENT:-10}
+CLIENTS_A_POD=64
+# A pod that has used up its share stands still for the rest of this period, so the period is short.
+PERIOD_US=10000
+# Such a pod must not be taken for dead.
+export KASSA_TIMING_ELECTION_MS=2000
+
+groups=/sys/fs/cgroup
+[ -e $groups/cgroup.controllers ] || groups=$groups/cpu
+[ -w $groups ] || fail "cannot make cgroups in $groups: run this as root"
+trap 'clean_up; rmdir "$groups/kassa-$$"-* 2>/dev/null || true' EXIT
+
+limit() {
+  local group=$groups/kassa-$$-$1 quota=$((PERIOD_US * percent / 100))
+  mkdir -p "$group"
+  if [ -e "$group/cpu.max" ]; then
+    echo "$quota $PERIOD_US" >"$group/cpu.max"
+  else
+    echo $PERIOD_US >"$group/cpu.cfs_period_us"
+    echo "$quota" >"$group/cpu.cfs_quota_us"
+  fi
+  cat "$data/pod-$1/pid" >"$group/cgroup.procs"
+}
+
+# The clock, the processor time of all pods, and the idle time of the machine; in seconds.
+reading() {
+  local pid
+  for pid in "$data"/pod-*/pid; do cat "/proc/$(cat "$pid")/stat"; done |
+    awk -v now="$EPOCHREALTIME" -v idle="$(awk '/^cpu / { print $5 + $6 }' /proc/stat)" '{ pods += $14 + $15 } END { print now, pods / 100, idle / 100 }'
+}
+
+measure() {
+  local pods=$1 before after
+  start_behind_nginx --pods "$pods"
+  eventually is_even "$pods"
+  clients_begin --orders purchases --clients $((CLIENTS_A_POD * pods)) --warm-up 2
+  for pod in $(seq 0 $((pods - 1))); do limit "$pod"; done
+  sleep 2
+  before=$(reading)
+  sleep 5
+  after=$(reading)
+  clients_end >&2
+  stop
+  rm -rf "$data"
+  echo "$before $after" | jq -cs --argjson pods "$pods" --argjson percent "$percent" --slurpfile report "$work/report" '(.[3] - .[0]) as $seconds
+    | {$pods, per_second: $report[0].committed_per_second, used: ((.[4] - .[1]) / $seconds / $pods * 100 / $percent), idle_cores: ((.[5] - .[2]) / $seconds)}'
+}
+
+for _ in $(seq "${ROUNDS:-10}"); do
+  for pods in ${SIZES:-3 6 9 12}; do measure "$pods" >>"$work/runs"; done
+done
+
+jq -s 'def median: sort | (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2;
+  group_by(.pods) | map({pods: .[0].pods, per_second: (map(.per_second) | median), lowest: (map(.per_second) | min),
+    highest: (map(.per_second) | max), used: (map(.used) | median), idle_cores: (map(.idle_cores) | median)})
+  | (.[0].per_second / .[0].pods) as $each | {sizes: map(.of_linear = .per_second / .pods / $each)}' "$work/runs" >"$work/run.json"
+printf '%4s %12s %18s %10s %11s %11s\n' pods purchases/s 'lowest to highest' 'of linear' 'share used' 'idle cores'
+jq -r '.sizes[] | [.pods, .per_second, .lowest, .highest, .of_linear, .used, .idle_cores] | @tsv' "$work/run.json" |
+  awk '{ printf "%4d %12.0f %9.0f to %5.0f %10.2f %11.2f %11.2f\n", $1, $2, $3, $4, $5, $6, $7 }'
+[ -z "${PICTURE:-}" ] || "$(dirname "$0")/plot.py" "$work" "$PICTURE"

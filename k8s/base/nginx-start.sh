@@ -1,0 +1,15 @@
+#!/bin/sh
+# Starts nginx so that it follows the ready pods by DNS, which needs nginx 1.27.3 or newer. nginx does not read resolv.conf, and so
+# has to be told the name server, and the whole name of the service.
+set -eu
+server=$(awk '$1 == "nameserver" { print $2; exit }' /etc/resolv.conf)
+domain=$(awk '$1 == "search" { print $2; exit }' /etc/resolv.conf)
+case $server in *:*) server="[$server]" ;; esac
+
+# The first three pods stand in nginx.conf too, under addresses that never change. The weight keeps them from getting a double share.
+cat >/tmp/ready-pods.conf <<END
+zone pods 256k;
+resolver $server valid=2s;
+server kassa-ready.$domain:8000 resolve weight=1000 max_fails=1 fail_timeout=1s;
+END
+exec nginx -e stderr -c /config/nginx.conf

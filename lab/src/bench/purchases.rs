@@ -1,0 +1,92 @@
+//! The load of `/v1`: its accounts, its purchases, and how they are read back. All ids are new in each run.
+
+use super::chance::Chance;
+use super::load::Source;
+use super::shop::{Shop, UNITS};
+use crate::crowd::{self, Ask};
+use crate::http::field;
+use kassa_contract::fail;
+use serde_json::{Value, json};
+
+/// Rows of one request that opens accounts.
+const ROWS: usize = 128;
+/// A hold whose capture fails keeps its units for so long.
+const HOLD_SECONDS: u32 = 60;
+
+/// One unit on each of its lines.
+#[derive(Debug)]
+pub struct Purchase {
+    pub id: String,
+    customer: String,
+    /// The fields of its body, without braces.
+    fields: String,
+}
+
+impl Purchase {
+    pub fn draw(shop: &Shop, chance: &mut Chance, number: usize) -> Self {
+        let lines = (0..UNITS).map(|_| format!(r#"{{"sku":"{}","quantity":1}}"#, chance.item(&shop.items)));
+        let lines = lines.collect::<Vec<_>>().join(",");
+        let fields = if shop.source == Source::Holds {
+            format!(r#""lines":[{lines}],"payment":"external","hold_seconds":{HOLD_SECONDS}"#)
+        } else {
+            format!(r#""lines":[{lines}],"payment":"wallet""#)
+        };
+        Self { id: number.to_string(), customer: chance.any(&shop.users).to_owned(), fields }
+    }
+
+    pub fn path(&self) -> String {
+        format!("/v1/customers/{}/orders/{}", self.customer, self.id)
+    }
+
+    pub fn body(&self) -> String {
+        format!("{{{}}}", self.fields)
+    }
+
+    /// As one of many in a request.
+    pub fn row(&self) -> String {
+        format!(r#"{{"customer":"{}","id":"{}",{}}}"#, self.customer, self.id, self.fields)
+    }
+}
+
+impl Shop {
+    /// Gives the items and customers ids of this run, and opens them with enough for all purchases.
+    pub(super) async fn open_accounts(&mut self) -> anyhow::Result<()> {
+        // Short, as a shop's ids are.
+        let run: u32 = rand::random();
+        for id in self.items.iter_mut().chain(&mut self.users) {
+            *id = format!("bench-{run:08x}-{id}");
+        }
+        let filled = |delta: Value| json!({"id": "bench", "delta": delta, "reason": "kassa bench"});
+        let item = |sku| json!({"sku": sku, "price": "1", "adjustment": filled(self.began_with.into())});
+        let customer = |id| json!({"id": id, "adjustment": filled(self.began_with.to_string().into())});
+        self.post_rows("/v1/items", self.items.iter().map(item).collect()).await?;
+        self.post_rows("/v1/customers", self.users.iter().map(customer).collect()).await
+    }
+
+    async fn post_rows(&self, path: &str, rows: Vec<Value>) -> anyhow::Result<()> {
+        let run = crowd::run_word();
+        // One after the other, since each request takes as many of a pod's places as it has rows.
+        for (number, rows) in rows.chunks(ROWS).enumerate() {
+            let body = Some(json!({"rows": rows}).to_string());
+            let ask = Ask { body, ..Ask::post(path.to_owned(), crowd::key(&run, number)) };
+            let answer: Value = serde_json::from_str(&self.ask(vec![ask]).await?.concat())?;
+            if let Some(why) = answer["refused"][0]["problem"]["detail"].as_str() {
+                return Err(fail::impossible(format!("POST {path} refused a row: {why}")).into());
+            }
+        }
+        Ok(())
+    }
+
+    /// How many of the orders at these paths are paid. An order may not exist.
+    pub(super) async fn count_paid(&self, paths: &[String]) -> anyhow::Result<usize> {
+        let asks: Vec<Ask> = paths.iter().cloned().map(Ask::get).collect();
+        let told = crowd::ask_all(&self.targets, self.targets.len(), asks.clone(), drop).await;
+        let mut paid = 0;
+        for (ask, told) in asks.iter().zip(told) {
+            if !told.as_ref().is_ok_and(|answer| answer.status == 404) {
+                paid += usize::from(field(&ask.good(told)?, "state") == Some("paid"));
+            }
+        }
+        Ok(paid)
+    }
+}

@@ -1,0 +1,140 @@
+//! An idle shard goes quiet: its leader sends no heartbeats, and its followers expect none. CockroachDB calls this quiescence,
+//! and TiKV hibernation.
+//!
+//! A leader that has had nothing to do for a while sends `Quiet` in place of its heartbeats. A follower that has applied the
+//! whole log answers `Quieted`, and stops its election timer. Once all have answered so, the leader stops too.
+//!
+//! Any other message wakes a replica, and so do a proposal, a read and a change of a link. A follower that wakes tells its
+//! leader, which wakes the rest. The pod watches its peers for all shards together, and forbids quiet while one of them is
+//! silent ([`Replica::allow_quiet`]).
+//!
+//! Only liveness rests on all this, since no read trusts a timer. Quiet also ends by itself every few seconds. This forbids: a
+//! follower misses a change of leader for a reason that nobody has foreseen, and sends its calls to the old one for ever.
+
+use super::handover::Handover;
+use super::message::Message;
+use super::{Peer, Replica, Role};
+use crate::breaks;
+use crate::ids::{Ballot, PodId};
+use crate::time::{Span, Time};
+
+/// A quiet leader renews the quiet on this beat, so that all shards of a pod share the frames.
+const RENEW_EVERY: Span = Span::from_millis(5_000);
+/// A follower waits for the renewal so many times as long, since clocks run at different rates.
+const FOLLOWER_TIMES: u64 = 5;
+/// The pod takes up to so many heartbeats to find a peer silent. They count towards the election time-out.
+const BEATS_TO_SUSPECT: u64 = 2;
+
+#[derive(Clone, Copy, Debug, Default, Hash)]
+pub(super) struct Quiet {
+    is_allowed: bool,
+    /// Whether this replica has ever said that it is quiet.
+    has_agreed: bool,
+    /// When the leader last had work.
+    busy_at: Time,
+    /// While the replica is quiet: when it wakes by itself.
+    pub until: Option<Time>,
+}
+
+impl Replica {
+    /// Whether the replica may be quiet: all pods understand that, and all of them answer. A new replica may not.
+    pub fn allow_quiet(&mut self, now: Time, is_allowed: bool) {
+        if std::mem::replace(&mut self.quiet.is_allowed, is_allowed) != is_allowed {
+            self.stir(now);
+        }
+    }
+
+    #[must_use]
+    pub const fn is_quiet(&self) -> bool {
+        self.quiet.until.is_some()
+    }
+
+    /// There is work, so the shard stays awake for a while.
+    pub(super) fn stir(&mut self, now: Time) {
+        self.quiet.busy_at = now;
+        self.wake(now);
+    }
+
+    /// Has the next tick wake a quiet replica, for callers that have no time.
+    pub(super) fn wake_soon(&mut self) {
+        self.quiet.until = self.quiet.until.map(|_| Time::default());
+    }
+
+    /// Starts the timers again. Peers that were quiet have been heard all the while, by the pod.
+    pub(super) fn wake(&mut self, now: Time) {
+        if self.quiet.until.take().is_none() {
+            return;
+        }
+        if let Role::Leader(leader) = &mut self.role {
+            leader.heartbeat_at = now;
+            for peer in self.peers.iter_mut().filter(|peer| peer.is_quiet) {
+                (peer.is_quiet, peer.heard_at) = (false, now);
+            }
+            return;
+        }
+        let timing = self.config.timing;
+        self.heard(now - Span((BEATS_TO_SUSPECT * timing.heartbeat.0).min(timing.election_timeout.0 / 2)));
+        self.tell_awake();
+    }
+
+    /// A follower tells its leader that it expects heartbeats: when it wakes, and again on a new link.
+    pub(super) fn tell_awake(&mut self) {
+        let must_tell = self.quiet.has_agreed && matches!(self.role, Role::Follower);
+        if let Some(leader) = self.leader.filter(|_| must_tell && !breaks::is("follower-wakes-alone")) {
+            self.acknowledge(leader, self.promised);
+        }
+    }
+
+    /// For how long this leader has not heard a peer that it expects to hear.
+    pub(super) const fn silence(&self, now: Time, peer: &Peer) -> Span {
+        if self.is_quiet() && peer.is_quiet { Span(0) } else { now.since(peer.heard_at) }
+    }
+
+    /// Whether this leader has nothing to do, and has had nothing for a while.
+    pub(super) fn is_idle(&self, now: Time) -> bool {
+        let Role::Leader(leader) = &self.role else { return false };
+        self.quiet.is_allowed
+            && now.since(self.quiet.busy_at) >= self.config.timing.quiet_after
+            && leader.serving
+            && leader.last == self.committed
+            && leader.reads.is_empty()
+            && matches!(leader.handover, Handover::Nobody)
+    }
+
+    /// A heartbeat that asks for quiet. A follower that lacks entries, or may not be quiet, answers as to any heartbeat.
+    pub(super) fn on_quiet(&mut self, now: Time, from: PodId, ballot: Ballot, committed: u64) {
+        if (self.leader, self.promised, self.log.applied()) != (Some(from), ballot, committed) {
+            self.wake(now);
+        }
+        if !self.follow(now, from, ballot) {
+            return;
+        }
+        self.learn(now, from, ballot, committed);
+        let has_all = self.accepted == ballot && self.log.applied() == committed;
+        if self.quiet.is_allowed && (has_all || breaks::is("quiet-while-behind")) {
+            self.quiet.has_agreed = true;
+            self.quiet.until = Some(now + Span(FOLLOWER_TIMES * RENEW_EVERY.0));
+            self.out.send.push((from, Message::Quieted { ballot, applied: committed }));
+        } else {
+            self.acknowledge(from, ballot);
+        }
+    }
+
+    pub(super) fn on_quieted(&mut self, now: Time, from: PodId, ballot: Ballot, applied: u64) {
+        self.on_accepted(now, from, ballot, applied, applied);
+        let is_current = ballot == self.promised && applied == self.committed;
+        if let Some(peer) = self.peers.iter_mut().find(|peer| peer.id == from) {
+            peer.is_quiet = is_current;
+        }
+        self.go_quiet(now);
+    }
+
+    /// An idle leader goes quiet once all its peers have. A pod that has left may stay a learner, and is not waited for.
+    pub(super) fn go_quiet(&mut self, now: Time) {
+        let timeout = self.election_timeout(now);
+        let mut awaited = self.peers.iter().filter(|peer| peer.voter || now.since(peer.heard_at) < timeout);
+        if self.is_idle(now) && awaited.all(|peer| peer.is_quiet) {
+            self.quiet.until = Some(now.next_beat(RENEW_EVERY));
+        }
+    }
+}

@@ -1,0 +1,66 @@
+#!/usr/bin/env bash
+# Installs kassa from its packages and from a git URL, outside the checkout. Each program then has to run the README's tour from an
+# empty folder, with the console. It takes what is committed. Needs nginx and jq. `install.sh packages` or `install.sh git` does one.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+checkout=$PWD
+work=$(mktemp -d)
+up=
+trap '[ -z "$up" ] || { kill "$up"; wait "$up" || true; }; rm -rf "$work"' EXIT
+# nginx's worker has to get there.
+chmod 755 "$work"
+fail() { echo "$0: $*" >&2; exit 1; }
+# Both ways share the compiled dependencies.
+export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$checkout/target}
+
+from_packages() {
+  local crate name patches=()
+  # The installation below builds each package, so Cargo need not do that first.
+  cargo package --workspace --no-verify --target-dir "$work/packaged"
+  mkdir "$work/packages"
+  for crate in "$work"/packaged/package/*.crate; do tar -xzf "$crate" -C "$work/packages"; done
+  cd "$work/packages"
+  # No registry has the packages, so each one is named with its folder. The lock file says that they come from crates.io.
+  for crate in kassa-[a-z]*; do
+    name=${crate%-*}
+    patches+=(--config "patch.crates-io.$name.path=\"$PWD/$crate\"")
+    sed -i "/^name = \"$name\"\$/,/^\$/{/^source = /d;/^checksum = /d}" kassa-[0-9]*/Cargo.lock
+  done
+  cargo install --locked --root "$work/installed" --path kassa-[0-9]* "${patches[@]}"
+}
+
+from_git() {
+  cd "$work"
+  cargo install --locked --root "$work/installed" --git "file://$checkout" kassa
+}
+
+tour() {
+  local kassa=$work/installed/bin/kassa
+  mkdir "$work/empty"
+  cd "$work/empty"
+  PATH=$PATH:/usr/sbin "$kassa" >"$work/up" 2>&1 &
+  up=$!
+  for _ in $(seq 300); do
+    if grep -q 'is ready' "$work/up"; then break; fi
+    sleep 0.1
+  done
+  grep -q 'is ready' "$work/up" || fail "no cluster: $(cat "$work/up")"
+  sed -n '/^curl .*MUG-1 -d/,/^```/p' "$checkout/README.md" | grep -v '^```' | bash -e >"$work/answers"
+  jq -se '.[4] | .total == "14.5" and .refunded == "7.25"' "$work/answers" >/dev/null || fail "the tour gives $(cat "$work/answers")"
+  for file in index.html dist/console.js dist/console.css; do
+    curl -fs "http://127.0.0.1:8099/$(basename "${file%index.html}")" | cmp - "$checkout/console/$file" || fail "the console lacks $file"
+  done
+  "$kassa" verify --orders 2000
+  "$kassa" audit
+  kill "$up"
+  wait "$up"
+  up=
+  cd "$checkout"
+  rm -rf "$work/empty" "$work/installed"
+}
+
+for way in ${1:-packages git}; do
+  "from_$way"
+  tour
+  echo "kassa from $way runs the tour"
+done

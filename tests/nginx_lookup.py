@@ -1,0 +1,129 @@
+#!/usr/bin/env python3
+"""The nginx of Kubernetes follows pods that come and go: nginx_lookup.py, with nginx 1.27.3 or newer on the PATH.
+
+It runs k8s/base/nginx-start.sh and nginx.conf, with a name server and pods that are mocks on loopback.
+"""
+
+import http.client
+import http.server
+import socket
+import socketserver
+import struct
+import subprocess
+import tempfile
+import threading
+import time
+from pathlib import Path
+
+BASE = Path(__file__).resolve().parent.parent / "k8s/base"
+FRONT, PODS, NAMES = 18590, 18591, 18592
+NAME = b"\x0bkassa-ready\x04shop\x03svc\x04test\x00"
+ready = [0, 1, 2]
+asked = []
+on_request = {}
+
+
+class NameServer(socketserver.BaseRequestHandler):
+    def handle(self):
+        query, connection = self.request
+        pods = list(ready) if query[12:] == NAME + b"\0\1\0\1" else []
+        records = b"".join(b"\xc0\x0c" + struct.pack("!HHIH", 1, 1, 30, 4) + socket.inet_aton(address(pod)) for pod in pods)
+        connection.sendto(query[:2] + struct.pack("!5H", 0x8580, 1, len(pods), 0, 0) + query[12:] + records, self.client_address)
+
+
+class Pod(http.server.BaseHTTPRequestHandler):
+    def do_PUT(self):
+        pod = int(self.server.server_address[0].split(".")[3]) - 10
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        asked.append((pod, self.headers["Kassa-Request-Id"], body))
+        status = on_request.get(pod, lambda: 200)()
+        if status:
+            self.send_response(status)
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+
+    def log_message(self, *_):
+        pass
+
+
+def address(pod):
+    return f"127.0.0.{10 + pod}"
+
+
+def serve(server):
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+
+
+def put():
+    """Gives the status, and the pods that were asked."""
+    asked.clear()
+    connection = http.client.HTTPConnection("127.0.0.1", FRONT, timeout=20)
+    connection.request("PUT", "/v1/items/MUG", b"price")
+    status = connection.getresponse().status
+    connection.close()
+    assert len({(key, body) for _, key, body in asked}) == 1 and asked[0][2] == b"price", f"attempts differ: {asked}"
+    return status, [pod for pod, _, _ in asked]
+
+
+def wait_for_pods(wanted):
+    deadline = time.monotonic() + 15
+    while (found := {pod for _ in range(60) for pod in put()[1]}) != set(wanted):
+        assert time.monotonic() < deadline, f"nginx asks {found}, and not {wanted}"
+
+
+def start(folder):
+    conf = (BASE / "nginx.conf").read_text().replace("0.0.0.0:8080", f"127.0.0.1:{FRONT}").replace("/tmp/", f"{folder}/")
+    for pod in range(3):
+        conf = conf.replace(f"kassa-{pod}:8000", f"{address(pod)}:{PODS}")
+    # Long enough for the list of pods to change during an attempt.
+    (folder / "nginx.conf").write_text(conf.replace("proxy_read_timeout 2s", "proxy_read_timeout 8s"))
+    (folder / "resolv.conf").write_text("search shop.svc.test svc.test\nnameserver 127.0.0.1\noptions ndots:5\n")
+    script = (BASE / "nginx-start.sh").read_text().replace(":8000", f":{PODS}").replace("resolver $server", f"resolver $server:{NAMES}")
+    for place in ["/tmp/", "/config/", "/etc/"]:
+        script = script.replace(place, "@")
+    nginx = subprocess.Popen(["sh", "-c", script.replace("@", f"{folder}/")])
+    while socket.socket().connect_ex(("127.0.0.1", FRONT)):
+        assert nginx.poll() is None, "nginx does not start"
+        time.sleep(0.05)
+    return nginx
+
+
+def leaves_during_its_request():
+    ready.remove(3)
+    time.sleep(5)
+    return 503
+
+
+def check():
+    wait_for_pods(ready)
+    ready.extend(range(3, 12))
+    wait_for_pods(range(12))
+    del ready[4:]
+    wait_for_pods(range(4))
+
+    on_request[3] = leaves_during_its_request
+    while (answer := put())[1][0] != 3:
+        pass
+    assert answer[0] == 200, f"a request is not repeated after the list of pods has changed: {answer}"
+
+    ready.extend(range(3, 12))
+    on_request.clear()
+    wait_for_pods(range(12))
+    on_request.update({pod: lambda: 503 for pod in range(12)})
+    assert (answer := put())[0] == 503, f"no pod has done anything: {answer}"
+    on_request[2] = lambda: None
+    assert (answer := put())[0] == 504, f"pod 2 may have done it: {answer}"
+
+
+serve(socketserver.UDPServer(("127.0.0.1", NAMES), NameServer))
+for number in range(12):
+    serve(http.server.ThreadingHTTPServer((address(number), PODS), Pod))
+with tempfile.TemporaryDirectory() as work:
+    Path(work).chmod(0o755)
+    front = start(Path(work))
+    try:
+        check()
+    finally:
+        front.terminate()
+        front.wait()
+print("nginx follows the pods, and repeats requests meanwhile")

@@ -1,0 +1,139 @@
+//! Idle shards go quiet, and wake in time: for a request, and when their leader dies or hangs.
+
+use crate::adapter::{ClientId, Input, Outcome, Request};
+use crate::run::until;
+use crate::scenario::{LONG_LOG, Replication, Scenario};
+use crate::setting::talks;
+use crate::wide::Traffic;
+use crate::world::World;
+use kassa_contract::level::Level;
+use kassa_contract::money::Money;
+use kassa_contract::request::Op;
+use kassa_protocols::ids::OpId;
+use kassa_protocols::time::Span;
+use rand::SeedableRng;
+use rand_chacha::ChaCha8Rng;
+
+const BUYER: u64 = 1 << 59;
+const USERS: u64 = 40;
+/// By then leaders have gone to where they belong, and have nothing to do.
+const SETTLED_US: u64 = 9_000_000;
+const SECOND_US: u64 = 1_000_000;
+/// Less than an election time-out: a broken link tells of a process that has died.
+const DEAD_US: u64 = 100_000;
+/// An election time-out, and an election with its syncs.
+const HUNG_US: u64 = 350_000;
+
+/// A cluster that has users, and has been idle for some seconds.
+fn idle(pods: usize, seed: u64, founding_level: Level) -> World {
+    let scenario = Scenario {
+        pods,
+        formed: pods,
+        payment_pods: pods,
+        stock_pods: pods,
+        founding_level,
+        shards: 12,
+        clients: 0,
+        operations: 0,
+        log_bytes_max: LONG_LOG,
+        ..Scenario::steady(Replication::Paxos, Replication::Quorum)
+    };
+    let mut world = World::with_faults(scenario, Vec::new(), ChaCha8Rng::seed_from_u64(seed), talks());
+    run(&mut world, SECOND_US);
+    ask(&mut world, 0, vec![Op::LoadUsers { n: USERS, credit: Money::whole(1) }]);
+    run(&mut world, SETTLED_US + seed * 137_000);
+    world
+}
+
+fn run(world: &mut World, for_us: u64) {
+    until(world, world.now_us + for_us, |_| false).expect("nothing spins");
+}
+
+/// Asks a pod for all of it at once. Gives how long the last answer took, on the slowest clock of the cluster.
+fn ask(world: &mut World, pod: usize, ops: Vec<Op>) -> u64 {
+    let (began_us, count) = (world.now_us, ops.len());
+    for (number, op) in (0..).zip(ops) {
+        let client = ClientId(BUYER + began_us * USERS + number);
+        let deadline = world.pods[pod].clock.read(began_us) + Span::from_millis(30_000);
+        let request = Request::new(op, OpId(u128::from(client.0)));
+        world.input(pod, Input::Request { client, request, deadline });
+    }
+    until(world, began_us + 60 * SECOND_US, |world| world.answers.len() == count).expect("nothing spins");
+    let answers = std::mem::take(&mut world.answers);
+    assert!(
+        answers.len() == count && answers.iter().all(|it| matches!(it.1, Outcome::Done(_))),
+        "{answers:?}"
+    );
+    let passed = world.pods.iter().map(|pod| pod.clock.read(world.now_us).since(pod.clock.read(began_us)).0);
+    passed.min().expect("there are pods")
+}
+
+/// Writes to all payment shards.
+fn top_ups() -> Vec<Op> {
+    (0..USERS).map(|user| Op::AddFunds { user: user.to_string().into(), amount: Money::whole(1) }).collect()
+}
+
+/// Frames of each pod in each second, and the kinds of their messages.
+fn traffic(world: &mut World) -> (u64, Vec<String>) {
+    world.traffic = Some(Traffic::default());
+    run(world, 10 * SECOND_US);
+    let traffic = world.traffic.take().expect("it was measured");
+    (traffic.frames / 10 / world.pods.len() as u64, traffic.kinds.into_keys().collect())
+}
+
+#[test]
+fn idle_shards_have_no_heartbeats_before_and_after_work() {
+    for pods in [3, 9] {
+        let (of_level_1, _) = traffic(&mut idle(pods, 1, Level::FIRST));
+        let mut world = idle(pods, 1, Level::HIGHEST);
+        for _ in 0..2 {
+            let (frames, kinds) = traffic(&mut world);
+            assert!(!kinds.iter().any(|kind| kind.ends_with("Heartbeat")), "{pods} pods: {kinds:?}");
+            assert!(frames * 8 < of_level_1, "{pods} pods send {frames} frames, and {of_level_1} at level 1");
+            assert!(ask(&mut world, 1, top_ups()) < 30_000, "a quiet shard answers as fast as any");
+            run(&mut world, 2 * SECOND_US);
+        }
+    }
+}
+
+/// Each pod in turn meets that end, in a cluster that rests. At once the next pod is asked for all shards.
+fn assert_replaced_within(limit_us: u64, end: impl Fn(&mut World, usize)) {
+    for pods in [3, 7] {
+        for gone in 0..pods {
+            let mut world = idle(pods, gone as u64, Level::HIGHEST);
+            end(&mut world, gone);
+            let took_us = ask(&mut world, (gone + 1) % pods, top_ups());
+            assert!(took_us < limit_us, "without pod {gone} of {pods}, a request took {took_us} µs");
+        }
+    }
+}
+
+#[test]
+fn the_dead_leader_of_a_quiet_shard_is_replaced_at_once() {
+    assert_replaced_within(DEAD_US, |world, pod| world.kill(pod, false, 100 * SECOND_US));
+}
+
+#[test]
+fn the_hung_leader_of_a_quiet_shard_costs_one_time_out() {
+    assert_replaced_within(HUNG_US, |world, pod| world.pods[pod].paused_until_us = 100 * SECOND_US);
+}
+
+#[test]
+fn a_hung_leader_is_replaced_though_nobody_asks() {
+    let mut world = idle(3, 1, Level::HIGHEST);
+    world.pods[0].paused_until_us = 100 * SECOND_US;
+    run(&mut world, 3 * SECOND_US);
+    let shards = world.pods[1].status().expect("it runs").shards;
+    assert!(shards.iter().all(|shard| matches!(shard.leader, Some(1 | 2))), "{shards:?}");
+}
+
+/// A follower wakes because its own link to the other follower breaks. It must not take the leader's silence for its end.
+#[test]
+fn a_follower_that_wakes_keeps_its_leader() {
+    let mut world = idle(3, 1, Level::HIGHEST);
+    world.traffic = Some(Traffic::default());
+    world.reset(crate::net::Pair { from: 1, to: 2 }, 0);
+    run(&mut world, 2 * SECOND_US);
+    let kinds = world.traffic.take().expect("it was measured").kinds;
+    assert!(!kinds.keys().any(|kind| kind.ends_with("PreVote")), "{kinds:?}");
+}

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Purchases a second of 3, 6, 9 and 12 pods, each of which gets the same small share of a processor, as if it had a slow machine of
 # its own. Needs root for the cgroups, nginx and jq. With PICTURE it also draws them, which needs matplotlib.
-#   [ROUNDS=10] [SIZES='3 6 9 12'] [PERCENT=10] [PICTURE=docs/scale-out.png] benches/scale-out.sh [KASSA [PORT]]
+#   [ROUNDS=10] [SIZES='3 6 9 12'] [PERCENT=11] [PICTURE=docs/scale-out.png] benches/scale-out.sh [KASSA [PORT]]
 # shellcheck source=tests/faults/lib.sh
 . "$(dirname "$0")/../tests/faults/lib.sh"
-percent=${PERCENT:-10}
-CLIENTS_A_POD=64
+percent=${PERCENT:-11}
+CLIENTS_A_POD=96
 # A pod that has used up its share stands still for the rest of this period, so the period is short.
 PERIOD_US=10000
 # Such a pod must not be taken for dead.
@@ -14,7 +14,14 @@ export KASSA_TIMING_ELECTION_MS=2000
 groups=/sys/fs/cgroup
 [ -e $groups/cgroup.controllers ] || groups=$groups/cpu
 [ -w $groups ] || fail "cannot make cgroups in $groups: run this as root"
-trap 'clean_up; rmdir "$groups/kassa-$$"-* 2>/dev/null || true' EXIT
+# Processors that share a core, or a cache, do less when all are busy. These loops take only idle time, and so keep them equally busy
+# at every size.
+fillers=()
+for _ in $(seq "$(nproc)"); do
+  chrt --idle 0 sh -c 'while :; do :; done' &
+  fillers+=($!)
+done
+trap 'kill "${fillers[@]}"; clean_up; rmdir "$groups/kassa-$$"-* 2>/dev/null || true' EXIT
 
 limit() {
   local group=$groups/kassa-$$-$1 quota=$((PERIOD_US * percent / 100))
@@ -28,28 +35,31 @@ limit() {
   cat "$data/pod-$1/pid" >"$group/cgroup.procs"
 }
 
-# The clock, the processor time of all pods, and the idle time of the machine; in seconds.
+seconds_of() { for pid in "$@"; do cat "/proc/$pid/stat"; done | awk '{ ticks += $14 + $15 } END { print ticks / 100 }'; }
+
+# The clock, the processor time of all pods, and the time that is left for the fillers; in seconds.
 reading() {
-  local pid
-  for pid in "$data"/pod-*/pid; do cat "/proc/$(cat "$pid")/stat"; done |
-    awk -v now="$EPOCHREALTIME" -v idle="$(awk '/^cpu / { print $5 + $6 }' /proc/stat)" '{ pods += $14 + $15 } END { print now, pods / 100, idle / 100 }'
+  local pods
+  mapfile -t pods < <(awk 1 "$data"/pod-*/pid)
+  echo "$EPOCHREALTIME $(seconds_of "${pods[@]}") $(seconds_of "${fillers[@]}")"
 }
 
 measure() {
   local pods=$1 before after
   start_behind_nginx --pods "$pods"
   eventually is_even "$pods"
-  clients_begin --orders purchases --clients $((CLIENTS_A_POD * pods)) --warm-up 2
+  clients_begin --orders purchases --clients $((CLIENTS_A_POD * pods))
   for pod in $(seq 0 $((pods - 1))); do limit "$pod"; done
   sleep 2
   before=$(reading)
-  sleep 5
+  sleep 4
   after=$(reading)
   clients_end >&2
   stop
   rm -rf "$data"
   echo "$before $after" | jq -cs --argjson pods "$pods" --argjson percent "$percent" --slurpfile report "$work/report" '(.[3] - .[0]) as $seconds
-    | {$pods, per_second: $report[0].committed_per_second, used: ((.[4] - .[1]) / $seconds / $pods * 100 / $percent), idle_cores: ((.[5] - .[2]) / $seconds)}'
+    | {$pods, per_second: ($report[0].samples[3:7] | map(.per_second) | add / length),
+      used: ((.[4] - .[1]) / $seconds / $pods * 100 / $percent), idle_cores: ((.[5] - .[2]) / $seconds)}'
 }
 
 for _ in $(seq "${ROUNDS:-10}"); do

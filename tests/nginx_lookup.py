@@ -6,6 +6,7 @@ It runs k8s/base/nginx-start.sh and nginx.conf, with a name server and pods that
 
 import http.client
 import http.server
+import os
 import socket
 import socketserver
 import struct
@@ -75,6 +76,8 @@ def start(folder):
     conf = (BASE / "nginx.conf").read_text().replace("0.0.0.0:8080", f"127.0.0.1:{FRONT}").replace("/tmp/", f"{folder}/")
     for pod in range(3):
         conf = conf.replace(f"kassa-{pod}:8000", f"{address(pod)}:{PODS}")
+    # Root's nginx would look for a group `nobody`.
+    conf = ("user root;\n" if os.geteuid() == 0 else "") + conf
     # Long enough for the list of pods to change during an attempt.
     (folder / "nginx.conf").write_text(conf.replace("proxy_read_timeout 2s", "proxy_read_timeout 8s"))
     (folder / "resolv.conf").write_text("search shop.svc.test svc.test\nnameserver 127.0.0.1\noptions ndots:5\n")
@@ -119,7 +122,6 @@ serve(socketserver.UDPServer(("127.0.0.1", NAMES), NameServer))
 for number in range(12):
     serve(http.server.ThreadingHTTPServer((address(number), PODS), Pod))
 with tempfile.TemporaryDirectory() as work:
-    Path(work).chmod(0o755)
     front = start(Path(work))
     try:
         check()

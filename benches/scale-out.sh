@@ -39,9 +39,9 @@ seconds_of() { for pid in "$@"; do cat "/proc/$pid/stat"; done | awk '{ ticks +=
 
 # The clock, the processor time of all pods, and the time that is left for the fillers; in seconds.
 reading() {
-  local pods
-  mapfile -t pods < <(awk 1 "$data"/pod-*/pid)
-  echo "$EPOCHREALTIME $(seconds_of "${pods[@]}") $(seconds_of "${fillers[@]}")"
+  local pids
+  mapfile -t pids < <(awk 1 "$data"/pod-*/pid)
+  echo "$EPOCHREALTIME $(seconds_of "${pids[@]}") $(seconds_of "${fillers[@]}")"
 }
 
 measure() {

@@ -33,5 +33,9 @@ start_behind_nginx
 "$kassa" bench --overwrite --url "$shop" --seconds 5
 "$kassa" bench --overwrite --url "$shop" --seconds 5 --hot
 "$kassa" bench --overwrite --url "$shop" --seconds 5 --clients 256 --merge 128
+for load in purchases 'purchases --merge 128' holds; do
+  # shellcheck disable=SC2086 # Its words are arguments.
+  "$kassa" bench --url "$shop" --seconds 2 --orders $load
+done
 stop
 whole

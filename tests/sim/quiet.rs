@@ -1,6 +1,7 @@
 //! Idle shards go quiet, and wake in time: for a request, and when their leader dies or hangs.
 
 use crate::adapter::{ClientId, Input, Outcome, Request};
+use crate::net::Pair;
 use crate::run::until;
 use crate::scenario::{LONG_LOG, Replication, Scenario};
 use crate::setting::talks;
@@ -131,9 +132,15 @@ fn a_hung_leader_is_replaced_though_nobody_asks() {
 #[test]
 fn a_follower_that_wakes_keeps_its_leader() {
     let mut world = idle(3, 1, Level::HIGHEST);
-    world.traffic = Some(Traffic::default());
-    world.reset(crate::net::Pair { from: 1, to: 2 }, 0);
-    run(&mut world, 2 * SECOND_US);
-    let kinds = world.traffic.take().expect("it was measured").kinds;
-    assert!(!kinds.keys().any(|kind| kind.ends_with("PreVote")), "{kinds:?}");
+    let led_by_0 = |world: &World| {
+        world.pods[1].status().expect("it runs").shards.iter().filter(|shard| shard.leader == Some(0)).count()
+    };
+    let (before, until_us) = (led_by_0(&world), world.now_us + 2 * SECOND_US);
+    // Pod 1 stays awake for as long as the link is down.
+    world.net.cut(Pair { from: 1, to: 2 });
+    world.reset(Pair { from: 1, to: 2 }, 0);
+    assert!(before > 0, "pod 0 leads its share");
+    while world.step(until_us) {
+        assert!(led_by_0(&world) >= before, "pod 1 has given up a leader that is well");
+    }
 }

@@ -348,9 +348,6 @@ impl Replica {
             self.peers[i].snapshot_at = now;
             self.greet(now, i);
             self.prepare(now, Some(peer));
-            if self.leader == Some(peer) {
-                self.tell_awake();
-            }
         } else {
             self.snapshot_given_up(now, peer);
         }

@@ -28,8 +28,6 @@ const BEATS_TO_SUSPECT: u64 = 2;
 #[derive(Clone, Copy, Debug, Default, Hash)]
 pub(super) struct Quiet {
     is_allowed: bool,
-    /// Whether this replica has ever said that it is quiet.
-    has_agreed: bool,
     /// When the leader last had work.
     busy_at: Time,
     /// While the replica is quiet: when it wakes by itself.
@@ -74,13 +72,7 @@ impl Replica {
         }
         let timing = self.config.timing;
         self.heard(now - Span((BEATS_TO_SUSPECT * timing.heartbeat.0).min(timing.election_timeout.0 / 2)));
-        self.tell_awake();
-    }
-
-    /// A follower tells its leader that it expects heartbeats: when it wakes, and again on a new link.
-    pub(super) fn tell_awake(&mut self) {
-        let must_tell = self.quiet.has_agreed && matches!(self.role, Role::Follower);
-        if let Some(leader) = self.leader.filter(|_| must_tell && !breaks::is("follower-wakes-alone")) {
+        if let Some(leader) = self.leader.filter(|_| !breaks::is("follower-wakes-alone")) {
             self.acknowledge(leader, self.promised);
         }
     }
@@ -112,7 +104,6 @@ impl Replica {
         self.learn(now, from, ballot, committed);
         let has_all = self.accepted == ballot && self.log.applied() == committed;
         if self.quiet.is_allowed && (has_all || breaks::is("quiet-while-behind")) {
-            self.quiet.has_agreed = true;
             self.quiet.until = Some(now + Span(FOLLOWER_TIMES * RENEW_EVERY.0));
             self.out.send.push((from, Message::Quieted { ballot, applied: committed }));
         } else {

@@ -5,7 +5,7 @@
 # shellcheck source=tests/faults/lib.sh
 . "$(dirname "$0")/../tests/faults/lib.sh"
 percent=${PERCENT:-11}
-CLIENTS_A_POD=96
+CLIENTS_A_POD=64
 # A pod that has used up its share stands still for the rest of this period, so the period is short.
 PERIOD_US=10000
 # Such a pod must not be taken for dead.
@@ -63,7 +63,10 @@ measure() {
 }
 
 for _ in $(seq "${ROUNDS:-10}"); do
-  for pods in ${SIZES:-3 6 9 12}; do measure "$pods" >>"$work/runs"; done
+  for pods in ${SIZES:-3 6 9 12}; do
+    measure "$pods" >>"$work/runs"
+    tail -n 1 "$work/runs" >&2
+  done
 done
 
 jq -s 'def median: sort | (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2;

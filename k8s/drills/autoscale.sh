@@ -13,12 +13,12 @@ has_grown() { [ "$(wanted)" -ge 5 ] && settled "$(wanted)"; }
 has_shrunk() { [ "$(wanted)" = 3 ] && settled 3; }
 
 clients_begin --orders "${ORDERS:-batch}"
-# The autoscaler's usual periods are minutes. All pods share the node's processors, so more of them would not end the load.
+# The autoscaler's usual periods are minutes. And a pod that asks for a tenth of a processor uses much of that for a few customers.
 kube apply --filename "$(dirname "$0")/../components/hpa/hpa.yaml" >/dev/null
 kube patch horizontalpodautoscaler kassa --type merge --patch '{"spec": {
-  "maxReplicas": 5,
+  "metrics": [{"type": "Resource", "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 150}}}],
   "behavior": {
-  "scaleUp": {"stabilizationWindowSeconds": 15, "policies": [{"type": "Pods", "value": 1, "periodSeconds": 15}]},
+  "scaleUp": {"stabilizationWindowSeconds": 75, "policies": [{"type": "Pods", "value": 1, "periodSeconds": 15}]},
   "scaleDown": {"stabilizationWindowSeconds": 15, "policies": [{"type": "Pods", "value": 1, "periodSeconds": 15}]}}}}' >/dev/null
 
 began=$SECONDS
@@ -26,7 +26,7 @@ until_true has_grown
 echo "$(wanted) pods hold the data after $((SECONDS - began)) s"
 clients_end "autoscaler, up" 1000
 began=$SECONDS
-clients_begin --rate 1 --orders live
+clients_begin --rate 20 --orders live
 until_true has_shrunk
 echo "3 pods hold the data after $((SECONDS - began)) s"
 clients_end "autoscaler, down" 1000

@@ -11,11 +11,13 @@ use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::request::Op;
 use kassa_protocols::ids::OpId;
+use kassa_protocols::placement::shard_of;
 use kassa_protocols::time::Span;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
 const BUYER: u64 = 1 << 59;
+const SHARDS: u16 = 12;
 const USERS: u64 = 40;
 /// By then leaders have gone to where they belong, and have nothing to do.
 const SETTLED_US: u64 = 9_000_000;
@@ -33,7 +35,7 @@ fn idle(pods: usize, seed: u64, founding_level: Level) -> World {
         payment_pods: pods,
         stock_pods: pods,
         founding_level,
-        shards: 12,
+        shards: SHARDS,
         clients: 0,
         operations: 0,
         log_bytes_max: LONG_LOG,
@@ -117,6 +119,22 @@ fn the_dead_leader_of_a_quiet_shard_is_replaced_at_once() {
 #[test]
 fn the_hung_leader_of_a_quiet_shard_costs_one_time_out() {
     assert_replaced_within(HUNG_US, |world, pod| world.pods[pod].paused_until_us = 100 * SECOND_US);
+}
+
+/// One request wakes no other shard, so the replicas rest on until the pod that was asked tells them.
+#[test]
+fn a_pod_without_a_replica_has_a_hung_leader_replaced() {
+    for user in 0..4 {
+        let mut world = idle(7, user, Level::HIGHEST);
+        let no = shard_of(user.to_string().as_bytes(), SHARDS).0;
+        let mut shards = world.pods.iter().flat_map(|pod| pod.status().expect("it runs").shards);
+        let shard = shards.find(|it| it.module == "payment" && it.shard == no).expect("some pod has it");
+        let asked = (0..).find(|pod| !shard.replicas.contains(pod)).expect("there are more pods");
+        world.pods[usize::from(shard.leader.expect("it is led"))].paused_until_us = 100 * SECOND_US;
+        let top_up = Op::AddFunds { user: user.to_string().into(), amount: Money::whole(1) };
+        let took_us = ask(&mut world, asked.into(), vec![top_up]);
+        assert!(took_us < HUNG_US, "the request of user {user} took {took_us} µs");
+    }
 }
 
 #[test]

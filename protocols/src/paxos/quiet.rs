@@ -103,7 +103,7 @@ impl Replica {
         }
         self.learn(now, from, ballot, committed);
         let has_all = self.accepted == ballot && self.log.applied() == committed;
-        if self.quiet.is_allowed && (has_all || breaks::is("quiet-while-behind")) {
+        if self.quiet.is_allowed && has_all {
             self.quiet.until = Some(now + Span(FOLLOWER_TIMES * RENEW_EVERY.0));
             self.out.send.push((from, Message::Quieted { ballot, applied: committed }));
         } else {

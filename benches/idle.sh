@@ -23,7 +23,7 @@ slowest_purchase() {
 }
 
 for pods in ${SIZES:-3 9}; do
-  start_behind_nginx --pods "$pods"
+  UP_PODS=$pods start_behind_nginx
   "$kassa" bench --url "$shop" --orders purchases --seconds 3 >/dev/null
   curl -fs -o /dev/null -X PUT "$shop/v1/items/MUG" -d '{"price":"1"}'
   curl -fs -o /dev/null -X PUT "$shop/v1/items/MUG/adjustments/1" -d '{"delta":1000000,"reason":"delivery"}'

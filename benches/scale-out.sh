@@ -46,7 +46,7 @@ reading() {
 
 measure() {
   local pods=$1 before after
-  start_behind_nginx --pods "$pods"
+  UP_PODS=$pods start_behind_nginx
   eventually is_even "$pods"
   clients_begin --orders purchases --clients $((CLIENTS_A_POD * pods))
   for pod in $(seq 0 $((pods - 1))); do limit "$pod"; done

@@ -38,10 +38,11 @@ start() {
   for pod in 0 1 2; do eventually ready "$pod"; done
 }
 
+# UP_PODS=9 starts so many pods.
 start_behind_nginx() {
   : >"$work/up"
   shop=http://127.0.0.1:$((port - 100))
-  PATH=$PATH:/usr/sbin "$kassa" up --data "$data" --http-port "$port" --nginx $((port - 100)) "$@" >"$work/up" 2>&1 &
+  PATH=$PATH:/usr/sbin "$kassa" up --data "$data" --http-port "$port" --nginx $((port - 100)) ${UP_PODS:+--pods "$UP_PODS"} >"$work/up" 2>&1 &
   up=$!
   eventually grep 'is ready' "$work/up"
 }

@@ -343,6 +343,21 @@ async fn a_later_link_supersedes_an_earlier_one() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_second_process_does_not_displace_one_that_rests() {
+    let ((zero, zero_at), (_one, one_at)) = (listen(), listen());
+    let mut zero = Pod::start(&None, 0, zero, one_at, 64);
+    let mut resting = Raw::welcomed(zero_at, &hello(1, 7, 1));
+    // Longer than a busy pod is ever silent.
+    std::thread::sleep(Duration::from_millis(350));
+    let mut beside = Raw::connect(zero_at);
+    beside.send(&hello(1, 8, 1));
+    std::thread::sleep(Duration::from_millis(100));
+    resting.send(&vec!["a ping"]);
+    assert!(beside.refusal().contains("another process on the disk of p1"));
+    assert_eq!(zero.next_messages(), ["a ping"]);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn strangers_are_refused_and_the_pod_serves_on() {
     let ((zero, zero_at), (one, one_at)) = (listen(), listen());
     let mut zero = Pod::start(&None, 0, zero, one_at, 64);

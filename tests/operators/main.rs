@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking, and these files are nothing else")]
 
 mod backup;
+mod bench;
 mod books;
 mod collector;
 mod import;

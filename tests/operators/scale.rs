@@ -1,7 +1,7 @@
-//! `kassa scale --wait` at a pod that leaves, and what `kassa forget` advises meanwhile.
+//! `kassa scale --wait` at a pod that leaves, what `kassa forget` advises meanwhile, and more pods than shards.
 
 use crate::FEW_SHARDS;
-use crate::pods::{Plan, Pod, eventually, good, kassa, scratch, told};
+use crate::pods::{Plan, Pod, eventually, good, kassa, output, scratch, told};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -81,4 +81,22 @@ fn forget_does_not_advise_what_it_would_refuse() {
     assert_eq!(told(&mut plan.operate(0, &["scale", "3"])).0, Some(0));
     wait_until_three_are_wanted(&plan, 0);
     is_refused_both_ways("3", "is up");
+}
+
+#[test]
+fn more_pods_than_shards_are_told_with_the_way_out() {
+    const WARNING: &str = "4 pods are more than the 2 shards can keep busy";
+    let dir = scratch();
+    let plan = Plan::new(dir.path(), 4, &["--set=cluster.shards=2"]);
+    let pods = plan.start_all();
+    let warns = |arguments: &[&str]| {
+        let output = output(&mut plan.operate(0, arguments));
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        said.contains(WARNING) && said.contains("kassa restore --shards")
+    };
+    pods[0].wait_line(WARNING);
+    eventually("`status` warns", || warns(&["status"]));
+    assert!(!warns(&["scale", "3"]));
+    eventually("`status` warns no more", || !warns(&["status"]));
+    assert!(warns(&["scale", "4"]));
 }

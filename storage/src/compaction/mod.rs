@@ -78,18 +78,32 @@ pub fn start(
     let can_wait = delay(records).is_zero() && replaced::has_room(&dir);
     let mut pause = if can_wait { REST_AT_START } else { LOOK_EVERY };
     Background::start("store-compact", move |stop| {
-        let (mut seqno, mut idle_looks) = (0, 0_u32);
+        let mut looks = Looks::default();
         while !stop.comes_within(pause) {
-            let before = std::mem::replace(&mut seqno, compactor.tree.db.seqno());
-            let is_idle = before == seqno && compactor.merges.is_empty() && compactor.replaced.is_empty();
-            idle_looks = if is_idle { idle_looks.saturating_add(1) } else { 0 };
-            pause = if idle_looks >= IDLE_LOOKS { LOOK_IDLE_EVERY } else { LOOK_EVERY };
+            let has_work = !compactor.merges.is_empty() || !compactor.replaced.is_empty();
+            pause = looks.next_pause(compactor.tree.db.seqno(), has_work);
             if let Err(source) = compactor.step(replaced::free_bytes(&dir) / FREE_PARTS) {
                 scrub::suspect(&dir);
                 return on_fault(Fault::Compaction(CommitError::Database { dir, source }));
             }
         }
     })
+}
+
+/// How often the compactor looks at its store.
+#[derive(Default)]
+struct Looks {
+    /// The store's sequence number at the last look.
+    seqno: u64,
+    idle_looks: u32,
+}
+
+impl Looks {
+    fn next_pause(&mut self, seqno: u64, has_work: bool) -> Duration {
+        let is_idle = std::mem::replace(&mut self.seqno, seqno) == seqno && !has_work;
+        self.idle_looks = if is_idle { self.idle_looks.saturating_add(1) } else { 0 };
+        if self.idle_looks >= IDLE_LOOKS { LOOK_IDLE_EVERY } else { LOOK_EVERY }
+    }
 }
 
 struct Compactor {

@@ -242,3 +242,14 @@ fn commits_wait_longer_the_further_compaction_is_behind() {
     assert!(delays.is_sorted() && delays[FIRST_LEVEL_FILES].is_zero(), "{delays:?}");
     assert!((Duration::from_secs(1)..Options::default().stall_max).contains(&delay(&records)));
 }
+
+#[test]
+fn the_compactor_rests_only_while_its_store_is_idle() {
+    let mut looks = Looks::default();
+    // A commit ends the rest, and so does a merge without one.
+    for (seqno, has_work) in [(1, false), (2, false), (2, true)] {
+        assert_eq!(looks.next_pause(seqno, has_work), LOOK_EVERY);
+        assert!((1..IDLE_LOOKS).all(|_| looks.next_pause(seqno, false) == LOOK_EVERY));
+        assert_eq!(looks.next_pause(seqno, false), LOOK_IDLE_EVERY);
+    }
+}

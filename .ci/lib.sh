@@ -38,3 +38,15 @@ from_conda() {
     micromamba create -qy -p "$PWD/target/conda/$2" -c conda-forge "$2" && PATH=$PATH:$PWD/target/conda/$2/bin
   fi
 }
+
+# Many tests mostly wait for processes. So other checks run beside them, on the processor time that they leave.
+beside() {
+  "$1" >target/beside.log 2>&1 &
+  running_beside=$!
+}
+wait_beside() {
+  local status=0
+  wait "$running_beside" || status=$?
+  cat target/beside.log
+  return "$status"
+}

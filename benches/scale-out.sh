@@ -37,11 +37,12 @@ limit() {
 
 seconds_of() { for pid in "$@"; do cat "/proc/$pid/stat"; done | awk '{ ticks += $14 + $15 } END { print ticks / 100 }'; }
 
-# The clock, the processor time of all pods, and the time that is left for the fillers; in seconds.
+# The clock, the processor time of all pods, and the time that is left for the fillers, in seconds. Then the pods' frames and syncs.
 reading() {
   local pids
   mapfile -t pids < <(awk 1 "$data"/pod-*/pid)
   echo "$EPOCHREALTIME $(seconds_of "${pids[@]}") $(seconds_of "${fillers[@]}")"
+  statuses ${#pids[@]} | jq '(map(.cost.frames) | add), (map(.cost.fsyncs) | add)'
 }
 
 measure() {
@@ -57,9 +58,10 @@ measure() {
   clients_end >&2
   stop
   rm -rf "$data"
-  echo "$before $after" | jq -cs --argjson pods "$pods" --argjson percent "$percent" --slurpfile report "$work/report" '(.[3] - .[0]) as $seconds
-    | {$pods, per_second: ($report[0].samples[3:7] | map(.per_second) | add / length),
-      used: ((.[4] - .[1]) / $seconds / $pods * 100 / $percent), idle_cores: ((.[5] - .[2]) / $seconds)}'
+  echo "$before $after" | jq -cs --argjson pods "$pods" --argjson percent "$percent" --slurpfile report "$work/report" '(.[5] - .[0]) as $seconds
+    | ($report[0].samples[3:7] | map(.per_second) | add / length) as $per_second
+    | {$pods, $per_second, used: ((.[6] - .[1]) / $seconds / $pods * 100 / $percent), idle_cores: ((.[7] - .[2]) / $seconds),
+      frames: ((.[8] - .[3]) / $seconds / $per_second), syncs: ((.[9] - .[4]) / $seconds / $per_second)}'
 }
 
 for _ in $(seq "${ROUNDS:-10}"); do
@@ -71,9 +73,10 @@ done
 
 jq -s 'def median: sort | (.[(length - 1) / 2 | floor] + .[length / 2 | floor]) / 2;
   group_by(.pods) | map({pods: .[0].pods, per_second: (map(.per_second) | median), lowest: (map(.per_second) | min),
-    highest: (map(.per_second) | max), used: (map(.used) | median), idle_cores: (map(.idle_cores) | median)})
+    highest: (map(.per_second) | max), used: (map(.used) | median), idle_cores: (map(.idle_cores) | median),
+    frames: (map(.frames) | median), syncs: (map(.syncs) | median)})
   | (.[0].per_second / .[0].pods) as $each | {sizes: map(.of_linear = .per_second / .pods / $each)}' "$work/runs" >"$work/run.json"
-printf '%4s %12s %18s %10s %11s %11s\n' pods purchases/s 'lowest to highest' 'of linear' 'share used' 'idle cores'
-jq -r '.sizes[] | [.pods, .per_second, .lowest, .highest, .of_linear, .used, .idle_cores] | @tsv' "$work/run.json" |
-  awk '{ printf "%4d %12.0f %9.0f to %5.0f %10.2f %11.2f %11.2f\n", $1, $2, $3, $4, $5, $6, $7 }'
+printf '%4s %12s %18s %10s %11s %11s %12s %11s\n' pods purchases/s 'lowest to highest' 'of linear' 'share used' 'idle cores' 'frames each' 'syncs each'
+jq -r '.sizes[] | [.pods, .per_second, .lowest, .highest, .of_linear, .used, .idle_cores, .frames, .syncs] | @tsv' "$work/run.json" |
+  awk '{ printf "%4d %12.0f %9.0f to %5.0f %10.2f %11.2f %11.2f %12.2f %11.2f\n", $1, $2, $3, $4, $5, $6, $7, $8, $9 }'
 [ -z "${PICTURE:-}" ] || "$(dirname "$0")/plot.py" "$work" "$PICTURE"

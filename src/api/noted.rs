@@ -13,6 +13,10 @@ const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 const SLOW: Duration = Duration::from_millis(250);
 /// So many wait until their traces are gathered. Half of the places are for slow and failed requests alone.
 const WAITING_MAX: usize = 256;
+/// After a burst of [`WAITING_MAX`], so many slow requests are noted in each period, and so many failed ones. Every pod searches its
+/// marks for each batch of traces. In an overloaded cluster all requests are slow, and tracing them all would take a fifth of its time.
+const SAMPLE: usize = 32;
+const SAMPLE_EVERY: Duration = Duration::from_secs(2);
 /// Only a path with many orders has more.
 const PATH_CHARS_MAX: usize = 400;
 
@@ -93,9 +97,33 @@ impl Begun {
     }
 }
 
+/// Limits the requests of one kind. Places become free in lumps, so that their traces are gathered together.
+#[derive(Debug, Default)]
+struct Allowance {
+    used: usize,
+    period_began: Option<Instant>,
+}
+
+impl Allowance {
+    fn admits(&mut self, now: Instant) -> bool {
+        let began = self.period_began.get_or_insert(now);
+        let periods = now.saturating_duration_since(*began).as_secs() / SAMPLE_EVERY.as_secs();
+        if periods > 0 {
+            *began = now;
+            let freed = usize::try_from(periods).unwrap_or(usize::MAX).saturating_mul(SAMPLE);
+            self.used = self.used.saturating_sub(freed);
+        }
+        let has_place = self.used < WAITING_MAX;
+        self.used += usize::from(has_place);
+        has_place
+    }
+}
+
 #[derive(Debug, Default)]
 pub struct Notes {
     waiting: Mutex<Vec<Noted>>,
+    slow: Mutex<Allowance>,
+    failed: Mutex<Allowance>,
     added: Notify,
 }
 
@@ -108,7 +136,12 @@ impl Notes {
     ) {
         let took = at.elapsed();
         let is_bad = is_bad(took, status.as_u16());
-        if !(is_bad || parent.is_some_and(|parent| parent.sampled)) || health::PATHS.contains(&uri.path()) {
+        let is_asked_for = parent.is_some_and(|parent| parent.sampled);
+        if !(is_bad || is_asked_for) || health::PATHS.contains(&uri.path()) {
+            return;
+        }
+        let allowance = if is_failure(status.as_u16()) { &self.failed } else { &self.slow };
+        if !is_asked_for && !allowance.lock().admits(at + took) {
             return;
         }
         let mut waiting = self.waiting.lock();
@@ -173,5 +206,29 @@ mod tests {
         (0..2 * WAITING_MAX).for_each(|_| note("/failed", Duration::ZERO, StatusCode::GATEWAY_TIMEOUT));
         let noted = notes.take();
         assert_eq!((&*noted[0].path, &*noted[1].path, noted.len()), ("/slow", "/failed", WAITING_MAX));
+    }
+
+    #[test]
+    fn a_burst_is_noted_whole_and_a_lasting_overload_is_sampled() {
+        let (mut allowance, start) = (Allowance::default(), Instant::now());
+        let mut admitted = |seconds| {
+            let now = start + Duration::from_secs(seconds);
+            (0..1_000).filter(|_| allowance.admits(now)).count()
+        };
+        assert_eq!([0, 1, 2, 3, 4, 60].map(&mut admitted), [WAITING_MAX, 0, SAMPLE, 0, SAMPLE, WAITING_MAX]);
+    }
+
+    #[test]
+    fn slow_requests_leave_room_for_failed_ones_and_for_those_that_clients_ask_for() {
+        let (notes, plain) = (Notes::default(), HeaderMap::new());
+        let parent = HeaderValue::from_static("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01");
+        let is_noted = |headers: &HeaderMap, status| {
+            let begun = Begun::new(&Method::GET, &Uri::from_static("/slow"), headers);
+            notes.answered(Begun { at: begun.at - SLOW, ..begun }, &HeaderValue::from_static("id"), status);
+            !notes.take().is_empty()
+        };
+        assert!((0..100 * WAITING_MAX).any(|_| !is_noted(&plain, StatusCode::OK)));
+        assert!(is_noted(&plain, StatusCode::GATEWAY_TIMEOUT));
+        assert!(is_noted(&HeaderMap::from_iter([(TRACEPARENT, parent)]), StatusCode::OK));
     }
 }

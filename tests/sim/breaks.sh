@@ -72,7 +72,7 @@ while read -r name where bound; do
 done <"$logs/table"
 
 # A real cluster that loses units.
-port=${KASSA_HTTP_PORT:-18000}
+port=${KASSA_HTTP_PORT:-19000}
 kassa=target/debug/kassa
 [ -z "${CARGO_TARGET_DIR:-}" ] || kassa=$CARGO_TARGET_DIR/debug/kassa
 if [ $# -eq 0 ] || [[ " $* " == *" lost-unit "* ]]; then

@@ -55,11 +55,11 @@ def serve(server):
     threading.Thread(target=server.serve_forever, daemon=True).start()
 
 
-def put():
+def put(path="/v1/items/MUG"):
     """Gives the status, and the pods that were asked."""
     asked.clear()
     connection = http.client.HTTPConnection("127.0.0.1", FRONT, timeout=20)
-    connection.request("PUT", "/v1/items/MUG", b"price")
+    connection.request("PUT", path, b"price")
     status = connection.getresponse().status
     connection.close()
     assert len({(key, body) for _, key, body in asked}) == 1 and asked[0][2] == b"price", f"attempts differ: {asked}"
@@ -97,6 +97,13 @@ def leaves_during_its_request():
     return 503
 
 
+def is_slow_after_pod_3():
+    """Takes longer than any request but a batch may."""
+    if asked[0][0] == 3:
+        time.sleep(9)
+    return 200
+
+
 def check():
     wait_for_pods(ready)
     ready.extend(range(3, 12))
@@ -108,6 +115,14 @@ def check():
     while (answer := put())[1][0] != 3:
         pass
     assert answer[0] == 200, f"a request is not repeated after the list of pods has changed: {answer}"
+
+    ready.append(3)
+    on_request.clear()
+    wait_for_pods(range(4))
+    on_request.update({pod: is_slow_after_pod_3 for pod in range(3)} | {3: leaves_during_its_request})
+    while (answer := put("/stock/batch_init/1/1/1"))[1][0] != 3:
+        pass
+    assert answer[0] == 200 and len(answer[1]) == 2, f"a repeated batch has less time than the first attempt: {answer}"
 
     ready.extend(range(3, 12))
     on_request.clear()

@@ -7,9 +7,11 @@ domain=$(awk '$1 == "search" { print $2; exit }' /etc/resolv.conf)
 case $server in *:*) server="[$server]" ;; esac
 
 # The first three pods stand in nginx.conf too, under addresses that never change. The weight keeps them from getting a double share.
+# Where nginx.conf gives them weights of their own, it asks them in order, and that order stays.
+if grep -q 'weight=' /config/nginx.conf; then weight=1; else weight=1000; fi
 cat >/tmp/ready-pods.conf <<END
 zone pods 256k;
 resolver $server valid=2s;
-server kassa-ready.$domain:8000 resolve weight=1000 max_fails=1 fail_timeout=1s;
+server kassa-ready.$domain:8000 resolve weight=$weight max_fails=1 fail_timeout=1s;
 END
 exec nginx -e stderr -c /config/nginx.conf

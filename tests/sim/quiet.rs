@@ -22,6 +22,8 @@ const USERS: u64 = 40;
 /// By then leaders have gone to where they belong, and have nothing to do.
 const SETTLED_US: u64 = 9_000_000;
 const SECOND_US: u64 = 1_000_000;
+/// The beat on which a leader renews the quiet.
+const RENEW_US: u64 = 5 * SECOND_US;
 /// Less than an election time-out: a broken link tells of a process that has died.
 const DEAD_US: u64 = 100_000;
 /// An election time-out, and an election with its syncs.
@@ -161,4 +163,24 @@ fn a_follower_that_wakes_keeps_its_leader() {
     while world.step(until_us) {
         assert!(led_by_0(&world) >= before, "pod 1 has given up a leader that is well");
     }
+}
+
+#[test]
+fn a_pod_that_is_told_to_stop_while_it_renews_the_quiet_hands_over() {
+    let mut world = idle(3, 1, Level::HIGHEST);
+    let beats = |world: &World| world.pods[0].clock.read(world.now_us).0 / RENEW_US;
+    let asks_for_quiet = |world: &World| {
+        world.traffic.as_ref().is_some_and(|it| it.kinds.keys().any(|kind| kind.ends_with("Quiet")))
+    };
+    let (before, until_us) = (beats(&world), world.now_us + 60 * SECOND_US);
+    while beats(&world) == before || !asks_for_quiet(&world) {
+        if beats(&world) == before {
+            world.traffic = Some(Traffic::default());
+        }
+        assert!(world.step(until_us), "the quiet is never renewed");
+    }
+    world.input(0, Input::HandOver);
+    run(&mut world, SECOND_US / 2);
+    let shards = world.pods[1].status().expect("it runs").shards;
+    assert!(shards.iter().all(|shard| matches!(shard.leader, Some(1 | 2))), "{shards:?}");
 }

@@ -53,6 +53,20 @@ const FIRST_PODS: &str = "        # nginx gives a request up if the list of pods
             error_page 429 = /.kassa/overloaded;
             error_page 500 502 503 504 = /.kassa/unavailable;
         }
+        location @first_pods_for_batch {
+            proxy_pass http://first_pods;
+            proxy_read_timeout 15s;
+            proxy_next_upstream error timeout http_502 http_503 http_504 non_idempotent;
+            proxy_intercept_errors on;
+            error_page 429 = /.kassa/overloaded;
+            error_page 500 502 503 504 = /.kassa/unavailable;
+        }
+";
+/// The same for a batch. A location with an `error_page` of its own inherits none.
+const BATCH_AGAIN: &str = "error_page 502 = @first_pods_for_batch; ";
+const BATCH_PAGES: &str = "                error_page 413 = /.kassa/body;
+                error_page 429 = /.kassa/overloaded;
+                error_page 502 = @first_pods_for_batch; error_page 500 502 503 504 = /.kassa/unavailable;
 ";
 
 /// What the configuration depends on.
@@ -170,6 +184,8 @@ impl Front {
             ("@first_upstream@", if_looks_up(&first_pods)),
             ("@recursive@", if_looks_up("            recursive_error_pages on;\n")),
             ("@again@", if_looks_up(AGAIN)),
+            ("@batch_again@", if_looks_up(BATCH_AGAIN)),
+            ("@batch_pages@", if_looks_up(BATCH_PAGES)),
             ("@first_location@", if_looks_up(FIRST_PODS)),
             ("@user@", user.unwrap_or_default()),
             ("@open_files@", self.open_files_max.to_string()),

@@ -10,8 +10,11 @@ trap '[ -z "$up" ] || { kill "$up"; wait "$up" || true; }; rm -rf "$work"' EXIT
 # nginx's worker has to get there.
 chmod 755 "$work"
 fail() { echo "$0: $*" >&2; exit 1; }
-# Both ways share the compiled dependencies.
-export CARGO_TARGET_DIR=${CARGO_TARGET_DIR:-$checkout/target}
+# Both ways share the dependencies that the checkout has compiled. They get a copy, since `cargo install` moves the program away.
+mkdir "$work/target"
+compiled=${CARGO_TARGET_DIR:-target}/release
+[ ! -d "$compiled" ] || cp -a "$compiled" "$work/target"
+export CARGO_TARGET_DIR=$work/target
 
 from_packages() {
   local crate name patches=()
@@ -32,6 +35,8 @@ from_packages() {
 from_git() {
   cd "$work"
   cargo install --locked --root "$work/installed" --git "file://$checkout" kassa
+  [[ $("$work/installed/bin/kassa" --version) == *"commit $(git -C "$checkout" rev-parse --short=7 HEAD)"* ]] ||
+    fail 'the program does not name its commit'
 }
 
 tour() {
@@ -60,6 +65,8 @@ tour() {
 }
 
 for way in ${1:-packages git}; do
+  # Cargo would take kassa's crates of one source for those of another.
+  rm -rf "$work"/target/release/.fingerprint/kassa-*
   "from_$way"
   tour
   echo "kassa from $way runs the tour"

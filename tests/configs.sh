@@ -27,6 +27,7 @@ for configuration in "${configurations[@]}"; do
   tr ' ' '\n' <<<"${configuration%%|*}" >"$work/shared.toml"
   flags=()
   [[ $configuration != *'|'* ]] || read -ra flags <<<"${configuration#*|}"
+  : >"$work/out"
   "$kassa" up --fresh --no-restart --data "$work/data" --http-port "$port" --nginx "$((port - 100))" \
     --config "$work/shared.toml" "${flags[@]}" >"$work/out" 2>&1 &
   up=$!
@@ -37,8 +38,14 @@ for configuration in "${configurations[@]}"; do
   done
   pods=$(sed -n 's/^  pods *//p' "$work/out")
   if [ "$(wc -w <<<"$pods")" -lt 3 ]; then grep -q 'CANNOT LOSE A POD' "$work/out"; fi
+  skipped=()
+  if [[ $configuration == *blocking* ]]; then
+    # The textbook's commit has no ledger, and no purchases of /v1.
+    skipped=(--skip ledger:: --skip purchases::)
+    [ "$(curl -s -o /dev/null -w '%{http_code}' "${pods%% *}/v1/items")" = 501 ]
+  fi
   # shellcheck disable=SC2086 # one URL each
-  KASSA_URLS=$(printf '%s,' $pods | sed 's/,$//') cargo test -q --test contract >"$work/contract" 2>&1 ||
+  KASSA_URLS=$(printf '%s,' $pods | sed 's/,$//') cargo test -q --test contract -- "${skipped[@]}" >"$work/contract" 2>&1 ||
     { cat "$work/contract"; exit 1; }
   grep 'test result' "$work/contract"
   "$kassa" verify --url "http://127.0.0.1:$((port - 100))" --orders 2000

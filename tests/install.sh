@@ -43,6 +43,7 @@ tour() {
   local kassa=$work/installed/bin/kassa
   mkdir "$work/empty"
   cd "$work/empty"
+  : >"$work/up"
   PATH=$PATH:/usr/sbin "$kassa" >"$work/up" 2>&1 &
   up=$!
   for _ in $(seq 300); do

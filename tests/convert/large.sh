@@ -19,6 +19,7 @@ fail() {
 
 # start BINARY DIRECTORY: without a PATH there is no nginx in front.
 start() {
+  : >up.log
   PATH='' "$1" up --pods "$pods" --data "$2" --http-port "$port" >up.log 2>&1 &
   up=$!
   until grep -qs 'is ready' up.log; do

@@ -59,6 +59,7 @@ END
 }
 
 start_cluster() {
+  : >"$work/up.log"
   "$kassa" up --data "$data" --http-port "$port" "$@" >"$work/up.log" 2>&1 &
   running+=($!)
   eventually 'the cluster is ready' grep -q 'is ready' "$work/up.log"

@@ -14,7 +14,7 @@
 
 use crate::node::io::Outbox;
 use crate::node::io::message::{Duty, Message};
-use kassa_protocols::ids::PodId;
+use kassa_protocols::ids::{Module, PodId};
 use kassa_protocols::time::{Span, Time};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -73,6 +73,8 @@ pub struct Pace {
     changing: BTreeMap<PodId, Time>,
     /// Until then some pods have much less to do than others.
     uneven_until: Time,
+    /// The pods that hold payment or stock, and not both.
+    only_module: BTreeMap<PodId, Module>,
 }
 
 #[derive(Debug, Default)]
@@ -118,6 +120,23 @@ impl Pace {
         for &pod in peers {
             self.peers.entry(pod).or_default();
         }
+    }
+
+    /// These pods hold each module now.
+    pub fn follow_modules(&mut self, pods: &BTreeMap<Module, Vec<PodId>>) {
+        let of = |module| pods.get(&module).map_or(&[][..], Vec::as_slice);
+        let only = |module, other| {
+            of(module).iter().filter(move |pod| !of(other).contains(pod)).map(move |&pod| (pod, module))
+        };
+        self.only_module =
+            only(Module::Payment, Module::Stock).chain(only(Module::Stock, Module::Payment)).collect();
+    }
+
+    /// Pods that share no module are not compared. This forbids: carts keep the pods of payment busy while those of stock are
+    /// idle, and so the pods of payment refuse their clients.
+    fn are_comparable(&self, one: PodId, other: PodId) -> bool {
+        let modules = self.only_module.get(&one).zip(self.only_module.get(&other));
+        one != other && modules.is_none_or(|(ones, others)| ones == others)
     }
 
     pub const fn next_wakeup(&self) -> Time {
@@ -315,7 +334,8 @@ impl Pace {
         let lags_after = if moves { LAGS_AFTER_IN_MOVES } else { LAGS_AFTER };
         let mut changed = false;
         for pod in self.peers.keys().copied().chain([self.me]).collect::<Vec<_>>() {
-            let others = waits.iter().filter(|(other, _)| **other != pod).map(|(_, wait)| *wait);
+            let others =
+                waits.iter().filter(|(other, _)| self.are_comparable(pod, **other)).map(|(_, wait)| *wait);
             let others = if others.clone().count() < OTHERS_MIN { None } else { median(others) };
             let is_uneven = moves || busiest == Some(pod);
             let lags_times = if is_uneven { UNEVEN_TIMES * LAGS_TIMES } else { LAGS_TIMES };
@@ -458,6 +478,19 @@ mod tests {
         let (mut pace, mut now) = of(5);
         beats(&mut pace, 5, &mut now, Span::from_millis(5_000), |_, x| Some(if x < 2 { SLOW } else { FAST }));
         assert_eq!(lagging(&pace), [0, 1], "two of five");
+    }
+
+    #[test]
+    fn a_pod_is_compared_only_with_those_that_share_a_module() {
+        let modules = [(Module::Payment, [0, 1, 2]), (Module::Stock, [3, 4, 5])];
+        let modules = modules.map(|(module, pods)| (module, pods.map(PodId).to_vec())).into();
+        for (slow, lags) in [(0..3, &[][..]), (1..2, &[1])] {
+            let (mut pace, mut now) = of(6);
+            pace.follow_modules(&modules);
+            let wait = |_, x| Some(if slow.contains(&x) { SLOW } else { FAST });
+            beats(&mut pace, 6, &mut now, Span::from_millis(5_000), wait);
+            assert_eq!(lagging(&pace), lags);
+        }
     }
 
     #[test]

@@ -341,6 +341,7 @@ impl Node {
             self.readiness.forget(shard);
         }
         self.pace.follow(now, &self.peers(), self.shards.plan().is_moving(|pod| self.out.is_up(pod)));
+        self.pace.follow_modules(&self.shards.plan().pods_by_module());
         prefer_leaders(&self.pace, &mut self.shards);
         self.shards.touch_all();
     }

@@ -36,6 +36,7 @@ impl Node {
             config,
         };
         node.place(|_, replicas, _| replicas.open(now));
+        node.pace.follow_modules(&node.shards.plan().pods_by_module());
         node.readiness.start(now);
         node.readiness.fall_behind(&node.shards);
         node

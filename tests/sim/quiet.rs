@@ -165,6 +165,7 @@ fn a_follower_that_wakes_keeps_its_leader() {
     }
 }
 
+/// The leader may go quiet before it looks for a successor. Its followers hear of the stop, and wake it.
 #[test]
 fn a_pod_that_is_told_to_stop_while_it_renews_the_quiet_hands_over() {
     let mut world = idle(3, 1, Level::HIGHEST);

@@ -364,7 +364,6 @@ impl Replica {
     pub fn prefer(&mut self, pods: Vec<PodId>, urgent: bool) {
         if pods != self.preferred {
             self.wake_soon();
-            self.beat_before_quiet();
         }
         self.preferred = pods;
         self.urgent = urgent;

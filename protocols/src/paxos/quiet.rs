@@ -58,17 +58,6 @@ impl Replica {
         self.quiet.until = self.quiet.until.map(|_| Time::default());
     }
 
-    /// Has the next tick look for a successor. This forbids: a leader has asked for quiet, is then told to stop, gets the answers
-    /// before its next heartbeat, and sleeps on its shard.
-    pub(super) fn beat_before_quiet(&mut self) {
-        if let Role::Leader(leader) = &mut self.role
-            && self.quiet.is_allowed
-            && !breaks::is("quiet-before-handover")
-        {
-            leader.heartbeat_at = Time::default();
-        }
-    }
-
     /// Starts the timers again. Peers that were quiet have been heard all the while, by the pod.
     pub(super) fn wake(&mut self, now: Time) {
         if self.quiet.until.take().is_none() {

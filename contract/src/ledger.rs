@@ -170,6 +170,14 @@ pub struct Head {
     pub trimmed: LedgerTime,
 }
 
+impl Head {
+    /// The epoch that the last restore or forced recovery gave to all ledgers of the cluster. `None` if there was neither.
+    #[must_use]
+    pub fn fork(&self) -> Option<u64> {
+        (self.epoch != self.began.0).then_some(self.epoch)
+    }
+}
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Sales {
     pub sales: u64,

@@ -23,8 +23,10 @@ impl Level {
     pub const LEDGER: Self = Self(2);
     /// The first level at which idle shards go quiet.
     pub const QUIET: Self = Self(2);
+    /// The first level at which a restore or a forced recovery leaves an entry in each ledger.
+    pub const FORKS: Self = Self(3);
     /// The highest level that this build supports.
-    pub const HIGHEST: Self = Self(2);
+    pub const HIGHEST: Self = Self(3);
 
     /// Makes a disk id of random bits, which says that a build of this level drew it.
     #[must_use]

@@ -4,11 +4,12 @@
 //!
 //! # Layout
 //! [`format`] has what is stored, and `files` puts that into a [`Target`]. [`writer`] keeps a backup up to date, with `scan` and
-//! `ledgers`. [`reader`] finds what a time needs, and [`restore`] makes the records of a new cluster of that.
+//! `ledgers` and [`levels`]. [`reader`] finds what a time needs, and [`restore`] makes the records of a new cluster of that.
 
 mod files;
 pub mod format;
 mod ledgers;
+pub mod levels;
 pub mod reader;
 pub mod restore;
 mod scan;

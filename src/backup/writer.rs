@@ -134,6 +134,8 @@ impl<'a, T: Target> Writer<'a, T> {
         // Only a scan that has ended before the cut is restorable at the cut.
         let scanned = self.scanned.borrow().clone();
         let (cut, ends) = close(cluster).await?;
+        let until = manifest.histories.last().map(|last| last.until).unwrap_or_default();
+        super::levels::record(&mut manifest.origin, until, cluster.level().await?);
         let mut history = match manifest.histories.last() {
             Some(last) if ledgers::are_continued(cluster, &cut, &last.ledgers).await? => {
                 manifest.histories.pop()

@@ -60,7 +60,7 @@ pub async fn accounts(
                     *balance = balance.changed_by(delta, held_delta);
                 }
             }
-            Body::Batch(_) | Body::Cart(..) | Body::VoidedSale(..) => {}
+            Body::Batch(_) | Body::Cart(..) | Body::VoidedSale(..) | Body::Fork(_) => {}
         }
         true
     };

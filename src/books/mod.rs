@@ -26,6 +26,7 @@ use futures_util::future::try_join_all;
 use kassa_contract::ledger::{
     Account, AccountId, Head, LedgerAnswer, LedgerOp, LedgerTime, Position, Unfinished,
 };
+use kassa_contract::level::Level;
 use kassa_contract::orders::Order;
 use kassa_protocols::ids::{Module, Shard};
 use std::ops::Range;
@@ -56,6 +57,11 @@ pub trait Cluster {
     async fn cut(&self) -> Result<cut::Cut> {
         cut::close(self).await
     }
+
+    /// The cluster's level now, for a backup to record.
+    async fn level(&self) -> Result<Level> {
+        Ok(Level::LEDGER)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -66,7 +72,8 @@ pub enum Error {
     #[error("the cursor is not one that this list has given: send it unchanged, with the same path")]
     BadCursor,
     #[error(
-        "the cursor is of another cluster, from before a forced recovery, or of trimmed entries: begin again without it"
+        "the cursor cannot be continued, because its next entries are trimmed, or because it is of another cluster or of a history \
+         that a restore, a recovery or a return to copied disks has left: begin again without it"
     )]
     CursorExpired,
     #[error("the ledger of {0} was trimmed while it was read: repeat the command")]
@@ -124,6 +131,22 @@ struct Entries {
     head: Head,
     entries: Vec<(Position, Entry)>,
     next: Option<Position>,
+}
+
+impl Entries {
+    /// Checks and removes the first entry of an answer that was asked for from the anchor on.
+    fn take_anchor(&mut self, shard: Shard, anchor: cursor::Anchor) -> Result<()> {
+        match self.entries.first() {
+            Some((at, entry)) if anchor.matches(*at, entry) => {
+                self.entries.remove(0);
+                Ok(())
+            }
+            None if self.next == Some(anchor.at) && anchor.at < self.head.end => {
+                Err(Error::Unavailable(format!("{shard} has just moved to another pod: try again soon")))
+            }
+            Some(_) | None => Err(Error::CursorExpired),
+        }
+    }
 }
 
 async fn entries(cluster: &impl Cluster, shard: Shard, op: LedgerOp) -> Result<Entries> {

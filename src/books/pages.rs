@@ -1,6 +1,6 @@
 //! Accounts, their statements and their orders, one page at a time.
 
-use super::cursor::Cursor;
+use super::cursor::{Anchor, Cursor};
 use super::{Cluster, Error, Result, accounts, entries, unexpected};
 use crate::modules::ledger::Entry;
 use futures_util::future::try_join_all;
@@ -91,13 +91,25 @@ pub async fn statement(
     limit: u16,
 ) -> Result<Option<Page<Entry>>> {
     let (shard, hash) = (home(cluster, module, id), xxh3_64(format!("{module}/{id}").as_bytes()));
-    let (epoch, mut next, mut has_older) = match cursor.map(Cursor::decode).transpose()? {
+    let mut anchor = None;
+    let (epoch, mut next, mut has_older) = match cursor.map(Cursor::decode_with_anchors).transpose()? {
         None => {
             let found = accounts(cluster, shard, LedgerOp::Account(id.clone())).await?;
             let Some(account) = found.accounts.first() else { return Ok(None) };
             (found.epoch, account.chain.last, account.chain.version > 0)
         }
-        Some(Cursor::Statement { account, epoch, next }) if account == hash => (epoch, Some(next), true),
+        Some((Cursor::Statement { account, epoch, next }, anchors)) if account == hash => {
+            anchor = anchors[0];
+            if let Some(anchor) = anchor {
+                let mut page =
+                    entries(cluster, shard, LedgerOp::Entries { from: anchor.at, limit: 1 }).await?;
+                // If the anchor is trimmed, so is the rest of the statement.
+                if anchor.at >= page.head.floor {
+                    page.take_anchor(shard, anchor)?;
+                }
+            }
+            (epoch, Some(next), true)
+        }
         Some(_) => return Err(Error::BadCursor),
     };
     let mut data = Vec::new();
@@ -112,12 +124,13 @@ pub async fn statement(
             return Err(Error::BadCursor);
         }
         has_older &= page.entries.iter().all(|(_, entry)| entry.posting().is_some_and(|it| it.version > 1));
+        anchor = page.entries.last().map(|(at, entry)| Anchor::new(*at, entry, 1)).or(anchor);
         data.extend(page.entries.into_iter().map(|(_, entry)| entry));
         next = page.next;
     }
     Ok(Some(Page {
         data,
-        cursor: next.map(|next| Cursor::Statement { account: hash, epoch, next }.encode()),
+        cursor: next.map(|next| Cursor::Statement { account: hash, epoch, next }.encode_with(&[anchor])),
         truncated: has_older && next.is_none(),
     }))
 }
@@ -138,7 +151,7 @@ pub async fn order(cluster: &impl Cluster, name: &OrderName) -> Result<Order> {
 /// A customer's orders, newest first. `None` if there is no such customer.
 ///
 /// # Errors
-/// If the shard does not answer, or the cursor is of another list.
+/// If the shard does not answer, or the cursor is of another list or another history.
 pub async fn orders(
     cluster: &impl Cluster,
     customer: &AccountId,
@@ -160,6 +173,10 @@ pub async fn orders(
                 return Err(unexpected(shard));
             }
         };
+        // Orders are never deleted, so only another history lacks the order that a cursor names.
+        if from.is_some() && orders.is_empty() {
+            return Err(Error::CursorExpired);
+        }
         bytes += orders.iter().map(Order::bytes).sum::<usize>();
         data.extend(orders);
         from = next;

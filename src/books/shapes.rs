@@ -10,7 +10,7 @@ use kassa_contract::v1::Adjusted;
 use kassa_protocols::ids::{Module, Shard};
 use serde::Serialize;
 use utoipa::ToSchema;
-use xxhash_rust::xxh3::xxh3_128;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 /// RFC 3339 in UTC, with milliseconds.
 #[must_use]
@@ -92,7 +92,7 @@ pub struct Entry {
     pub kind: &'static str,
     #[schema(format = DateTime)]
     pub time: String,
-    /// `null` for `batch.loaded`, like version, delta and balance.
+    /// `null` for `batch.loaded` and `history.forked`, like version, delta and balance.
     #[schema(required)]
     pub account: Option<AccountName>,
     /// One more than that of the account's previous entry.
@@ -124,7 +124,7 @@ pub struct Entry {
     #[schema(required)]
     pub adjustment: Option<String>,
     /// That of the adjustment, or of the refund in `order.refunded`. Why an account is opened: `created`, `upgrade`, `batch` or `kept`.
-    /// What a batch has loaded: `items`, `customers` or `carts`.
+    /// What a batch has loaded: `items`, `customers` or `carts`. Why the history has forked: `restore` or `recovery`.
     #[schema(required)]
     pub reason: Option<String>,
 }
@@ -143,6 +143,10 @@ impl Entry {
                     Load::Orders { .. } => "carts",
                 };
                 Some(Self { kind: "batch.loaded", time, reason: Some(reason.to_owned()), ..Self::default() })
+            }
+            Body::Fork(fork) => {
+                let reason = Some(<&str>::from(fork.reason).to_owned());
+                Some(Self { kind: "history.forked", time, reason, ..Self::default() })
             }
             Body::Cart(..) | Body::VoidedSale(..) => None,
         }
@@ -373,11 +377,17 @@ pub struct Event {
     source: &'static str,
     /// `kassa.` and the entry's kind.
     r#type: String,
-    /// `items/`, `customers/` or `batches/`, and the id.
+    /// `items/`, `customers/` or `batches/`, and the id. For a fork it is `history`.
     subject: String,
     #[schema(format = DateTime)]
     time: String,
     datacontenttype: &'static str,
+    /// Names the history in which the event was read. A restore or a recovery begins another history, which may use an account's
+    /// versions again.
+    // Pods of 0.2.0 leave it out, so a generated client must not require it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    history: Option<String>,
     data: Entry,
 }
 
@@ -389,6 +399,8 @@ impl Event {
         // An account's events name no shard, so their ids survive a change of the number of shards.
         let (subject, unique) = if let Body::Batch(batch) = &entry.body {
             (format!("batches/{}", batch.incarnation.0), shard.to_string())
+        } else if let Body::Fork(fork) = &entry.body {
+            ("history".to_owned(), format!("{shard} {}", fork.epoch))
         } else {
             let account = data.account.as_ref()?;
             (format!("{}s/{}", account.r#type, account.id), format!("{} {}", data.version?, entry.time.0))
@@ -401,8 +413,16 @@ impl Event {
             subject,
             time: data.time.clone(),
             datacontenttype: "application/json",
+            history: None,
             data,
         })
+    }
+
+    /// Adds the name of the history. `fork` is [`Head::fork`](kassa_contract::ledger::Head::fork) of the event's ledger.
+    #[must_use]
+    pub fn in_history(self, cluster_id: &str, fork: Option<u64>) -> Self {
+        let name = xxh3_64(format!("{cluster_id} {}", fork.unwrap_or_default()).as_bytes());
+        Self { history: Some(format!("{name:016x}")), ..self }
     }
 }
 

@@ -4,6 +4,7 @@
 use crate::api::REQUEST_WAIT;
 use crate::api::problem::{Code, Problem};
 use crate::api::v1::{Pod, check_ledger, lists};
+use crate::backup::levels;
 use crate::books::{Cluster, all_shards, report, shapes};
 use crate::runtime::{Handle, clock};
 use axum::extract::{Path, State};
@@ -50,7 +51,10 @@ async fn cut(State(handle): State<Handle>) -> Result<Vec<u8>, Problem> {
 }
 
 async fn origin(State(handle): State<Handle>) -> Result<Vec<u8>, Problem> {
-    Ok(encode(&check_ledger(&handle)?.origin))
+    let figures = check_ledger(&handle)?;
+    // Every disk is marked before the level is raised, while this pod may learn of the level later than others.
+    let level = figures.status.level.max(figures.status.disk_level);
+    Ok(encode(&levels::with_level(figures.origin.clone(), level)))
 }
 
 async fn note_backup(

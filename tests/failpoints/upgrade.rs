@@ -12,6 +12,8 @@ use crate::load::Load;
 use crate::pods::{Plan, Pod, eventually, good, kassa, output, printed, scratch, told};
 
 const SETTINGS: [&str; 2] = ["--set", "cluster.shards=4"];
+/// What [`levels`] gives after an upgrade.
+const RAISED: [(u8, u8); 3] = [(Level::HIGHEST.0, Level::HIGHEST.0); 3];
 
 /// Starts a cluster on disks whose ids a build of level 1 has drawn.
 fn start_at_level_1(plan: &Plan) -> Vec<Pod> {
@@ -37,7 +39,7 @@ fn levels(plan: &Plan) -> Vec<(u8, u8)> {
 /// Repeats the command until it ends well: a pod that has just started may not have all its links.
 fn upgrade(plan: &Plan) {
     eventually("the upgrade ends well", || told(&mut plan.operate(0, &["upgrade", "--yes"])).0 == Some(0));
-    eventually("all pods show level 2", || levels(plan) == [(2, 2); 3]);
+    eventually("all pods show the new level", || levels(plan) == RAISED);
 }
 
 #[test]
@@ -91,12 +93,13 @@ fn the_level_is_raised_only_when_confirmed_and_all_pods_are_ready() {
 
     upgrade(&plan);
     let (code, said) = printed(&mut plan.operate(1, &["upgrade"]));
-    assert!(code == Some(0) && said.contains("the cluster is at level 2"), "{said}");
+    let level = format!("level {}", Level::HIGHEST);
+    assert!(code == Some(0) && said.contains(&format!("the cluster is at {level}")), "{said}");
     for command in ["status", "doctor"] {
         let (_, said) = printed(&mut plan.operate(0, &[command]));
-        assert!(said.contains(env!("CARGO_PKG_VERSION")) && said.contains("level 2"), "{said}");
+        assert!(said.contains(env!("CARGO_PKG_VERSION")) && said.contains(&level), "{said}");
     }
-    assert!(good(plan.operator(2), "GET", "/metrics").contains("\nkassa_cluster_level 2\n"));
+    assert!(good(plan.operator(2), "GET", "/metrics").contains(&format!("\nkassa_cluster_{level}\n")));
 
     // A new disk takes the cluster's level.
     pods[2].kill();
@@ -106,16 +109,16 @@ fn the_level_is_raised_only_when_confirmed_and_all_pods_are_ready() {
         told(&mut plan.operate(0, &["replace", "--pod", "2"])).0 == Some(0)
     });
     pods[2].wait_ready();
-    assert_eq!(levels(&plan), [(2, 2); 3]);
+    assert_eq!(levels(&plan), RAISED);
 
     // So does a cluster that is recovered from one disk.
     pods.into_iter().for_each(|pod| assert_eq!(pod.terminate().0, Some(0)));
     let recovered = Plan { dir: dir.path().join("recovered"), ..plan.clone() };
     let (code, said) = told(kassa().arg("recover").arg(plan.data(0)).arg("--into").arg(&recovered.dir));
     assert_eq!(code, Some(0), "{said}");
-    assert_eq!(Identity::read(&recovered.data(1)).unwrap().unwrap().level, Level(2));
+    assert_eq!(Identity::read(&recovered.data(1)).unwrap().unwrap().level, Level::HIGHEST);
     let _pods = recovered.start_all();
-    assert_eq!(levels(&recovered), [(2, 2); 3]);
+    assert_eq!(levels(&recovered), RAISED);
 }
 
 #[test]
@@ -123,5 +126,5 @@ fn a_new_cluster_forms_at_the_highest_level() {
     let dir = scratch();
     let plan = Plan::new(dir.path(), 3, &SETTINGS);
     let _pods = plan.start_all();
-    assert_eq!(levels(&plan), [(Level::HIGHEST.0, Level::HIGHEST.0); 3]);
+    assert_eq!(levels(&plan), RAISED);
 }

@@ -26,6 +26,7 @@ mod expected;
 mod faults;
 mod filter;
 mod folds;
+mod forks;
 mod formats;
 mod growth;
 mod held;

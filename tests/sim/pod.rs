@@ -6,7 +6,7 @@
 
 use crate::adapter::{self, ClientId, Commit, Held, Input, Message, Node, Outcome, Replace, Status};
 use crate::disk::Disk;
-use crate::formats::commit_is_level_1;
+use crate::formats::Formats;
 use crate::scenario::Scenario;
 use crate::wall::WallClock;
 use kassa::node::DiskRead;
@@ -340,8 +340,14 @@ impl Pod {
         }
         node.tick(now);
         let round = node.flush(now);
-        let is_allowed = self.mark > Level::FIRST || round.commit.as_ref().is_none_or(commit_is_level_1);
-        assert!(is_allowed, "{} stores more than level 1 on an unmarked disk: {:?}", self.id, round.commit);
+        let is_allowed = Formats::of(self.mark)
+            .zip(round.commit.as_ref())
+            .is_none_or(|(formats, commit)| formats.has_commit(commit));
+        assert!(
+            is_allowed,
+            "{} stores more than level {} on its disk: {:?}",
+            self.id, self.mark, round.commit
+        );
         self.cpu = self.cpu.zip(began).map(|(cpu, began)| cpu + (cpu_time() - began));
         self.reads = round.reads;
         self.round = Some(Round {

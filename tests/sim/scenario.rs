@@ -253,6 +253,10 @@ impl Scenario {
         if apart.random_bool(0.5) {
             drawn.quiet_after_us = apart.random_range(0..50_000);
         }
+        if drawn.founding_level == Level::HIGHEST && apart.random_bool(0.5) {
+            drawn.founding_level = Level::LEDGER;
+            drawn.upgrade_from_us = Some(apart.random_range(0..drawn.faults_end_us));
+        }
         drawn
     }
 }

@@ -1,11 +1,11 @@
-//! Clusters that begin at level 1: pods run the old build or the new one, and an operator raises the level.
+//! Clusters that begin at an earlier level: pods run the old build or the new one, and an operator raises the level.
 //!
 //! What `kassa upgrade` and the handshake do around the node is played here. An old build is the same node, of which it
-//! is asserted that it is sent and stores nothing but level 1. No unmarked disk may get anything else either.
+//! is asserted that it is sent and stores nothing but its own level. No disk may get more than the level that it is marked with.
 
 use crate::adapter::{Input, Message, Status};
 use crate::faults::{Fault, Kind};
-use crate::formats::is_level_1;
+use crate::formats::Formats;
 use crate::run::{lead, until};
 use crate::scenario::{Replication, Scenario};
 use crate::world::{Event, World, pod_id};
@@ -27,11 +27,12 @@ pub enum Step {
 }
 
 impl World {
-    /// Gives a starting pod its build. While its disk is unmarked, it may well be the old one.
+    /// Gives a starting pod its build. Until its disk is marked with the new level, it may well be the old one.
     pub fn choose_build(&mut self, pod: usize) {
-        let may_be_old = self.scenario.upgrade_from_us.is_some() && self.pods[pod].mark == Level::FIRST;
+        let may_be_old = self.scenario.upgrade_from_us.is_some() && self.pods[pod].mark < Level::HIGHEST;
         if may_be_old && self.rng.random_bool(0.5) {
-            self.pods[pod].build = Level::FIRST;
+            let old = self.scenario.founding_level;
+            (self.pods[pod].build, self.pods[pod].mark) = (old, old);
         } else {
             self.install_new_build(pod);
         }
@@ -77,7 +78,7 @@ impl World {
 
     fn survey(&mut self) -> Step {
         let running: Vec<usize> = (0..self.pods.len()).filter(|&pod| self.is_up(pod)).collect();
-        if let Some(&old) = running.iter().find(|&&pod| self.pods[pod].build == Level::FIRST) {
+        if let Some(&old) = running.iter().find(|&&pod| self.pods[pod].build < Level::HIGHEST) {
             self.say(|| format!("p{old} gets the new build"));
             self.install_new_build(old);
             // A real pod restarts for a new build. If its disk is marked now, it links with no old build again.
@@ -89,7 +90,7 @@ impl World {
             return Step::Survey;
         }
         let asked = self.rng.random_range(0..self.pods.len());
-        let Some(status) = self.pods[asked].status().filter(|it| it.level == Level::FIRST) else {
+        let Some(status) = self.pods[asked].status().filter(|it| it.level < Level::HIGHEST) else {
             return Step::Survey;
         };
         let left: Vec<usize> = status.peers.iter().map(|peer| usize::from(peer.pod)).chain([asked]).collect();
@@ -119,12 +120,15 @@ impl World {
         }
     }
 
-    /// A pod whose disk is unmarked sends and gets only what the old build understands.
+    /// A pod sends and gets only what a build of its disk's level understands.
     pub fn assert_level(&self, pod: usize, messages: &[Message]) {
-        if self.pods[pod].mark == Level::FIRST
-            && let Some(message) = messages.iter().find(|message| !is_level_1(message))
+        let mark = self.pods[pod].mark;
+        if let Some(formats) = Formats::of(mark)
+            && let Some(message) = messages.iter().find(|message| !formats.has_message(message))
         {
-            panic!("the disk of p{pod} is unmarked, and a frame of its links is not of level 1: {message:?}");
+            panic!(
+                "the disk of p{pod} is of level {mark}, and a frame of its links is of a higher level: {message:?}"
+            );
         }
     }
 

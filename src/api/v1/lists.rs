@@ -2,7 +2,7 @@
 
 use super::answers::refuse;
 use super::names::Names;
-use super::pod::Pod;
+use super::pod::{Pod, check_ledger};
 use super::query::{self, Query};
 use crate::api::document::Document;
 use crate::api::problem::{Code, Problem};
@@ -92,7 +92,9 @@ impl Read {
                     .ok_or_else(|| not_found(Payment, &id))?;
                 Json(List::new(page.data.into_iter().map(Order::from), page.cursor)).into_response()
             }
-            Self::Feed => Json(events(&pod, query).await?).into_response(),
+            Self::Feed => {
+                Json(events(&pod, &check_ledger(handle)?.origin.cluster, query).await?).into_response()
+            }
         })
     }
 
@@ -115,10 +117,8 @@ impl Read {
                 .gives::<Entries>("List an item's entries, newest first.", &statement(Code::ItemNotFound)),
             Self::Statement(_) => operation
                 .gives::<Entries>("List a customer's entries, newest first.", &statement(Code::UserNotFound)),
-            Self::Orders => operation.gives::<Orders>(
-                "List a customer's orders, newest first.",
-                &codes(&[Code::UserNotFound, Code::BadCursor]),
-            ),
+            Self::Orders => operation
+                .gives::<Orders>("List a customer's orders, newest first.", &statement(Code::UserNotFound)),
             Self::Feed => operation.gives::<Events>(
                 "Follow every change of all accounts.",
                 &codes(&[Code::BadCursor, Code::CursorExpired]),
@@ -146,7 +146,7 @@ macro_rules! lists {
 }
 lists!(Items: Item, Customers: Customer, Entries: Entry, Orders: Order, Events: Event);
 
-async fn events(pod: &Pod, query: Query) -> Result<List<Event>, Problem> {
+async fn events(pod: &Pod, cluster_id: &str, query: Query) -> Result<List<Event>, Problem> {
     let shards = query.part.unwrap_or(Part::WHOLE).shards(pod).len();
     if query.cursor.is_none() && shards > feed::SHARDS_MAX {
         let what =
@@ -155,7 +155,9 @@ async fn events(pod: &Pod, query: Query) -> Result<List<Event>, Problem> {
     }
     let start = query.cursor.map(Start::Cursor).or(query.from).unwrap_or(Start::Beginning);
     let page = feed::page(pod, &start, query.part, query.limit).await?;
-    let events = page.data.iter().filter_map(|(shard, entry)| Event::of(*shard, entry));
+    let events = page.data.iter().filter_map(|(shard, entry)| {
+        Some(Event::of(*shard, entry)?.in_history(cluster_id, page.forks.get(shard).copied()))
+    });
     Ok(List { has_more: page.has_more, truncated: page.truncated, ..List::new(events, Some(page.cursor)) })
 }
 

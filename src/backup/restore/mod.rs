@@ -1,6 +1,6 @@
 //! Makes the records of a new cluster, as the books of the old one were at one moment.
 //!
-//! 1. `redo` stores the scan, and appends all entries up to the moment, with their after-images.
+//! 1. `redo` stores the scan, and appends all entries up to the moment, with their after-images. From level 3 on, an entry marks the fork.
 //! 2. `completion` does at stock what payment had decided by then.
 //! 3. Every shard gets each batch that some shard had.
 //! 4. `carts` brings the scanned carts into line with their payments.
@@ -15,15 +15,17 @@ mod shards;
 pub use shards::{Replica, Tables};
 
 use super::reader::Moment;
-use super::{Result, Target};
+use super::{Result, Target, levels};
 use crate::books::{self, Cluster};
 use crate::modules::batch::{BatchRecord, Load, insert_and_prune};
 use crate::modules::cluster;
-use crate::modules::ledger::Ledger;
+use crate::modules::ledger::{Body, Entry, Fork, ForkReason, Ledger};
+use crate::modules::machine::Machine;
 use crate::modules::payment::Payments;
 use crate::modules::restore::{Restorable, Shape};
 use crate::modules::stock::Stock;
 use kassa_contract::ledger::{LedgerAnswer, LedgerOp};
+use kassa_contract::level::Level;
 use kassa_contract::orders::Order;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, Module, Shard};
@@ -49,6 +51,8 @@ pub struct Restored {
     disk: Arc<dyn Disk>,
     /// The new cluster's ballots have to begin with this round. No transaction in the records has one as high.
     pub round: u64,
+    /// The level that the old cluster had at that moment.
+    pub level: Level,
     /// How many entries of stock were made for decisions that had not reached it.
     pub completed: u64,
     /// How many prepayments were given back, because their carts are gone.
@@ -66,6 +70,7 @@ struct Work<'a, T, D> {
     batches: BTreeMap<Incarnation, BatchRecord>,
     /// The highest of any transaction.
     round: u64,
+    level: Level,
 }
 
 /// `progress` is told how many bytes of how many are read.
@@ -83,12 +88,19 @@ pub async fn restore(
         progress(read, all);
     };
     let memory = Memory::new(tables, plan.memory_bytes, &mut report);
-    let mut work = Work { moment, shape: plan.shape, memory, batches: BTreeMap::new(), round: 0 };
+    let level = levels::level_at(&moment.manifest.origin, moment.time);
+    let mut work = Work { moment, shape: plan.shape, memory, batches: BTreeMap::new(), round: 0, level };
     carts::check_scan(moment, plan.shape)?;
     let ledger = || Ledger::restored(moment.history.began, moment.horizon(), plan.epoch);
     let mut payment = work.redo::<Payments>(ledger).await?;
     let mut stock = work.redo::<Stock>(ledger).await?;
 
+    if work.level >= Level::FORKS {
+        let body = Body::Fork(Fork { epoch: plan.epoch, reason: ForkReason::Restore });
+        let fork = Entry { time: moment.time, body };
+        payment.iter_mut().for_each(|it| it.machine.replay(&mut it.state, fork.clone(), true, plan.shape));
+        stock.iter_mut().for_each(|it| it.machine.replay(&mut it.state, fork.clone(), true, plan.shape));
+    }
     let completed = if breaks::is("restore-completes-nothing") {
         0
     } else {
@@ -102,7 +114,16 @@ pub async fn restore(
     payment.iter_mut().try_for_each(|replica| work.memory.finish(replica))?;
     stock.iter_mut().try_for_each(|replica| work.memory.finish(replica))?;
     let (stock, payment) = (RefCell::new(stock), RefCell::new(payment));
-    Ok(Restored { stock, payment, disk: tables.disk(), round: work.round + 1, completed, returned, holds })
+    Ok(Restored {
+        stock,
+        payment,
+        disk: tables.disk(),
+        round: work.round + 1,
+        level: work.level,
+        completed,
+        returned,
+        holds,
+    })
 }
 
 impl<T: Target, D: Tables> Work<'_, T, D> {
@@ -131,6 +152,10 @@ impl<T: Target, D: Tables> Work<'_, T, D> {
         [items, users, carts].concat().into_iter().for_each(|batch| group.import(&mut state, batch, true));
         let last = self.batches.keys().next_back().filter(|_| !breaks::is("restore-counts-batches-anew"));
         cluster::Cluster::count_from(&mut state, last.copied().unwrap_or_default());
+        // The new disks' ids say that the cluster has formed at level 2.
+        if self.level > Level::LEDGER {
+            group.execute(&cluster::Command::Level(self.level), &mut state);
+        }
         self.memory.write(Shard::CLUSTER, &mut state)
     }
 }

@@ -12,6 +12,7 @@ use crate::modules::ledger::{Body, Entry, Ledger};
 use crate::modules::machine::decode;
 use crate::modules::restore::Restorable;
 use kassa_contract::ledger::Position;
+use kassa_contract::level::Level;
 use kassa_protocols::ids::{Shard, ShardNo};
 use kassa_protocols::placement::shard_of;
 use std::collections::BTreeSet;
@@ -95,6 +96,7 @@ impl<T: Target, D: Tables> Work<'_, T, D> {
     ) -> Result<()> {
         let (moment, shape) = (self.moment, self.shape);
         let (mut entries, mut loaded) = (moment.entries(shards, |_| Position(0)).await?, BTreeSet::new());
+        let mut forks = BTreeSet::new();
         while let Some((shard, at, entry)) = entries.next().await? {
             let is_scanned = at < moment.noted(shard);
             if is_scanned && entry.time < moment.horizon() {
@@ -110,6 +112,14 @@ impl<T: Target, D: Tables> Work<'_, T, D> {
                 && loaded.insert(batch.incarnation)
             {
                 self.import_batch(batch.clone(), replicas)?;
+                replicas
+                    .iter_mut()
+                    .for_each(|it| it.machine.replay(&mut it.state, entry.clone(), is_scanned, shape));
+            } else if let Body::Fork(fork) = &entry.body
+                && forks.insert(fork.epoch)
+            {
+                // `kassa backup` of 0.2.0 copies such an entry too, and records no change of the level.
+                self.level = self.level.max(Level::FORKS);
                 replicas
                     .iter_mut()
                     .for_each(|it| it.machine.replay(&mut it.state, entry.clone(), is_scanned, shape));

@@ -7,10 +7,12 @@ pub mod report;
 pub mod verdict;
 
 use super::operate;
+use crate::backup::levels;
 use crate::books::cut::Cut;
 use crate::books::{self, Cluster, Error};
 use kassa_contract::fail;
 use kassa_contract::ledger::{LedgerAnswer, LedgerOp, LedgerTime, Origin};
+use kassa_contract::level::Level;
 use kassa_lab::http::{Connection, Kept, Target};
 use kassa_protocols::ids::Shard;
 use serde::de::DeserializeOwned;
@@ -124,6 +126,10 @@ impl Cluster for Remote {
 
     async fn cut(&self) -> books::Result<Cut> {
         self.post("/ledger/cut").await
+    }
+
+    async fn level(&self) -> books::Result<Level> {
+        Ok(levels::level_at(&self.post("/ledger/origin").await?, LedgerTime(0)))
     }
 }
 

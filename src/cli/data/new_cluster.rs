@@ -84,11 +84,12 @@ impl NewCluster {
             };
             self.write(shard, vec![(key, Some(checkpoint))])?;
         }
+        let level = restored.level;
         drop(restored);
         let Disks { pods, .. } = Arc::into_inner(self.disks).expect("nothing reads the disks any more");
         for (pod, new) in pods {
             let disk = self.identity.formed.as_ref().map_or(self.identity.disk, |formed| formed.disks[&pod]);
-            new.finish(&Identity { pod, disk, ..self.identity.clone() })?;
+            new.finish(&Identity { pod, disk, level, ..self.identity.clone() })?;
         }
         Ok(())
     }

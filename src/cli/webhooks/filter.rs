@@ -3,12 +3,13 @@
 use kassa_contract::text::escape;
 
 /// The types of the feed. A filter that matches none of them is refused, because a misspelled one would skip events for good.
-const TYPES: [&str; 18] = [
+const TYPES: [&str; 19] = [
     "kassa.batch.loaded",
     "kassa.cart.cancelled",
     "kassa.cart.paid",
     "kassa.cart.prepaid",
     "kassa.customer.opened",
+    "kassa.history.forked",
     "kassa.item.opened",
     "kassa.item.repriced",
     "kassa.order.expired",

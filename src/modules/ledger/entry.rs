@@ -19,7 +19,7 @@ pub struct Entry {
     pub body: Body,
 }
 
-/// The feed shows the first two.
+/// The feed shows postings, batches and forks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Body {
     Posting(Posting),
@@ -28,6 +28,25 @@ pub enum Body {
     Cart(UserId, Cart),
     /// A batch had replaced the item since its units were reserved, so the sale changed nothing.
     VoidedSale(ItemId, Sale),
+    /// From cluster level 3 on.
+    Fork(Fork),
+}
+
+/// Marks where a ledger has left its former history. That history may have had later entries, which this one lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fork {
+    /// The ledger's epoch from here on.
+    pub epoch: u64,
+    pub reason: ForkReason,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
+pub enum ForkReason {
+    /// `kassa restore`
+    Restore,
+    /// `kassa recover`
+    Recovery,
 }
 
 /// A change of one account.
@@ -216,14 +235,14 @@ impl Entry {
         if let Body::Posting(posting) = &self.body { Some(posting) } else { None }
     }
 
-    /// The id of the item or user by which the entry is placed. Every shard has the entry of a batch.
+    /// The id of the item or user by which the entry is placed. Every shard has the entry of a batch or a fork.
     #[must_use]
     pub const fn owner(&self) -> Option<&AccountId> {
         match &self.body {
             Body::Posting(Posting { account, .. })
             | Body::Cart(UserId(account), _)
             | Body::VoidedSale(ItemId(account), _) => Some(account),
-            Body::Batch(_) => None,
+            Body::Batch(_) | Body::Fork(_) => None,
         }
     }
 
@@ -233,7 +252,7 @@ impl Entry {
         match &self.body {
             Body::Posting(Posting { account, change: Change::Cart(_, _, cart), .. })
             | Body::Cart(UserId(account), cart) => Some((account, cart)),
-            Body::Posting(_) | Body::Batch(_) | Body::VoidedSale(..) => None,
+            Body::Posting(_) | Body::Batch(_) | Body::VoidedSale(..) | Body::Fork(_) => None,
         }
     }
 
@@ -268,7 +287,7 @@ impl Entry {
         match &self.body {
             Body::Posting(Posting { account, change: Change::Sold(sale), .. }) => Some((account, sale)),
             Body::VoidedSale(item, sale) => Some((&item.0, sale)),
-            Body::Posting(_) | Body::Batch(_) | Body::Cart(..) => None,
+            Body::Posting(_) | Body::Batch(_) | Body::Cart(..) | Body::Fork(_) => None,
         }
     }
 }

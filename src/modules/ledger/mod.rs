@@ -18,7 +18,7 @@ mod tests;
 
 pub use accounts::{AccountRecord, Accounts, decode_account};
 pub use adjustments::{ADJUSTMENTS, account_of_adjustment, adjusted_before, find_adjustment};
-pub use entry::{Body, Cart, CartEvent, Cause, Change, Entry, Opening, Posting, Sale};
+pub use entry::{Body, Cart, CartEvent, Cause, Change, Entry, Fork, ForkReason, Opening, Posting, Sale};
 pub use orders::{Decision, Move, MoveKind, OrderEvent};
 pub use reads::{ColdRead, PAGES_MAX, Read, list_records};
 pub use restore::import_account;
@@ -123,6 +123,12 @@ impl Ledger {
             self.scratch.shrink_to(PAGE_BYTES);
         }
         Some(position)
+    }
+
+    /// Appends the entry that tells readers of a restore or a recovery. The ledger has its new epoch already, and the cluster is
+    /// at [`Level::FORKS`](kassa_contract::level::Level::FORKS) or above.
+    pub fn mark(&mut self, state: &mut State, reason: ForkReason) {
+        self.append(state, Body::Fork(Fork { epoch: self.head.epoch, reason }));
     }
 
     /// Applies a `Trim`: deletes the oldest full pages whose entries are all before that time.

@@ -20,7 +20,7 @@ use serde_reflection::{Format, Samples, Tracer};
 use std::marker::PhantomData;
 
 pub fn all() -> Vec<Type> {
-    [of_level_1(), of_level_2(), of_operators()].into_iter().flatten().collect()
+    [of_level_1(), of_level_2(), of_level_3(), of_operators()].into_iter().flatten().collect()
 }
 
 fn of_level_1() -> Vec<Type> {
@@ -114,6 +114,10 @@ fn of_level_2() -> Vec<Type> {
         postcard::<kassa::backup::format::Part>("BackupPart"),
         postcard::<kassa::backup::format::Manifest>("BackupManifest"),
     ]
+}
+
+fn of_level_3() -> Vec<Type> {
+    vec![postcard::<ledger::ForkReason>("ForkReason")]
 }
 
 fn of_operators() -> Vec<Type> {

@@ -1,0 +1,56 @@
+//! Which cluster level a backup has of each time, so that a restore does not change the level.
+//!
+//! The levels stand among the settings of the manifest's origin. kassa 0.2.0 keeps those when it rewrites the manifest, and
+//! ignores keys without a full stop. A cluster of level 2 adds none of them.
+
+use kassa_contract::ledger::{LedgerTime, Origin};
+use kassa_contract::level::Level;
+
+/// The level when the origin was asked for.
+const LEVEL: &str = "level";
+/// Followed by a time in milliseconds: the level from that time on.
+const LEVEL_FROM: &str = "level_from_";
+
+/// The origin that a cluster at `level` names.
+#[must_use]
+pub fn with_level(mut origin: Origin, level: Level) -> Origin {
+    origin.settings.extend((level > Level::LEDGER).then(|| (LEVEL.to_owned(), level.to_string())));
+    origin
+}
+
+#[must_use]
+pub fn level_at(origin: &Origin, time: LedgerTime) -> Level {
+    let change = |(key, level): (&String, &String)| {
+        let from = if key == LEVEL { 0 } else { key.strip_prefix(LEVEL_FROM)?.parse().ok()? };
+        Some((LedgerTime(from), Level(level.parse().ok()?)))
+    };
+    let last = origin.settings.iter().filter_map(change).filter(|(from, _)| *from <= time).max();
+    last.map_or(Level::LEDGER, |(_, level)| level)
+}
+
+/// Records the level that a run has found after its cut. `until` is the end of the run before.
+///
+/// The level has changed somewhere between the two runs, and counts from the earlier one on. This forbids: a restore of a time in
+/// between has entries of the higher level, and an older build takes the result for its own.
+pub(super) fn record(origin: &mut Origin, until: LedgerTime, level: Level) {
+    if level != level_at(origin, LedgerTime(u64::MAX)) {
+        origin.settings.insert(format!("{LEVEL_FROM}{}", until.0 + 1), level.to_string());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_time_has_its_level() {
+        let mut origin = with_level(Origin::default(), Level(2));
+        record(&mut origin, LedgerTime(50), Level(2));
+        assert_eq!(origin, Origin::default(), "level 2 leaves the manifest as 0.2.0 writes it");
+        record(&mut origin, LedgerTime(98), Level(3));
+        record(&mut origin, LedgerTime(200), Level(3));
+        record(&mut origin, LedgerTime(999), Level(4));
+        assert_eq!([98, 99, 999, 1_000].map(|time| level_at(&origin, LedgerTime(time)).0), [2, 3, 3, 4]);
+        assert_eq!(level_at(&with_level(Origin::default(), Level(3)), LedgerTime(1)), Level(3));
+    }
+}

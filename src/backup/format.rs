@@ -1,4 +1,5 @@
-//! What a backup stores. Every later release has to read it, so a change here needs a new [`FORMAT`].
+//! What a backup stores. Every later release has to read it, so a change here needs a new [`FORMAT`]. The exception is a field of
+//! the manifest that may be absent: earlier releases ignore it, and drop it when they write.
 //!
 //! The manifest is JSON, and all other files are postcard. Records and entries are as the pods store them.
 
@@ -39,6 +40,9 @@ pub struct History {
     pub trimmed: LedgerTime,
     /// Up to when the cluster's ledger is trimmed by now. The copies have those entries.
     pub last_trim: LedgerTime,
+    /// For each ledger, a position before which all entries are older than `last_trim`. Empty if that is not known.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub trimmed_below: Vec<Position>,
     /// The time of the last cut.
     pub until: LedgerTime,
     pub ledgers: Vec<Copied>,
@@ -88,7 +92,7 @@ pub struct Part {
 pub type Records = Vec<(Bytes, Bytes)>;
 /// A part of a ledger.
 pub type Entries = Vec<(Position, Bytes)>;
-/// A file of the tail.
+/// A file of the tail. A merged one may list a shard twice, the older entries first.
 pub type Tail = Vec<(Shard, Entries)>;
 
 /// Where a shard is in a list of all ledgers.

@@ -7,7 +7,7 @@ use super::files::{self, NewFiles};
 use super::format::{Copied, Entries, File, History, Part, Tail};
 use super::{Result, Sizes, Target};
 use crate::books::cut::{Closed, Cut};
-use crate::books::{Cluster, WINDOWS_MAX, read_windows, unexpected};
+use crate::books::{Cluster, WINDOWS_MAX, all_shards, heads, read_windows, seek, unexpected};
 use futures_util::future::try_join_all;
 use futures_util::{StreamExt, stream};
 use kassa_contract::ledger::{LedgerAnswer, LedgerOp, Position};
@@ -79,12 +79,41 @@ pub async fn extend(
     let mut replaced = Vec::new();
     if !new.is_empty() {
         if history.tail.len() >= sizes.tail_files {
-            new = read_tail(files.target(), &history.tail).await?.into_iter().chain(new).collect();
-            replaced = std::mem::take(&mut history.tail);
+            let new_bytes = new.iter().map(|(_, entries)| bytes(entries) as u64).sum();
+            let merged = files_to_merge(&history.tail, new_bytes, sizes);
+            replaced = history.tail.split_off(history.tail.len() - merged);
+            new = read_tail(files.target(), &replaced).await?.into_iter().chain(new).collect();
         }
         history.tail.push(files.write("tail", &new).await?);
     }
     Ok(replaced)
+}
+
+/// How many of the tail's newest files are written again, together with the new entries.
+///
+/// A file that has its share of a full tail stays until the seal. A smaller one is merged only into a file of twice its size or more,
+/// so an entry is rewritten a logarithmic number of times.
+fn files_to_merge(tail: &[File], new_bytes: u64, sizes: Sizes) -> usize {
+    let large_bytes = sizes.tail_bytes / sizes.tail_files.max(1) as u64;
+    let (mut total, mut largest, mut merged) = (new_bytes, 0, 0);
+    for (count, file) in (1..).zip(tail.iter().rev().take_while(|file| file.bytes < large_bytes)) {
+        (total, largest) = (total + file.bytes, file.bytes.max(largest));
+        if total >= 2 * largest {
+            merged = count;
+        }
+    }
+    merged
+}
+
+/// For each ledger, the position of the first entry that the cluster has not trimmed at this cut. Empty if a trim is under way.
+pub async fn trimmed_below(cluster: &impl Cluster, cut: &Cut) -> Result<Vec<Position>> {
+    let (shards, trimmed) = (all_shards(cluster), cut.trimmed());
+    let found = try_join_all(shards.iter().map(|&shard| seek(cluster, shard, trimmed))).await?;
+    // A later trim has dropped later entries too, and the search has passed over them.
+    if heads(cluster, &shards, &LedgerOp::Head).await?.iter().any(|(head, _)| head.trimmed > trimmed) {
+        return Ok(Vec::new());
+    }
+    Ok(found.into_iter().map(|found| found.0).collect())
 }
 
 /// The entries of each shard in these files.
@@ -175,4 +204,40 @@ async fn seal_shard(
         }
     }
     Ok(parts)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Runs that add so many bytes each. Gives the bytes that they write, and the most files that the tail has.
+    fn cost(runs: impl Iterator<Item = u64>) -> (u64, usize) {
+        let (sizes, mut tail) = (Sizes::of(24), Vec::<File>::new());
+        let (mut written, mut files_max) = (0, 0);
+        for new in runs {
+            let merged = if tail.len() >= sizes.tail_files { files_to_merge(&tail, new, sizes) } else { 0 };
+            let bytes = new + tail.drain(tail.len() - merged..).map(|file| file.bytes).sum::<u64>();
+            tail.push(File { name: String::new(), bytes, sha256: String::new() });
+            (written, files_max) = (written + bytes, files_max.max(tail.len()));
+        }
+        (written, files_max)
+    }
+
+    #[test]
+    fn a_large_file_of_the_tail_is_not_written_again() {
+        let (written, _) = cost([300, 9 << 20, 9 << 20].into_iter().chain([300; 100]));
+        assert!(written - (18 << 20) < 100_000, "{written}");
+    }
+
+    #[test]
+    fn a_tail_that_fills_has_few_files_and_each_entry_is_written_a_few_times() {
+        let steady: fn(u64) -> u64 = |_| 300;
+        let uneven = |run| 100 + run * 7_919 % 5_000;
+        let bursts = |run| if run % 32 == 31 { 800_000 } else { 300 };
+        for (runs, bytes_of) in [(80_000, steady), (9_000, uneven), (950, bursts)] {
+            let (written, files) = cost((0..runs).map(bytes_of));
+            let added: u64 = (0..runs).map(bytes_of).sum();
+            assert!(written < 8 * added && files < 128, "{runs} runs: {written} for {added}, {files} files");
+        }
+    }
 }

@@ -4,10 +4,12 @@
 //!
 //! # Layout
 //! [`format`] has what is stored, and `files` puts that into a [`Target`]. [`writer`] keeps a backup up to date, with `scan` and
-//! `ledgers` and [`levels`]. [`reader`] finds what a time needs, and [`restore`] makes the records of a new cluster of that.
+//! `ledgers` and [`levels`], and notices lost files with [`inventory`]. [`reader`] finds what a time needs, and [`restore`] makes the
+//! records of a new cluster of that.
 
 mod files;
 pub mod format;
+pub mod inventory;
 mod ledgers;
 pub mod levels;
 pub mod reader;
@@ -17,6 +19,7 @@ pub mod writer;
 
 use crate::books;
 use bytes::Bytes;
+use std::collections::BTreeMap;
 
 /// The one file that changes. It names all others, directly or through an index.
 pub const MANIFEST: &str = "kassa-backup.json";
@@ -37,6 +40,16 @@ pub trait Target {
     /// The names of all files below [`FILES`].
     async fn list(&self) -> Result<Vec<String>>;
 
+    /// The same names, each with its file's size in bytes. A target whose listing has sizes need not read the files.
+    async fn sizes(&self) -> Result<BTreeMap<String, u64>> {
+        let mut sizes = BTreeMap::new();
+        for name in self.list().await? {
+            let stored = self.read(&name).await?;
+            sizes.extend(stored.map(|stored| (name, stored.len() as u64)));
+        }
+        Ok(sizes)
+    }
+
     async fn delete(&self, name: &str) -> Result<()>;
 }
 
@@ -56,7 +69,7 @@ pub enum Error {
     /// No later attempt will succeed.
     #[error("{0}")]
     Refused(String),
-    /// The backup is new, or the cluster's ledgers do not continue it.
+    /// The backup is new or damaged, or the cluster's ledgers do not continue it.
     #[error("the cluster's history has changed during the backup: repeat the command")]
     NeedsScan,
 }
@@ -70,7 +83,7 @@ pub struct Sizes {
     pub part_bytes: usize,
     /// So many records are asked for at a time.
     pub page: u16,
-    /// A tail with more files is merged into one, and a larger tail is sealed.
+    /// A tail with more files has its small ones merged, and a larger tail is sealed.
     pub tail_files: usize,
     pub tail_bytes: u64,
     /// Besides its first scan, a history keeps so many of the newest.

@@ -1,17 +1,17 @@
 //! Reads a backup: which times it has, whether its files are whole, and what a restore to one time needs.
 
+mod entries;
+
 use super::files::{self, read_manifest};
-use super::format::{self, Entries, File, History, Manifest, Part, Records, Scan};
+use super::format::{self, File, History, Manifest, Part, Records, Scan};
 use super::{Error, MANIFEST, Result, Target, ledgers};
-use crate::books::{self, Cluster, shapes};
-use crate::modules::ledger::Entry;
-use bytes::{Buf, Bytes};
+use crate::books::{Cluster, shapes};
+use bytes::Bytes;
+use entries::{Merged, TailFile};
 use kassa_contract::ledger::{LedgerTime, Position};
 use kassa_protocols::breaks;
-use kassa_protocols::ids::{Module, Shard};
+use kassa_protocols::ids::Shard;
 use std::cell::Cell;
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
 
 /// A writer may replace the tail while it is read. The manifest is then read again, so many times at the most.
 const ATTEMPTS_MAX: u32 = 5;
@@ -34,9 +34,15 @@ pub async fn manifest(target: &impl Target) -> Result<Manifest> {
 /// The times that can be restored, for people.
 #[must_use]
 pub fn times(manifest: &Manifest) -> String {
+    times_of(&manifest.histories)
+}
+
+/// The times of these histories, for people.
+#[must_use]
+pub fn times_of<'a>(histories: impl IntoIterator<Item = &'a History>) -> String {
     let range =
         |it: &History| format!("from {} to {}", shapes::time(*it.times().start()), shapes::time(it.until));
-    manifest.histories.iter().map(range).collect::<Vec<_>>().join(", and ")
+    histories.into_iter().map(range).collect::<Vec<_>>().join(", and ")
 }
 
 /// # Errors
@@ -58,7 +64,18 @@ pub async fn require_entries(manifest: &Manifest, cluster: &impl Cluster, before
 ///
 /// # Errors
 /// As [`manifest`].
-pub async fn verify(target: &impl Target, mut progress: impl FnMut(u64, u64)) -> Result<Vec<Error>> {
+pub async fn verify(target: &impl Target, progress: impl FnMut(u64, u64)) -> Result<Vec<Error>> {
+    Ok(verify_histories(target, progress).await?.into_iter().flat_map(|(_, problems)| problems).collect())
+}
+
+/// As [`verify`], and gives each history with its own problems, oldest first.
+///
+/// # Errors
+/// As [`manifest`].
+pub async fn verify_histories(
+    target: &impl Target,
+    mut progress: impl FnMut(u64, u64),
+) -> Result<Vec<(History, Vec<Error>)>> {
     // Each file, with the name by which the manifest leads to it. The tail comes first, since a writer soon replaces it.
     let (first, mut problems) = (manifest(target).await?, Vec::new());
     let mut all: Vec<_> =
@@ -79,10 +96,11 @@ pub async fn verify(target: &impl Target, mut progress: impl FnMut(u64, u64)) ->
     }
     // A writer may have replaced the tail meanwhile, or dropped a scan.
     let now = manifest(target).await?;
-    let is_named = |root: &str| {
-        now.histories.iter().flat_map(|it| it.indexes().chain(&it.tail)).any(|file| file.name == root)
+    let problems_of = |history: &History| {
+        let is_named = |root: &str| history.indexes().chain(&history.tail).any(|file| file.name == root);
+        problems.iter().filter(|(_, root)| is_named(root)).map(|(error, _)| error.clone()).collect()
     };
-    Ok(problems.into_iter().filter(|(_, root)| is_named(root)).map(|(error, _)| error).collect())
+    Ok(first.histories.iter().cloned().zip(now.histories.iter().map(problems_of)).collect())
 }
 
 /// All that a backup has of one time.
@@ -94,9 +112,9 @@ pub struct Moment<'a, T> {
     pub scan: Scan,
     pub time: LedgerTime,
     scanned: Vec<Part>,
-    sealed: Vec<Part>,
-    /// In the form of a part.
-    tail: BTreeMap<Shard, Bytes>,
+    /// A damaged index stands in the place of its parts.
+    sealed: Vec<Result<Part>>,
+    tail: Vec<TailFile>,
     /// The bytes of the parts that were read so far.
     read: Cell<u64>,
 }
@@ -105,7 +123,7 @@ impl<'a, T: Target> Moment<'a, T> {
     /// The moment `at`, or else the last one.
     ///
     /// # Errors
-    /// As [`manifest`]; or if the backup does not have that time, or an index or the tail is damaged.
+    /// As [`manifest`]; or if the backup does not have that time, or the index of its scan is damaged.
     pub async fn open(target: &'a T, at: Option<LedgerTime>) -> Result<Self> {
         let (mut found, mut attempts) = (manifest(target).await?, 1);
         loop {
@@ -117,16 +135,16 @@ impl<'a, T: Target> Moment<'a, T> {
                     "the backup does not have {at}\nit can be restored to any time {times}"
                 )));
             };
-            match ledgers::read_tail(target, &history.tail).await {
-                Ok(tail) => return Self::of(target, found, history, at, tail).await,
-                Err(error) => {
-                    let now = manifest(target).await?;
-                    if now == found || attempts == ATTEMPTS_MAX {
-                        return Err(error);
-                    }
+            let time = at.unwrap_or(history.until);
+            let tail = entries::read_tail(target, &history.tail, time).await?;
+            if tail.iter().any(Result::is_err) && attempts < ATTEMPTS_MAX {
+                let now = manifest(target).await?;
+                if now != found {
                     (found, attempts) = (now, attempts + 1);
+                    continue;
                 }
             }
+            return Self::of(target, found, history, time, tail).await;
         }
     }
 
@@ -134,16 +152,20 @@ impl<'a, T: Target> Moment<'a, T> {
         target: &'a T,
         manifest: Manifest,
         history: History,
-        at: Option<LedgerTime>,
-        tail: BTreeMap<Shard, Entries>,
+        time: LedgerTime,
+        tail: Vec<TailFile>,
     ) -> Result<Self> {
-        let time = at.unwrap_or(history.until);
         let no_scan = || Error::Damaged(MANIFEST.to_owned(), "names no scan".to_owned());
         let scan = history.scans.iter().rfind(|scan| scan.from <= time).ok_or_else(no_scan)?.clone();
         let scanned = files::read_indexes(target, [&scan.index]).await?;
-        let sealed = files::read_indexes(target, &history.sealed).await?;
-        let as_part = |entries: Entries| postcard::to_allocvec(&entries).expect("entries serialize").into();
-        let tail = tail.into_iter().map(|(shard, entries)| (shard, as_part(entries))).collect();
+        let mut sealed = Vec::new();
+        for index in &history.sealed {
+            match files::read_indexes(target, [index]).await {
+                Ok(parts) => sealed.extend(parts.into_iter().map(Ok)),
+                Err(error @ Error::Damaged(..)) => sealed.push(Err(error)),
+                Err(error) => return Err(error),
+            }
+        }
         Ok(Self { target, manifest, history, scan, time, scanned, sealed, tail, read: Cell::new(0) })
     }
 
@@ -166,14 +188,22 @@ impl<'a, T: Target> Moment<'a, T> {
         self.scan.noted[format::place(shard, self.shards())]
     }
 
+    /// A restore uses no entry before this position: each is trimmed, and the scan has its effect.
+    pub(super) fn first_used(&self, shard: Shard) -> Position {
+        let trimmed_below = self.history.trimmed_below.get(format::place(shard, self.shards()));
+        match trimmed_below {
+            Some(&position) if self.horizon() > self.history.trimmed => position.min(self.noted(shard)),
+            Some(_) | None => Position(0),
+        }
+    }
+
     /// How many bytes a restore has read, and how many it reads at the most.
     #[must_use]
     pub fn progress(&self) -> (u64, u64) {
-        let twice = self.sealed.iter().filter(|part| part.last >= Some(self.noted(part.shard)));
-        (
-            self.read.get(),
-            self.scanned.iter().chain(&self.sealed).chain(twice).map(|part| part.file.bytes).sum(),
-        )
+        let sealed = || self.sealed.iter().flatten();
+        let once = sealed().filter(|part| part.last >= Some(self.first_used(part.shard)));
+        let twice = sealed().filter(|part| part.last >= Some(self.noted(part.shard)));
+        (self.read.get(), self.scanned.iter().chain(once).chain(twice).map(|part| part.file.bytes).sum())
     }
 
     /// The parts of one shard's scan.
@@ -197,75 +227,6 @@ impl<'a, T: Target> Moment<'a, T> {
         shards: impl Iterator<Item = Shard>,
         from: impl Fn(Shard) -> Position,
     ) -> Result<Merged<'_, T>> {
-        let mut merged = Merged { moment: self, ledgers: Vec::new(), next: BinaryHeap::new() };
-        for shard in shards {
-            let from = from(shard);
-            let parts = self.sealed.iter().filter(|part| part.shard == shard && part.last >= Some(from));
-            let parts: Vec<&File> = parts.map(|part| &part.file).collect();
-            let (parts, tail) = (parts.into_iter(), self.tail.get(&shard));
-            merged.ledgers.push(Ledger { shard, from, parts, tail, rest: Bytes::new(), first: None });
-            merged.advance(merged.ledgers.len() - 1).await?;
-        }
-        Ok(merged)
-    }
-}
-
-/// The entries of several shards in the order of their times. Of one millisecond payment's come first, so each decision comes before
-/// its entries at stock.
-pub(super) struct Merged<'a, T> {
-    moment: &'a Moment<'a, T>,
-    ledgers: Vec<Ledger<'a>>,
-    /// The time of each ledger's first entry, whether the ledger is of stock, and its place.
-    next: BinaryHeap<Reverse<(LedgerTime, bool, usize)>>,
-}
-
-/// What is left of one shard's entries.
-struct Ledger<'a> {
-    shard: Shard,
-    from: Position,
-    first: Option<(Position, Entry)>,
-    /// Of the part that is being read. Entries are decoded one at a time, since a part of every shard is in memory.
-    rest: Bytes,
-    parts: std::vec::IntoIter<&'a File>,
-    tail: Option<&'a Bytes>,
-}
-
-impl<T: Target> Merged<'_, T> {
-    pub async fn next(&mut self) -> Result<Option<(Shard, Position, Entry)>> {
-        let Some(Reverse((.., place))) = self.next.pop() else { return Ok(None) };
-        let first = self.ledgers[place].first.take();
-        self.advance(place).await?;
-        Ok(first.map(|(at, entry)| (self.ledgers[place].shard, at, entry)))
-    }
-
-    async fn advance(&mut self, place: usize) -> Result<()> {
-        let (moment, ledger) = (self.moment, &mut self.ledgers[place]);
-        let (at, entry) = loop {
-            let damaged = |_| books::Error::Damaged(ledger.shard, ledger.from);
-            if !ledger.rest.is_empty() {
-                let ((at, stored), rest): ((Position, &[u8]), _) =
-                    postcard::take_from_bytes(&ledger.rest).map_err(damaged)?;
-                let entry =
-                    (at >= ledger.from).then(|| Entry::decode(stored)).transpose().map_err(damaged)?;
-                ledger.rest.advance(ledger.rest.len() - rest.len());
-                let Some(entry) = entry else { continue };
-                ledger.from = at;
-                break (at, entry);
-            }
-            let part = match ledger.parts.next() {
-                Some(part) => moment.read(part).await?,
-                None => match ledger.tail.take() {
-                    Some(tail) => tail.clone(),
-                    None => return Ok(()),
-                },
-            };
-            let (_count, entries): (usize, _) = postcard::take_from_bytes(&part).map_err(damaged)?;
-            ledger.rest = part.slice_ref(entries);
-        };
-        if entry.time <= moment.time {
-            self.next.push(Reverse((entry.time, ledger.shard.module == Module::Stock, place)));
-            ledger.first = Some((at, entry));
-        }
-        Ok(())
+        Merged::open(self, shards.map(|shard| (shard, from(shard)))).await
     }
 }

@@ -2,9 +2,12 @@
 //!
 //! New files are written first, then the manifest that names them, and only then are replaced files deleted. So whenever a writer
 //! dies or its target fails, the backup is as the last manifest says.
+//!
+//! A history that has lost a file is not continued. It stays as it is, and the next run begins another.
 
 use super::files::{self, NewFiles};
 use super::format::{Copied, File, History, Manifest};
+use super::inventory::{Comparison, Damage, Inventory};
 use super::scan::{self, Scanned};
 use super::{Error, MANIFEST, Result, Sizes, Target, ledgers};
 use crate::books::cut::Cut;
@@ -13,7 +16,6 @@ use kassa_contract::ledger::{LedgerOp, Origin, Position};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, Shard};
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
 
 pub struct Writer<'a, T> {
     target: &'a T,
@@ -26,6 +28,24 @@ pub struct Writer<'a, T> {
     scanned: RefCell<Option<Scanned>>,
     is_scanning: Cell<bool>,
     written: Cell<u64>,
+    /// What a run has left whose write of the manifest failed. See [`Self::commit`].
+    uncommitted: RefCell<Option<Update>>,
+    inventory: Inventory,
+    /// The result of the last comparison.
+    compared: RefCell<Comparison>,
+    /// How many histories the manifest has.
+    histories: Cell<usize>,
+}
+
+/// A new manifest, whose files are all written.
+#[derive(Clone)]
+struct Update {
+    manifest: Manifest,
+    /// The files of the tail that the new manifest no longer names.
+    replaced: Vec<File>,
+    /// The indexes of the scans that it no longer names.
+    dropped: Vec<File>,
+    added_bytes: u64,
 }
 
 /// # Errors
@@ -41,10 +61,11 @@ pub fn check_origin(manifest: &Manifest, origin: &Origin) -> Result<()> {
 }
 
 impl<'a, T: Target> Writer<'a, T> {
-    /// Takes the backup over from any other writer, or begins one. Then deletes the files that earlier writers have left unnamed.
+    /// Takes the backup over from any other writer, or begins one. Then looks for [damage](Self::damage), and deletes the files that
+    /// earlier writers have left unnamed.
     ///
     /// # Errors
-    /// If the target fails, or its backup is damaged or of another cluster.
+    /// If the target fails, or its manifest is damaged or of another cluster.
     pub async fn open(target: &'a T, origin: &Origin, sizes: Sizes) -> Result<Self> {
         let mut manifest = match files::read_manifest(target).await? {
             Some(manifest) => manifest,
@@ -60,31 +81,66 @@ impl<'a, T: Target> Writer<'a, T> {
         manifest.writer += 1;
         target.replace_manifest(manifest.encode()).await?;
 
-        // No earlier writer can name a file from here on, and later ones have higher numbers.
-        let mut unnamed: BTreeSet<String> = target.list().await?.into_iter().collect();
-        for history in &manifest.histories {
-            let parts = files::read_indexes(target, history.indexes()).await?;
-            for file in history.indexes().chain(&history.tail).chain(parts.iter().map(|part| &part.file)) {
-                if !unnamed.remove(&file.name) {
-                    return Err(files::missing(&file.name));
-                }
-            }
-        }
-        for name in
-            unnamed.iter().filter(|name| files::writer_of(name).is_some_and(|it| it < manifest.writer))
-        {
-            target.delete(name).await?;
-        }
-        let (count, written) = (Cell::new(0), Cell::new(0));
-        Ok(Self {
+        // A history may have ended because a merge found a changed byte in its tail, which no size shows.
+        let inventory = Inventory::default();
+        let ended = manifest.histories.iter().rev().skip(1);
+        ended.flat_map(|history| &history.tail).for_each(|file| inventory.suspect(&file.name));
+        let writer = Self {
             target,
             number: manifest.writer,
             sizes,
-            count,
+            count: Cell::new(0),
             scanned: RefCell::new(None),
             is_scanning: Cell::new(false),
-            written,
-        })
+            written: Cell::new(0),
+            uncommitted: RefCell::new(None),
+            inventory,
+            compared: RefCell::default(),
+            histories: Cell::new(0),
+        };
+        writer.compare_files().await?;
+
+        // No earlier writer can name a file from here on, and later ones have higher numbers.
+        let unnamed = std::mem::take(&mut writer.compared.borrow_mut().unnamed);
+        for name in unnamed.iter().filter(|name| files::writer_of(name).is_some_and(|it| it < writer.number))
+        {
+            target.delete(name).await?;
+        }
+        Ok(writer)
+    }
+
+    /// Compares the names and sizes of all files with the manifest, and so brings [`Self::damage`] up to date. No run may be under way.
+    ///
+    /// # Errors
+    /// If the target fails, the manifest is damaged, or another writer has taken over.
+    pub async fn compare_files(&self) -> Result<()> {
+        let manifest = self.read_manifest().await?;
+        let compared = self.inventory.compare(self.target, &manifest).await?;
+        if !compared.damage.is_empty() {
+            // Files are missing too if another writer has replaced them meanwhile, or if the volume has gone away.
+            self.read_manifest().await?;
+        }
+        self.compared.replace(compared);
+        self.histories.set(manifest.histories.len());
+        Ok(())
+    }
+
+    /// The histories that the last comparison found damaged, oldest first.
+    #[must_use]
+    pub fn damage(&self) -> Vec<Damage> {
+        self.compared.borrow().damage.clone()
+    }
+
+    /// The damage of the newest history. While there is one, a run needs a new scan.
+    #[must_use]
+    pub fn newest_damage(&self) -> Option<Damage> {
+        self.damage().pop().filter(|damage| damage.history + 1 == self.histories.get())
+    }
+
+    /// How many files the last comparison listed.
+    #[must_use]
+    pub fn files(&self) -> usize {
+        self.compared.borrow().files
     }
 
     /// The bytes that this writer has added.
@@ -125,10 +181,10 @@ impl<'a, T: Target> Writer<'a, T> {
         origin: &Origin,
         progress: impl FnMut(u64, u64),
     ) -> Result<Manifest> {
-        let mut manifest =
-            files::read_manifest(self.target).await?.ok_or_else(|| files::missing(MANIFEST))?;
-        if manifest.writer != self.number {
-            return Err(Error::Refused("another `kassa backup` has taken this backup over".to_owned()));
+        let mut manifest = self.read_manifest().await?;
+        let uncommitted = self.uncommitted.borrow().clone();
+        if let Some(update) = uncommitted {
+            manifest = self.commit(update).await?;
         }
         check_origin(&manifest, origin)?;
         // Only a scan that has ended before the cut is restorable at the cut.
@@ -136,7 +192,7 @@ impl<'a, T: Target> Writer<'a, T> {
         let (cut, ends) = close(cluster).await?;
         let until = manifest.histories.last().map(|last| last.until).unwrap_or_default();
         super::levels::record(&mut manifest.origin, until, cluster.level().await?);
-        let mut history = match manifest.histories.last() {
+        let mut history = match manifest.histories.last().filter(|_| self.newest_damage().is_none()) {
             Some(last) if ledgers::are_continued(cluster, &cut, &last.ledgers).await? => {
                 manifest.histories.pop()
             }
@@ -145,9 +201,7 @@ impl<'a, T: Target> Writer<'a, T> {
         if let Some(Scanned { scan, before }) = &scanned
             && ledgers::are_continued(cluster, &cut, before).await?
         {
-            // The write of the manifest may have taken effect, though it failed.
-            let scans = &mut history.get_or_insert_with(|| begin(&cut)).scans;
-            scans.extend((scans.last() != Some(scan)).then(|| scan.clone()));
+            history.get_or_insert_with(|| begin(&cut)).scans.push(scan.clone());
         }
         let Some(mut history) = history else {
             self.scanned.take();
@@ -155,27 +209,67 @@ impl<'a, T: Target> Writer<'a, T> {
         };
 
         let files = NewFiles::new(self.target, self.number, &self.count);
-        let extend = async {
-            let replaced =
-                ledgers::extend(cluster, &files, (&mut history, &ends), self.sizes, progress).await?;
-            let now = heads(cluster, &all_shards(cluster), &LedgerOp::Head).await?;
-            if now.iter().map(|(head, _)| head.epoch).eq(cut.shards.values().map(|it| it.head.epoch)) {
-                Ok(replaced)
-            } else {
-                Err(Error::NeedsScan)
+        let extended = self.extend(cluster, &files, &mut history, (&cut, &ends), progress).await;
+        let replaced = match files.unless_failed(extended).await {
+            Err(Error::Damaged(name, problem)) => {
+                self.inventory.suspect(&name);
+                self.compare_files().await?;
+                return Err(self.newest_damage().map_or(Error::Damaged(name, problem), |_| Error::NeedsScan));
             }
+            replaced => replaced?,
         };
-        let replaced = files.unless_failed(extend.await).await?;
-        (history.until, history.last_trim) = (cut.time, cut.trimmed());
         // The first scan and the ledgers can restore every time, so a scan in between only makes a restore faster.
         let kept_from = history.scans.len().saturating_sub(self.sizes.scans).max(1);
         let dropped: Vec<File> = history.scans.drain(1..kept_from).map(|scan| scan.index).collect();
         manifest.histories.push(history);
-        self.target.replace_manifest(manifest.encode()).await?;
-        self.written.set(self.written.get() + files.bytes());
         if scanned.is_some() {
             self.scanned.take();
         }
+        self.commit(Update { manifest, replaced, dropped, added_bytes: files.bytes() }).await
+    }
+
+    /// Fails if the manifest is no longer this writer's.
+    async fn read_manifest(&self) -> Result<Manifest> {
+        let manifest = files::read_manifest(self.target).await?.ok_or_else(|| files::missing(MANIFEST))?;
+        if manifest.writer != self.number {
+            return Err(Error::Refused("another `kassa backup` has taken this backup over".to_owned()));
+        }
+        Ok(manifest)
+    }
+
+    /// Brings the history up to the cut. Gives the files that the history needs no more.
+    async fn extend(
+        &self,
+        cluster: &impl Cluster,
+        files: &NewFiles<'_, T>,
+        history: &mut History,
+        (cut, ends): (&Cut, &[(Shard, Position)]),
+        progress: impl FnMut(u64, u64),
+    ) -> Result<Vec<File>> {
+        let replaced = ledgers::extend(cluster, files, (history, ends), self.sizes, progress).await?;
+        let is_known = history.last_trim == cut.trimmed() && !history.trimmed_below.is_empty();
+        if cut.trimmed() > history.trimmed && !is_known {
+            history.trimmed_below = ledgers::trimmed_below(cluster, cut).await?;
+        }
+        let now = heads(cluster, &all_shards(cluster), &LedgerOp::Head).await?;
+        if !now.iter().map(|(head, _)| head.epoch).eq(cut.shards.values().map(|it| it.head.epoch)) {
+            return Err(Error::NeedsScan);
+        }
+        (history.until, history.last_trim) = (cut.time, cut.trimmed());
+        Ok(replaced)
+    }
+
+    /// Writes the manifest, and then deletes what it no longer names.
+    ///
+    /// After a failed write, the next run commits the same update before it copies anything, so failing runs do not fill the target.
+    /// The update's files are never deleted. This forbids: a write that seemed to fail takes effect later, and names deleted files.
+    async fn commit(&self, update: Update) -> Result<Manifest> {
+        self.uncommitted.replace(Some(update.clone()));
+        let Update { manifest, replaced, dropped, added_bytes } = update;
+        self.target.replace_manifest(manifest.encode()).await?;
+        self.uncommitted.take();
+        self.histories.set(manifest.histories.len());
+        self.written.set(self.written.get() + added_bytes);
         // What stays is deleted by the next writer.
         let _ = self.delete(replaced, dropped).await;
         Ok(manifest)
@@ -198,6 +292,7 @@ fn begin(cut: &Cut) -> History {
         began: cut.began(),
         trimmed: cut.trimmed(),
         last_trim: cut.trimmed(),
+        trimmed_below: Vec::new(),
         until: cut.time,
         ledgers: ledgers.collect(),
         scans: Vec::new(),

@@ -254,7 +254,7 @@ async fn read_window(
 }
 
 /// The position of a shard's first entry that is not older than `time`, or the ledger's end. With the ledger's head.
-async fn seek(cluster: &impl Cluster, shard: Shard, time: LedgerTime) -> Result<(Position, Head)> {
+pub(crate) async fn seek(cluster: &impl Cluster, shard: Shard, time: LedgerTime) -> Result<(Position, Head)> {
     let Entries { head, next, .. } = entries(cluster, shard, LedgerOp::Seek(time)).await?;
     Ok((read(cluster, shard, next.unwrap_or_default()..head.end, |_, entry| entry.time < time).await?, head))
 }

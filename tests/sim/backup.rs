@@ -13,7 +13,7 @@ use kassa::books::cut::Settled;
 use kassa::books::feed::{self, Start};
 use kassa::books::{self, Cluster, audit::audit, export, trim};
 use kassa::modules::restore::Shape;
-use kassa_contract::ledger::Origin;
+use kassa_contract::ledger::{LedgerTime, Origin};
 use kassa_protocols::ids::{Module, Shard};
 use kassa_protocols::tables::{Change, Disk};
 use rand::RngExt;
@@ -221,7 +221,32 @@ pub async fn check(
         let compared = books.compare(&restored, moment.time, moment.horizon(), shape).await;
         compared.map_err(|wrong| format!("restored to {:?} with {shape:?}: {wrong}", moment.time))?;
     }
-    Ok(())
+    let at = of_entries.choose(rng).copied().filter(|_| rng.random_bool(0.5));
+    check_with_a_lost_file(bucket, books, at, rng).await
+}
+
+/// A restore that lacks a file of the ledgers either names that file, or is right without it.
+async fn check_with_a_lost_file(
+    bucket: &Bucket,
+    books: &Books,
+    at: Option<LedgerTime>,
+    rng: &mut ChaCha8Rng,
+) -> std::result::Result<(), String> {
+    let mut files = bucket.files.borrow().clone();
+    let of_ledgers: Vec<_> =
+        files.keys().filter(|name| *name != MANIFEST && !name.contains("/scans/")).collect();
+    let Some(lost) = of_ledgers.choose(rng).map(|name| name.to_string()) else { return Ok(()) };
+    files.remove(&lost);
+    let (bucket, failed) =
+        (Bucket { files: files.into(), ..Bucket::default() }, |why| format!("without {lost}: {why}"));
+    let moment = Moment::open(&bucket, at).await.map_err(|error| failed(error.to_string()))?;
+    let shape = Shape { shards: moment.shards(), keeps_carts: true };
+    let plan = Plan { shape, epoch: 1, memory_bytes: usize::MAX };
+    match restore(&moment, plan, &NewDisks::default(), |_, _| {}).await {
+        Ok(restored) => books.compare(&restored, moment.time, moment.horizon(), shape).await.map_err(failed),
+        Err(Error::Damaged(name, _)) if name == lost => Ok(()),
+        Err(error) => Err(failed(error.to_string())),
+    }
 }
 
 /// All accounts, and the orders of `/v1`.

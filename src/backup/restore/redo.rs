@@ -11,7 +11,6 @@ use crate::modules::batch::{BatchRecord, Load};
 use crate::modules::ledger::{Body, Entry, Ledger};
 use crate::modules::machine::decode;
 use crate::modules::restore::Restorable;
-use kassa_contract::ledger::Position;
 use kassa_contract::level::Level;
 use kassa_protocols::ids::{Shard, ShardNo};
 use kassa_protocols::placement::shard_of;
@@ -95,8 +94,8 @@ impl<T: Target, D: Tables> Work<'_, T, D> {
         place: impl Fn(ShardNo) -> usize,
     ) -> Result<()> {
         let (moment, shape) = (self.moment, self.shape);
-        let (mut entries, mut loaded) = (moment.entries(shards, |_| Position(0)).await?, BTreeSet::new());
-        let mut forks = BTreeSet::new();
+        let mut entries = moment.entries(shards, |shard| moment.first_used(shard)).await?;
+        let (mut loaded, mut forks) = (BTreeSet::new(), BTreeSet::new());
         while let Some((shard, at, entry)) = entries.next().await? {
             let is_scanned = at < moment.noted(shard);
             if is_scanned && entry.time < moment.horizon() {

@@ -17,4 +17,5 @@ pub mod net;
 pub mod node;
 pub mod operator;
 pub mod runtime;
+mod trust;
 pub mod version;

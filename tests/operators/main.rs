@@ -5,6 +5,7 @@
 mod backup;
 mod bench;
 mod books;
+mod certificates;
 mod collector;
 mod import;
 mod import_files;

@@ -322,6 +322,22 @@ fn https_needs_a_trusted_certificate_and_the_token_goes_only_to_the_feed() {
 }
 
 #[test]
+fn a_self_signed_certificate_of_a_receiver_works_once_it_is_named() {
+    let setup = Setup::new();
+    let _pods = setup.plan.start_all();
+    good(setup.plan.http(0), "POST", "/payment/create_user");
+    let (pem, tls) = crate::certificates::self_signed("127.0.0.1");
+    fs::write(setup.dir.path().join("own.pem"), pem).unwrap();
+    let receiver = Receiver::start(setup.receiver_port, Some(tls), &[ACCEPT]);
+    let url = format!("receiver.url = 'https://127.0.0.1:{}'", setup.receiver_port);
+    let webhooks = Pod::start(setup.command(&[&url]), setup.metrics_port);
+    webhooks.wait_line("its self-signed certificate, in `ca_file`");
+    stop(webhooks);
+    let _webhooks = Pod::start(setup.command(&[&url, "receiver.ca_file = 'own.pem'"]), setup.metrics_port);
+    eventually("the event arrives", || receiver.accepted().len() == 1);
+}
+
+#[test]
 fn a_wrong_configuration_is_named_with_its_fix_and_without_its_secrets() {
     let setup = Setup::new();
     let (as_file, as_variable) =

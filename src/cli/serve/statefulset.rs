@@ -10,6 +10,7 @@
 use crate::cli::config::Config;
 use crate::runtime::Handle;
 use crate::runtime::figures::Figures;
+use crate::trust::Trust;
 use anyhow::Context;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Empty};
@@ -22,10 +23,7 @@ use kassa_contract::request::{Op, Outcome, Request};
 use kassa_contract::status::Status;
 use kassa_protocols::ids::{OpId, PodId};
 use parking_lot::Mutex;
-use rustls::crypto::{CryptoProvider, ring};
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{ClientConfig, RootCertStore};
+use rustls::pki_types::ServerName;
 use serde::Deserialize;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -219,20 +217,8 @@ impl StatefulSet {
     }
 
     async fn connect(&self) -> anyhow::Result<Connection> {
-        let mut roots = RootCertStore::empty();
-        for certificate in CertificateDer::pem_slice_iter(self.file("ca.crt")?.as_bytes()) {
-            roots.add(certificate.context("the CA of the API server cannot be read")?)?;
-        }
-        // All key exchange groups and ciphers, unlike links between pods: a server in FIPS mode refuses X25519.
-        let provider = CryptoProvider {
-            cipher_suites: ring::ALL_CIPHER_SUITES.to_vec(),
-            kx_groups: ring::ALL_KX_GROUPS.to_vec(),
-            ..crate::fabric::tls::provider()
-        };
-        let tls = ClientConfig::builder_with_provider(Arc::new(provider))
-            .with_safe_default_protocol_versions()?
-            .with_root_certificates(roots)
-            .with_no_client_auth();
+        let trust = Trust::only(self.file("ca.crt")?.as_bytes());
+        let tls = trust.context("the CA of the API server cannot be read")?.client_config();
         let name = ServerName::try_from(self.host.clone())?;
         let stream = TcpStream::connect((self.host.as_str(), self.port)).await?;
         let stream = TlsConnector::from(Arc::new(tls)).connect(name, stream).await?;
@@ -274,6 +260,7 @@ mod tests {
     use expect_test::{Expect, expect};
     use rustls::ServerConfig;
     use rustls::pki_types::PrivateKeyDer;
+    use rustls::pki_types::pem::PemObject;
     use tempfile::TempDir;
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::TcpListener;

@@ -2,6 +2,7 @@
 
 use crate::net;
 use crate::operator::retry_after;
+use crate::trust::{self, Trust};
 use anyhow::{Context, anyhow};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -14,9 +15,8 @@ use hyper::http::request::Builder;
 use hyper::{Method, Request, Response, StatusCode, Uri};
 use hyper_util::rt::TokioIo;
 use percent_encoding::percent_decode_str;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::{ClientConfig, RootCertStore};
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -36,7 +36,7 @@ pub struct Endpoint {
     pub path_and_query: String,
     /// The header `Authorization`.
     pub authorization: Option<String>,
-    roots: Arc<RootCertStore>,
+    tls: Arc<ClientConfig>,
 }
 
 impl Endpoint {
@@ -67,7 +67,7 @@ impl Endpoint {
             host: host.to_owned(),
             path_and_query: format!("{}{query}", url.path()),
             authorization: (!user_info.is_empty()).then(|| basic_authorization(user_info)),
-            roots: Arc::new(webpki_roots::TLS_SERVER_ROOTS.iter().cloned().collect()),
+            tls: Trust::public().client_config().into(),
         })
     }
 
@@ -77,14 +77,7 @@ impl Endpoint {
         if self.tls_name.is_none() {
             return Err("has no effect on an http URL: use https, or remove the key");
         }
-        let mut roots = RootCertStore::empty();
-        for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
-            roots.add(certificate.map_err(|_| NO_PEM)?).map_err(|_| NO_PEM)?;
-        }
-        if roots.is_empty() {
-            return Err(NO_PEM);
-        }
-        self.roots = Arc::new(roots);
+        self.tls = Trust::only(pem.as_bytes()).ok_or(NO_PEM)?.client_config().into();
         Ok(())
     }
 
@@ -102,17 +95,11 @@ impl Endpoint {
         let stream = net::connect(&self.address, within).await.context("cannot connect")?;
         stream.set_nodelay(true)?;
         let Some(name) = self.tls_name.clone() else { return Connection::over(stream).await };
-        #[expect(
-            deprecated,
-            reason = "ring has no post-quantum key exchange, and kassa has no other provider"
-        )]
-        let provider = rustls::crypto::ring::default_provider();
-        let config = ClientConfig::builder_with_provider(provider.into())
-            .with_safe_default_protocol_versions()?
-            .with_root_certificates(self.roots.clone())
-            .with_no_client_auth();
-        let stream = TlsConnector::from(Arc::new(config)).connect(name, stream).await;
-        Connection::over(stream.context("the TLS handshake fails (a private CA needs `ca_file`)")?).await
+        let stream = TlsConnector::from(self.tls.clone()).connect(name, stream).await.map_err(|error| {
+            let advice = trust::refusal(&error).map(|why| format!(" ({})", trust::advice(why, "`ca_file`")));
+            anyhow!("the TLS handshake fails: {error}{}", advice.unwrap_or_default())
+        })?;
+        Connection::over(stream).await
     }
 }
 

@@ -219,6 +219,8 @@ fn explain_own(error: &Error, ca: &Path) -> String {
         CertificateError::ExpiredContext { .. } | CertificateError::NotValidYetContext { .. }
     ) {
         "it is never valid at the same time as its intermediate CAs".to_owned()
+    } else if crate::trust::is_of_a_ca(why) {
+        "it says CA:TRUE, and a pod needs a certificate that a CA has signed: `kassa certs ensure DIR` makes both".to_owned()
     } else {
         error.to_string()
     }

@@ -138,6 +138,19 @@ Example:
     /// Become another program that ends with the one that started it
     #[command(hide = true)]
     RunWithParent(parent::WithParentArgs),
+    /// Delete the temporary directories of an interrupted command
+    #[command(hide = true)]
+    CleanUp(data::interrupt::CleanUpArgs),
+}
+
+impl Command {
+    /// Whether the command may make a temporary copy of a shop's data. `kassa up` does too, and listens for signals itself.
+    const fn copies_the_shop(&self) -> bool {
+        matches!(
+            self,
+            Self::Restore(_) | Self::Audit(_) | Self::Recover(_) | Self::Convert(_) | Self::Check(_)
+        )
+    }
 }
 
 /// Runs what the arguments ask for.
@@ -166,6 +179,9 @@ fn run_command() -> anyhow::Result<Exit> {
     };
     if let Some(token) = std::env::var_os("KASSA_TOKEN").filter(|token| !token.is_empty()) {
         http::send_token(token.to_string_lossy().trim())?;
+    }
+    if cli.command.as_ref().is_some_and(Command::copies_the_shop) {
+        data::interrupt::listen()?;
     }
     let default = || Cli::parse_from(["kassa", "up"]).command;
     match cli.command.or_else(default) {
@@ -205,6 +221,7 @@ fn run_command() -> anyhow::Result<Exit> {
         Some(Command::Completions(args)) => manual::complete(&args, &mut Cli::command()),
         Some(Command::Man(args)) => manual::write(&args, Cli::command()),
         Some(Command::RunWithParent(args)) => parent::run(&args).map(|()| Exit::Done),
+        Some(Command::CleanUp(args)) => data::interrupt::clean_up(&args),
         None => Ok(Exit::Done),
     }
 }

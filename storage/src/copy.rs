@@ -5,18 +5,50 @@ use crate::log::{self, Log};
 use crate::marker::{self, Marker};
 use crate::preflight::{self, Inventory};
 use crate::store::{self, Options};
-use std::fs::{self, File};
+use std::collections::BTreeSet;
+use std::fs::{self, File, Permissions};
 use std::io::{self, Read};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use tempfile::TempDir;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The name of each copy's directory begins with this.
 pub const COPY_PREFIX: &str = "kassa-copy-";
 
 /// A store with the contents of another, deleted when dropped. No pod can open the original meanwhile.
 pub struct PrivateCopy {
-    dir: TempDir,
+    dir: CopyDirectory,
     _lock: File,
+}
+
+/// The directories of this process's copies, for a program that deletes them when a signal ends it. No copy is begun while the list
+/// is held.
+pub fn copies_in_use() -> MutexGuard<'static, BTreeSet<PathBuf>> {
+    static IN_USE: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+    IN_USE.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A directory that only its owner can enter. It is among the [`copies_in_use`] until it is dropped and deleted.
+struct CopyDirectory(PathBuf);
+
+impl CopyDirectory {
+    fn new_in(place: &Path) -> io::Result<Self> {
+        let (mut in_use, private) = (copies_in_use(), Permissions::from_mode(0o700));
+        let dir = tempfile::Builder::new().prefix(COPY_PREFIX).permissions(private).tempdir_in(place)?.keep();
+        in_use.insert(dir.clone());
+        Ok(Self(dir))
+    }
+
+    fn path(&self) -> &Path {
+        &self.0
+    }
+}
+
+impl Drop for CopyDirectory {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.0);
+        copies_in_use().remove(&self.0);
+    }
 }
 
 /// Where a copy of a store of the pod in `pod_directory` may go, the best place first. A container may have no temporary
@@ -67,9 +99,9 @@ fn copy_to_first(
     linked: &[PathBuf],
     copied: &[(PathBuf, u64)],
     places: &[PathBuf],
-) -> Result<TempDir, OpenError> {
-    let copy_to = |place: &Path| -> io::Result<TempDir> {
-        let copy = tempfile::Builder::new().prefix(COPY_PREFIX).tempdir_in(place)?;
+) -> Result<CopyDirectory, OpenError> {
+    let copy_to = |place: &Path| -> io::Result<CopyDirectory> {
+        let copy = CopyDirectory::new_in(place)?;
         let target = |path: &Path| {
             let to = copy.path().join(path.strip_prefix(dir).expect("a file of the store lies in it"));
             fs::create_dir_all(to.parent().expect("it lies in the copy")).map(|()| to)

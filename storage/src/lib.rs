@@ -47,7 +47,7 @@ mod watchdog;
 
 pub use check::{check, check_and_read};
 pub use commit::Change;
-pub use copy::{COPY_PREFIX, PrivateCopy, places_for_copies};
+pub use copy::{COPY_PREFIX, PrivateCopy, copies_in_use, places_for_copies};
 pub use error::{CommitError, Damage, OpenError, ReadError, lacks_room};
 pub use filter::Filters;
 pub use log::{InspectedLog, Log};

@@ -8,8 +8,8 @@ use crate::backup::{Error, Result, restore};
 use crate::books::audit::{Verdict, audit};
 use crate::cli::books::progress;
 use crate::cli::data::new_cluster::NewCluster;
+use crate::cli::data::workspace::Workspace;
 use crate::modules::restore::Shape;
-use anyhow::Context;
 use kassa_contract::exit::say;
 
 /// # Errors
@@ -21,11 +21,20 @@ pub async fn audit_backup(url: &str, at: Option<&str>) -> anyhow::Result<Verdict
         damaged: problems.iter().map(Error::to_string).collect(),
         ..Verdict::default()
     };
-    match reader::verify(&store, progress::show("reading all files")).await {
-        Ok(problems) if problems.is_empty() => {}
-        Ok(problems) => return Ok(damaged(&problems)),
+    // First, since reading the whole backup may take long.
+    let workspace = Workspace::temporary("kassa-audit-")?;
+    let histories = match reader::verify_histories(&store, progress::show("reading all files")).await {
         Err(error @ Error::Damaged(..)) => return Ok(damaged(&[error])),
-        Err(error) => return Err(store.failure(&error).into()),
+        histories => histories.map_err(|error| store.failure(&error))?,
+    };
+    let problems: Vec<Error> = histories.iter().flat_map(|(_, problems)| problems).cloned().collect();
+    if !problems.is_empty() {
+        let whole = histories.iter().filter(|(_, problems)| problems.is_empty());
+        let times = reader::times_of(whole.map(|(history, _)| history));
+        if !times.is_empty() {
+            say(&format!("{store} has damaged files, but those for the times {times} are whole"));
+        }
+        return Ok(damaged(&problems));
     }
     let mut moment = Moment::open(&store, at).await.map_err(|error| store.failure(&error))?;
     // The backup alone has what the cluster has trimmed, so that is audited too.
@@ -35,15 +44,14 @@ pub async fn audit_backup(url: &str, at: Option<&str>) -> anyhow::Result<Verdict
         reader::times(&moment.manifest)
     ));
 
-    let temporary = std::env::temp_dir();
-    let dir = tempfile::Builder::new().prefix("kassa-audit-").tempdir_in(&temporary);
-    let dir = dir.with_context(|| {
-        format!("{} cannot be written: name another directory in TMPDIR", temporary.display())
-    })?;
     let shape = Shape { shards: moment.shards(), keeps_carts: true };
-    let cluster =
-        NewCluster::create(&config(&moment.manifest.origin, 1, shape.shards)?, 0, None, [dir.path(); 2])
-            .map_err(|error| unwritten(&error))?;
+    let cluster = NewCluster::create(
+        &config(&moment.manifest.origin, 1, shape.shards)?,
+        0,
+        None,
+        [&workspace.output(), &workspace.copies()],
+    )
+    .map_err(|error| unwritten(&error))?;
     let verdict: Result<Verdict> = async {
         let restored =
             restore::restore(&moment, plan(shape, 0), &cluster, progress::show("restoring")).await?;

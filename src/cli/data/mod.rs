@@ -5,8 +5,9 @@
 //! # Layout
 //! This file finds pods and knows their files. [`release`] says which release wrote a directory, [`stopped`] reads one,
 //! [`new_pod`] writes one, and [`new_cluster`] all those of a restore. A [`workspace`] holds new directories until they are whole, and a
-//! [`volume`] takes one pod's.
+//! [`volume`] takes one pod's. [`interrupt`] deletes what is unfinished when a signal comes.
 
+pub mod interrupt;
 pub mod new_cluster;
 pub mod new_pod;
 pub mod release;

@@ -3,7 +3,7 @@
 //! A mount point cannot be renamed, so the pod's stores are moved into it one by one. The identity comes last: without one, no pod
 //! starts on these stores, and the next restore deletes them.
 
-use super::workspace::{UNFINISHED, Workspace, rename};
+use super::workspace::{self, UNFINISHED, Workspace, rename};
 use super::{IDENTITY, is_used, remove};
 use crate::fabric::identity::Identity;
 use crate::failpoint;
@@ -62,6 +62,8 @@ impl Volume {
 
     /// Moves the pod out of the workspace.
     pub fn fill(self, workspace: &Workspace, pod: PodId) -> anyhow::Result<()> {
+        // A signal would delete the workspace, by which the next restore knows that these stores are unfinished.
+        let _uninterrupted = workspace::in_use();
         let from = workspace.output().join(format!("pod-{}", pod.0));
         for name in NAMES.into_iter().chain([IDENTITY]) {
             let to = self.dir.join(name);

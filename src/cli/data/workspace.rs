@@ -1,11 +1,16 @@
 //! Where a command builds a new data directory. The result gets its name by one rename, so a directory of that name is whole.
+//!
+//! Only its owner can enter a workspace, and a signal deletes it: see `interrupt`.
 
 use super::remove;
 use anyhow::Context;
 use kassa_contract::fail;
+use parking_lot::{Mutex, MutexGuard};
 use rustix::fs::{FlockOperation, flock};
-use std::fs::{self, File};
+use std::collections::BTreeSet;
+use std::fs::{self, File, Permissions};
 use std::io::{self, Write};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 /// Appended to the name of the result. It is no name that somebody would choose for a directory of their own.
@@ -51,12 +56,49 @@ impl Workspace {
     /// # Errors
     /// If another process works there, or the directory cannot be written.
     pub fn at(dir: PathBuf) -> anyhow::Result<Self> {
-        let shown = dir.display().to_string();
-        let lock = fs::create_dir_all(&dir).and_then(|()| File::open(&dir));
-        let lock = lock.with_context(|| format!("{shown} cannot be made"))?;
-        flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|_| {
-            fail::impossible(format!("{shown} is in use by another process: wait for that one"))
+        Self::take(dir, in_use())
+    }
+
+    /// A new directory in `TMPDIR`, for a result that is never kept.
+    ///
+    /// # Errors
+    /// If that directory is missing or cannot be written.
+    pub fn temporary(prefix: &str) -> anyhow::Result<Self> {
+        let (parent, in_use) = (std::env::temp_dir(), in_use());
+        let private = Permissions::from_mode(0o700);
+        let dir = tempfile::Builder::new().prefix(prefix).permissions(private).tempdir_in(&parent);
+        let dir = dir.map_err(|error| {
+            let (parent, cause) = (parent.display(), error.kind());
+            let cause = if cause == io::ErrorKind::NotFound {
+                "it does not exist".to_owned()
+            } else {
+                cause.to_string()
+            };
+            fail::impossible(format!(
+                "no temporary directory can be made in {parent}: {cause}\n\
+                 set TMPDIR to a directory with room for one copy of the data"
+            ))
         })?;
+        Self::take(dir.keep(), in_use)
+    }
+
+    fn take(dir: PathBuf, mut in_use: MutexGuard<'_, BTreeSet<PathBuf>>) -> anyhow::Result<Self> {
+        let shown = dir.display().to_string();
+        let lock = match fs::create_dir_all(&dir).and_then(|()| lock(&dir)) {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                return Err(fail::impossible(format!(
+                    "{shown} is in use by another process: wait for that one"
+                ))
+                .into());
+            }
+            lock => lock.with_context(|| format!("{shown} cannot be made"))?,
+        };
+        // Some file systems have no modes. The result inside keeps the usual one.
+        let _ = lock
+            .metadata()
+            .and_then(|it| lock.set_permissions(Permissions::from_mode(it.permissions().mode() & !0o077)));
+        in_use.insert(dir.clone());
+        drop(in_use);
         let workspace = Self { dir, is_kept: false, _lock: lock };
         for part in [workspace.output(), workspace.copies()] {
             let made = remove(&part).and_then(|()| fs::create_dir(&part));
@@ -98,11 +140,30 @@ impl Drop for Workspace {
     fn drop(&mut self) {
         if !self.is_kept {
             // Whatever stays is deleted by the next run.
-            let _ = remove(&self.output())
-                .and_then(|()| remove(&self.copies()))
-                .and_then(|()| fs::remove_dir(&self.dir));
+            let _ = clear(&self.dir);
         }
+        in_use().remove(&self.dir);
     }
+}
+
+/// The workspaces of this process. A signal waits while the list is held.
+pub(super) fn in_use() -> MutexGuard<'static, BTreeSet<PathBuf>> {
+    static IN_USE: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+    IN_USE.lock()
+}
+
+pub(super) fn lock(dir: &Path) -> io::Result<File> {
+    let lock = File::open(dir)?;
+    flock(&lock, FlockOperation::NonBlockingLockExclusive)?;
+    Ok(lock)
+}
+
+/// Deletes what a workspace holds, and the directory unless somebody has put other things there.
+pub(super) fn clear(dir: &Path) -> io::Result<()> {
+    remove(&dir.join(OUTPUT))?;
+    remove(&dir.join(COPIES))?;
+    let _ = fs::remove_dir(dir);
+    Ok(())
 }
 
 /// Renames, durably.

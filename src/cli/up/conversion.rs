@@ -14,6 +14,7 @@
 
 use super::layout::{self, KEPT};
 use crate::cli::convert::{self, Sources};
+use crate::cli::data::interrupt::clean_up_and_exit;
 use crate::cli::data::workspace::{OUTPUT, Workspace, rename};
 use crate::cli::data::{CONVERTING, LAYOUT, is_half_converted, is_pod_name};
 use crate::{failpoint, litter};
@@ -33,7 +34,7 @@ const OLD: &str = "old";
 /// Converts `data`, whose `pods` are the `sources`. A signal ends the wait, and with it the process: that is as safe as a crash.
 ///
 /// # Errors
-/// If the conversion fails or is interrupted.
+/// If the conversion fails.
 pub async fn run(data: &Path, pods: Vec<PathBuf>, sources: Sources) -> anyhow::Result<()> {
     let listen = |kind| signal(kind).context("cannot listen for signals");
     let (mut interrupt, mut terminate) = (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);
@@ -46,7 +47,8 @@ pub async fn run(data: &Path, pods: Vec<PathBuf>, sources: Sources) -> anyhow::R
         _ = interrupt.recv() => {}
         _ = terminate.recv() => {}
     }
-    Err(fail::impossible("the conversion was stopped, and nothing is lost\nrun `kassa up` again").into())
+    say("the conversion was stopped, and nothing is lost\nrun `kassa up` again");
+    clean_up_and_exit(fail::Exit::Impossible.code())
 }
 
 fn convert_in_place(data: &Path, pods: &[PathBuf], sources: &Sources) -> anyhow::Result<()> {

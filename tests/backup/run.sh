@@ -103,7 +103,7 @@ for flags in '--pods 3' '--pods 5' '--shards 48 --without-carts'; do
   # shellcheck disable=SC2086 # Its words are arguments.
   "$kassa" restore "$backup" --into "$data" $flags >"$work/restored"
   grep -v '^  order' "$work/restored"
-  start --config "$data/restored.toml"
+  start
   shop=http://127.0.0.1:$port
   python3 "$shoppers" check "$shop" "$work/acknowledged" "$(sed -n 's/^the books balance as of //p' "$work/restored")" "$flags"
   sells 1

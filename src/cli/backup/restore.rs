@@ -200,7 +200,7 @@ fn put_in_place(workspace: &Workspace, into: &Path, config: &Config) -> anyhow::
     workspace.finish(into)?;
     let (file, into) = (into.join(RESTORED), into.display());
     Ok(format!(
-        "`kassa up --data {into} --config {0}`, or start each pod on its directory, with the settings in {0}",
+        "`kassa up --data {into}`, or start each pod on its directory, with the settings in {}",
         file.display()
     ))
 }

@@ -212,8 +212,9 @@ async fn prepare(args: &UpArgs, room: u16, leaders: &str) -> anyhow::Result<(Pre
     let size = if args.fresh { args.size } else { args.size.of_cluster_in(&args.data)? };
     let nginx = find_nginx(args)?;
     let chosen = Chosen::new(args.http_port, size.pods(), nginx.as_ref().map(|(_, port)| *port))?;
-    let (mut shared, config) =
-        Shared::read(args.config.as_deref(), size, room.max(size.pods()), chosen.usual(), leaders)?;
+    let restored = Some(args.data.join(super::data::RESTORED)).filter(|file| !args.fresh && file.exists());
+    let files = [restored.as_deref(), args.config.as_deref()];
+    let (mut shared, config) = Shared::read(files, size, room.max(size.pods()), chosen.usual(), leaders)?;
     let (data, lock) = layout::take(&args.data)?;
     let ports = chosen.complete().await?;
     let certificates = data.join("tls");

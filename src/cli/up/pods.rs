@@ -52,18 +52,22 @@ pub struct Shared {
 }
 
 impl Shared {
-    /// `leaders` counts unless the file or the environment has that key. Also gives the whole configuration of the first pod.
+    /// The settings that a restore has left in the file `restored` count unless `file` or the environment has their keys, and so does `leaders`.
+    /// Also gives the whole configuration of the first pod.
     ///
     /// # Errors
     /// Where the file cannot be read, no pod could start with it, or it names what `up` decides.
     pub fn read(
-        file: Option<&Path>,
+        [restored, file]: [Option<&Path>; 2],
         size: Size,
         room: u16,
         ports: Ports,
         leaders: &str,
     ) -> anyhow::Result<(Self, Config)> {
-        let mut settings = file.map(config::read_file).transpose()?.unwrap_or_default();
+        let mut settings = Vec::new();
+        for file in [restored, file].into_iter().flatten() {
+            settings.extend(config::read_file(file)?);
+        }
         if let Some(key) = settings.iter().map(Setting::key).find(|key| OWN_KEYS.contains(key)) {
             return Err(fail::usage(format!(
                 "--config: `{key}` is set by `kassa up` for each pod\nleave it out, or run the pods by hand with `kassa serve`"

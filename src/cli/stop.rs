@@ -46,8 +46,13 @@ impl Stop {
 
     /// Resolves [`GRACE`] after the first signal, or at the second.
     pub async fn deadline(&self) {
+        self.deadline_after(GRACE).await;
+    }
+
+    /// Resolves `grace` after the first signal, or at the second.
+    pub async fn deadline_after(&self, grace: Duration) {
         self.wait_for(1).await;
-        let _ = timeout(GRACE, self.wait_for(2)).await;
+        let _ = timeout(grace, self.wait_for(2)).await;
     }
 
     async fn wait_for(&self, signals: u32) {

@@ -99,6 +99,9 @@ pub fn planner<'a>(statuses: &[&'a Status]) -> Option<&'a Status> {
     statuses.iter().find(|status| status.leads_cluster()).or(statuses.first()).copied()
 }
 
+/// What `kassa backup` gives as its time from finding damage until it has begun a new range. Every release's alert takes it for no backup.
+pub const BACKUP_DAMAGED_MS: u64 = 0;
+
 /// When the last backup was, for people. `None` of a cluster that cannot be backed up while it runs.
 #[must_use]
 pub fn last_backup(reports: &[Report]) -> Option<String> {
@@ -107,6 +110,9 @@ pub fn last_backup(reports: &[Report]) -> Option<String> {
     let Some(ms) = newest.status.backup_ms else {
         return Some("this cluster has no backup: see `kassa backup --help`".to_owned());
     };
+    if ms == BACKUP_DAMAGED_MS {
+        return Some("the backup is damaged".to_owned());
+    }
     let age = match newest.now_s.saturating_sub(ms / 1_000) {
         seconds @ ..120 => format!("{seconds} s"),
         seconds @ 120..7_200 => format!("{} min", seconds / 60),

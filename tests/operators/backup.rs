@@ -1,5 +1,10 @@
 //! `kassa backup`, `restore`, `trim` and `audit URL` with running pods. `tests/backup/run.sh` has the same under load, and with S3.
 
+mod bucket;
+mod damage;
+mod s3;
+mod stops;
+
 use crate::import::exchange;
 use crate::pods::{Plan, Pod, ask, eventually, field, good, kassa, output, scratch};
 use serde_json::{Value, json};
@@ -102,6 +107,20 @@ impl Shop {
 
     fn backup(&self, flags: &[&str]) -> Command {
         self.operate(&[&["backup", &self.path("backup")], flags].concat())
+    }
+
+    /// Starts `--follow`, and waits for its first run. Its lines include what it prints.
+    fn follow(&self) -> Pod {
+        // A file that is too long is an error then, as on a full disk, and no signal.
+        let (backup, mut ignoring) = (self.backup(&["--follow"]), Command::new("sh"));
+        ignoring
+            .args(["-c", "trap '' XFSZ; exec \"$@\" >&2", "sh"])
+            .arg(backup.get_program())
+            .args(backup.get_args());
+        ignoring.stderr(std::process::Stdio::piped());
+        let follower = Pod::start(ignoring, 0);
+        follower.wait_line("it can be restored to any time");
+        follower
     }
 
     fn restore(&self, into: &str, flags: &[&str]) -> Command {
@@ -333,15 +352,7 @@ fn a_backup_that_is_killed_at_any_step_leaves_the_earlier_one() {
 #[test]
 fn a_follower_outlasts_a_full_target_one_that_goes_away_and_a_restart() {
     let mut shop = Shop::start(1);
-    // A file that is too long is an error then, as on a full disk, and no signal.
-    let (backup, mut ignoring) = (shop.backup(&["--follow"]), Command::new("sh"));
-    ignoring
-        .args(["-c", "trap '' XFSZ; exec \"$@\" >&2", "sh"])
-        .arg(backup.get_program())
-        .args(backup.get_args());
-    ignoring.stderr(std::process::Stdio::piped());
-    let follower = Pod::start(ignoring, 0);
-    follower.wait_line("it can be restored to any time");
+    let follower = shop.follow();
     assert!(expect(3, &mut shop.backup(&[])).contains("another `kassa backup` writes there"));
 
     crate::pods::limit_files(follower.pid(), Some(10));

@@ -1,11 +1,11 @@
-//! `kassa backup --follow`: runs again and again, and outlasts failures of the cluster and of the target.
+//! `kassa backup --follow`: runs again and again, outlasts failures of the cluster and of the target, and ends with a last run.
 
-use super::target::Store;
-use super::{BackupArgs, bring_up_to_date, summary};
+use super::BackupArgs;
+use super::keeper::{Keeper, withdraw};
+use super::target::{Place, Use};
 use crate::backup::format::{History, Manifest};
-use crate::backup::writer::Writer;
 use crate::backup::{Error, Result};
-use crate::books::{all_shards, heads};
+use crate::books::{all_shards, heads, shapes};
 use crate::cli::books::Remote;
 use crate::cli::stop::Stop;
 use kassa_contract::exit::say;
@@ -22,35 +22,77 @@ const IDLE_RUN_EVERY: Duration = Duration::from_secs(60);
 const SCAN_EVERY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// After a scan has ended or failed, the next one waits at least so long. Runs go on meanwhile.
 const SCAN_AGAIN_AFTER: Duration = Duration::from_secs(300);
+/// Between two comparisons of the files, for each thousand files: that many fit into one answer of S3.
+const COMPARE_EVERY: Duration = Duration::from_secs(10);
+const COMPARE_EVERY_MAX: Duration = Duration::from_secs(300);
+/// From the signal to the exit. Kubernetes kills a pod after 30 s.
+const LAST_RUN_WITHIN: Duration = Duration::from_secs(20);
+const LAST_RUN_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 struct Follower<'a> {
     args: &'a BackupArgs,
-    store: &'a Store,
-    writer: &'a Writer<'a, Store>,
-    /// What the last run has written, and when.
-    last: RefCell<Option<(Manifest, Instant)>>,
-    /// What was said last, while runs fail.
-    problem: RefCell<Option<String>>,
+    keeper: &'a Keeper<'a>,
+    standing: &'a Standing,
+    compared_at: Cell<Instant>,
     wants_scan: Cell<bool>,
 }
 
-/// Ends with a signal, or with an error that no later attempt can mend.
-pub async fn follow(args: &BackupArgs, store: &Store, writer: &Writer<'_, Store>) -> anyhow::Result<Exit> {
-    let (last, problem) = (RefCell::new(None), RefCell::new(None));
-    let follower = Follower { args, store, writer, last, problem, wants_scan: Cell::new(args.full) };
-    let both = async {
-        tokio::select! {
-            error = follower.run_for_ever() => error,
-            error = follower.scan_for_ever() => error,
+/// How far the backup has come.
+#[derive(Default)]
+struct Standing {
+    /// What the last run has written, and when. `None` before the first run, and after damage.
+    last: RefCell<Option<(Manifest, Instant)>>,
+    /// What was said last, while runs fail.
+    problem: RefCell<Option<String>>,
+}
+
+/// Ends after a signal and a last run, or with an error that no later attempt can mend.
+pub async fn follow(args: &BackupArgs, place: Place) -> anyhow::Result<Exit> {
+    let (stop, standing) = (Stop::listen()?, Standing::default());
+    let why = tokio::select! {
+        ended = follow_until_stopped(args, place, &standing, &stop) => match ended {
+            Ok(()) => return Ok(Exit::Done),
+            Err(error) if stop.is_requested() => format!("{error:#}"),
+            Err(error) => return Err(error),
+        },
+        () = stop.deadline_after(LAST_RUN_WITHIN) => {
+            standing.problem.take().unwrap_or_else(|| "the cluster or the target is slow, or does not answer".to_owned())
         }
     };
-    if let Some(error) = Stop::listen()?.or_cancel(both).await {
-        return Err(store.failure(&error).into());
+    let missing = match standing.history() {
+        Some((history, _)) => format!("what has happened since {}", shapes::time(history.until)),
+        None => "what has happened since its last whole run, if there was one".to_owned(),
+    };
+    say(&format!(
+        "the last run has not finished, so the backup lacks {missing}: {why}\n\
+         run `kassa backup` again while the cluster still has its data"
+    ));
+    Ok(Exit::Wrong)
+}
+
+async fn follow_until_stopped(
+    args: &BackupArgs,
+    place: Place,
+    standing: &Standing,
+    stop: &Stop,
+) -> anyhow::Result<()> {
+    let remote = Remote::connect(&args.cluster).await?;
+    let store = place.open(Use::Write)?;
+    let keeper = Keeper::open(&store, &remote).await.map_err(|error| store.failure(&error))?;
+    drop(remote);
+    let (compared_at, wants_scan) = (Cell::new(Instant::now()), Cell::new(args.full));
+    let follower = Follower { args, keeper: &keeper, standing, compared_at, wants_scan };
+    let ended = tokio::select! {
+        ended = follower.run_until_stopped(stop) => ended,
+        error = follower.scan_for_ever() => Err(error),
+    };
+    Ok(ended.map_err(|error| store.failure(&error))?)
+}
+
+impl Standing {
+    fn history(&self) -> Option<(History, Instant)> {
+        self.last.borrow().as_ref().and_then(|(manifest, at)| Some((manifest.histories.last()?.clone(), *at)))
     }
-    if let Some((manifest, _)) = &*follower.last.borrow() {
-        print::line(&summary(store, writer, manifest));
-    }
-    Ok(Exit::Done)
 }
 
 fn ticks() -> Interval {
@@ -67,49 +109,92 @@ impl Follower<'_> {
             .map_err(|error| crate::books::Error::Unavailable(format!("{error:#}")).into())
     }
 
-    fn history(&self) -> Option<(History, Instant)> {
-        self.last.borrow().as_ref().and_then(|(manifest, at)| Some((manifest.histories.last()?.clone(), *at)))
-    }
-
-    async fn run_for_ever(&self) -> Error {
+    /// A run that is under way at the signal is finished first. Were it dropped, its write of the manifest could come after the last run's.
+    async fn run_until_stopped(&self, stop: &Stop) -> Result<()> {
         let mut ticks = ticks();
-        loop {
-            ticks.tick().await;
-            match self.run().await {
-                Ok(()) if self.problem.take().is_some() => say("the backup is up to date again"),
-                Ok(()) => {}
-                Err(error @ Error::Refused(_)) => return error,
-                Err(error) => {
-                    let problem = self.store.failure(&error).to_string();
-                    if self.problem.replace(Some(problem.clone())).is_none_or(|said| said != problem) {
-                        say(&format!("the backup falls behind, and is tried again: {problem}"));
-                    }
+        while stop.or_cancel(ticks.tick()).await.is_some() {
+            self.attempt(false).await?;
+        }
+        say(&format!("stopping after a last run, within {} s", LAST_RUN_WITHIN.as_secs()));
+        while !self.attempt(true).await? {
+            sleep(LAST_RUN_AGAIN_AFTER).await;
+        }
+        Ok(())
+    }
+
+    /// Gives whether the backup is up to date, and says when that changes. Fails only if no later attempt can succeed.
+    async fn attempt(&self, is_last: bool) -> Result<bool> {
+        let ran = async {
+            let remote = self.connect().await?;
+            let ran = self.run(&remote, is_last).await;
+            if matches!(ran, Err(Error::Damaged(..))) {
+                self.standing.last.take();
+                withdraw(&remote).await;
+            }
+            ran
+        };
+        match ran.await {
+            Ok(()) => {
+                if self.standing.problem.take().is_some() {
+                    say("the backup is up to date again");
                 }
+                Ok(true)
+            }
+            Err(error @ Error::Refused(_)) => Err(error),
+            Err(error) => {
+                if self.keeper.writer.newest_damage().is_some() {
+                    self.standing.last.take();
+                }
+                let problem = self.keeper.store.failure(&error).to_string();
+                if self.standing.problem.replace(Some(problem.clone())).is_none_or(|said| said != problem) {
+                    say(&format!("the backup falls behind, and is tried again: {problem}"));
+                }
+                Ok(false)
             }
         }
     }
 
-    async fn run(&self) -> Result<()> {
-        let remote = self.connect().await?;
-        if let Some((history, _)) =
-            self.history().filter(|(_, at)| at.elapsed() < IDLE_RUN_EVERY && !self.writer.has_scan())
-        {
-            let now = heads(&remote, &all_shards(&remote), &LedgerOp::Head).await?;
-            if now
-                .iter()
-                .map(|(it, _)| (it.epoch, it.end))
-                .eq(history.ledgers.iter().map(|it| (it.epoch, it.end)))
-            {
-                return Ok(());
-            }
+    async fn run(&self, remote: &Remote, is_last: bool) -> Result<()> {
+        let (keeper, last) = (self.keeper, &self.standing.last);
+        if !is_last && self.is_comparison_due() {
+            keeper.compare_files(remote).await?;
+            self.compared_at.set(Instant::now());
         }
+        if keeper.writer.newest_damage().is_some() {
+            last.take();
+        }
+        let is_first = last.borrow().is_none();
+        let manifest = if is_first || is_last {
+            keeper.run_and_compare(remote, false).await?
+        } else if self.is_idle(remote).await? {
+            return Ok(());
+        } else {
+            keeper.run(remote).await?
+        };
         let scans = |manifest: &Manifest| manifest.histories.last().and_then(|it| it.scans.last().cloned());
-        let manifest = bring_up_to_date(self.writer, &remote, false).await?;
-        if self.last.borrow().as_ref().is_none_or(|(last, _)| scans(last) != scans(&manifest)) {
-            print::line(&summary(self.store, self.writer, &manifest));
+        if is_last || last.borrow().as_ref().is_none_or(|(last, _)| scans(last) != scans(&manifest)) {
+            print::line(&keeper.summary(&manifest));
         }
-        self.last.replace(Some((manifest, Instant::now())));
+        last.replace(Some((manifest, Instant::now())));
         Ok(())
+    }
+
+    fn is_comparison_due(&self) -> bool {
+        let thousands = u32::try_from(self.keeper.writer.files().div_ceil(1_000)).unwrap_or(u32::MAX);
+        self.compared_at.get().elapsed()
+            >= COMPARE_EVERY.saturating_mul(thousands).clamp(COMPARE_EVERY, COMPARE_EVERY_MAX)
+    }
+
+    /// Whether a run would add nothing to a recent one.
+    async fn is_idle(&self, remote: &Remote) -> Result<bool> {
+        let has_work = self.keeper.writer.has_scan() || self.standing.problem.borrow().is_some();
+        let recent = self.standing.history().filter(|(_, at)| at.elapsed() < IDLE_RUN_EVERY && !has_work);
+        let Some((history, _)) = recent else { return Ok(false) };
+        let now = heads(remote, &all_shards(remote), &LedgerOp::Head).await?;
+        Ok(now
+            .iter()
+            .map(|(it, _)| (it.epoch, it.end))
+            .eq(history.ledgers.iter().map(|it| (it.epoch, it.end))))
     }
 
     /// Scans beside the runs, so that the backup does not fall behind meanwhile.
@@ -117,19 +202,19 @@ impl Follower<'_> {
         let mut ticks = ticks();
         loop {
             ticks.tick().await;
-            let Some((History { until, scans, .. }, _)) = self.history() else { continue };
+            let Some((History { until, scans, .. }, _)) = self.standing.history() else { continue };
             let is_due =
                 scans.last().is_some_and(|scan| until.0.saturating_sub(scan.from.0) >= SCAN_EVERY_MS);
             if !is_due && !self.wants_scan.get() {
                 continue;
             }
-            match async { self.writer.scan(&self.connect().await?, |_, _| {}).await }.await {
+            match async { self.keeper.writer.scan(&self.connect().await?, |_, _| {}).await }.await {
                 Ok(()) => self.wants_scan.set(false),
                 Err(error @ Error::Refused(_)) => return error,
                 Err(error) => {
                     say(&format!(
                         "a new scan has failed, and is tried again later: {}",
-                        self.store.failure(&error)
+                        self.keeper.store.failure(&error)
                     ));
                 }
             }

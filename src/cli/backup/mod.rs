@@ -1,28 +1,25 @@
 //! `kassa backup`, and the other commands that work with a backup. [`crate::backup`] does the work.
 //!
 //! # Layout
-//! This file runs a backup once, and `follow` for ever. [`restore`], [`check`] and [`trim`] read one. All find it as a `target`, and
-//! take a `time` as people type it.
+//! This file runs a backup once, and `follow` until it is stopped, both with a `keeper`. [`restore`], [`check`] and [`trim`] read one. All
+//! find it as a `target`, and take a `time` as people type it.
 
 pub mod check;
 mod follow;
+mod keeper;
 pub mod restore;
 mod s3;
 mod target;
 mod time;
 pub mod trim;
 
-use super::books::{Remote, progress};
+use super::books::Remote;
 use super::operate::Cluster;
-use crate::backup::format::Manifest;
-use crate::backup::writer::Writer;
-use crate::backup::{Error, Result, Sizes, reader};
 use clap::Args;
-use indicatif::HumanBytes;
-use kassa_contract::exit::say;
 use kassa_contract::fail::Exit;
 use kassa_contract::print;
-use target::{Store, Use};
+use keeper::Keeper;
+use target::{Place, Store, Use};
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -32,7 +29,10 @@ Example:
 
 The cluster sells meanwhile. `kassa restore` makes a new cluster as of any time between the first run and the last.
 S3 takes AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL.
-With tokens, KASSA_TOKEN needs the right `operate`.")]
+With tokens, KASSA_TOKEN needs the right `operate`.
+On TERM or INT, --follow makes a last run, within 20 s.
+Exit codes: 0 all is copied; 1 files were found damaged and a new range of times has begun, or the last run of --follow has failed;
+3 the backup could not be made.")]
 pub struct BackupArgs {
     /// A directory, or s3://BUCKET/PREFIX. Each cluster needs a place of its own
     #[arg(value_name = "URL")]
@@ -48,51 +48,23 @@ pub struct BackupArgs {
 }
 
 /// # Errors
-/// If the cluster or the target fails, or the backup there is damaged or of another cluster.
+/// If the cluster or the target fails, or the manifest there is damaged or of another cluster.
 pub fn run(args: &BackupArgs) -> anyhow::Result<Exit> {
-    let place = target::Place::parse(&args.target)?;
-    super::runtime()?.block_on(async {
-        let remote = Remote::connect(&args.cluster).await?;
-        let store = place.open(Use::Write)?;
-        let failure = |error| store.failure(&error);
-        let writer =
-            Writer::open(&store, &remote.origin, Sizes::of(remote.origin.shards)).await.map_err(failure)?;
-        if args.follow {
-            return follow::follow(args, &store, &writer).await;
-        }
-        let manifest = bring_up_to_date(&writer, &remote, args.full).await.map_err(failure)?;
-        print::line(&summary(&store, &writer, &manifest));
-        Ok(Exit::Done)
-    })
+    let (place, runtime) = (Place::parse(&args.target)?, super::runtime()?);
+    let exit = runtime.block_on(async {
+        if args.follow { follow::follow(args, place).await } else { run_once(args, place).await }
+    });
+    // Dropping the runtime would wait for a write to a volume that hangs.
+    runtime.shutdown_background();
+    exit
 }
 
-/// One run, after a scan if that is wanted or needed.
-async fn bring_up_to_date(writer: &Writer<'_, Store>, remote: &Remote, wants_scan: bool) -> Result<Manifest> {
-    if !wants_scan {
-        match copy(writer, remote).await {
-            Err(Error::NeedsScan) => {}
-            done => return done,
-        }
-    }
-    writer.scan(remote, progress::show("scanning")).await?;
-    copy(writer, remote).await
-}
-
-/// Copies the new entries, and tells the cluster how far its backup has come.
-async fn copy(writer: &Writer<'_, Store>, remote: &Remote) -> Result<Manifest> {
-    let manifest = writer.run(remote, &remote.origin, progress::show("copying the ledger")).await?;
-    if let Some(history) = manifest.histories.last()
-        && let Err(error) = remote.note_backup(history.until).await
-    {
-        say(&format!("the backup is written, but the cluster does not know that: {error}"));
-    }
-    Ok(manifest)
-}
-
-fn summary(store: &Store, writer: &Writer<'_, Store>, manifest: &Manifest) -> String {
-    format!(
-        "wrote {} to {store}\nit can be restored to any time {}",
-        HumanBytes(writer.written()),
-        reader::times(manifest)
-    )
+async fn run_once(args: &BackupArgs, place: Place) -> anyhow::Result<Exit> {
+    let remote = Remote::connect(&args.cluster).await?;
+    let store: Store = place.open(Use::Write)?;
+    let failure = |error| store.failure(&error);
+    let keeper = Keeper::open(&store, &remote).await.map_err(failure)?;
+    let manifest = keeper.run_and_compare(&remote, args.full).await.map_err(failure)?;
+    print::line(&keeper.summary(&manifest));
+    Ok(if keeper.has_ended_a_range() { Exit::Wrong } else { Exit::Done })
 }

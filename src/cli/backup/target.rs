@@ -1,6 +1,6 @@
 //! A directory or a bucket as the [`Target`] of a backup, by way of `object_store`.
 
-use super::s3;
+use super::s3::{self, Bucket};
 use crate::backup::{Error, FILES, MANIFEST, Result, Target};
 use crate::failpoint;
 use bytes::Bytes;
@@ -10,7 +10,8 @@ use kassa_contract::fail::{self, Failure};
 use object_store::local::LocalFileSystem;
 use object_store::{ObjectStore, ObjectStoreExt, PutMode, PutResult, UpdateVersion};
 use percent_encoding::percent_decode_str;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
@@ -32,11 +33,20 @@ pub enum Use {
 
 pub struct Store {
     place: Place,
-    objects: Box<dyn ObjectStore>,
+    backend: Backend,
     /// Of the manifest, when it was last read or written. `None` if there was none.
     version: RefCell<Option<UpdateVersion>>,
+    /// Whether the server takes an ETag in `If-Match` only in the other form than the one that it gives: without quotes, or with them.
+    toggles_quotes: Cell<bool>,
+}
+
+enum Backend {
     /// A directory has no conditional write, so its writer locks it.
-    _lock: Option<File>,
+    Directory {
+        files: LocalFileSystem,
+        _lock: Option<File>,
+    },
+    Bucket(Box<Bucket>),
 }
 
 impl Place {
@@ -70,9 +80,11 @@ impl Place {
     /// # Errors
     /// If the directory cannot be made or is in use, or the settings for S3 are wrong.
     pub fn open(self, purpose: Use) -> std::result::Result<Store, Failure> {
-        let (objects, lock): (Box<dyn ObjectStore>, _) = match &self {
+        let backend = match &self {
             Self::Bucket { name, prefix } => {
-                (s3::open(name, prefix).map_err(|why| fail::usage(format!("{self}: {why}")))?, None)
+                let bucket =
+                    Bucket::open(name, prefix).map_err(|why| fail::usage(format!("{self}: {why}")))?;
+                Backend::Bucket(Box::new(bucket))
             }
             Self::Directory(dir) => {
                 let failed = |why: &dyn fmt::Display| fail::impossible(format!("{self}: {why}"));
@@ -81,15 +93,11 @@ impl Place {
                     .transpose()
                     .map_err(|why| failed(&why))?;
                 fs::read_dir(dir).map_err(|why| failed(&why))?;
-                (
-                    Box::new(
-                        LocalFileSystem::new_with_prefix(dir).map_err(|why| failed(&why))?.with_fsync(true),
-                    ),
-                    lock,
-                )
+                let files = LocalFileSystem::new_with_prefix(dir).map_err(|why| failed(&why))?;
+                Backend::Directory { files: files.with_fsync(true), _lock: lock }
             }
         };
-        Ok(Store { place: self, objects, version: RefCell::new(None), _lock: lock })
+        Ok(Store { place: self, backend, version: RefCell::new(None), toggles_quotes: Cell::new(false) })
     }
 }
 
@@ -163,32 +171,92 @@ impl Store {
         }
     }
 
-    /// A directory's nearest thing to a conditional write.
-    async fn replace_if_unchanged(&self, bytes: Bytes) -> object_store::Result<PutResult> {
-        let found = match self.objects.head(&MANIFEST.into()).await {
-            Err(object_store::Error::NotFound { .. }) => None,
-            found => found?.e_tag,
-        };
-        if found != self.version.borrow().as_ref().and_then(|it| it.e_tag.clone()) {
-            return Err(object_store::Error::Precondition {
-                path: MANIFEST.to_owned(),
-                source: "it has changed".into(),
-            });
+    fn objects(&self) -> &dyn ObjectStore {
+        match &self.backend {
+            Backend::Directory { files, .. } => files,
+            Backend::Bucket(bucket) => &*bucket.objects,
         }
-        self.objects.put(&MANIFEST.into(), bytes.into()).await
+    }
+
+    async fn put(&self, name: &str, bytes: Bytes) -> Result<PutResult> {
+        let written = match &self.backend {
+            Backend::Directory { files, .. } => files.put(&name.into(), bytes.into()).await,
+            Backend::Bucket(bucket) => bucket.put(name, bytes, PutMode::Overwrite).await,
+        };
+        written.map_err(|error| self.unavailable(&error))
+    }
+
+    /// Fails if the manifest is not the one that this store last read or wrote.
+    async fn check_unchanged(&self) -> Result<()> {
+        // The answer to a HEAD would have no body to explain an error.
+        let found = match self.objects().get(&MANIFEST.into()).await {
+            Err(object_store::Error::NotFound { .. }) => None,
+            found => found.map_err(|error| self.unavailable(&error))?.meta.e_tag,
+        };
+        if found == self.version.borrow().as_ref().and_then(|it| it.e_tag.clone()) {
+            return Ok(());
+        }
+        // The writer finds out who it was when it reads the manifest again. It may have been a retry of this very write.
+        Err(Error::Unavailable(format!(
+            "{MANIFEST} has changed meanwhile: another `kassa backup` may write there"
+        )))
+    }
+
+    /// The nearest thing to a conditional write.
+    async fn replace_if_unchanged(&self, bytes: Bytes) -> Result<PutResult> {
+        self.check_unchanged().await?;
+        self.put(MANIFEST, bytes).await
+    }
+
+    /// Ceph and DigitalOcean Spaces refuse an ETag with its quotes, and R2 refuses one without. So a refusal proves a second writer
+    /// only if the manifest has changed.
+    async fn replace_in_bucket(&self, bucket: &Bucket, bytes: Bytes) -> Result<PutResult> {
+        use object_store::Error::{AlreadyExists, NotImplemented, Precondition};
+        let version = self.version.borrow().clone();
+        let put = |toggles: bool| {
+            let version = version.clone().map(|it| if toggles { toggle_quotes(it) } else { it });
+            bucket.put(MANIFEST, bytes.clone(), version.map_or(PutMode::Create, PutMode::Update))
+        };
+        let refusal = match put(self.toggles_quotes.get()).await {
+            // The user has set AWS_CONDITIONAL_PUT=disabled.
+            Err(NotImplemented { .. }) => return self.replace_if_unchanged(bytes.clone()).await,
+            Err(refusal @ (Precondition { .. } | AlreadyExists { .. })) => refusal,
+            written => return written.map_err(|error| self.unavailable(&error)),
+        };
+        self.check_unchanged().await?;
+        match put(!self.toggles_quotes.get()).await {
+            Ok(written) => {
+                self.toggles_quotes.update(|toggles| toggles ^ version.is_some());
+                Ok(written)
+            }
+            Err(error) if matches!(s3::errors::status(&error), Some(304 | 400 | 409 | 412 | 501)) => {
+                self.check_unchanged().await?;
+                Err(Error::Unavailable(format!(
+                    "the server refuses to write {MANIFEST}, though nobody has changed it: {}\n{}",
+                    s3::errors::what_failed(&refusal),
+                    s3::errors::WITHOUT_CONDITIONS
+                )))
+            }
+            Err(error) => Err(self.unavailable(&error)),
+        }
     }
 
     fn unavailable(&self, error: &object_store::Error) -> Error {
         Error::Unavailable(match self.place {
             Place::Directory(_) => error.to_string(),
-            Place::Bucket { .. } => s3::describe(error),
+            Place::Bucket { .. } => s3::errors::describe(error),
         })
     }
 }
 
+fn toggle_quotes(version: UpdateVersion) -> UpdateVersion {
+    let toggle = |tag: String| if tag.contains('"') { tag.replace('"', "") } else { format!("\"{tag}\"") };
+    UpdateVersion { e_tag: version.e_tag.map(toggle), ..version }
+}
+
 impl Target for Store {
     async fn read(&self, name: &str) -> Result<Option<Bytes>> {
-        let found = match self.objects.get(&name.into()).await {
+        let found = match self.objects().get(&name.into()).await {
             Err(object_store::Error::NotFound { .. }) => None,
             found => Some(found.map_err(|error| self.unavailable(&error))?),
         };
@@ -204,48 +272,34 @@ impl Target for Store {
 
     async fn write(&self, name: &str, bytes: Bytes) -> Result<()> {
         self.check_mounted()?;
-        self.objects.put(&name.into(), bytes.into()).await.map_err(|error| self.unavailable(&error))?;
+        self.put(name, bytes).await?;
         self.check_mounted()?;
         failpoint::hit("backup.file-written");
         Ok(())
     }
 
     async fn replace_manifest(&self, bytes: Bytes) -> Result<()> {
-        use object_store::Error::{AlreadyExists, NotImplemented, Precondition};
         failpoint::hit("backup.before-manifest");
-        let mode = self.version.borrow().clone().map_or(PutMode::Create, PutMode::Update);
-        let written = match self.place {
-            Place::Directory(_) => None,
-            Place::Bucket { .. } => {
-                Some(self.objects.put_opts(&MANIFEST.into(), bytes.clone().into(), mode.into()).await)
-            }
+        let written = match &self.backend {
+            Backend::Directory { .. } => self.replace_if_unchanged(bytes).await?,
+            Backend::Bucket(bucket) => self.replace_in_bucket(bucket, bytes).await?,
         };
-        // AWS_CONDITIONAL_PUT=disabled is for a server that has no conditional write either.
-        let written = match written {
-            None | Some(Err(NotImplemented { .. })) => self.replace_if_unchanged(bytes).await,
-            Some(written) => written,
-        };
-        let written = match written {
-            // The writer finds out who it was when it reads the manifest again. It may have been a retry of this very write.
-            Err(Precondition { .. } | AlreadyExists { .. }) => {
-                return Err(Error::Unavailable(format!(
-                    "{MANIFEST} has changed meanwhile: another `kassa backup` may write there"
-                )));
-            }
-            written => written,
-        };
-        self.version.replace(Some(written.map_err(|error| self.unavailable(&error))?.into()));
+        self.version.replace(Some(written.into()));
         failpoint::hit("backup.after-manifest");
         Ok(())
     }
 
     async fn list(&self) -> Result<Vec<String>> {
-        let names = self.objects.list(Some(&FILES.into())).map_ok(|it| it.location.to_string());
-        names.try_collect().await.map_err(|error| self.unavailable(&error))
+        Ok(self.sizes().await?.into_keys().collect())
+    }
+
+    async fn sizes(&self) -> Result<BTreeMap<String, u64>> {
+        let sizes = self.objects().list(Some(&FILES.into())).map_ok(|it| (it.location.to_string(), it.size));
+        sizes.try_collect().await.map_err(|error| self.unavailable(&error))
     }
 
     async fn delete(&self, name: &str) -> Result<()> {
-        match self.objects.delete(&name.into()).await {
+        match self.objects().delete(&name.into()).await {
             Ok(()) | Err(object_store::Error::NotFound { .. }) => {}
             Err(error) => return Err(self.unavailable(&error)),
         }

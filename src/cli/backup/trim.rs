@@ -74,9 +74,7 @@ async fn check_backup(
     let manifest = reader::manifest(store).await?;
     check_origin(&manifest, &remote.origin)?;
     reader::require_entries(&manifest, remote, before).await?;
-    reader::verify(store, progress::show("reading the backup"))
-        .await?
-        .into_iter()
-        .next()
-        .map_or(Ok(()), Err::<(), Error>)
+    // The newest history has all entries that the cluster has. Earlier ones may be damaged for good.
+    let newest = reader::verify_histories(store, progress::show("reading the backup")).await?.pop();
+    newest.into_iter().flat_map(|(_, problems)| problems).next().map_or(Ok(()), Err::<(), Error>)
 }

@@ -47,6 +47,8 @@ kinds! {
         "Start it, or read the end of its log. Do not stop another pod meanwhile.";
     DiskFull: "A pod stops itself when it cannot write.",
         "Make room on the disk, or enlarge the volume. Never delete files of a pod's stores.";
+    BackupDamaged: "A restore may fail. `kassa backup` has found files missing or changed, and has not finished a new range of times yet.",
+        "Read what `kassa backup` says, and run it again if it has ended. Turn off whatever deletes files of the backup, such as an expiry rule.";
     LinkOneWay: "Their messages take a detour through a third pod. Sales stop if that one fails.",
         "Check firewalls and network policies in this direction, and the address in `peers`.";
     LinkCut: "Their messages take a detour through a third pod. A pod that reaches nobody cannot sell.",

@@ -6,7 +6,7 @@ mod kind;
 pub use cluster::of_statuses;
 pub use kind::{Finding, Kind};
 
-use super::report::{Disk, Report, Usage, VERSION, silent};
+use super::report::{BACKUP_DAMAGED_MS, Disk, Report, Usage, VERSION, silent};
 use kassa_contract::status::{LinkStatus, Status};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -55,6 +55,9 @@ pub fn of_reports(reports: &[Report]) -> Vec<Finding> {
     found.extend(ahead_s.map(|seconds| {
         Kind::LedgerAhead.found(format!("the ledger's time is {seconds} s ahead of the clocks"))
     }));
+    if statuses.iter().filter_map(|status| status.backup_ms).max() == Some(BACKUP_DAMAGED_MS) {
+        found.push(Kind::BackupDamaged.found("the backup is damaged".to_owned()));
+    }
     found.extend(of_settings(reports));
     found.sort();
     found

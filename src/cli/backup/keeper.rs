@@ -1,0 +1,134 @@
+//! Brings a backup up to date, and tells the user and the cluster how it stands.
+
+use super::target::Store;
+use crate::backup::format::Manifest;
+use crate::backup::inventory::Damage;
+use crate::backup::writer::Writer;
+use crate::backup::{Error, Result, Sizes, reader};
+use crate::books::shapes;
+use crate::cli::books::{Remote, progress};
+use crate::operator::report::BACKUP_DAMAGED_MS;
+use indicatif::HumanBytes;
+use kassa_contract::exit::say;
+use kassa_contract::ledger::LedgerTime;
+use std::cell::{Cell, RefCell};
+
+pub struct Keeper<'a> {
+    pub store: &'a Store,
+    pub writer: Writer<'a, Store>,
+    /// The places of the histories whose damage the user was told of.
+    told: RefCell<Vec<usize>>,
+    has_ended_a_range: Cell<bool>,
+}
+
+impl<'a> Keeper<'a> {
+    /// # Errors
+    /// As [`Writer::open`].
+    pub async fn open(store: &'a Store, remote: &Remote) -> Result<Self> {
+        let writer = Writer::open(store, &remote.origin, Sizes::of(remote.origin.shards)).await?;
+        Ok(Self { store, writer, told: RefCell::default(), has_ended_a_range: Cell::new(false) })
+    }
+
+    /// Whether the range of times that this command was to continue was found damaged.
+    pub const fn has_ended_a_range(&self) -> bool {
+        self.has_ended_a_range.get()
+    }
+
+    /// One run, and a comparison of all files after it. If that finds new damage, another run begins a new range of times.
+    pub async fn run_and_compare(&self, remote: &Remote, mut wants_scan: bool) -> Result<Manifest> {
+        let mut is_second_run = false;
+        loop {
+            let manifest = self.copy(remote, std::mem::take(&mut wants_scan)).await?;
+            self.compare_files(remote).await?;
+            match self.writer.newest_damage() {
+                None => return Ok(note(remote, manifest).await),
+                Some(damage) if is_second_run => return Err(damage.problem),
+                Some(_) => is_second_run = true,
+            }
+        }
+    }
+
+    /// One run, which relies on the last comparison.
+    pub async fn run(&self, remote: &Remote) -> Result<Manifest> {
+        if self.writer.has_scan() || self.writer.newest_damage().is_some() {
+            return self.run_and_compare(remote, false).await;
+        }
+        match self.writer.run(remote, &remote.origin, progress::show("copying the ledger")).await {
+            Err(Error::NeedsScan) => self.run_and_compare(remote, true).await,
+            manifest => Ok(note(remote, manifest?).await),
+        }
+    }
+
+    pub async fn compare_files(&self, remote: &Remote) -> Result<()> {
+        self.writer.compare_files().await?;
+        self.tell_damage(remote).await;
+        Ok(())
+    }
+
+    /// Copies the new entries, after a scan if that is wanted or needed.
+    async fn copy(&self, remote: &Remote, wants_scan: bool) -> Result<Manifest> {
+        let run = || self.writer.run(remote, &remote.origin, progress::show("copying the ledger"));
+        let scan_and_run = async || {
+            self.tell_damage(remote).await;
+            self.writer.scan(remote, progress::show("scanning")).await?;
+            run().await
+        };
+        let is_damaged = self.writer.newest_damage().is_some();
+        match if wants_scan || is_damaged { scan_and_run().await } else { run().await } {
+            Err(Error::NeedsScan) => scan_and_run().await,
+            done => done,
+        }
+    }
+
+    async fn tell_damage(&self, remote: &Remote) {
+        let (damage, newest) = (self.writer.damage(), self.writer.newest_damage());
+        let told = self.told.replace(damage.iter().map(|it| it.history).collect());
+        for Damage { history, times, problem } in damage.iter().filter(|it| !told.contains(&it.history)) {
+            let (from, until) = (shapes::time(*times.start()), shapes::time(*times.end()));
+            let next = if newest.as_ref().is_some_and(|newest| newest.history == *history) {
+                "a new range of times begins. If an expiry rule or a clean-up job deletes old files there, turn it off"
+            } else {
+                "a later range of times has taken its place"
+            };
+            say(&format!(
+                "{}: the range from {from} to {until} is damaged: {problem}\n\
+                 its other files stay, and `kassa audit` names all that are damaged\n{next}",
+                self.store
+            ));
+        }
+        if newest.is_some() {
+            self.has_ended_a_range.set(true);
+            withdraw(remote).await;
+        }
+    }
+
+    /// What was written, and the times of the histories that are whole.
+    pub fn summary(&self, manifest: &Manifest) -> String {
+        let damage = self.writer.damage();
+        let is_whole = |place: &usize| damage.iter().all(|damage| damage.history != *place);
+        let whole = (0..manifest.histories.len()).filter(is_whole).map(|place| &manifest.histories[place]);
+        format!(
+            "wrote {} to {}\nit can be restored to any time {}",
+            HumanBytes(self.writer.written()),
+            self.store,
+            reader::times_of(whole)
+        )
+    }
+}
+
+/// Tells the cluster how far its backup has come.
+async fn note(remote: &Remote, manifest: Manifest) -> Manifest {
+    if let Some(history) = manifest.histories.last()
+        && let Err(error) = remote.note_backup(history.until).await
+    {
+        say(&format!("the backup is written, but the cluster does not know that: {error}"));
+    }
+    manifest
+}
+
+/// Tells the cluster that it has no backup to rely on, for `kassa doctor` and the alert.
+pub async fn withdraw(remote: &Remote) {
+    if let Err(error) = remote.note_backup(LedgerTime(BACKUP_DAMAGED_MS)).await {
+        say(&format!("the backup is damaged, but the cluster does not know that: {error}"));
+    }
+}

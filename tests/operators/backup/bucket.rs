@@ -1,0 +1,130 @@
+//! A bucket named `shop` on loopback. It knows as much of S3 as a backup needs, and a test gives it a provider's quirks.
+
+use axum::body::{Body, Bytes};
+use axum::http::request::Parts;
+use axum::http::{Method, Request, Response};
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
+use kassa::backup::format::sha256;
+use rustls::ServerConfig;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+use tokio::runtime::{Builder, Runtime};
+use tokio_rustls::TlsAcceptor;
+
+/// The status, code and message of an error.
+pub type Refusal = (u16, &'static str, &'static str);
+
+pub struct State {
+    pub objects: BTreeMap<String, Bytes>,
+    /// Sees each request first.
+    pub quirk: Box<dyn FnMut(&Parts) -> Option<Refusal> + Send>,
+    /// Further headers of the answer to an upload.
+    pub upload_headers: Vec<(&'static str, &'static str)>,
+}
+
+pub struct Bucket {
+    pub port: u16,
+    state: Arc<Mutex<State>>,
+    _runtime: Runtime,
+}
+
+impl Bucket {
+    pub fn start(tls: Option<ServerConfig>) -> Self {
+        let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+        let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let state = State { objects: BTreeMap::new(), quirk: Box::new(|_| None), upload_headers: Vec::new() };
+        let state = Arc::new(Mutex::new(state));
+        let shared = state.clone();
+        let service = service_fn(move |request: Request<Incoming>| {
+            let state = shared.clone();
+            async move {
+                let (head, body) = request.into_parts();
+                let body = body.collect().await?.to_bytes();
+                hyper::Result::Ok(state.lock().unwrap().answer(&head, body).unwrap_or_else(error))
+            }
+        });
+        let tls = tls.map(|config| TlsAcceptor::from(Arc::new(config)));
+        runtime.spawn(async move {
+            while let Ok((stream, _)) = listener.accept().await {
+                let (tls, service, http) = (tls.clone(), service.clone(), http1::Builder::new());
+                tokio::spawn(async move {
+                    match tls {
+                        Some(tls) => http
+                            .serve_connection(TokioIo::new(tls.accept(stream).await.ok()?), service)
+                            .await
+                            .ok(),
+                        None => http.serve_connection(TokioIo::new(stream), service).await.ok(),
+                    }
+                });
+            }
+        });
+        Self { port, state, _runtime: runtime }
+    }
+
+    pub fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap()
+    }
+
+    pub fn refuse(&self, quirk: impl FnMut(&Parts) -> Option<Refusal> + Send + 'static) {
+        self.state().quirk = Box::new(quirk);
+    }
+}
+
+pub fn header<'a>(request: &'a Parts, name: &str) -> Option<&'a str> {
+    request.headers.get(name).map(|value| value.to_str().unwrap())
+}
+
+pub const PRECONDITION_FAILED: Refusal = (412, "PreconditionFailed", "A condition did not hold");
+
+impl State {
+    fn answer(&mut self, request: &Parts, body: Bytes) -> Result<Response<Body>, Refusal> {
+        (self.quirk)(request).map_or(Ok(()), Err)?;
+        let key = request.uri.path().trim_start_matches("/shop").trim_start_matches('/').to_owned();
+        let tagged = |bytes: &Bytes| Response::builder().header("etag", format!("\"{}\"", sha256(bytes)));
+        let response = if key.is_empty() {
+            Response::builder().body(self.listing(request.uri.query().unwrap()).into())
+        } else if request.method == Method::DELETE {
+            self.objects.remove(&key);
+            Response::builder().status(204).body(Body::empty())
+        } else if request.method == Method::PUT {
+            let tag = self.objects.get(&key).map(|stored| sha256(stored));
+            let differs =
+                header(request, "if-match").is_some_and(|it| Some(it.trim_matches('"')) != tag.as_deref());
+            if differs || header(request, "if-none-match").is_some() && tag.is_some() {
+                return Err(PRECONDITION_FAILED);
+            }
+            let response =
+                self.upload_headers.iter().fold(tagged(&body), |it, (name, value)| it.header(*name, *value));
+            self.objects.insert(key, body);
+            response.body(Body::empty())
+        } else {
+            let stored = self.objects.get(&key).ok_or((404, "NoSuchKey", ""))?;
+            tagged(stored)
+                .header("last-modified", "Sun, 01 Mar 2026 00:00:00 GMT")
+                .body(stored.clone().into())
+        };
+        Ok(response.unwrap())
+    }
+
+    fn listing(&self, query: &str) -> String {
+        let (_, prefix) =
+            form_urlencoded::parse(query.as_bytes()).find(|(name, _)| name == "prefix").unwrap();
+        let rows = self.objects.iter().filter(|(key, _)| key.starts_with(&*prefix)).map(|(key, stored)| {
+            let (size, time) = (stored.len(), "2026-03-01T00:00:00Z");
+            format!(
+                "<Contents><Key>{key}</Key><Size>{size}</Size><LastModified>{time}</LastModified></Contents>"
+            )
+        });
+        format!("<ListBucketResult>{}</ListBucketResult>", rows.collect::<String>())
+    }
+}
+
+fn error((status, code, message): Refusal) -> Response<Body> {
+    let body = format!("<Error><Code>{code}</Code><Message>{message}</Message></Error>");
+    Response::builder().status(status).body(body.into()).unwrap()
+}

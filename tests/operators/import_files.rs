@@ -27,6 +27,16 @@ fn read_with(flags: &str, file: impl AsRef<[u8]>) -> String {
     }
 }
 
+/// All that a dry run prints, with its exit code.
+fn dry_run(flags: &str, text: &str) -> String {
+    let dir = scratch();
+    std::fs::write(dir.path().join("file.csv"), text).unwrap();
+    let args = ["import", "file.csv", "--dry-run", "--print"].into_iter().chain(flags.split_whitespace());
+    let output = output(kassa().current_dir(dir.path()).args(args));
+    let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    format!("{printed}exit {}\n", output.status.code().unwrap())
+}
+
 fn shown(file: impl AsRef<[u8]>) -> String {
     read_with("", file)
 }
@@ -69,7 +79,7 @@ fn the_whole_file_decides_its_encoding() {
 
 #[test]
 fn a_flag_settles_what_is_ambiguous() {
-    let cases: [(&[u8], &str, &str, &str); 13] = [
+    let cases: [(&[u8], &str, &str, &str); 14] = [
         (
             b"sku,price\nA,1.234\nB,7.25",
             "--decimal point if it means 1.234",
@@ -97,6 +107,7 @@ fn a_flag_settles_what_is_ambiguous() {
             "--column customer=customer",
             "ann|3|\n",
         ),
+        (b"sku,unit_price,stock\nA,3,4", "--column stock=\"stock\"", "--column stock=stock", "A||4\n"),
         (b"customer,sku,unit_price\nann,A,3", "--column price=NAME", "--column price=unit_price", "A|3|\n"),
     ];
     for (file, advice, flags, rows) in cases {
@@ -181,6 +192,193 @@ fn exports_are_read_as_they_are() {
     assert_eq!(shown("customer,balance\n'+49,0.5\nann,\n"), "'+49|0.5|\nann||\n");
 }
 
+/// The checks are written out, since exports that exist must stay readable.
+#[test]
+fn an_id_must_match_its_check() {
+    let exported = "customer,balance,version,id_check\n0042,1,2,xf3d4897c\n1E5,2,2,x216a0884\n3-4,3,2,x834ae0af\n\
+        12345678901234567,4,2,xe4c4d5cf\n'+49,5,2,xe3b19fb2\n''=1,6,2,x1587cb2b\n Total ,7,2,x3dc5dcf8\n";
+    let rows = "0042|1|\n1E5|2|\n3-4|3|\n12345678901234567|4|\n+49|5|\n'=1|6|\n Total |7|\n";
+    assert_eq!(shown(exported), rows);
+    // A spreadsheet may drop the export's apostrophes, and a user may delete a column and add a row.
+    let edited = exported.replace("\n'", "\n").replace(",version,", ",").replace(",2,x", ",x") + " ann ,8\n";
+    assert_eq!(shown(edited), format!("{rows}ann|8|\n"));
+
+    let changes =
+        [("0042,", "42,"), ("1E5,", "100000,"), ("3-4,", "04-Mar,"), ("4567,", "4500,"), ("'+49,", "49,")];
+    let saved = changes.iter().fold(exported.to_owned(), |file, (from, to)| file.replace(from, to));
+    expect![[r#"
+        row 2, column "customer": "42" does not match its id_check, which is that of "0042"; format the column as text and put the zeros back
+        row 3, column "customer": "100000" does not match its id_check, so a spreadsheet may have changed it; take the id from the export again, or empty the id_check if you have typed a new id
+        row 4, column "customer": "04-Mar" does not match its id_check, so a spreadsheet may have changed it; take the id from the export again, or empty the id_check if you have typed a new id
+        row 5, column "customer": "12345678901234500" does not match its id_check, so a spreadsheet may have changed it; take the id from the export again, or empty the id_check if you have typed a new id
+        row 6, column "customer": "49" does not match its id_check, so a spreadsheet may have changed it; take the id from the export again, or empty the id_check if you have typed a new id
+    "#]].assert_eq(&read_with("--verbatim-ids", &saved));
+    assert_eq!(read_with("--skip-bad-rows", &saved), "'=1|6|\n Total |7|\n");
+
+    // These columns of somebody's own table are not those of an export.
+    assert_eq!(shown("customer,balance,ID check\nann,1,passed\n"), "ann|1|\n");
+    assert_eq!(shown("sku,price,stock,version\nA,1,2,1.0.3\n"), "A|1|2\n");
+}
+
+const SHOPIFY_WITHOUT_SKUS: &str = "\
+Handle,Option1 Value,Option2 Value,Variant SKU,Variant Inventory Qty,Variant Price
+hat,Blue,XL,HAT,4,9
+hat,Red,XL,HAT,2,9
+hat,,,,,
+wrap,Default Title,,,0,2
+map,Default Title,,MAP,1,5
+";
+
+#[test]
+fn a_refusal_of_a_shopify_export_names_the_flags_that_get_past_it() {
+    expect![[r#"
+        kassa: row 3, column "Variant SKU": "HAT" is also in row 2; keep one of the rows, or make ids from handle and options with --ids-from-handles all
+        kassa: row 5, column "Variant SKU": the item has no id; fill it in, or delete the row, or make ids from handle and options with --ids-from-handles missing
+        kassa: nothing was imported: file.csv has 2 faults; --skip-bad-rows imports the other rows
+        exit 1
+    "#]].assert_eq(&dry_run("", SHOPIFY_WITHOUT_SKUS));
+    expect![[r#"
+        {"sku":"wrap","price":"2","stock":0}
+        {"sku":"MAP","price":"5","stock":1}
+        kassa: skipped row 2, column "Variant SKU": "HAT" is also in row 3; keep one of the rows, or make ids from handle and options with --ids-from-handles all
+        kassa: skipped row 3, column "Variant SKU": "HAT" is also in row 2; keep one of the rows, or make ids from handle and options with --ids-from-handles all
+        kassa: reading items of a Shopify export: sku from "Variant SKU", price from "Variant Price", stock from "Variant Inventory Qty"
+        kassa: 1 row with only an image, skipped; the first is row 4
+        kassa: 1 row with an id that is made from the handle and the options; the first is row 5
+        kassa: the file has 2 items and 2 bad rows; nothing was imported
+        exit 1
+    "#]].assert_eq(&dry_run("--skip-bad-rows --ids-from-handles missing", SHOPIFY_WITHOUT_SKUS));
+    let made = read_with("--ids-from-handles all", SHOPIFY_WITHOUT_SKUS);
+    assert_eq!(made, "hat:Blue:XL|9|4\nhat:Red:XL|9|2\nwrap|2|0\nmap|5|1\n");
+
+    let no_column = "Handle,Option1 Value,Variant Price\nhat,Blue,9\nhat,,\n";
+    assert!(shown(no_column).contains("--ids-from-handles all"), "{}", shown(no_column));
+    assert_eq!(read_with("--ids-from-handles missing", no_column), "hat:Blue|9|\n");
+    assert!(read_with("--ids-from-handles all", "sku,price\nA,1\n").contains("needs items with a column"));
+}
+
+#[test]
+fn all_bad_rows_are_skipped_and_listed() {
+    let skipping = |file: &str| read_with("--skip-bad-rows", file);
+    // Only a later row shows that the first row is wrong.
+    assert_eq!(skipping("sku,price,stock\nA,7,25,\nB,1,2\n"), "B|1|2\n");
+    assert_eq!(skipping("Variant SKU;Variant Price\nA;1.200\nB;7,25\n"), "B|7.25|\n");
+    assert_eq!(skipping("customer,balance\nann,1\nbob,2\nann,3\n"), "bob|2|\n");
+    // Nothing tells how many rows an open quote has swallowed.
+    assert!(skipping("sku,price\nA,1\n\"B,2\nC,3\n").starts_with("row 3: a cell begins with a quote"));
+    assert!(skipping("sku,price\nA,1\nA,2\n").starts_with("row 2, column \"sku\": \"A\" is also in row 3"));
+
+    let said = dry_run("--skip-bad-rows", &format!("sku,price\nA,1\n{}", ",1\n".repeat(60)));
+    assert_eq!(said.matches("skipped row ").count(), 60, "{said}");
+}
+
+#[test]
+fn woocommerce_columns_that_change_a_meaning_are_named_and_used_only_with_a_flag() {
+    let file = "\
+ID,Type,SKU,Published,Date sale price starts,Date sale price ends,In stock?,Stock,Backorders allowed?,Sale price,Regular price,Parent
+1,simple,on-sale,1,,,1,4,0,15,20,
+2,simple,running,1,2001-01-01 0:00:00,2999-01-01 23:59:59,1,4,notify,15,20,
+3,simple,over,1,,2001-01-01 23:59:59,1,4,0,15,20,
+4,simple,coming,1,2999-01-01,,1,4,0,15,20,
+5,simple,dearer,1,,,0,0,0,25,20,
+6,simple,gone,1,,,0,,0,,20,
+7,simple,endless,1,,,1,,0,,20,
+8,simple,draft,'-1,,,1,4,0,,20,
+9,variable,,0,,,1,,0,,,
+10,variation,private,1,,,1,4,0,,20,id:9
+11,external,elsewhere,1,,,1,4,0,,20,
+";
+    expect![[r#"
+        {"sku":"on-sale","price":"20","stock":4}
+        {"sku":"running","price":"20","stock":4}
+        {"sku":"over","price":"20","stock":4}
+        {"sku":"coming","price":"20","stock":4}
+        {"sku":"dearer","price":"20","stock":0}
+        {"sku":"gone","price":"20","stock":null}
+        {"sku":"endless","price":"20","stock":null}
+        {"sku":"draft","price":"20","stock":4}
+        {"sku":"private","price":"20","stock":4}
+        {"sku":"elsewhere","price":"20","stock":4}
+        kassa: reading items of a WooCommerce export: sku from "SKU", price from "Regular price", stock from "Stock"
+        kassa: 1 row with a parent product, skipped; the first is row 10
+        kassa: 2 rows without a stock, so only the price is set; the first is row 7
+        kassa: column "Sale price" has a sale price in 5 rows (rows 2-6); the regular price is imported, unless you give --sale-prices
+        kassa: column "Published" marks a product that the online shop does not sell in 2 rows (rows 9, 11); the product is imported for sale, unless you give --published-only
+        kassa: column "Type" marks a product that the online shop does not sell in 1 row (row 12); the product is imported for sale, unless you give --published-only
+        kassa: column "In stock?" marks a product as out of stock without a count of 0 in 1 row (row 7); the mark is ignored, unless you give --stock-status
+        kassa: column "In stock?" marks a product as in stock without a count of its own in 1 row (row 8); a new item has no units to sell
+        kassa: column "Backorders allowed?" allows sales beyond the stock in 1 row (row 3); kassa stops selling when no unit is left
+        kassa: the file has 10 items and no fault; nothing was imported
+        exit 0
+    "#]].assert_eq(&dry_run("", file));
+    expect![[r#"
+        {"sku":"on-sale","price":"15","stock":4}
+        {"sku":"running","price":"15","stock":4}
+        {"sku":"over","price":"20","stock":4}
+        {"sku":"coming","price":"20","stock":4}
+        {"sku":"dearer","price":"20","stock":0}
+        {"sku":"gone","price":"20","stock":0}
+        {"sku":"endless","price":"20","stock":null}
+        kassa: reading items of a WooCommerce export: sku from "SKU", price from "Regular price", stock from "Stock"
+        kassa: 1 row with a parent product, skipped; the first is row 10
+        kassa: 1 row without a stock, so only the price is set; the first is row 8
+        kassa: column "Sale price" has a sale price in 2 rows (rows 2-3); the sale price is imported, and stays until you set another price
+        kassa: column "Sale price" has a sale price that is not lower or does not apply today in 3 rows (rows 4-6); the regular price is imported
+        kassa: column "Published" marks a product that the online shop does not sell in 2 rows (rows 9, 11); the product is skipped
+        kassa: column "Type" marks a product that the online shop does not sell in 1 row (row 12); the product is skipped
+        kassa: column "In stock?" marks a product as out of stock without a count of 0 in 1 row (row 7); the product is counted as 0
+        kassa: column "In stock?" marks a product as in stock without a count of its own in 1 row (row 8); a new item has no units to sell
+        kassa: column "Backorders allowed?" allows sales beyond the stock in 1 row (row 3); kassa stops selling when no unit is left
+        kassa: the file has 7 items and no fault; nothing was imported
+        exit 0
+    "#]].assert_eq(&dry_run("--sale-prices --stock-status --published-only", file));
+
+    let saved = file.replace("2999-01-01,", "01/02/2999,");
+    assert_eq!(shown(&saved), shown(file));
+    let refusal = read_with("--sale-prices", &saved);
+    assert!(
+        refusal.starts_with("row 5, column \"Date sale price starts\": \"01/02/2999\" is not a date"),
+        "{refusal}"
+    );
+}
+
+#[test]
+fn shopify_columns_that_change_a_meaning_are_named_and_used_only_with_a_flag() {
+    let rows = "\
+mug,TRUE,active,MUG,shopify,4,continue,9,12,FALSE
+tea,TRUE,draft,TEA-S,shopify,4,deny,3,,FALSE
+tea,,,TEA-L,shopify,4,deny,5,,
+pot,FALSE,active,POT,shopify,4,deny,20,,FALSE
+card,TRUE,active,CARD,,-3,deny,25,,TRUE
+";
+    let old = "Handle,Published,Status,Variant SKU,Variant Inventory Tracker,Variant Inventory Qty,\
+        Variant Inventory Policy,Variant Price,Variant Compare At Price,Gift Card";
+    let new = "URL handle,Published on online store,Status,SKU,Inventory tracker,Inventory quantity,\
+        Continue selling when out of stock,Price,Compare-at price,Gift card";
+    expect![[r#"
+        {"sku":"MUG","price":"9","stock":4}
+        {"sku":"TEA-S","price":"3","stock":4}
+        {"sku":"TEA-L","price":"5","stock":4}
+        {"sku":"POT","price":"20","stock":4}
+        {"sku":"CARD","price":"25","stock":0}
+        kassa: reading items of a Shopify export: sku from "Variant SKU", price from "Variant Price", stock from "Variant Inventory Qty"
+        kassa: 1 row with a negative stock, which is counted as 0; the first is row 6
+        kassa: column "Gift Card" marks a gift card in 1 row (row 6); it is imported as an item whose sale fills no wallet
+        kassa: column "Published" marks a product that the online shop does not sell in 1 row (row 5); the product is imported for sale, unless you give --published-only
+        kassa: column "Status" marks a product that the online shop does not sell in 2 rows (rows 3-4); the product is imported for sale, unless you give --published-only
+        kassa: column "Variant Inventory Tracker" says that the shop does not track the quantity in 1 row (row 6); the quantity is imported as a count, unless you give --stock-status
+        kassa: column "Variant Inventory Policy" allows sales beyond the stock in 1 row (row 2); kassa stops selling when no unit is left
+        kassa: the file has 5 items and no fault; nothing was imported
+        exit 0
+    "#]].assert_eq(&dry_run("", &format!("{old}\n{rows}")));
+    for header in [old, new] {
+        assert_eq!(
+            read_with("--stock-status --published-only", format!("{header}\n{rows}")),
+            "MUG|9|4\nCARD|25|\n"
+        );
+    }
+}
+
 #[test]
 fn a_dry_run_shows_what_it_has_read_even_from_a_pipe() {
     let mut child =
@@ -195,6 +393,7 @@ fn a_dry_run_shows_what_it_has_read_even_from_a_pipe() {
         kassa: 1 row with only an image, skipped; the first is row 4
         kassa: 1 row without a stock, so only the price is set; the first is row 5
         kassa: 1 row with a negative stock, which is counted as 0; the first is row 3
+        kassa: column "Price / India" has the price of another market in 1 row (row 2); that price is not imported, unless --column price=NAME names it
         kassa: the file has 3 items and no fault; nothing was imported
     "#]].assert_eq(&String::from_utf8([output.stdout, output.stderr].concat()).unwrap());
     assert!(output.status.success());

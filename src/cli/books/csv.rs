@@ -1,12 +1,15 @@
 //! Rows as CSV that a spreadsheet opens correctly.
 
 use crate::books::shapes::{Entry, ItemOrCustomer, Order};
+use xxhash_rust::xxh3::xxh3_64;
 
 /// Without a byte order mark, Excel reads UTF-8 as the machine's own code page.
 pub const BYTE_ORDER_MARK: &str = "\u{feff}";
 
-pub const ITEMS: &[&str] = &["sku", "price", "available", "reserved", "held", "on_hand", "version"];
-pub const CUSTOMERS: &[&str] = &["customer", "balance", "version"];
+/// The column of [`id_check`].
+pub const ID_CHECK: &str = "id_check";
+pub const ITEMS: &[&str] = &["sku", "price", "available", "reserved", "held", "on_hand", "version", ID_CHECK];
+pub const CUSTOMERS: &[&str] = &["customer", "balance", "version", ID_CHECK];
 pub const ORDERS: &[&str] = &[
     "created_at",
     "customer",
@@ -53,6 +56,12 @@ pub fn unescape(cell: &str) -> &str {
     cell.strip_prefix('\'').filter(|value| needs_mark(value)).unwrap_or(cell)
 }
 
+/// A checksum by which `kassa import` notices that a spreadsheet has changed an id, such as `0042` to `42`. The letter in front keeps
+/// a spreadsheet from taking the checksum itself for a number. Old exports are imported again, so this function must never change.
+pub fn id_check(id: &str) -> String {
+    format!("x{:08x}", xxh3_64(id.as_bytes()) >> 32)
+}
+
 fn needs_mark(value: &str) -> bool {
     value.trim_start().starts_with(['=', '+', '-', '@', '\''])
 }
@@ -72,9 +81,9 @@ impl Rows for ItemOrCustomer {
             Self::Item(it) => {
                 let counts = [it.available, it.reserved, it.held, it.on_hand, it.version]
                     .map(|count| count.to_string());
-                [text(&it.sku), it.price].into_iter().chain(counts).collect()
+                [text(&it.sku), it.price].into_iter().chain(counts).chain([id_check(&it.sku)]).collect()
             }
-            Self::Customer(it) => vec![text(&it.id), it.balance, it.version.to_string()],
+            Self::Customer(it) => vec![text(&it.id), it.balance, it.version.to_string(), id_check(&it.id)],
         }]
     }
 }

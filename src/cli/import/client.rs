@@ -1,5 +1,6 @@
 //! The requests of an import, on one connection to the shops' port.
 
+use super::rows::Row;
 use anyhow::{Context, bail};
 use kassa_contract::money::Money;
 use kassa_lab::crowd::{self, Ask, Caller};
@@ -32,6 +33,19 @@ pub struct Refusal {
     pub detail: String,
 }
 
+impl Refusal {
+    fn new(id: String, problem: &Value) -> anyhow::Result<Self> {
+        Ok(Self { id, code: text(&problem["code"])?, detail: text(&problem["detail"])? })
+    }
+}
+
+/// An item or a customer, as the cluster has it.
+pub struct Account {
+    /// The price, or the balance.
+    pub amount: String,
+    pub version: u64,
+}
+
 impl Client {
     pub fn new(targets: &[Target], number: usize) -> Self {
         let key_prefix = format!("import-{}-{number}", crowd::run_word());
@@ -56,41 +70,66 @@ impl Client {
         if done.len() + refused.len() != rows.len() {
             bail!("the cluster answered for {} of {} rows", done.len() + refused.len(), rows.len());
         }
-        let refusal = |row: &Value| {
-            let problem = &row["problem"];
-            Ok(Refusal {
-                id: text(&row[id_field])?,
-                code: text(&problem["code"])?,
-                detail: text(&problem["detail"])?,
-            })
-        };
-        refused.iter().map(refusal).collect()
+        refused.iter().map(|row| Refusal::new(text(&row[id_field])?, &row["problem"])).collect()
     }
 
-    /// The balances of those among at most 128 customers that exist.
-    pub async fn balances(&mut self, customers: &[&str]) -> anyhow::Result<HashMap<String, String>> {
-        let mut paths: Vec<String> = Vec::new();
-        for customer in customers {
-            let parameter = format!("id={}", utf8_percent_encode(customer, ESCAPED));
-            match paths.last_mut() {
-                Some(path) if path.len() + parameter.len() < URI_BYTES_MAX => path.extend(["&", &parameter]),
-                _ => paths.push(format!("/v1/customers?{parameter}")),
+    /// The accounts of those among at most 128 rows that exist in the list at `path`, by their ids.
+    pub async fn accounts(
+        &mut self,
+        path: &str,
+        id_field: &str,
+        amount_field: &str,
+        rows: &[Row],
+    ) -> anyhow::Result<HashMap<String, Account>> {
+        let mut queries: Vec<String> = Vec::new();
+        for row in rows {
+            let parameter = format!("id={}", utf8_percent_encode(&row.id, ESCAPED));
+            match queries.last_mut() {
+                Some(query) if query.len() + parameter.len() < URI_BYTES_MAX => {
+                    query.extend(["&", &parameter])
+                }
+                _ => queries.push(format!("{path}?{parameter}")),
             }
         }
-        let mut balances = HashMap::new();
-        for path in paths {
-            for customer in list(&parse(&self.ask(&Ask::get(path)).await?)?["data"])? {
-                balances.insert(text(&customer["id"])?, text(&customer["balance"])?);
+        let mut accounts = HashMap::new();
+        for query in queries {
+            for found in list(&parse(&self.ask(&Ask::get(query)).await?)?["data"])? {
+                let version = found["version"].as_u64().context(NOT_KASSA)?;
+                accounts.insert(
+                    text(&found[id_field])?,
+                    Account { amount: text(&found[amount_field])?, version },
+                );
             }
         }
-        Ok(balances)
+        Ok(accounts)
     }
 
-    /// The delta of a wallet's adjustment, if it has one of that id.
-    pub async fn adjustment(&mut self, customer: &str, id: &str) -> anyhow::Result<Option<String>> {
-        let [customer, id] = [customer, id].map(|it| utf8_percent_encode(it, ESCAPED).to_string());
-        let answer = self.ask(&Ask::get(format!("/v1/customers/{customer}/adjustments/{id}"))).await?;
+    /// The delta of an account's adjustment, if it has one of that id.
+    pub async fn adjustment(
+        &mut self,
+        path: &str,
+        account: &str,
+        id: &str,
+    ) -> anyhow::Result<Option<String>> {
+        let answer = self.ask(&Ask::get(adjustment_path(path, account, id))).await?;
         if answer.status == 404 { Ok(None) } else { text(&parse(&answer)?["delta"]).map(Some) }
+    }
+
+    /// Makes one adjustment, or gives its refusal.
+    pub async fn adjust(
+        &mut self,
+        path: &str,
+        account: &str,
+        id: &str,
+        body: &Value,
+    ) -> anyhow::Result<Option<Refusal>> {
+        let path = adjustment_path(path, account, id);
+        let answer = self.ask(&Ask { method: "PUT", path, key: None, body: Some(body.to_string()) }).await?;
+        if !matches!(answer.status, 400 | 404 | 409) {
+            return parse(&answer).map(|_| None);
+        }
+        let problem = serde_json::from_str(&answer.body).ok().context(NOT_KASSA)?;
+        Refusal::new(account.to_owned(), &problem).map(Some)
     }
 
     /// Repeats the same request, with the same key, until an answer is final.
@@ -110,6 +149,11 @@ impl Client {
             pause = PAUSE_MAX.min(2 * pause);
         }
     }
+}
+
+fn adjustment_path(path: &str, account: &str, id: &str) -> String {
+    let [account, id] = [account, id].map(|it| utf8_percent_encode(it, ESCAPED));
+    format!("{path}/{account}/adjustments/{id}")
 }
 
 /// Answers write money as [`Money`] displays it. A balance may have more digits than [`Money::parse`] takes.

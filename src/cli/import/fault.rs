@@ -29,6 +29,11 @@ impl Fault {
     pub(super) fn in_cell(row: u64, column: &str, text: String) -> Self {
         Self { row: Some(row), column: Some(column.to_owned()), text }
     }
+
+    /// Adds another way out to the advice that ends the text.
+    pub(super) fn or_advise(self, advice: &str) -> Self {
+        Self { text: format!("{}, or {advice}", self.text), ..self }
+    }
 }
 
 impl fmt::Display for Fault {

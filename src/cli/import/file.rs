@@ -4,8 +4,8 @@ use super::encoding::Decoder;
 use super::fault::{Fault, Faults};
 use super::header::{Header, Kind};
 use super::options::Options;
-use super::records::Records;
-use super::rows::{Row, RowReader};
+use super::records::{Record, Records};
+use super::rows::{Findings, Reading, Row, RowReader};
 use std::io::{Cursor, Read, Seek};
 
 /// Reads a file that is in memory, exactly as `kassa import` does.
@@ -13,62 +13,114 @@ use std::io::{Cursor, Read, Seek};
 /// # Errors
 /// The file's faults, of which there is at least one.
 pub fn read(bytes: &[u8], options: &Options) -> Result<(Kind, Vec<Row>), Faults> {
-    let mut file = Checked::new(Cursor::new(bytes), options)?;
+    let mut file = Checked::new(Cursor::new(bytes), options, |_| {}).map_err(|rejection| rejection.faults)?;
     let rows = file.rows()?.collect::<Result<_, _>>()?;
     Ok((file.kind(), rows))
 }
 
-/// A file without a fault.
+/// A file without a fault, or one whose bad rows are skipped.
 pub struct Checked<'a, R> {
     source: R,
-    options: &'a Options,
     decoder: Decoder,
-    header: Header,
+    reading: Reading<'a>,
     /// How many items or customers it has: at least one.
     pub count: u64,
+    /// How many rows `--skip-bad-rows` leaves out.
+    pub bad_rows: u64,
     /// How it is read, and which rows are skipped or special.
     pub notes: Vec<String>,
 }
 
+/// Why nothing of a file is imported.
+pub struct Rejection {
+    pub faults: Faults,
+    /// The faults are of single rows, and other rows have none.
+    pub has_good_rows: bool,
+}
+
+impl From<Fault> for Rejection {
+    fn from(fault: Fault) -> Self {
+        Self { faults: fault.into(), has_good_rows: false }
+    }
+}
+
+/// What one pass over a file has found.
+struct Pass {
+    good_rows: u64,
+    bad_rows: u64,
+    faults: Faults,
+    /// The file could not be read to its end, as after a quote that is not closed.
+    is_cut_short: bool,
+    findings: Findings,
+}
+
 impl<'a, R: Read + Seek> Checked<'a, R> {
-    pub fn new(mut source: R, options: &'a Options) -> Result<Self, Faults> {
+    /// Tells `skipped` each fault of the rows that `--skip-bad-rows` leaves out.
+    pub fn new(mut source: R, options: &'a Options, skipped: impl FnMut(&Fault)) -> Result<Self, Rejection> {
         let decoder = Decoder::detect(&mut source, options.encoding)?;
         let header = Header::find(&mut source, decoder, options)?;
-        let mut reader = RowReader::new(&header, options, decoder.is_guess);
-        let (mut count, mut faults) = (0, Faults::default());
-        for record in Records::new(decoder.decode(&mut source).map_err(Fault::from)?, header.separator) {
-            match record.map_err(|fault| vec![fault]).and_then(|record| reader.read(&record)) {
-                Ok(row) => count += u64::from(row.is_some()),
-                Err(found) => found.into_iter().for_each(|fault| faults.push(fault)),
+        let today = jiff::ZonedDateTime::now().date();
+        let reading =
+            Reading { header, options, is_encoding_guessed: decoder.is_guess, today, hindsight: None };
+        let mut file = Self { source, decoder, reading, count: 0, bad_rows: 0, notes: Vec::new() };
+        let mut pass = file.check(|_| {})?;
+        if pass.faults.count() > 0 {
+            let has_good_rows = pass.good_rows > 0 && !pass.is_cut_short;
+            if !(options.skip_bad_rows && has_good_rows) {
+                return Err(Rejection { faults: pass.faults, has_good_rows });
+            }
+            file.reading.hindsight = Some(pass.findings.hindsight);
+            pass = file.check(skipped)?;
+            if pass.good_rows == 0 || pass.is_cut_short {
+                return Err(Rejection { faults: pass.faults, has_good_rows: false });
             }
         }
-        let (late_faults, mut notes) = reader.finish();
-        faults.append(late_faults);
-        if faults.count() > 0 {
-            return Err(faults);
-        }
-        if count == 0 {
-            return Err(
-                Fault::in_row(header.row, format!("no {} follows the header", header.kind.noun())).into()
-            );
+        let (header, mut notes) = (&file.reading.header, pass.findings.notes.lines(options));
+        if pass.good_rows == 0 {
+            let text = format!("no {} follows the header", header.kind.noun());
+            notes.insert(0, text);
+            return Err(Fault::in_row(header.row, notes.join("; ")).into());
         }
         notes.insert(0, header.describe());
         if header.row > 1 {
             notes.insert(1, format!("the header is row {}, and all above it is skipped", header.row));
         }
-        Ok(Self { source, options, decoder, header, count, notes })
+        Ok(Self { count: pass.good_rows, bad_rows: pass.bad_rows, notes, ..file })
     }
 
     pub const fn kind(&self) -> Kind {
-        self.header.kind
+        self.reading.header.kind
     }
 
     /// Reads the file again. That fails only if the source does.
     pub fn rows(&mut self) -> Result<impl Iterator<Item = Result<Row, Fault>>, Fault> {
-        let mut reader = RowReader::new(&self.header, self.options, self.decoder.is_guess);
-        let records = Records::new(self.decoder.decode(&mut self.source)?, self.header.separator);
-        Ok(records.filter_map(move |record| {
-            record.and_then(|record| reader.read(&record).map_err(|mut faults| faults.remove(0))).transpose()
-        }))
+        let (mut reader, has_bad_rows) = (RowReader::new(&self.reading), self.bad_rows > 0);
+        let records = Records::new(self.decoder.decode(&mut self.source)?, self.reading.header.separator);
+        let mut read = move |record: Record| match reader.read(&record) {
+            Err(_) if has_bad_rows => Ok(None),
+            row => row.map_err(|mut faults| faults.remove(0)),
+        };
+        Ok(records.filter_map(move |record| record.and_then(&mut read).transpose()))
+    }
+
+    fn check(&mut self, mut on_bad_row: impl FnMut(&Fault)) -> Result<Pass, Fault> {
+        let mut reader = RowReader::new(&self.reading);
+        let (mut good_rows, mut bad_rows, mut faults, mut is_cut_short) = (0, 0, Faults::default(), false);
+        for record in Records::new(self.decoder.decode(&mut self.source)?, self.reading.header.separator) {
+            match record.map(|record| reader.read(&record)) {
+                Ok(Ok(row)) => good_rows += u64::from(row.is_some()),
+                Ok(Err(found)) => {
+                    bad_rows += 1;
+                    found.into_iter().inspect(&mut on_bad_row).for_each(|fault| faults.push(fault));
+                }
+                Err(fault) => {
+                    is_cut_short = true;
+                    faults.push(fault);
+                }
+            }
+        }
+        let mut findings = reader.finish();
+        faults.append(std::mem::take(&mut findings.late_faults));
+        Ok(Pass { good_rows, bad_rows, faults, is_cut_short, findings })
     }
 }

@@ -3,7 +3,7 @@
 use super::encoding::Decoder;
 use super::fault::{Fault, quote};
 use super::number::CURRENCIES;
-use super::options::{Field, Options};
+use super::options::{Field, HandleIds, Options};
 use super::records::{Record, Records, trim};
 use crate::cli::books::csv;
 use std::io::{Read, Seek};
@@ -13,6 +13,11 @@ const SEPARATORS: [u8; 4] = *b",;\t|";
 const ROWS_SEARCHED: usize = 100;
 /// How many of a file's column names a message lists.
 const NAMES_SHOWN_MAX: usize = 12;
+/// Shopify's old and new name for the column that the variants of a product share.
+const HANDLE: &[&str] = &["Handle", "URL handle"];
+/// The columns of `kassa export` before `id_check`, which is the last one. The exports of 0.2.0 have only these.
+const EXPORTED_ITEMS: &[&str] = csv::ITEMS.split_at(csv::ITEMS.len() - 1).0;
+const EXPORTED_CUSTOMERS: &[&str] = csv::CUSTOMERS.split_at(csv::CUSTOMERS.len() - 1).0;
 
 /// What a file's rows are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,12 +61,12 @@ struct Layout {
 }
 
 /// Of those that find equally many columns, the first is taken.
-const LAYOUTS: [Layout; 8] = {
+const LAYOUTS: [Layout; 9] = {
     use Format::{Kassa, Plain, Shopify, WooCommerce};
     use Kind::{Customers, Items};
     [
-        Layout { format: Kassa, kind: Items, marks: csv::ITEMS, names: &["sku", "price", "on_hand"] },
-        Layout { format: Kassa, kind: Customers, marks: csv::CUSTOMERS, names: &["customer", "balance"] },
+        Layout { format: Kassa, kind: Items, marks: EXPORTED_ITEMS, names: &["sku", "price", "on_hand"] },
+        Layout { format: Kassa, kind: Customers, marks: EXPORTED_CUSTOMERS, names: &["customer", "balance"] },
         Layout {
             format: Shopify,
             kind: Items,
@@ -83,6 +88,13 @@ const LAYOUTS: [Layout; 8] = {
         Layout { format: Plain, kind: Items, marks: &[], names: &["sku", "price", "stock"] },
         Layout { format: Plain, kind: Items, marks: &["on_hand"], names: &["sku", "price", "on_hand"] },
         Layout { format: Plain, kind: Customers, marks: &[], names: &["customer", "balance"] },
+        // Shopify does not require a column of SKUs.
+        Layout {
+            format: Shopify,
+            kind: Items,
+            marks: &["Handle", "Variant Price"],
+            names: &["Variant SKU", "Variant Price", "Variant Inventory Qty"],
+        },
     ]
 };
 
@@ -92,20 +104,38 @@ pub struct Column {
     pub name: String,
 }
 
+impl Column {
+    pub fn is_empty(&self, record: &Record) -> bool {
+        trim(record.cell(self.index)).is_empty()
+    }
+
+    /// `why` ends a sentence that begins with the cell's text.
+    pub fn fault(&self, record: &Record, why: &str) -> Fault {
+        let cell = quote(record.cell(self.index).trim_matches(' '));
+        Fault::in_cell(record.row, &self.name, format!("{cell} {why}"))
+    }
+}
+
 #[derive(Clone, Debug)]
 pub struct Header {
     pub row: u64,
     pub separator: u8,
-    pub width: usize,
+    pub columns: Vec<Column>,
     pub format: Format,
     pub kind: Kind,
+    /// The handle's column, if all ids are made from handles.
     pub id: Column,
     /// The price, or the balance.
     pub amount: Option<Column>,
     pub stock: Option<Column>,
     /// WooCommerce's column that tells parents from products.
     pub product_type: Option<usize>,
-    /// The header is exactly as `kassa export` writes it, so each id is as the cluster has it, also with spaces around it.
+    /// Shopify's name for a product.
+    pub handle: Option<Column>,
+    pub id_check: Option<Column>,
+    /// The version that an item had when `kassa export` wrote its count.
+    pub version: Option<Column>,
+    /// The header is exactly as `kassa export` of 0.2.0 wrote it, so each id is as the cluster has it, also with spaces around it.
     pub is_untouched_export: bool,
     /// The file has columns that are not read.
     has_others: bool,
@@ -127,6 +157,31 @@ impl Header {
         }
         best.ok_or_else(|| Fault::in_file("the file is empty, or begins with a quote that is not closed"))?
             .into_header()
+    }
+
+    /// The first column that has one of these names.
+    pub fn column(&self, names: &[&str]) -> Option<Column> {
+        find_column(&self.columns, names)
+    }
+
+    /// The columns from which no field is taken.
+    pub fn unread_columns(&self) -> impl Iterator<Item = Column> {
+        let read =
+            [Some(&self.id), self.amount.as_ref(), self.stock.as_ref()].map(|it| it.map(|it| it.index));
+        self.columns.iter().filter(move |column| !read.contains(&Some(column.index))).cloned()
+    }
+
+    /// Removes the apostrophe by which an export keeps a spreadsheet from taking text for a formula or a number.
+    pub fn unescape<'c>(&self, cell: &'c str) -> &'c str {
+        let is_formula = |rest: &&str| rest.starts_with(['=', '+', '-', '@']);
+        let is_number = |rest: &&str| rest.starts_with(|c: char| c.is_ascii_digit());
+        let rest = cell.strip_prefix('\'');
+        match self.format {
+            Format::Plain => cell,
+            Format::Kassa => csv::unescape(cell),
+            Format::Shopify => rest.filter(|rest| is_formula(rest) || is_number(rest)).unwrap_or(cell),
+            Format::WooCommerce => rest.filter(is_formula).unwrap_or(cell),
+        }
     }
 
     /// Says how the file is read, so that a column that was overlooked does not go unnoticed.
@@ -201,28 +256,35 @@ impl<'a> Candidate<'a> {
                 "--column names fields of both items and customers, but a file has one kind",
             ));
         }
+        let has = |name: &&str| !self.indexes(name).is_empty();
         let has_both =
-            ["sku", "price", "customer", "balance"].iter().all(|name| !self.indexes(name).is_empty());
+            ["sku", "customer", "balance"].iter().all(has) && ["price", "stock", "on_hand"].iter().any(has);
         if has_both && self.options.columns.is_empty() {
             let advice = "choose with --column sku=sku or --column customer=customer";
             return Err(self.fault(format!("the header fits items and customers; {advice}")));
         }
-        let columns: Vec<_> = self
-            .wanted(self.layout)
-            .into_iter()
-            .map(|(field, name)| self.column(field, name))
-            .collect::<Result<_, _>>()?;
-        let column = |at: usize| columns.get(at).cloned().flatten();
+        let name = |(index, cell): (usize, &String)| Column { index, name: trim(cell).to_owned() };
+        let columns: Vec<Column> = self.record.cells.iter().enumerate().map(name).collect();
+        let handle = find_column(&columns, HANDLE).filter(|_| kind == Kind::Items);
+        let (id, amount, stock) = self.field_columns(handle.as_ref())?;
+        // Somebody may have deleted or renamed columns of an export. But a table of their own may have an "ID check" or a "version"
+        // that means something else.
+        let id_check = find_column(&columns, &[csv::ID_CHECK])
+            .filter(|column| format == Format::Kassa || column.name.eq_ignore_ascii_case(csv::ID_CHECK));
+        let version = find_column(&columns, &["version"]).filter(|_| id_check.is_some() || has(&"on_hand"));
         Ok(Header {
             row: self.record.row,
             separator: self.separator,
-            width: self.keys.len(),
+            columns,
             format,
             kind,
-            id: column(0).expect("the id's column is required"),
-            amount: column(1),
-            stock: column(2),
+            id,
+            amount,
+            stock,
             product_type: self.indexes("Type").first().copied(),
+            handle,
+            id_check,
+            version,
             is_untouched_export: format == Format::Kassa
                 && self.separator == b','
                 && self.record.cells == marks,
@@ -230,12 +292,46 @@ impl<'a> Candidate<'a> {
         })
     }
 
+    /// The columns of the id, the amount and the count.
+    fn field_columns(
+        &self,
+        handle: Option<&Column>,
+    ) -> Result<(Column, Option<Column>, Option<Column>), Fault> {
+        let wanted = self.wanted(self.layout);
+        let missing = |at: usize| self.missing(wanted[at].0, wanted[at].1);
+        let column = |at: usize| wanted.get(at).map_or(Ok(None), |&(field, name)| self.column(field, name));
+        let id = match (self.options.ids_from_handles, handle, column(0)?) {
+            (Some(_), None, _) => {
+                return Err(
+                    self.fault("--ids-from-handles needs items with a column \"Handle\" or \"URL handle\"")
+                );
+            }
+            (Some(HandleIds::All), Some(handle), _) | (Some(HandleIds::Missing), Some(handle), None) => {
+                handle.clone()
+            }
+            (Some(HandleIds::Missing) | None, _, Some(id)) => id,
+            (None, Some(_), None) => return Err(missing(0).or_advise("give --ids-from-handles all")),
+            (None, None, None) => return Err(missing(0)),
+        };
+        let (amount, stock) = (column(1)?, column(2)?);
+        if self.layout.kind == Kind::Items && amount.is_none() {
+            let Some(stock) = &stock else { return Err(missing(1)) };
+            // A file with a "unit price" is more likely a list of prices than a stocktake.
+            if self.options.column(Field::Stock).is_none()
+                && self.keys.iter().any(|key| key.contains("price"))
+            {
+                let flag = format!("--column stock={}", quote(&stock.name));
+                return Err(missing(1).or_advise(&format!("give {flag} to import only the counts")));
+            }
+        }
+        Ok((id, amount, stock))
+    }
+
+    /// A column that `--column` names must exist.
     fn column(&self, field: Field, name: &str) -> Result<Option<Column>, Fault> {
-        let is_optional =
-            matches!(field, Field::Stock | Field::Balance) && self.options.column(field).is_none();
         match self.indexes(name)[..] {
             [index] => Ok(Some(Column { index, name: trim(self.record.cell(index)).to_owned() })),
-            [] if is_optional => Ok(None),
+            [] if self.options.column(field).is_none() => Ok(None),
             [] => Err(self.missing(field, name)),
             _ => Err(self
                 .fault(format!("several columns are called {}; rename all but the right one", quote(name)))),
@@ -260,6 +356,10 @@ impl<'a> Candidate<'a> {
     fn fault(&self, text: impl Into<String>) -> Fault {
         Fault::in_row(self.record.row, text)
     }
+}
+
+fn find_column(columns: &[Column], names: &[&str]) -> Option<Column> {
+    columns.iter().find(|column| names.iter().any(|name| key(name) == key(&column.name))).cloned()
 }
 
 /// A column's name without what people vary: letter case, spaces and their stand-ins, and a currency sign.

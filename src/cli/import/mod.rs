@@ -1,24 +1,31 @@
 //! `kassa import`: items or customers from a CSV file into a running cluster.
 //!
-//! The file is read twice: once to check all of it, and once to send it. Only a hash of each id stays in memory.
+//! The file is read twice: once to check all of it, and once to send it. Only a hash of each id stays in memory. If bad rows are to
+//! be skipped, a pass in between lists them, since some faults show only at the end of the file.
 //!
 //! # Layout
 //! `source` opens the file, `encoding` turns its bytes into text, and `records` splits the text into cells. `header` finds the
-//! columns. `rows` reads each row, with `id` and `number` for its cells. `file` puts these steps together, and needs no cluster.
-//! `send` writes the rows through `client`.
+//! columns. `rows` reads each row, with `id`, `spelling` and `number` for its cells, and `shop` for the further columns of Shopify and
+//! WooCommerce. `fault` and `notes` collect what the user is told. `file` puts these steps together, and needs no cluster.
+//! `send` hands batches of rows to `items` or `customers`, which write them through `client`.
 
 mod client;
+mod customers;
 mod encoding;
 mod fault;
 mod file;
 mod header;
 mod id;
+mod items;
+mod notes;
 mod number;
 mod options;
 mod records;
 mod rows;
 mod send;
+mod shop;
 mod source;
+mod spelling;
 
 pub use fault::{Fault, Faults};
 pub use file::read;
@@ -28,10 +35,11 @@ pub use rows::Row;
 
 use clap::Args;
 use fault::counted;
-use file::Checked;
+use file::{Checked, Rejection};
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
+use kassa_contract::v1::check_id;
 use kassa_lab::{crowd, place};
 use kassa_protocols::breaks;
 use serde_json::json;
@@ -45,14 +53,14 @@ Example:
   kassa import products.csv --id opening-stock
   kassa import wallets.csv --id old-shop --column customer=Email --column balance=Credit
 
-Items have the columns sku, price and optionally stock. Customers have customer and optionally balance. The exports of
-Shopify, WooCommerce and kassa are read as they are. If any row is wrong, nothing is imported. After an interruption, the
-same command finishes the work and doubles nothing. With tokens, KASSA_TOKEN needs the right `shop`.")]
+Items have the columns sku, and price or stock or both. Customers have customer and optionally balance. The exports of
+Shopify, WooCommerce and kassa are read as they are. If any row is wrong, nothing is imported, unless --skip-bad-rows is given.
+After an interruption, the same command finishes the work and doubles nothing. With tokens, KASSA_TOKEN needs the right `shop`.")]
 pub struct ImportArgs {
     /// The CSV file
     file: PathBuf,
     /// The name of this import. Each count and balance takes effect once under one name
-    #[arg(long, value_name = "NAME", required_unless_present = "dry_run", value_parser = id::parse_name)]
+    #[arg(long, value_name = "NAME", required_unless_present = "dry_run", value_parser = parse_name)]
     id: Option<String>,
     /// Only check the file. This needs no cluster
     #[arg(long)]
@@ -70,7 +78,12 @@ pub struct ImportArgs {
     data: Option<PathBuf>,
 }
 
-/// Ends with [`Exit::Wrong`] if the file has a fault, or if a row was not imported.
+/// The name of an import is the id of its adjustments.
+fn parse_name(name: &str) -> Result<String, String> {
+    check_id(name).map(|()| name.to_owned()).map_err(|why| format!("it {why}"))
+}
+
+/// Ends with [`Exit::Wrong`] if the file has a fault, or if a row or its count was not imported.
 ///
 /// # Errors
 /// If the file cannot be opened, or the cluster does not take the rows.
@@ -78,14 +91,18 @@ pub fn run(args: &ImportArgs) -> anyhow::Result<Exit> {
     let path = args.file.display();
     let source =
         Source::open(&args.file).map_err(|error| fail::usage(format!("{path} cannot be read: {error}")))?;
-    let mut file = match Checked::new(source, &args.options) {
+    let mut file = match Checked::new(source, &args.options, |fault| say(&format!("skipped {fault}"))) {
         Ok(file) => file,
-        Err(faults) => {
+        Err(Rejection { faults, has_good_rows }) => {
             faults.first().iter().for_each(|fault| say(&fault.to_string()));
             let shown = faults.first().len() as u64;
             let rest =
                 if faults.count() > shown { format!(", of which {shown} are shown") } else { String::new() };
-            say(&format!("nothing was imported: {path} has {}{rest}", counted(faults.count(), "fault")));
+            let advice = if has_good_rows { "; --skip-bad-rows imports the other rows" } else { "" };
+            say(&format!(
+                "nothing was imported: {path} has {}{rest}{advice}",
+                counted(faults.count(), "fault")
+            ));
             return Ok(Exit::Wrong);
         }
     };
@@ -98,11 +115,15 @@ pub fn run(args: &ImportArgs) -> anyhow::Result<Exit> {
 
 fn dry_run(args: &ImportArgs, file: &mut Checked<Source>) -> anyhow::Result<Exit> {
     let kind = file.kind();
+    let (bad_rows, exit) = match file.bad_rows {
+        0 => ("no fault".to_owned(), Exit::Done),
+        count => (counted(count, "bad row"), Exit::Wrong),
+    };
     let summary =
-        format!("the file has {} and no fault; nothing was imported", counted(file.count, kind.noun()));
+        format!("the file has {} and {bad_rows}; nothing was imported", counted(file.count, kind.noun()));
     if !args.print {
         print::line(&summary);
-        return Ok(Exit::Done);
+        return Ok(exit);
     }
     for row in file.rows()?.take_while(|_| !print::is_closed()) {
         let Row { id, amount, stock, .. } = row?;
@@ -113,7 +134,7 @@ fn dry_run(args: &ImportArgs, file: &mut Checked<Source>) -> anyhow::Result<Exit
         });
     }
     say(&summary);
-    Ok(Exit::Done)
+    Ok(exit)
 }
 
 fn import(args: &ImportArgs, name: &str, file: &mut Checked<Source>) -> anyhow::Result<Exit> {
@@ -128,6 +149,6 @@ fn import(args: &ImportArgs, name: &str, file: &mut Checked<Source>) -> anyhow::
         crowd::reach(&targets).await?;
         import.send(&targets, file.rows()?, count).await
     })?;
-    print::line(&tally.summary(import.kind));
-    Ok(if tally.refused == 0 { Exit::Done } else { Exit::Wrong })
+    print::line(&tally.summary(import.kind, file.bad_rows));
+    Ok(if tally.is_complete() && file.bad_rows == 0 { Exit::Done } else { Exit::Wrong })
 }

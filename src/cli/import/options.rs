@@ -1,4 +1,4 @@
-//! The flags that say how a file is to be read, where the file itself leaves a doubt.
+//! The flags that say how a file is to be read.
 
 use super::number::Mark;
 use clap::{Args, ValueEnum};
@@ -20,6 +20,34 @@ pub struct Options {
     /// Take each id exactly as it is written, also with spaces around it, or if it looks like a mistake
     #[arg(long)]
     pub(super) verbatim_ids: bool,
+    /// Skip and list the rows that have faults, and import the others
+    #[arg(long)]
+    pub(super) skip_bad_rows: bool,
+    /// Set the counts of a kassa export also for items that have changed since. This undoes their sales
+    #[arg(long)]
+    pub(super) force_counts: bool,
+    /// Make ids such as mug:Blue:XL from Shopify's handle and options
+    #[arg(long, value_name = "ROWS")]
+    pub(super) ids_from_handles: Option<HandleIds>,
+    /// Take WooCommerce's sale price where the sale runs today
+    #[arg(long)]
+    pub(super) sale_prices: bool,
+    /// Leave out quantities that Shopify does not track, and count as 0 what WooCommerce marks as out of stock
+    #[arg(long)]
+    pub(super) stock_status: bool,
+    /// Skip products that Shopify's or WooCommerce's online shop does not sell, such as drafts
+    #[arg(long)]
+    pub(super) published_only: bool,
+}
+
+/// The rows whose ids are made from the handle and the options.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, strum::Display)]
+#[strum(serialize_all = "lowercase")]
+pub enum HandleIds {
+    /// The rows without a SKU
+    Missing,
+    /// All rows, so that no SKU is used
+    All,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, strum::Display)]

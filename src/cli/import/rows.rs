@@ -1,16 +1,15 @@
 //! Turns the records below the header into items or customers.
 
-use super::fault::{Fault, Faults, counted, quote};
+use super::fault::{Fault, Faults, quote};
 use super::header::{self, Column, Format, Header, Kind};
-use super::id;
+use super::id::{IdReader, Repeats};
+use super::notes::{Note, Notes};
 use super::number::{Mark, Notation, Number, Unit};
 use super::options::Options;
 use super::records::{Record, trim};
-use crate::cli::books::csv;
+use super::shop::{Caveat, CaveatFinder, SaleColumns};
+use jiff::civil::Date;
 use kassa_contract::money::Money;
-use kassa_contract::v1::check_id;
-use std::collections::{BTreeMap, HashMap};
-use xxhash_rust::xxh3::xxh3_128;
 
 /// An item or a customer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,58 +17,87 @@ pub struct Row {
     /// As a spreadsheet numbers rows.
     pub number: u64,
     pub id: String,
-    /// The price, which every item has, or the balance.
+    /// The price, or the balance. An item has a price or a stock, or both.
     pub amount: Option<Money>,
     pub stock: Option<u64>,
+    /// The item's version when `kassa export` wrote the stock. An item that has another version is not counted.
+    pub version: Option<u64>,
 }
 
-/// What is no fault, but should be known.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
-enum Note {
-    #[strum(to_string = "with only an image, skipped")]
-    Image,
-    #[strum(to_string = "with a parent product, skipped")]
-    Parent,
-    #[strum(to_string = "without a price, skipped")]
-    Unpriced,
-    #[strum(to_string = "without a stock, so only the price is set")]
-    Uncounted,
-    #[strum(to_string = "with a negative stock, which is counted as 0")]
-    Oversold,
-    #[strum(to_string = "with spaces around the id, which are kept")]
-    Padded,
-    #[strum(to_string = "with an id that was read as Windows-1252 (--encoding names another)")]
-    Windows1252,
+/// What only a pass over the whole file shows. With it, a later pass knows at each row whether the row has a fault.
+pub struct Hindsight {
+    repeats: Repeats,
+    /// For each decimal mark, whether the file uses it and no other.
+    confirmed_marks: [bool; 2],
+    has_row_without_surplus: bool,
+}
+
+/// How a file is read. All passes over the file share it.
+pub struct Reading<'a> {
+    pub header: Header,
+    pub options: &'a Options,
+    pub is_encoding_guessed: bool,
+    /// The day on which a sale must run.
+    pub today: Date,
+    pub hindsight: Option<Hindsight>,
+}
+
+/// The result of a pass, beside its rows and their faults.
+pub struct Findings {
+    /// The faults that only the whole file shows. A pass with hindsight has given them with their rows instead.
+    pub late_faults: Faults,
+    pub notes: Notes,
+    pub hindsight: Hindsight,
 }
 
 pub struct RowReader<'a> {
+    reading: &'a Reading<'a>,
     header: &'a Header,
     options: &'a Options,
-    is_encoding_guessed: bool,
+    ids: IdReader<'a>,
+    caveats: CaveatFinder,
+    sale: Option<SaleColumns>,
     notation: Notation,
-    /// The row of each id, by the id's hash. Bytes, unlike a `u128`, need no padding.
-    rows_by_id: HashMap<[u8; 16], u64>,
     /// For each decimal mark, the faults that arise unless the whole file confirms the mark.
     assumptions: [Faults; 2],
     /// The faults of rows that end in surplus empty cells. They arise unless all rows do so.
     surplus: Faults,
     has_row_without_surplus: bool,
-    /// How many rows each note concerns, and the first of them.
-    notes: BTreeMap<Note, (u64, u64)>,
+    notes: Notes,
+}
+
+/// The notes and the caveats of one row. They are reported only if the row is imported.
+struct Remarks {
+    notes: Vec<Note>,
+    caveats: Vec<(Caveat, String)>,
+}
+
+impl Remarks {
+    fn has(&self, wanted: Caveat) -> bool {
+        self.caveats.iter().any(|(caveat, _)| *caveat == wanted)
+    }
+
+    fn remove(&mut self, unwanted: Caveat) {
+        self.caveats.retain(|(caveat, _)| *caveat != unwanted);
+    }
 }
 
 impl<'a> RowReader<'a> {
-    pub fn new(header: &'a Header, options: &'a Options, is_encoding_guessed: bool) -> Self {
+    pub fn new(reading: &'a Reading<'a>) -> Self {
+        let (header, options) = (&reading.header, reading.options);
+        let repeats = reading.hindsight.as_ref().map(|hindsight| &hindsight.repeats);
         Self {
+            reading,
             header,
             options,
-            is_encoding_guessed,
+            ids: IdReader::new(header, options, reading.is_encoding_guessed, repeats),
+            caveats: CaveatFinder::new(header),
+            sale: SaleColumns::find(header),
             notation: Notation::new(options.decimal, header.format != Format::Plain),
-            rows_by_id: HashMap::new(),
             assumptions: Default::default(),
             surplus: Faults::default(),
             has_row_without_surplus: false,
-            notes: BTreeMap::new(),
+            notes: Notes::default(),
         }
     }
 
@@ -79,33 +107,66 @@ impl<'a> RowReader<'a> {
             return Ok(None);
         }
         self.check_width(record).map_err(|fault| vec![fault])?;
+        // Also a row that is skipped may have a caveat for the variants below it.
+        let mut remarks = Remarks { notes: Vec::new(), caveats: self.caveats.find(record) };
         if let Some(reason) = self.reason_to_skip(record) {
-            self.note(reason, record);
+            self.notes.add(reason, record.row);
             return Ok(None);
         }
-        match (self.read_id(record), self.read_amount(record), self.read_stock(record)) {
-            (Ok(id), Ok(amount), Ok(stock)) => Ok(Some(Row { number: record.row, id, amount, stock })),
-            (id, amount, stock) => Err([id.err(), amount.err(), stock.err()].into_iter().flatten().collect()),
+        let row = if self.options.published_only && remarks.has(Caveat::Unpublished) {
+            remarks.caveats.retain(|(caveat, _)| *caveat == Caveat::Unpublished);
+            None
+        } else {
+            self.read_row(record, &mut remarks)?
+        };
+        for note in remarks.notes {
+            self.notes.add(note, record.row);
         }
+        for (caveat, column) in remarks.caveats {
+            self.notes.add_caveat(caveat, column, record.row);
+        }
+        Ok(row)
     }
 
-    /// Gives the faults that only the whole file shows, and the notes.
-    pub fn finish(self) -> (Faults, Vec<String>) {
-        let mut faults = if self.has_row_without_surplus { self.surplus } else { Faults::default() };
-        for (mark, assumed) in Mark::ALL.into_iter().zip(self.assumptions) {
-            if !self.notation.confirms(mark) {
-                faults.append(assumed);
+    pub fn finish(self) -> Findings {
+        let hindsight = Hindsight {
+            confirmed_marks: Mark::ALL.map(|mark| self.notation.confirms(mark)),
+            has_row_without_surplus: self.has_row_without_surplus,
+            repeats: self.ids.repeats,
+        };
+        let mut late_faults =
+            if hindsight.has_row_without_surplus { self.surplus } else { Faults::default() };
+        for (is_confirmed, assumed) in hindsight.confirmed_marks.into_iter().zip(self.assumptions) {
+            if !is_confirmed {
+                late_faults.append(assumed);
             }
         }
-        let notes = self.notes.iter().map(|(note, (count, first))| {
-            format!("{} {note}; the first is row {first}", counted(*count, "row"))
-        });
-        (faults, notes.collect())
+        Findings { late_faults, notes: self.notes, hindsight }
+    }
+
+    fn read_row(&mut self, record: &Record, remarks: &mut Remarks) -> Result<Option<Row>, Vec<Fault>> {
+        let id = self.ids.read(record, &mut remarks.notes);
+        let amount = self.read_amount(record).and_then(|amount| self.apply_sale(record, amount, remarks));
+        let stock = self.read_stock(record, remarks);
+        let version =
+            if matches!(stock, Ok(Some(_))) { self.read_version(record, remarks) } else { Ok(None) };
+        match (id, amount, stock, version) {
+            (Ok(_), Ok(None), Ok(None), _) if self.header.kind == Kind::Items => {
+                remarks.notes = vec![Note::Blank];
+                Ok(None)
+            }
+            (Ok(id), Ok(amount), Ok(stock), Ok(version)) => {
+                Ok(Some(Row { number: record.row, id, amount, stock, version }))
+            }
+            (id, amount, stock, version) => {
+                Err([id.err(), amount.err(), stock.err(), version.err()].into_iter().flatten().collect())
+            }
+        }
     }
 
     /// A separator within a value, as in `MUG,7,25`, moves the later values into wrong columns.
     fn check_width(&mut self, record: &Record) -> Result<(), Fault> {
-        let (cells, width) = (record.cells.len(), self.header.width);
+        let (cells, width) = (record.cells.len(), self.header.columns.len());
         if cells <= width {
             self.has_row_without_surplus = true;
             return Ok(());
@@ -118,139 +179,160 @@ impl<'a> RowReader<'a> {
         if !record.is_empty_from(width) {
             return Err(Fault::in_row(record.row, text));
         }
-        if self.header.separator == b',' {
-            self.surplus.push(Fault::in_row(record.row, text));
+        match (self.header.separator, &self.reading.hindsight) {
+            (b',', None) => self.surplus.push(Fault::in_row(record.row, text)),
+            (b',', Some(file)) if file.has_row_without_surplus => {
+                return Err(Fault::in_row(record.row, text));
+            }
+            _ => {}
         }
         Ok(())
     }
 
     fn reason_to_skip(&self, record: &Record) -> Option<Note> {
-        let Header { id, amount, stock, product_type, .. } = self.header;
-        let lacks = |column: Option<&Column>| column.is_none_or(|it| trim(record.cell(it.index)).is_empty());
+        let Header { amount, stock, product_type, .. } = self.header;
+        let lacks = |column: Option<&Column>| column.is_none_or(|column| column.is_empty(record));
         let is_parent = |index| {
             let name = header::key(record.cell(index));
             name.starts_with("variable") || name.starts_with("grouped")
         };
         match self.header.format {
-            Format::Shopify if [Some(id), amount.as_ref(), stock.as_ref()].into_iter().all(lacks) => {
+            Format::Shopify
+                if !self.ids.has_own_id(record) && lacks(amount.as_ref()) && lacks(stock.as_ref()) =>
+            {
                 Some(Note::Image)
             }
             Format::WooCommerce if product_type.is_some_and(is_parent) => Some(Note::Parent),
             // WooCommerce does not sell these either.
-            Format::WooCommerce if lacks(amount.as_ref()) => Some(Note::Unpriced),
+            Format::WooCommerce if amount.as_ref().is_some_and(|price| price.is_empty(record)) => {
+                Some(Note::Unpriced)
+            }
             Format::Plain | Format::Kassa | Format::Shopify | Format::WooCommerce => None,
         }
     }
 
-    fn read_id(&mut self, record: &Record) -> Result<String, Fault> {
-        let column = &self.header.id;
-        let cell = record.cell(column.index);
-        let is_verbatim = self.options.verbatim_ids || self.header.is_untouched_export;
-        let id =
-            if is_verbatim { self.unescape(cell).to_owned() } else { id::restore(self.unescape(trim(cell))) };
-        if id.is_empty() {
-            let text = format!("the {} has no id; fill it in, or delete the row", self.header.kind.noun());
-            return Err(Fault::in_cell(record.row, &column.name, text));
-        }
-        let fault = |why: &str| fault(record, column, why);
-        if self.is_encoding_guessed && !id::is_western(&id) {
-            return Err(fault(
-                "may be misread, since the file is not Unicode; \
-                 save it as UTF-8, or name its encoding as in --encoding windows-1252",
-            ));
-        }
-        check_id(&id).map_err(fault)?;
-        let repeats_header = (id == column.name).then_some("repeats the header; delete the row");
-        let hidden = if is_verbatim { None } else { id::hidden_character(&id) };
-        let suspicion = id::stray_cell(&id).or(repeats_header).or(hidden);
-        if let Some(why) = suspicion.filter(|_| !self.options.verbatim_ids) {
-            return Err(fault(&format!("{why}, or give --verbatim-ids if the id is right")));
-        }
-        let first = *self.rows_by_id.entry(xxh3_128(id.as_bytes()).to_le_bytes()).or_insert(record.row);
-        if first != record.row {
-            return Err(fault(&format!("is also in row {first}; keep one of the rows")));
-        }
-        if self.is_encoding_guessed && !id.is_ascii() {
-            self.note(Note::Windows1252, record);
-        }
-        if id.trim() != id {
-            self.note(Note::Padded, record);
-        }
-        Ok(id)
-    }
-
     fn read_amount(&mut self, record: &Record) -> Result<Option<Money>, Fault> {
         let Some(column) = &self.header.amount else { return Ok(None) };
-        match self.read_number(record, column, Unit::Money)? {
+        match self.read_money(record, column)? {
             None if self.header.kind == Kind::Items => Err(Fault::in_cell(
                 record.row,
                 &column.name,
                 "the item has no price; fill it in, or delete the row".to_owned(),
             )),
+            amount => Ok(amount),
+        }
+    }
+
+    /// As in WooCommerce, a sale price applies if it is below the regular price and the sale is running.
+    fn apply_sale(
+        &mut self,
+        record: &Record,
+        regular: Option<Money>,
+        remarks: &mut Remarks,
+    ) -> Result<Option<Money>, Fault> {
+        let Some(sale) = self.sale.as_ref().filter(|sale| !sale.price.is_empty(record)) else {
+            return Ok(regular);
+        };
+        let column = sale.price.clone();
+        let (price, caveat) = if self.options.sale_prices {
+            let is_running = sale.is_running(record, self.reading.today)?;
+            match self.read_money(record, &column)? {
+                reduced @ Some(_) if is_running && reduced < regular => (reduced, Caveat::Sale),
+                _ => (regular, Caveat::SaleNotRunning),
+            }
+        } else {
+            (regular, Caveat::Sale)
+        };
+        remarks.caveats.push((caveat, column.name));
+        Ok(price)
+    }
+
+    /// Keeps only those caveats about the stock that make a difference to this row.
+    fn read_stock(&mut self, record: &Record, remarks: &mut Remarks) -> Result<Option<u64>, Fault> {
+        let column = self.header.stock.as_ref();
+        if column.is_none_or(|column| column.is_empty(record)) {
+            remarks.remove(Caveat::Untracked);
+        }
+        if self.options.stock_status && remarks.has(Caveat::Untracked) {
+            return Ok(None);
+        }
+        let count = column.map_or(Ok(None), |column| self.read_count(record, column, remarks))?;
+        if count.is_some() {
+            remarks.remove(Caveat::InStockWithoutCount);
+        }
+        if count == Some(0) {
+            remarks.remove(Caveat::OutOfStock);
+        }
+        if self.options.stock_status && remarks.has(Caveat::OutOfStock) {
+            return Ok(Some(0));
+        }
+        remarks.notes.extend((column.is_some() && count.is_none()).then_some(Note::Uncounted));
+        Ok(count)
+    }
+
+    fn read_count(
+        &mut self,
+        record: &Record,
+        column: &Column,
+        remarks: &mut Remarks,
+    ) -> Result<Option<u64>, Fault> {
+        let format = self.header.format;
+        // WooCommerce writes this for a variation that shares its parent's stock.
+        if format == Format::WooCommerce && trim(record.cell(column.index)).eq_ignore_ascii_case("parent") {
+            return Ok(None);
+        }
+        let Some(number) = self.read_number(record, column, Unit::Pieces)? else { return Ok(None) };
+        match (number.magnitude.to_whole(), number.is_negative) {
+            (None, _) => Err(column.fault(record, "is not a whole number")),
+            (Some(count), false) => Ok(Some(count)),
+            (Some(_), true) if matches!(format, Format::Shopify | Format::WooCommerce) => {
+                remarks.notes.push(Note::Oversold);
+                Ok(Some(0))
+            }
+            (Some(_), true) => Err(column.fault(record, "is negative, but the stock is a count of units")),
+        }
+    }
+
+    fn read_version(&mut self, record: &Record, remarks: &mut Remarks) -> Result<Option<u64>, Fault> {
+        let Header { version, id_check, .. } = self.header;
+        if self.options.force_counts {
+            return Ok(None);
+        }
+        let Some(column) = version.as_ref().filter(|column| !column.is_empty(record)) else {
+            let is_exported = id_check.as_ref().is_some_and(|column| !column.is_empty(record));
+            remarks.notes.extend(is_exported.then_some(Note::Unversioned));
+            return Ok(None);
+        };
+        let advice = "correct the cell, or give --force-counts if the column is not that of a kassa export";
+        let number = self.read_number(record, column, Unit::Pieces);
+        let number = number.map_err(|fault| Fault { text: format!("{}; {advice}", fault.text), ..fault })?;
+        let version =
+            number.filter(|number| !number.is_negative).and_then(|number| number.magnitude.to_whole());
+        version.map(Some).ok_or_else(|| column.fault(record, &format!("is not an item's version; {advice}")))
+    }
+
+    fn read_money(&mut self, record: &Record, column: &Column) -> Result<Option<Money>, Fault> {
+        match self.read_number(record, column, Unit::Money)? {
             Some(number) if number.is_negative => {
-                Err(fault(record, column, "is negative, which no price or balance can be"))
+                Err(column.fault(record, "is negative, which no price or balance can be"))
             }
             number => Ok(number.map(|number| number.magnitude)),
         }
     }
 
-    fn read_stock(&mut self, record: &Record) -> Result<Option<u64>, Fault> {
-        let Some(column) = &self.header.stock else { return Ok(None) };
-        let format = self.header.format;
-        // WooCommerce writes this for a variation that shares its parent's stock.
-        let is_shared =
-            format == Format::WooCommerce && trim(record.cell(column.index)).eq_ignore_ascii_case("parent");
-        let number = if is_shared { None } else { self.read_number(record, column, Unit::Pieces)? };
-        let Some(number) = number else {
-            self.note(Note::Uncounted, record);
-            return Ok(None);
-        };
-        match (number.magnitude.to_whole(), number.is_negative) {
-            (None, _) => Err(fault(record, column, "is not a whole number")),
-            (Some(count), false) => Ok(Some(count)),
-            (Some(_), true) if matches!(format, Format::Shopify | Format::WooCommerce) => {
-                self.note(Note::Oversold, record);
-                Ok(Some(0))
-            }
-            (Some(_), true) => Err(fault(record, column, "is negative, but the stock is a count of units")),
-        }
-    }
-
     fn read_number(&mut self, record: &Record, column: &Column, unit: Unit) -> Result<Option<Number>, Fault> {
-        let text = self.unescape(trim(record.cell(column.index)));
+        let text = self.header.unescape(trim(record.cell(column.index)));
         if text.is_empty() {
             return Ok(None);
         }
-        let number = self.notation.read(text, unit).map_err(|why| fault(record, column, &why))?;
+        let number = self.notation.read(text, unit).map_err(|why| column.fault(record, &why))?;
         if let Some((mark, why)) = &number.assumption {
-            self.assumptions[*mark as usize].push(fault(record, column, why));
+            match &self.reading.hindsight {
+                None => self.assumptions[*mark as usize].push(column.fault(record, why)),
+                Some(file) if file.confirmed_marks[*mark as usize] => {}
+                Some(_) => return Err(column.fault(record, why)),
+            }
         }
         Ok(Some(number))
     }
-
-    /// Removes the apostrophe by which an export keeps a spreadsheet from taking text for a formula or a number.
-    fn unescape<'c>(&self, cell: &'c str) -> &'c str {
-        let is_formula = |rest: &&str| rest.starts_with(['=', '+', '-', '@']);
-        let is_number = |rest: &&str| rest.starts_with(|c: char| c.is_ascii_digit());
-        let rest = cell.strip_prefix('\'');
-        match self.header.format {
-            Format::Plain => cell,
-            Format::Kassa => csv::unescape(cell),
-            Format::Shopify => rest.filter(|rest| is_formula(rest) || is_number(rest)).unwrap_or(cell),
-            Format::WooCommerce => rest.filter(is_formula).unwrap_or(cell),
-        }
-    }
-
-    fn note(&mut self, note: Note, record: &Record) {
-        self.notes.entry(note).or_insert((0, record.row)).0 += 1;
-    }
-}
-
-/// `why` ends a sentence that begins with the cell's text.
-fn fault(record: &Record, column: &Column, why: &str) -> Fault {
-    Fault::in_cell(
-        record.row,
-        &column.name,
-        format!("{} {why}", quote(record.cell(column.index).trim_matches(' '))),
-    )
 }

@@ -4,10 +4,11 @@
 //! command runs. An id that came from the file's content would change when somebody corrects one row, and the rerun would then
 //! apply all other rows again.
 
-use super::client::{Client, Refusal, is_amount};
+use super::client::{Client, Refusal};
 use super::fault::{Fault, counted, quote};
 use super::header::Kind;
 use super::rows::Row;
+use super::{customers, items};
 use crate::cli::books::progress;
 use kassa_contract::exit::say;
 use kassa_contract::fail;
@@ -32,30 +33,53 @@ pub struct Import {
 pub struct Tally {
     /// Items that are as the file says, by this run or an earlier one, and customers that this run opened.
     written: u64,
+    /// Those of the written accounts that did not exist before this run.
+    new: u64,
     /// Customers that needed nothing.
     existing: u64,
-    pub refused: u64,
+    /// Items that have changed since the export. They took the row's price, but not its count.
+    counts_left_out: u64,
+    refused: u64,
 }
 
 impl Tally {
-    pub fn summary(&self, kind: Kind) -> String {
-        let mut parts = vec![format!("imported {}", counted(self.written, kind.noun()))];
+    /// `bad_rows` were skipped, and never sent.
+    pub fn summary(&self, kind: Kind, bad_rows: u64) -> String {
+        let part = |count: u64, noun, fate| (count > 0).then(|| format!("{} {fate}", counted(count, noun)));
+        let mut parts = vec![format!("imported {} ({} new)", counted(self.written, kind.noun()), self.new)];
         parts.extend((self.existing > 0).then(|| format!("{} existed already", self.existing)));
-        parts.extend((self.refused > 0).then(|| format!("{} not imported", counted(self.refused, "row"))));
+        parts.extend(part(self.counts_left_out, "item", "without the count"));
+        parts.extend(part(self.refused, "row", "not imported"));
+        parts.extend(part(bad_rows, "bad row", "skipped"));
         parts.join("; ")
     }
 
+    /// Whether each row that was sent is imported whole.
+    pub const fn is_complete(&self) -> bool {
+        self.counts_left_out + self.refused == 0
+    }
+
     const fn rows(&self) -> u64 {
-        self.written + self.existing + self.refused
+        self.written + self.existing + self.counts_left_out + self.refused
+    }
+
+    fn add(&mut self, outcome: &Outcome) {
+        self.written += outcome.written as u64;
+        self.new += outcome.new as u64;
+        self.existing += outcome.existing as u64;
+        self.counts_left_out += outcome.counts_left_out.len() as u64;
+        self.refused += outcome.refused.len() as u64;
     }
 }
 
-/// What became of the rows of one request.
+/// What became of the rows of one batch. The fields are those of [`Tally`].
 #[derive(Default)]
-struct Outcome {
-    written: usize,
-    existing: usize,
-    refused: Vec<Fault>,
+pub struct Outcome {
+    pub written: usize,
+    pub new: usize,
+    pub existing: usize,
+    pub counts_left_out: Vec<Fault>,
+    pub refused: Vec<Fault>,
 }
 
 impl Import {
@@ -68,7 +92,12 @@ impl Import {
     ) -> anyhow::Result<Tally> {
         let mut tally = Tally::default();
         match self.send_all(targets, rows, count, &mut tally).await {
-            Ok(()) => Ok(tally),
+            Ok(()) => {
+                if tally.counts_left_out > 0 {
+                    say("the counts that are left out could undo sales; if they are right, run again with --force-counts");
+                }
+                Ok(tally)
+            }
             Err(error) => Err(fail::impossible(format!(
                 "{error}\nthe import stopped after {} of {}; the same command finishes it and doubles nothing",
                 tally.rows(),
@@ -98,8 +127,8 @@ impl Import {
                 let import = self.clone();
                 in_flight.spawn(async move {
                     let outcome = match import.kind {
-                        Kind::Items => import.write_items(&mut client, &batch).await,
-                        Kind::Customers => import.open_customers(&mut client, &batch).await,
+                        Kind::Items => items::write(&import, &mut client, &batch).await,
+                        Kind::Customers => customers::open(&import, &mut client, &batch).await,
                     };
                     (client, outcome)
                 });
@@ -108,74 +137,26 @@ impl Import {
             let (client, outcome) = joined?;
             let outcome = outcome?;
             idle.push(client);
-            outcome.refused.iter().for_each(|fault| say(&fault.to_string()));
-            tally.written += outcome.written as u64;
-            tally.existing += outcome.existing as u64;
-            tally.refused += outcome.refused.len() as u64;
+            outcome.refused.iter().chain(&outcome.counts_left_out).for_each(|fault| say(&fault.to_string()));
+            tally.add(&outcome);
             progress(tally.rows(), count);
         }
     }
 
-    async fn write_items(&self, client: &mut Client, batch: &[Row]) -> anyhow::Result<Outcome> {
-        let body = |row: &Row| {
-            let item = json!({"sku": row.id, "price": row.amount.map(|price| price.to_string())});
-            self.with_adjustment(item, "count", row.stock.map(Value::from))
-        };
-        let refusals = client.write("/v1/items", "sku", batch.iter().map(body).collect()).await?;
-        let refused = refusals.iter().map(|refusal| self.explain(refusal, batch)).collect();
-        Ok(Outcome { written: batch.len() - refusals.len(), existing: 0, refused })
+    /// The body of an adjustment, whose `field` is `count` or `delta`.
+    pub fn adjustment(field: &str, value: Value) -> Value {
+        json!({field: value, "reason": REASON})
     }
 
-    async fn open_customers(&self, client: &mut Client, batch: &[Row]) -> anyhow::Result<Outcome> {
-        let ids: Vec<&str> = batch.iter().map(|row| row.id.as_str()).collect();
-        let balances = client.balances(&ids).await?;
-        let (mut outcome, mut new) = (Outcome::default(), Vec::new());
-        for row in batch {
-            let Some(balance) = balances.get(&row.id) else {
-                let delta = row.amount.map(|balance| balance.to_string().into());
-                new.push(self.with_adjustment(json!({"id": row.id}), "delta", delta));
-                continue;
-            };
-            match self.disagreement(client, row, balance).await? {
-                Some(text) => outcome.refused.push(Fault::in_row(row.number, text)),
-                None => outcome.existing += 1,
-            }
-        }
-        let sent = new.len();
-        let refusals = client.write("/v1/customers", "id", new).await?;
-        outcome.written = sent - refusals.len();
-        outcome.refused.extend(refusals.iter().map(|refusal| self.explain(refusal, batch)));
-        Ok(outcome)
-    }
-
-    /// Compares an existing customer with its row. A customer whom this import opened may have spent money since.
-    async fn disagreement(
-        &self,
-        client: &mut Client,
-        row: &Row,
-        balance: &str,
-    ) -> anyhow::Result<Option<String>> {
-        let Some(wanted) = row.amount.filter(|wanted| !is_amount(balance, *wanted)) else { return Ok(None) };
-        let found = match client.adjustment(&row.id, &self.name).await? {
-            Some(opening) if is_amount(&opening, wanted) => return Ok(None),
-            Some(opening) => format!("got {} under the name {}", escape(&opening), quote(&self.name)),
-            None => format!("exists with a balance of {}", escape(balance)),
-        };
-        Ok(Some(format!(
-            "customer {} {found}, not {wanted}, and is left alone; \
-             change a balance with PUT /v1/customers/{{customer}}/adjustments/{{id}}",
-            quote(&row.id)
-        )))
-    }
-
-    fn with_adjustment(&self, mut row: Value, field: &str, value: Option<Value>) -> Value {
+    pub fn with_adjustment(&self, mut row: Value, field: &str, value: Option<Value>) -> Value {
         if let Some(value) = value {
-            row["adjustment"] = json!({"id": self.name, field: value, "reason": REASON});
+            row["adjustment"] = Self::adjustment(field, value);
+            row["adjustment"]["id"] = json!(self.name);
         }
         row
     }
 
-    fn explain(&self, refusal: &Refusal, batch: &[Row]) -> Fault {
+    pub fn explain(&self, refusal: &Refusal, batch: &[Row]) -> Fault {
         let why = match (refusal.code.as_str(), self.kind) {
             ("id_reused", Kind::Items) => format!(
                 "it has had another count under the name {}; to count it again, import only this row with a new --id",

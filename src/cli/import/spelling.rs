@@ -1,0 +1,84 @@
+//! What programs and people do to the spelling of an id. Ids are compared as bytes and accounts are never deleted, so a misread id stays for good.
+
+use encoding_rs::WINDOWS_1252;
+
+/// Each combining accent, the letters that it follows in European languages, and their composed forms.
+const ACCENTS: [(char, &str, &str); 12] = [
+    ('\u{300}', "aeiouAEIOU", "àèìòùÀÈÌÒÙ"),
+    ('\u{301}', "aceilnorsuyzACEILNORSUYZ", "áćéíĺńóŕśúýźÁĆÉÍĹŃÓŔŚÚÝŹ"),
+    ('\u{302}', "acegiosuyACEGIOSUY", "âĉêĝîôŝûŷÂĈÊĜÎÔŜÛŶ"),
+    ('\u{303}', "ainouAINOU", "ãĩñõũÃĨÑÕŨ"),
+    ('\u{306}', "aegiouAEGIOU", "ăĕğĭŏŭĂĔĞĬŎŬ"),
+    ('\u{307}', "cegzCEGIZ", "ċėġżĊĖĠİŻ"),
+    ('\u{308}', "aeiouyAEIOUY", "äëïöüÿÄËÏÖÜŸ"),
+    ('\u{30a}', "auAU", "åůÅŮ"),
+    ('\u{30b}', "ouOU", "őűŐŰ"),
+    ('\u{30c}', "cdelnrstzCDELNRSTZ", "čďěľňřšťžČĎĚĽŇŘŠŤŽ"),
+    ('\u{327}', "cglnrstCGLNRST", "çģļņŗşţÇĢĻŅŖŞŢ"),
+    ('\u{328}', "aeiuAEIU", "ąęįųĄĘĮŲ"),
+];
+const TOTALS: [&str; 9] =
+    ["total", "totals", "subtotal", "grand total", "sum", "summe", "gesamt", "totaal", "totale"];
+const SPREADSHEET_ERRORS: [&str; 7] = ["#N/A", "#REF!", "#VALUE!", "#NAME?", "#DIV/0!", "#NUM!", "#NULL!"];
+
+/// Undoes what programs do to an id: `="007"` keeps leading zeros in Excel, and macOS writes accents as characters of their own.
+pub fn restore(cell: &str) -> String {
+    let cell = cell.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"')).unwrap_or(cell);
+    let mut id = String::with_capacity(cell.len());
+    for c in cell.chars() {
+        let composed = ACCENTS.iter().find(|(accent, ..)| *accent == c).and_then(|(_, plain, composed)| {
+            plain.chars().zip(composed.chars()).find(|(letter, _)| id.ends_with(*letter))
+        });
+        if composed.is_some() {
+            id.pop();
+        }
+        id.push(composed.map_or(c, |(_, composed)| composed));
+    }
+    id
+}
+
+/// Why a valid id is probably something else that stands in the column, and what to do.
+pub fn stray_cell(id: &str) -> Option<&'static str> {
+    if TOTALS.iter().any(|total| id.trim_end_matches(':').eq_ignore_ascii_case(total)) {
+        Some("looks like a row of totals; delete the row")
+    } else if id.starts_with("# ") || id.starts_with("```") {
+        Some("looks like a comment; delete the row")
+    } else if SPREADSHEET_ERRORS.contains(&id) {
+        Some("is a spreadsheet's error; correct the cell")
+    } else if is_rounded_number(id) {
+        Some("is a long number that a spreadsheet has rounded; format the column as text and fill it again")
+    } else {
+        None
+    }
+}
+
+/// Why a valid id differs from the id that somebody would type after seeing it, and what to do.
+pub fn hidden_character(id: &str) -> Option<&'static str> {
+    id.chars().find_map(|c| match c {
+        ' ' | '\u{3000}' => None,
+        '\u{fffd}' => Some("has a damaged character; type it again or give the right --encoding"),
+        '\u{ad}' | '\u{200b}' | '\u{feff}' => Some("has an invisible character; type it again"),
+        '\u{300}'..='\u{36f}' | '\u{1160}'..='\u{11ff}' | '\u{3099}' | '\u{309a}' => {
+            Some("has an accent or a syllable in several characters; save the file in Unicode's form NFC")
+        }
+        _ => c.is_whitespace().then_some("has a no-break space or another special space; type it again"),
+    })
+}
+
+/// Such as `4.00638E+12`.
+fn is_rounded_number(id: &str) -> bool {
+    id.split_once("E+").is_some_and(|(mantissa, exponent)| {
+        mantissa.replace(',', ".").parse::<f64>().is_ok() && exponent.parse::<u8>().is_ok()
+    })
+}
+
+/// Whether an id that was decoded as Windows-1252 reads like Western text. Other scripts give long runs of accented letters, other
+/// code pages give rare signs, and UTF-8 gives pairs such as `Ã©`.
+pub fn is_western(id: &str) -> bool {
+    let is_usual = |c| matches!(c, ' '..='ÿ') || "€–—’™œŒšŠ".contains(c);
+    id.is_ascii()
+        || (id.chars().all(is_usual)
+            && id.split(|c: char| c.is_ascii()).all(|run| run.chars().count() <= 2)
+            && id.contains(|c: char| c.is_ascii())
+            && std::str::from_utf8(&WINDOWS_1252.encode(id).0).is_err())
+}

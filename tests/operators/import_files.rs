@@ -281,7 +281,7 @@ ID,Type,SKU,Published,Date sale price starts,Date sale price ends,In stock?,Stoc
 3,simple,over,1,,2001-01-01 23:59:59,1,4,0,15,20,
 4,simple,coming,1,2999-01-01,,1,4,0,15,20,
 5,simple,dearer,1,,,0,0,0,25,20,
-6,simple,gone,1,,,0,,0,,20,
+6,simple,gone,1.0,,,0.0,,0,,20,
 7,simple,endless,1,,,1,,0,,20,
 8,simple,draft,'-1,,,1,4,0,,20,
 9,variable,,0,,,1,,0,,,
@@ -348,7 +348,7 @@ fn shopify_columns_that_change_a_meaning_are_named_and_used_only_with_a_flag() {
 mug,TRUE,active,MUG,shopify,4,continue,9,12,FALSE
 tea,TRUE,draft,TEA-S,shopify,4,deny,3,,FALSE
 tea,,,TEA-L,shopify,4,deny,5,,
-pot,FALSE,active,POT,shopify,4,deny,20,,FALSE
+pot,FALSCH,active,POT,shopify,4,deny,20,,FALSE
 card,TRUE,active,CARD,,-3,deny,25,,TRUE
 ";
     let old = "Handle,Published,Status,Variant SKU,Variant Inventory Tracker,Variant Inventory Qty,\

@@ -8,6 +8,7 @@ use super::header::{Column, Format, Header, Kind, key};
 use super::options::Options;
 use super::records::{Record, trim};
 use jiff::civil::Date;
+use kassa_contract::money::Money;
 use std::collections::HashSet;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -123,12 +124,17 @@ const RULES: [Rule; 10] = {
     ]
 };
 
+/// A spreadsheet may write a truth value in its own language, and a number with decimals.
 fn is_yes(cell: &str) -> bool {
-    matches!(cell, "1" | "true" | "yes")
+    matches!(cell, "true" | "yes" | "wahr" | "vrai" | "verdadero" | "vero") || whole_number(cell) == Some(1)
 }
 
 fn is_no(cell: &str) -> bool {
-    matches!(cell, "0" | "false" | "no")
+    matches!(cell, "false" | "no" | "falsch" | "faux" | "falso") || whole_number(cell) == Some(0)
+}
+
+fn whole_number(cell: &str) -> Option<u64> {
+    Money::parse(&cell.replace(',', ".")).ok()?.to_whole()
 }
 
 /// Finds the caveats of a file's rows, which it must see in their order.

@@ -65,8 +65,11 @@ class Cluster:
         command = [self.program, *arguments, "--url", f"http://127.0.0.1:{self.port + port}"]
         return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
 
+    def pid(self, pod: int) -> int:
+        return int((self.data / f"pod-{pod}" / "pid").read_text())
+
     def kill(self, pod: int) -> None:
-        os.kill(int((self.data / f"pod-{pod}" / "pid").read_text()), signal.SIGKILL)
+        os.kill(self.pid(pod), signal.SIGKILL)
 
     def wait_until_ready(self) -> None:
         deadline = time.monotonic() + PATIENCE_S
@@ -78,13 +81,19 @@ class Cluster:
 
 
 @contextlib.contextmanager
+def start_in(folder: Path, program: str, port: int) -> Iterator[Cluster]:
+    """The data stays in `folder`, so the cluster can be started again."""
+    cluster = Cluster(program, folder / "data", port)
+    command = [program, "up", "--pods", str(PODS), "--http-port", str(port), "--data", str(cluster.data)]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as up:
+        try:
+            cluster.wait_until_ready()
+            yield cluster
+        finally:
+            up.terminate()
+
+
+@contextlib.contextmanager
 def start(program: str, port: int) -> Iterator[Cluster]:
-    with tempfile.TemporaryDirectory() as folder:
-        cluster = Cluster(program, Path(folder, "data"), port)
-        command = [program, "up", "--pods", str(PODS), "--http-port", str(port), "--data", str(cluster.data)]
-        with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as up:
-            try:
-                cluster.wait_until_ready()
-                yield cluster
-            finally:
-                up.terminate()
+    with tempfile.TemporaryDirectory() as folder, start_in(Path(folder), program, port) as cluster:
+        yield cluster

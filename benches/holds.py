@@ -1,21 +1,34 @@
 #!/usr/bin/env python3
 """Lets 1,000 buyers race for 100 units, and times how soon expired units are for sale again. Needs nginx.
 
-Example:
+With --outage it does something else: all pods are down while so many holds become due. It then measures how soon the pods sell
+again, and how much memory they take until all units are back. That needs Linux.
+
+Examples:
   benches/holds.py target/release/kassa
+  benches/holds.py target/release/kassa --outage 100000
 """
 
 import argparse
+import os
 import random
+import tempfile
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime
+from pathlib import Path
 
-from cluster import PODS, Cluster, Json, path, start
+from cluster import PODS, Cluster, Json, path, start, start_in
 
 BUYERS = 1_000
 UNITS = 100
+
+# Of the outage.
+MEMORY_MB = 256
+SELLS_WITHIN_S = 5
+ITEMS = 128
+ORDERS_PER_REQUEST = 100
 
 
 def seconds(stamp: str) -> float:
@@ -75,11 +88,92 @@ def expire(cluster: Cluster, name: str, killed: int | None) -> None:
     cluster.wait_until_ready()
 
 
+def process_figure(cluster: Cluster, file: str, name: str) -> list[int]:
+    """A number from a file in /proc, for each pod."""
+    files = [Path("/proc", str(cluster.pid(pod)), file).read_text() for pod in range(PODS)]
+    return [int(line.split()[1]) for text in files for line in text.splitlines() if line.startswith(name)]
+
+
+def hold_until(cluster: Cluster, skus: list[str], holds: int, lines: int, due: float) -> None:
+    """Places holds that all end within a second or two."""
+
+    def place(first: int) -> None:
+        left_s = round(due - time.time())
+        if left_s < 1:
+            raise SystemExit(f"only {first} holds were placed before they were due: raise --due-in")
+        orders = [
+            {
+                "customer": f"buyer {n}",
+                "id": "1",
+                "lines": [{"sku": sku, "quantity": 1} for sku in random.Random(n).sample(skus, lines)],
+                "payment": "external",
+                "hold_seconds": left_s,
+            }
+            for n in range(first, min(first + ORDERS_PER_REQUEST, holds))
+        ]
+        # An order that is not done may have been placed. A repeat is safe, since it has the same id.
+        while len((answer := cluster.do("POST", path("orders"), {"orders": orders}))["done"]) < len(orders):
+            if time.time() > due:
+                raise SystemExit(f"some holds were not placed: {answer}")
+
+    with ThreadPoolExecutor(4) as threads:
+        list(threads.map(place, range(0, holds, ORDERS_PER_REQUEST)))
+
+
+def sell_until_all_are_back(cluster: Cluster, skus: list[str]) -> list[tuple[float, float]]:
+    """One customer buys again and again. Gives when each purchase began and ended."""
+    sales: list[tuple[float, float]] = []
+    held = list(skus)
+    while held:
+        began = time.monotonic()
+        body = {"lines": [{"sku": random.choice(skus), "quantity": 1}], "payment": "external"}
+        cluster.do("PUT", path("customers", f"late buyer {len(sales)}", "orders", "1"), body)
+        sales.append((began, time.monotonic()))
+        while held and cluster.do("GET", path("items", held[-1]))["held"] == 0:
+            held.pop()
+        time.sleep(0.05)
+    return sales
+
+
+def outage(program: str, port: int, holds: int, lines: int, due_in_s: int) -> None:
+    os.environ["KASSA_LIMITS_MEMORY_MB"] = str(MEMORY_MB)
+    skus = [f"item {n}" for n in range(ITEMS)]
+    with tempfile.TemporaryDirectory() as folder:
+        with start_in(Path(folder), program, port) as cluster:
+            opening = {"id": "opening", "count": 10 * holds + 10_000, "reason": "opening"}
+            rows = [{"sku": sku, "price": "1", "adjustment": opening} for sku in skus]
+            cluster.do("POST", path("items"), {"rows": rows})
+            due = time.time() + due_in_s
+            hold_until(cluster, skus, holds, lines, due)
+        if time.time() > due - 1:
+            raise SystemExit("holds were due before the pods had stopped: raise --due-in")
+        sleep_until(due + 5)
+        started = time.monotonic()
+        with start_in(Path(folder), program, port) as cluster:
+            sales = sell_until_all_are_back(cluster, skus)
+            back_s = time.monotonic() - started
+            peak_mb = max(process_figure(cluster, "status", "VmHWM")) >> 10
+            written_mb = sum(process_figure(cluster, "io", "wchar")) >> 20
+            first_s, longest_s = sales[0][1] - started, max(ended - began for began, ended in sales)
+            print(f"{holds} holds of {lines} lines were due at the start, and their units are back after {back_s:.1f} s")
+            print(f"the first sale came after {first_s:.1f} s, and the slowest of {len(sales)} took {longest_s:.2f} s")
+            print(f"a pod took {peak_mb} MiB of its {MEMORY_MB}, and all together wrote {written_mb} MiB")
+            print(cluster.run("audit"), end="")
+    if peak_mb > MEMORY_MB or max(first_s, longest_s) > SELLS_WITHIN_S:
+        raise SystemExit(f"a pod has passed its memory limit, or nothing was sold for {SELLS_WITHIN_S} s")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("kassa")
     parser.add_argument("--port", type=int, default=18_000)
+    parser.add_argument("--outage", type=int, metavar="HOLDS", help="how many holds become due during an outage")
+    parser.add_argument("--lines", type=int, default=2, help="of each of these holds")
+    parser.add_argument("--due-in", type=int, default=120, metavar="SECONDS", help="the time to place them in")
     args = parser.parse_args()
+    if args.outage:
+        outage(args.kassa, args.port, args.outage, args.lines, args.due_in)
+        return
     with start(args.kassa, args.port) as cluster:
         race(cluster)
         expire(cluster, "idle", None)

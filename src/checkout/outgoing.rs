@@ -13,7 +13,7 @@ const FINISH_BATCH_MAX: usize = 1_024;
 /// How often what is unanswered is looked over.
 const RESEND_EVERY: Span = Span::from_millis(100);
 /// A leader that is known before it serves does so within a few rounds.
-const SERVES_WITHIN: Span = Span::from_millis(10);
+pub(super) const SERVES_WITHIN: Span = Span::from_millis(10);
 
 /// When something is due.
 #[derive(Clone, Copy, Debug)]

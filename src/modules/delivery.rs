@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// The table of payment's queues, and of stock's marks.
 pub const TABLE: u8 = b'd';
-/// A queue of this size is full. It bounds what a stock shard that is down costs, and what one message holds.
+/// A queue of this size is full. It bounds what a stock shard that is down costs.
 const QUEUE_BYTES: usize = 64 << 10;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -31,7 +31,8 @@ pub struct Delivery {
 
 impl Delivery {
     /// About its size when it is encoded. It decides when a queue is full, so it is part of the format.
-    fn bytes(&self) -> usize {
+    #[must_use]
+    pub fn bytes(&self) -> usize {
         let OrderName { customer, id } = &self.cause.order;
         32 + customer.0.len()
             + id.0.len()
@@ -86,6 +87,12 @@ impl Queues {
     #[must_use]
     pub fn count(&self) -> usize {
         self.0.values().map(|queue| queue.deliveries.len()).sum()
+    }
+
+    /// The size of all queues together.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.0.values().map(|queue| queue.bytes).sum()
     }
 
     #[must_use]

@@ -109,6 +109,10 @@ pub struct Limits {
     pub records_bytes_max: usize,
     /// So many confirmations of a payment shard are sent without waiting for their beat.
     pub confirm_batch_max: usize,
+    /// A message of the outbox ends with the delivery that reaches this size.
+    pub delivery_message_bytes: usize,
+    /// More holds expire once the outboxes of the shards that this pod leads have come down to this size.
+    pub expiry_backlog_bytes: usize,
     /// Chosen entries of a busy shard that its followers have not heard of: see [`paxos::Timing::untold_max`].
     pub untold_max: u64,
     /// Edits of an order beyond which its owner folds them into lines.
@@ -172,6 +176,10 @@ impl Default for Limits {
             // Several times what as many records of the usual size take.
             records_bytes_max: 384 << 20,
             confirm_batch_max: 512,
+            // Some hundred usual deliveries. One such message for each pair of 24 shards fits into the queue of a link.
+            delivery_message_bytes: 8 << 10,
+            // Stock applies so much within some tens of milliseconds, which is how long a purchase may wait behind it.
+            expiry_backlog_bytes: 128 << 10,
             untold_max: 32,
             order_edits_max: order::EDITS_MAX,
             // Some 100,000 checkouts of 24 shards, so that a pod which restarts needs no copy.

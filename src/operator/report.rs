@@ -32,6 +32,9 @@ pub struct Report {
     /// How far the time of new ledger entries is ahead of the cluster's clock.
     #[serde(default)]
     pub ledger_ahead_s: u64,
+    /// Whether it leads shards although it hears no majority of clocks that agree.
+    #[serde(default)]
+    pub lacks_agreed_time: bool,
     /// Whether the cluster has the blocking commit, and so no ledger.
     #[serde(default)]
     pub is_blocking: bool,

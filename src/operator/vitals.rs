@@ -134,6 +134,7 @@ impl Vitals {
             now_s,
             clock_jump_ms: jump.map(|(_, us)| us / 1_000),
             ledger_ahead_s: figures.node.ledger_lead.as_millis() / 1_000,
+            lacks_agreed_time: figures.node.lacks_agreed_time,
             is_blocking: !figures.node.may_keep_ledger,
             sales: self
                 .sales

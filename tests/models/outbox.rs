@@ -66,7 +66,7 @@ enum Input {
     Lead,
 }
 
-#[derive(Clone, Default, Hash)]
+#[derive(Clone, Hash)]
 struct Till {
     records: Records,
     /// An answer is an order, and its version then.
@@ -77,8 +77,13 @@ struct Till {
 }
 
 impl Till {
-    fn new() -> Self {
-        let mut till = Self::default();
+    fn new(message_bytes: usize) -> Self {
+        let mut till = Self {
+            records: Records::new(),
+            courier: Courier::new(message_bytes),
+            proposed: BTreeSet::new(),
+            answered: [0; ORDERS.len()],
+        };
         till.run(&payment::Command::Clock(LedgerTime(1)));
         for (order, shards) in ORDERS.into_iter().enumerate() {
             let line = |&shard| PurchaseLine {
@@ -129,7 +134,7 @@ impl Till {
         let (payment::Outcome::Decided(it) | payment::Outcome::Unchanged(it, _)) = self.run(command) else {
             return;
         };
-        let mut courier = std::mem::take(&mut self.courier);
+        let mut courier = self.courier.clone();
         let answer = self
             .look(|payments, _| courier.hold(payments.outbox(), &it.name, (order, it.version), Time::NEVER));
         self.courier = courier;
@@ -143,7 +148,7 @@ impl Till {
     }
 
     fn send(&mut self) -> Vec<(u8, Message)> {
-        let mut courier = std::mem::take(&mut self.courier);
+        let mut courier = self.courier.clone();
         let due = self.look(|payments, _| courier.take_due(Time(0), payments.outbox()));
         self.courier = courier;
         due.into_iter()
@@ -271,7 +276,10 @@ impl Pod for Part {
             Input::Expire => _ = till.run(&payment::Command::Expire(LedgerTime(1_000))),
             Input::Send => out.send.extend(till.send()),
             Input::Shorten(shard, mark) => till.shorten(shard, mark),
-            Input::Lead => (till.courier, till.proposed) = Default::default(),
+            Input::Lead => {
+                till.courier.reset();
+                till.proposed.clear();
+            }
         }
     }
 
@@ -291,6 +299,8 @@ struct Bounds {
     asked: &'static [Input],
     decisions: u8,
     takeovers: u8,
+    /// With 1, each message has one delivery. With [`WHOLE`], it has all of its queue.
+    message_bytes: usize,
 }
 
 /// The decisions and the takeovers so far.
@@ -301,7 +311,9 @@ impl Rules for Bounds {
     type Books = Books;
 
     fn pods(&self) -> Vec<Part> {
-        std::iter::once(Part::Till(Till::new())).chain((0..SHARDS).map(Shelf::new).map(Part::Shelf)).collect()
+        std::iter::once(Part::Till(Till::new(self.message_bytes)))
+            .chain((0..SHARDS).map(Shelf::new).map(Part::Shelf))
+            .collect()
     }
 
     fn books(&self) -> Books {
@@ -374,16 +386,20 @@ fn comes_to_rest(mut till: Till, mut shelves: Vec<Shelf>, orders: &[Order]) -> R
     Ok(())
 }
 
+const WHOLE: usize = usize::MAX;
 const RACE: &[Input] = &[Input::Capture(1), Input::Release(1), Input::Expire, Input::Refund(1)];
 const QUEUE: &[Input] = &[Input::Capture(0), Input::Refund(0), Input::Release(1)];
 
 const SMALL: &[Bounds] = &[
-    Bounds { name: "race", asked: RACE, decisions: 2, takeovers: 0 },
-    Bounds { name: "queue", asked: QUEUE, decisions: 2, takeovers: 1 },
+    Bounds { name: "race", asked: RACE, decisions: 2, takeovers: 0, message_bytes: WHOLE },
+    Bounds { name: "queue", asked: QUEUE, decisions: 2, takeovers: 1, message_bytes: WHOLE },
 ];
 
 /// Beyond the small bounds.
-const FULL: &[Bounds] = &[Bounds { name: "race, takeover", asked: RACE, decisions: 3, takeovers: 1 }];
+const FULL: &[Bounds] = &[
+    Bounds { name: "queue in parts", asked: QUEUE, decisions: 2, takeovers: 1, message_bytes: 1 },
+    Bounds { name: "race, takeover", asked: RACE, decisions: 3, takeovers: 1, message_bytes: WHOLE },
+];
 
 #[test]
 fn outbox() {

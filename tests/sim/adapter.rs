@@ -26,6 +26,11 @@ const fn protocol(replication: Replication) -> Protocol {
     }
 }
 
+/// Where the log is short, a limit of the outbox is reached by two deliveries.
+const fn small_if_short(scenario: &Scenario, usual_bytes: usize) -> usize {
+    if scenario.log_bytes_max == SHORT_LOG { 128 } else { usual_bytes }
+}
+
 /// The times of a real pod. Those that rest on nginx's time-out are shorter where the simulated proxy gives up sooner.
 fn timing(scenario: &Scenario) -> Timing {
     let usual = Timing::default();
@@ -100,6 +105,8 @@ pub fn recover(
             copy_window: COPY_WINDOW,
             // Some changes of size are late soon, so that moves run side by side. The others have time to pause.
             resize_aim: Span::from_millis(if scenario.log_bytes_max == SHORT_LOG { 500 } else { 5_000 }),
+            delivery_message_bytes: small_if_short(scenario, Limits::default().delivery_message_bytes),
+            expiry_backlog_bytes: small_if_short(scenario, Limits::default().expiry_backlog_bytes),
             order_edits_max: scenario.order_edits_max,
             ..Limits::default()
         },

@@ -167,6 +167,9 @@ impl World {
         }
         let has_true_time = self.scenario.wrong_clocks == WrongClocks::None
             || self.scenario.wrong_clocks == WrongClocks::One && self.scenario.pods > 1;
+        if has_true_time {
+            wall::check_expiries(&self.clients.workload.shop)?;
+        }
         check_times(&events, has_true_time.then(|| wall::time_at(self.now_us)))?;
         if self.scenario.has_readers { self.check_backup(events) } else { Ok(()) }
     }

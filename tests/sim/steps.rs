@@ -6,6 +6,7 @@ use crate::disk::{Disk, LOGGED};
 use crate::scenario::{Replication, Scenario};
 use crate::wall;
 use crate::world::pod_id;
+use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, ItemId, Op, OrderId, UserId};
 use kassa_protocols::ids::{Module, OpId, PodId, Shard, ShardNo};
@@ -52,6 +53,8 @@ pub struct Steps {
     on_the_way: Vec<Frame>,
     /// For so many rounds a pod does nothing.
     pub paused: Vec<u32>,
+    /// By how many milliseconds each pod's wall clock is ahead.
+    pub clocks_ahead_ms: Vec<i64>,
     pub loses: Box<Loses>,
     /// Pods whose disks are not done with anything: what is to leave after that is held back.
     pub stalled: Vec<usize>,
@@ -73,7 +76,7 @@ impl Steps {
         Self::of(&Scenario { shards: 1, ..Scenario::steady(payment, stock) })
     }
 
-    /// A cluster that is up, and has elected its leaders.
+    /// A cluster that is up, and has elected its leaders. Pods that have not formed it are dead.
     pub fn of(scenario: &Scenario) -> Self {
         let pods = scenario.pods;
         let disks: Vec<Disk> = (0..pods).map(|_| Disk::default()).collect();
@@ -81,7 +84,7 @@ impl Steps {
         let node = |n: usize| adapter::start(pod_id(n), BTreeMap::new(), scenario, &disks[n], now);
         let nodes = (0..pods).map(node).collect();
         let links = |n: usize| {
-            let others = (0..pods).filter(move |&other| other != n);
+            let others = (0..scenario.formed).filter(move |&other| other != n);
             others.map(|other| Input::Link { peer: pod_id(other), up: true }).collect()
         };
         let arriving = (0..pods).map(links).collect();
@@ -95,10 +98,11 @@ impl Steps {
             replies: BTreeMap::new(),
             stale: BTreeSet::new(),
             asked: 0,
-            dead: BTreeSet::new(),
+            dead: (scenario.formed..pods).collect(),
             cut_off: None,
             on_the_way: Vec::new(),
             paused: vec![0; pods],
+            clocks_ahead_ms: vec![0; pods],
             loses: Box::new(nothing),
             stalled: Vec::new(),
             held_back: Vec::new(),
@@ -163,7 +167,8 @@ impl Steps {
     /// One round of a pod; whether it crashed in it.
     fn step_pod(&mut self, n: usize, said: &mut Vec<Frame>) -> bool {
         let (node, disk) = (&mut self.nodes[n], &mut self.disks[n]);
-        node.step(self.now, Input::WallClock(wall::time_at(self.now.0)));
+        let wall = wall::time_at(self.now.0).0.saturating_add_signed(self.clocks_ahead_ms[n]);
+        node.step(self.now, Input::WallClock(LedgerTime(wall)));
         for input in std::mem::take(&mut self.arriving[n]) {
             node.step(self.now, input);
         }

@@ -1,6 +1,10 @@
-//! Wall clocks. They stamp ledger entries and decide nothing else, so they may be as wrong as a seed likes.
+//! Wall clocks. They stamp ledger entries and decide when holds expire. The books have to be right however wrong the clocks are.
+//! While most clocks are right, no entry may be stamped in the future, and no hold may expire early.
 
 use kassa_contract::ledger::LedgerTime;
+use kassa_contract::orders::{OrderState, Purchase, Terms};
+use kassa_lab::histories::shop::Shop;
+use kassa_lab::histories::v1::effects::{self, Effect, Timed};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
@@ -9,11 +13,14 @@ const START_MS: u64 = 20_500 * 86_400_000 - 5_000;
 /// Clocks that are right differ by up to twice this.
 const SKEW_MS: i64 = 300;
 const YEAR_MS: i64 = 365 * 86_400_000;
+/// How early a hold may expire although most clocks are right. A frame may be late by the length of a fault, and its reading is aged
+/// for up to ten seconds by a monotonic clock at half or twice the rate. That can happen when the hold is placed, and when it expires.
+const EARLY_US_MAX: u64 = 60_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WrongClocks {
     None,
-    /// That of the first pod. No ledger may follow it into the future.
+    /// That of the first pod. No ledger may follow it into the future, and no hold may expire by it.
     One,
     All,
 }
@@ -21,6 +28,23 @@ pub enum WrongClocks {
 /// The true time.
 pub const fn time_at(now_us: u64) -> LedgerTime {
     LedgerTime(START_MS + now_us / 1_000)
+}
+
+/// No client was told that a hold had expired before its time was up, counted in true time from the first request for it.
+pub fn check_expiries(shop: &Shop) -> Result<(), String> {
+    for Timed { effect, call_us, ret_us, .. } in effects::all(shop) {
+        if let Effect::EndHold(Purchase { name, terms: Terms::Hold { seconds }, .. }, OrderState::Expired, _) =
+            effect
+            && let Some(lasted_us) = ret_us.map(|ret_us| ret_us.saturating_sub(call_us))
+            && lasted_us + EARLY_US_MAX < u64::from(*seconds) * 1_000_000
+        {
+            return Err(format!(
+                "a hold of {seconds} s has expired within {} ms: {name:?}",
+                lasted_us / 1_000
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// By how many milliseconds a clock is ahead, from each of these moments on.

@@ -38,7 +38,7 @@ pub struct Place {
     pub stock_shards: u16,
     /// The unit price of each line.
     pub prices: Vec<Money>,
-    /// The leader's cluster clock, from which a hold counts.
+    /// The latest that the time may be, by the leader's cluster clock. A hold counts from it.
     pub now: LedgerTime,
 }
 

@@ -3,18 +3,25 @@
 use super::{Outcome, Stock};
 use crate::modules::delivery::Delivery;
 use crate::modules::ledger::{Change, Move, MoveKind};
+use kassa_contract::ledger::DeliveryNo;
 use kassa_contract::request::ItemId;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::ShardNo;
 use kassa_protocols::tables::State;
 
 impl Stock {
+    /// The last delivery of that payment shard which is applied.
+    #[must_use]
+    pub fn mark(&self, payment: ShardNo) -> DeliveryNo {
+        self.marks.get(&payment).copied().unwrap_or_default()
+    }
+
     /// Applies the deliveries above the mark of their payment shard, and raises the mark.
     ///
     /// A delivery first confirms its order's transaction. This forbids: a capture overtakes the `Confirm`, finds no units held, and
     /// they stay held for good.
     pub(super) fn deliver(&mut self, view: &mut State, payment: ShardNo, deliveries: &[Delivery]) -> Outcome {
-        let mut mark = self.marks.get(&payment).copied().unwrap_or_default();
+        let mut mark = self.mark(payment);
         for Delivery { number, confirm, cause, lines } in deliveries {
             if *number <= mark && !breaks::is("delivery-repeated") {
                 continue;

@@ -22,6 +22,8 @@ use kassa_protocols::time::{Span, Time};
 
 /// How long a leader sleeps before a deadline at the most, since the cluster clock may jump.
 const CLOCK_READ_EVERY_MS: u64 = 1_000;
+/// How long a leader sleeps at the most while the command of a deadline waits for its turn.
+const TURN_AWAITED: Span = Span::from_millis(100);
 
 /// A pod's call that waits for its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,8 +60,6 @@ pub struct Service<M: Machine, W> {
     admission: Admission,
     /// When the command of the machine's deadline is to be submitted. The end of time while one is under way.
     deadline_at: Option<Time>,
-    /// The last reading of the cluster clock, and when it was taken.
-    reading: Option<(LedgerTime, Time)>,
     /// The newest batch that this leader has submitted without a call.
     batch_followed: Incarnation,
     /// The latest ledger time that this leader has proposed.
@@ -72,7 +72,6 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
             group,
             admission: Admission::default(),
             deadline_at: None,
-            reading: None,
             batch_followed: Incarnation(0),
             clock_proposed: LedgerTime(0),
         }
@@ -236,28 +235,34 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
         None
     }
 
-    /// Takes a reading of the cluster clock. While the pod has none, the last one ages.
-    pub fn set_cluster_time(&mut self, now: Time, time: Option<LedgerTime>) {
-        self.reading = time.map(|time| (time, now)).or(self.reading);
+    /// Whether the command of the machine's deadline is submitted, and not applied yet.
+    pub fn is_meeting_deadline(&self) -> bool {
+        self.deadline_at == Some(Time::NEVER)
     }
 
-    pub fn cluster_time(&self, now: Time) -> Option<LedgerTime> {
-        self.reading.map(|(time, at)| LedgerTime(time.0.saturating_add(now.since(at).as_millis())))
+    /// The machine's deadline, if it has come by `time` and its command could be proposed at once.
+    pub fn due_since(&self, time: LedgerTime) -> Option<LedgerTime> {
+        let is_ready = self.is_leading() && self.group.replica.may_propose() && !self.is_meeting_deadline();
+        let (due, _) = is_ready.then(|| self.machine().next_deadline(time))??;
+        (due <= time).then_some(due)
     }
 
-    /// Submits the command of the machine's deadline when that has come.
-    pub fn tick(&mut self, now: Time) {
-        if self.deadline_at == Some(Time::NEVER) {
+    /// Submits the command of the machine's deadline once that has come by `time`, which is of the cluster clock. Unless this shard
+    /// `has_turn`, the command waits.
+    pub fn tick(&mut self, now: Time, time: Option<LedgerTime>, has_turn: bool) {
+        if self.is_meeting_deadline() {
             return;
         }
-        let time = self.cluster_time(now).filter(|_| self.is_leading());
+        let time = time.filter(|_| self.is_leading());
         let deadline = time.and_then(|time| Some((time, self.machine().next_deadline(time)?)));
         let Some((time, (due, command))) = deadline else { return self.deadline_at = None };
         if time < due {
             self.deadline_at = Some(now + Span::from_millis((due.0 - time.0).min(CLOCK_READ_EVERY_MS)));
-        } else {
+        } else if has_turn {
             self.deadline_at = Some(Time::NEVER);
             self.submit(command, Waiter::Deadline);
+        } else {
+            self.deadline_at = Some(now + TURN_AWAITED);
         }
     }
 

@@ -38,6 +38,8 @@ pub struct Figures {
     pub ledger_bytes: u64,
     /// How far ledger time is ahead of the cluster clock.
     pub ledger_lead: Span,
+    /// Whether this pod leads shards although it hears no majority of clocks that agree.
+    pub lacks_agreed_time: bool,
     /// How long each other pod takes to answer.
     pub round_trips: BTreeMap<PodId, Span>,
     /// The other pods that are stopping, or have stopped in good order and are not back.
@@ -206,6 +208,7 @@ impl Node {
             may_keep_ledger: self.config.commit == Commit::Reserve,
             ledger_bytes: self.shards.ledger_bytes(),
             ledger_lead: self.shards.ledger_lead(now),
+            lacks_agreed_time: self.shards.lacks_agreed_time(),
             log_bytes: self.wal.bytes() as u64,
         }
     }

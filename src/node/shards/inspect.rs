@@ -79,9 +79,14 @@ impl Shards {
 
     /// How far ledger time is ahead of the cluster clock, as after a jump of most wall clocks.
     pub fn ledger_lead(&self, now: Time) -> Span {
-        let (stamp, cluster) =
-            (self.clock.stamp(now, self.has_peers()), self.clock.cluster_time(now, self.has_peers()));
-        Span(cluster.map_or(0, |cluster| stamp.0.saturating_sub(cluster.0)).saturating_mul(1_000))
+        let ahead_ms =
+            self.clock.cluster_time().map(|it| self.clock.stamp(now).0.saturating_sub(it.latest(now).0));
+        Span(ahead_ms.unwrap_or_default().saturating_mul(1_000))
+    }
+
+    /// Whether this pod leads shards although it hears no majority of clocks that agree.
+    pub fn lacks_agreed_time(&self) -> bool {
+        self.clock.cluster_time().is_some_and(|time| !time.is_agreed) && self.led().next().is_some()
     }
 
     /// What all shards have counted.
@@ -100,6 +105,7 @@ impl Shards {
             ("admitted calls", stock(|it| it.service.admitted()) + payment(|it| it.service.admitted())),
             ("commands of the cluster group", self.cluster.service.group().waiting()),
             ("commands of stock", stock(|it| it.service.group().waiting())),
+            ("work that stock has under way", stock(|it| it.under_way().count())),
             ("commands of payment", payment(|it| it.service.group().waiting())),
             ("accepted entries", self.groups().map(|group| group.replica().tail().len()).sum()),
             ("reservations", stock(|it| it.service.machine().open())),

@@ -2,7 +2,7 @@
 
 use super::cluster::ClusterShard;
 use super::orders::{self, OrderShard};
-use super::{Clock, PaymentShard, ShardMap, Shards, StockShard};
+use super::{Clock, ExpiryPacer, PaymentShard, ShardMap, Shards, StockShard};
 use crate::modules::cluster::Cluster;
 use crate::modules::machine::{Machine, decode};
 use crate::modules::plan::{Holding, Plan};
@@ -41,6 +41,7 @@ impl Shards {
             cluster: ClusterShard { service: Service::new(group) },
             stock: ShardMap::new(),
             payment: ShardMap::new(),
+            expiry: ExpiryPacer::new(setup.config.limits.expiry_backlog_bytes),
             touched: BTreeSet::new(),
         }
     }

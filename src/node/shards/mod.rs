@@ -32,7 +32,7 @@ use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, PodId, Shard, ShardNo};
 use kassa_protocols::tables::{Disk, State};
 use kassa_protocols::time::Time;
-use payment::PaymentShard;
+use payment::{ExpiryPacer, PaymentShard};
 use shard_map::ShardMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -47,6 +47,7 @@ pub struct Shards {
     stock: ShardMap<StockShard>,
     /// Each with the order shard of its number.
     payment: ShardMap<PaymentShard>,
+    expiry: ExpiryPacer,
     /// Shards that may have something to act on: see [`Self::poll`].
     touched: BTreeSet<Shard>,
 }
@@ -76,8 +77,17 @@ impl Shards {
             self.clock.tell(now, round);
         }
     }
-    fn has_peers(&self) -> bool {
-        self.config.me != PodId(0) || self.plan().is_wanted(PodId(1))
+    fn tick_clock(&mut self, now: Time) {
+        if self.keeps_ledger() {
+            // This matters only until the pod has a cluster clock, and it looks at all shards.
+            let commits_alone = self.clock.cluster_time().is_none()
+                && self.led().any(|group| group.replica().members().len() == 1);
+            self.clock.tick(now, &self.cluster.service.machine().plan, commits_alone);
+        }
+    }
+    /// The shards of stock and payment that this pod leads.
+    fn led(&self) -> impl Iterator<Item = &dyn Replicated> {
+        self.groups().filter(|group| group.shard() != Shard::CLUSTER && group.is_leading())
     }
     pub const fn plan(&self) -> &Plan {
         &self.cluster().plan
@@ -264,11 +274,14 @@ impl Shards {
             woken.push(group.shard());
         }
         self.touched.extend(woken);
-        self.cluster.service.tick(now);
-        self.stock.values_mut().for_each(|stock| stock.tick(now, routes));
-        let cluster_time = self.clock.cluster_time(now, self.has_peers());
+        self.tick_clock(now);
+        let cluster_time = self.clock.cluster_time();
+        let reached = cluster_time.map(|time| time.earliest(now));
+        self.cluster.service.tick(now, reached, true);
+        self.stock.values_mut().for_each(|stock| stock.tick(now, reached, routes));
+        self.expiry.tick(now, reached, &mut self.payment);
         for (no, payment) in self.payment.iter_mut() {
-            payment.service.set_cluster_time(now, cluster_time);
+            payment.cluster_time = cluster_time;
             let are_orders_due = payment.orders.replica.next_wakeup() <= now;
             if are_orders_due {
                 payment.orders.step(|replica, store| replica.tick(now, store));
@@ -298,7 +311,7 @@ impl Shards {
 
     /// Ends a round: each leader proposes what was submitted.
     pub fn flush(&mut self, now: Time, out: &mut Outbox) {
-        let time = if self.keeps_ledger() { self.clock.stamp(now, self.has_peers()) } else { LedgerTime(0) };
+        let time = if self.keeps_ledger() { self.clock.stamp(now) } else { LedgerTime(0) };
         for stock in self.stock.values_mut() {
             stock.serve_queue();
             stock.serve_counts(now);

@@ -1,21 +1,26 @@
 //! A stock shard on this pod. Its leader takes part in checkouts: it reserves units, queues checkouts that have to wait for units,
 //! and asks about reservations that are held for long.
 
+mod under_way;
+
 use crate::checkout::Vote;
 use crate::checkout::participant::{Cover, Participant, Waiting};
 use crate::modules::batch::BatchRecord;
+use crate::modules::delivery::Delivery;
 use crate::modules::operations::Typed;
 use crate::modules::stock::{Command, Outcome, Purpose, Stock, Txns, Units};
 use crate::node::config::{Commit, Config};
 use crate::node::group::{Group, Output, Requester, Service, Waiter};
 use crate::node::io::message::{Call, CallKind, Fate, Message, Operation};
 use crate::node::io::{Attempt, Routes, Stage};
+use kassa_contract::ledger::LedgerTime;
 use kassa_contract::request::{ItemId, Refusal};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, Module, PodId, Shard, ShardNo, TxnId};
 use kassa_protocols::tables::State;
 use kassa_protocols::time::{Span, Time};
 use std::collections::BTreeMap;
+use under_way::{UnderWay, Work};
 
 /// How often the reservations that are held are checked for doubts.
 const DOUBT_EVERY: Span = Span::from_millis(100);
@@ -52,7 +57,9 @@ pub enum Pending {
     /// The pod of the leader that has sent the deliveries, and its shard.
     Deliver(PodId, ShardNo),
     Count(Box<Count>),
-    /// The end of a doubt, or a batch. Both are submitted again if they have no effect.
+    /// The end of a doubt. If it has no effect, the question is asked again.
+    Fate(TxnId),
+    /// A batch. If it has no effect, it is submitted again.
     Unattended,
 }
 
@@ -62,6 +69,7 @@ pub struct StockShard {
     pub service: Service<Stock, Pending>,
     /// Who waits for units, and who has them.
     participant: Participant,
+    under_way: UnderWay,
     /// Counts whose items had reservations.
     counts: Vec<Count>,
     doubts_at: Time,
@@ -77,6 +85,7 @@ impl StockShard {
             shards: config.shards,
             service,
             participant: Participant::default(),
+            under_way: UnderWay::default(),
             counts: Vec::new(),
             doubts_at: Time(0),
             exclusive,
@@ -85,6 +94,10 @@ impl StockShard {
 
     pub const fn participant(&self) -> &Participant {
         &self.participant
+    }
+
+    pub const fn under_way(&self) -> &UnderWay {
+        &self.under_way
     }
 
     /// Items that a checkout of the blocking commit has locked here.
@@ -145,10 +158,7 @@ impl StockShard {
             Message::Resolve { confirm, release, watermark, .. } => {
                 self.handle_resolve(from, confirm, release, watermark)
             }
-            Message::Deliver { payment, .. } if !self.service.is_leading() => self.redirect(from, payment),
-            Message::Deliver { payment, deliveries, .. } => {
-                self.submit(Command::Deliver { payment, deliveries }, Pending::Deliver(from, payment));
-            }
+            Message::Deliver { payment, deliveries, .. } => self.handle_deliver(from, payment, deliveries),
             Message::Fate { fates, .. } => self.handle_fates(fates),
             _ => {}
         }
@@ -156,7 +166,10 @@ impl StockShard {
 
     /// Does nothing unless this pod leads.
     fn submit(&mut self, command: Command, pending: Pending) {
-        self.service.submit(command, Waiter::Module(pending));
+        if self.service.is_leading() {
+            self.under_way.begin(&pending);
+            self.service.submit(command, Waiter::Module(pending));
+        }
     }
 
     /// Tells the coordinator on pod `to` that this pod does not lead the shard.
@@ -176,6 +189,9 @@ impl StockShard {
             return self.redirect(from, txn.shard);
         }
         self.participant.raise(watermark);
+        if self.under_way.has(Work::Reserve(from, txn)) {
+            return;
+        }
         // Checkouts that wait for one of these items come first, unless this one can never be covered.
         if self.participant.is_wanted(&wanted.lines) && !self.service.machine().is_held(txn) {
             let is_hopeless = self.service.look(|stock, view| {
@@ -208,7 +224,7 @@ impl StockShard {
         self.submit(command, Pending::Reserve(wanted));
     }
 
-    fn handle_resolve(&mut self, from: PodId, confirm: Txns, release: Txns, watermark: TxnId) {
+    fn handle_resolve(&mut self, from: PodId, mut confirm: Txns, mut release: Txns, watermark: TxnId) {
         if !self.service.is_leading() && breaks::is("confirm-by-anyone") {
             return self.finish(Pending::Resolve { from, txns: confirm, watermark }, Outcome::Acknowledged);
         }
@@ -220,8 +236,11 @@ impl StockShard {
             self.participant.remove(*txn);
         }
         let pending = |txns: &Txns| Pending::Resolve { from, txns: txns.clone(), watermark };
-        if confirm.is_empty() && release.is_empty() {
+        if confirm.is_empty() && release.is_empty() && !self.under_way.has(Work::Watermark(from, watermark)) {
             self.submit(Command::Watermark(watermark), pending(&confirm));
+        }
+        for txns in [&mut confirm, &mut release] {
+            txns.retain(|txn| !self.under_way.has(Work::Resolve(from, *txn)));
         }
         if !confirm.is_empty() {
             self.submit(Command::Confirm { txns: confirm.clone(), watermark }, pending(&confirm));
@@ -231,15 +250,32 @@ impl StockShard {
         }
     }
 
+    /// Logs the deliveries above the mark, unless others of that payment shard are under way. Their acknowledgement makes the courier
+    /// send the rest.
+    fn handle_deliver(&mut self, from: PodId, payment: ShardNo, mut deliveries: Vec<Delivery>) {
+        if !self.service.is_leading() {
+            return self.redirect(from, payment);
+        }
+        let mark = self.service.machine().mark(payment);
+        deliveries
+            .retain(|it| it.number > mark || breaks::is("copies-logged") || breaks::is("delivery-repeated"));
+        if deliveries.is_empty() {
+            self.finish(Pending::Deliver(from, payment), Outcome::Delivered(mark));
+        } else if !self.under_way.has(Work::Deliver(from, payment)) {
+            self.submit(Command::Deliver { payment, deliveries }, Pending::Deliver(from, payment));
+        }
+    }
+
     /// A payment shard's leader says what became of doubtful transactions. If this pod no longer leads, the next leader asks again.
     fn handle_fates(&mut self, fates: Vec<(TxnId, Fate)>) {
         for (txn, fate) in fates {
             let (txns, watermark) = ([txn].into(), no_watermark(txn));
             match fate {
-                Fate::Charged => self.submit(Command::Confirm { txns, watermark }, Pending::Unattended),
+                Fate::Charged | Fate::Aborted if self.under_way.has(Work::Fate(txn)) => {}
+                Fate::Charged => self.submit(Command::Confirm { txns, watermark }, Pending::Fate(txn)),
                 Fate::Aborted => {
                     self.participant.remove(txn);
-                    self.submit(Command::Release { txns, watermark }, Pending::Unattended);
+                    self.submit(Command::Release { txns, watermark }, Pending::Fate(txn));
                 }
                 Fate::InFlight => {}
             }
@@ -273,9 +309,9 @@ impl StockShard {
         }
     }
 
-    /// Asks the payment shards about reservations that have been held for long.
-    pub fn tick(&mut self, now: Time, routes: &Routes) {
-        self.service.tick(now);
+    /// Asks the payment shards about reservations that have been held for long. `time` is of the cluster clock.
+    pub fn tick(&mut self, now: Time, time: Option<LedgerTime>, routes: &Routes) {
+        self.service.tick(now, time, true);
         if now < self.doubts_at || !self.service.is_leading() {
             return;
         }
@@ -310,6 +346,11 @@ impl StockShard {
 
     pub fn poll(&mut self) {
         while let Some(output) = self.service.poll() {
+            if let Output::Outcome(pending, _) | Output::Abandoned(pending) | Output::Withdrawn(pending) =
+                &output
+            {
+                self.under_way.end(pending);
+            }
             match output {
                 Output::Outcome(pending, outcome) => self.finish(pending, outcome),
                 Output::Abandoned(Pending::Reserve(Wanted { from, txn, .. })) => {
@@ -333,8 +374,8 @@ impl StockShard {
                 Output::Stalled => self.service.withdraw(|_| true),
                 Output::Withdrawn(Pending::Reserve(Wanted { txn, .. })) => self.participant.still_busy(txn),
                 Output::Withdrawn(Pending::Unattended) => self.service.forget_followed_batch(),
-                Output::Withdrawn(Pending::Resolve { .. } | Pending::Deliver(..))
-                | Output::Abandoned(Pending::Unattended) => {}
+                Output::Withdrawn(Pending::Resolve { .. } | Pending::Deliver(..) | Pending::Fate(_))
+                | Output::Abandoned(Pending::Fate(_) | Pending::Unattended) => {}
             }
         }
     }
@@ -376,7 +417,7 @@ impl StockShard {
             }
             Pending::Count(count) if outcome.is_item_busy() => self.counts.push(*count),
             Pending::Count(count) => self.service.respond(count.requester, outcome.into()),
-            Pending::Unattended => {}
+            Pending::Fate(_) | Pending::Unattended => {}
         }
     }
 }

@@ -67,10 +67,12 @@ kinds! {
         "Raise the limit: `ulimit -n`, or `LimitNOFILE` with systemd.";
     Memory: "The system kills a pod that passes its limit.",
         "Allow the pod more memory, or set `limits.memory_mb` lower.";
-    Clock: "No money is at risk. But certificates may seem invalid, and charts and traces show wrong times.",
+    ClocksDisagree: "Sales go on. But holds may expire late, by as much as the clocks differ, and ledger time may stand still.",
+        "Set the wrong clocks right, and start the pods that are down. Then release the holds whose `expires_at` is too far ahead.";
+    Clock: "Holds expire by the time that most pods show. If most clocks are wrong or have jumped, a hold may expire while its customer pays. Certificates may seem invalid, and charts and traces show wrong times.",
         "Let NTP keep the time of all machines, in small steps. A jump is reported for 15 minutes.";
-    LedgerAhead: "No money is at risk. But all new entries get that one time, so daily reports count them on a later day.",
-        "Most clocks were ahead for a while. Set them right, and wait: ledger time never goes back.";
+    LedgerAhead: "Holds may have expired early when the clocks jumped. All new entries get that one time, so daily reports count them on a later day.",
+        "Most clocks were ahead for a while. Set them right, and wait: ledger time never goes back. Release the holds whose `expires_at` is too far ahead.";
     Lagging: "It has given its leaders away, and sends clients to other pods.",
         "Check the processor, disk and network of its machine.";
     NotReady: "Its shards have one copy fewer that is up to date.",

@@ -58,9 +58,21 @@ pub fn of_reports(reports: &[Report]) -> Vec<Finding> {
     if statuses.iter().filter_map(|status| status.backup_ms).max() == Some(BACKUP_DAMAGED_MS) {
         found.push(Kind::BackupDamaged.found("the backup is damaged".to_owned()));
     }
+    found.extend(of_cluster_clock(reports));
     found.extend(of_settings(reports));
     found.sort();
     found
+}
+
+fn of_cluster_clock(reports: &[Report]) -> Option<Finding> {
+    let lacking = reports.iter().filter(|report| report.lacks_agreed_time);
+    let pods: Vec<String> = lacking.map(|report| report.status.pod.to_string()).collect();
+    let who = match pods.as_slice() {
+        [] => return None,
+        [pod] => format!("pod {pod} hears"),
+        [_, _, ..] => format!("pods {} hear", pods.join(", ")),
+    };
+    Some(Kind::ClocksDisagree.found(format!("{who} no majority of clocks that agree")))
 }
 
 fn link(from: &Report, to: u8) -> Option<&LinkStatus> {
@@ -216,7 +228,7 @@ mod tests {
     fn each_fault_gives_one_finding() {
         assert_eq!(of_reports(&healthy()), []);
         assert_eq!(of_reports(&healthy()[..1])[0].what, "2 of 3 pods do not answer");
-        let faults: [fn(&mut Vec<Report>); 17] = [
+        let faults: [fn(&mut Vec<Report>); 18] = [
             Vec::clear,
             |pods| drop(pods.pop()),
             |pods| pods[1].links[2].failure = pods.pop().map(|_| "no room".to_owned()),
@@ -238,6 +250,7 @@ mod tests {
             |pods| pods[0].memory = Usage { used: 250 * MIB, limit: 256 * MIB },
             |pods| pods[0].clock_jump_ms = Some(700),
             |pods| pods[0].now_s = 60,
+            |pods| (pods[0].lacks_agreed_time, pods[2].lacks_agreed_time) = (true, true),
             |pods| pods[0].ledger_ahead_s = 3_600,
         ];
         let lines = faults.map(|fault| {
@@ -263,6 +276,7 @@ mod tests {
             Memory: pod 0: it uses 250 of 256 MiB of memory
             Clock: pod 0: its clock has jumped by 700 ms
             Clock: pod 0: its clock differs from the others by 60 s
+            ClocksDisagree: pods 0, 2 hear no majority of clocks that agree
             LedgerAhead: the ledger's time is 3600 s ahead of the clocks"#]]
         .assert_eq(&lines.join("\n"));
     }

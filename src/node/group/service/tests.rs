@@ -121,8 +121,7 @@ impl Pod {
                 }
             }
             self.service.group_mut().tick(self.now);
-            self.service.set_cluster_time(self.now, Some(self.clock()));
-            self.service.tick(self.now);
+            self.service.tick(self.now, Some(self.clock()), true);
             self.service.group_mut().flush(self.now);
             self.out.take(self.service.out());
             while let Some(Message::Response { response, .. }) = self.out.take_local() {

@@ -243,6 +243,7 @@ impl PaymentShard {
     /// The pod that was taken for the leader of a stock shard does not serve it, and names no other.
     pub fn stock_not_serving(&mut self, now: Time, shard: ShardNo) {
         self.outgoing.not_serving(now, shard);
+        self.courier.not_serving(shard);
     }
 
     /// The leader of a stock shard, on pod `asked_by`, asks what became of its reservations. That pod may not reach this shard's
@@ -284,13 +285,12 @@ impl PaymentShard {
     }
 
     pub fn tick_checkouts(&mut self, now: Time) {
-        self.service.tick(now);
         if self.coordinator.is_none() {
             return;
         }
         let Some(stock_shards) = self.outgoing.look_over(now) else { return };
         for shard in stock_shards {
-            self.stock_leader_changed(now, shard);
+            self.coordinate(now, |c| c.resend(now, Some(shard), true));
         }
         self.tick_blocking(now);
         let before = self.outgoing.reserves();

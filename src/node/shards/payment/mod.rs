@@ -2,16 +2,20 @@
 //! checkouts.
 //!
 //! This file takes calls and passes outcomes on. `carts` has the operations on orders, `checkout` the checkouts, and `purchases`
-//! the orders of `/v1`.
+//! the orders of `/v1`. `expiry` says when each shard of the pod may expire its holds.
 
 mod blocking;
 mod carts;
 mod checkout;
+mod expiry;
 mod folds;
 mod members;
 mod overwritten;
 mod purchases;
 
+pub use expiry::ExpiryPacer;
+
+use super::clock::ClusterTime;
 use super::orders::{Held, OrderShard};
 use crate::checkout::coordinator::Coordinator;
 use crate::checkout::courier::Courier;
@@ -75,6 +79,8 @@ pub struct PaymentShard {
     coordinator: Option<Coordinator<Requester>>,
     outgoing: Outgoing,
     courier: Courier<(Requester, Outcome)>,
+    /// The cluster clock as of the last round, from which new holds count.
+    pub cluster_time: Option<ClusterTime>,
     /// Only in a cluster with the blocking commit.
     blocking: Option<Box<Blocking>>,
     /// Orders whose edits are being folded.
@@ -106,7 +112,8 @@ impl PaymentShard {
             orders,
             coordinator: None,
             outgoing: Outgoing::new(timing),
-            courier: Courier::default(),
+            courier: Courier::new(config.limits.delivery_message_bytes),
+            cluster_time: None,
             blocking,
             folding: BTreeSet::new(),
             orders_awaited_since: None,

@@ -7,7 +7,7 @@ use crate::modules::payment::{self, Command, Place, Query, placed_before};
 use crate::node::group::{Requester, Waiter};
 use crate::node::io::message::Message;
 use crate::node::io::{Routes, Stage};
-use kassa_contract::ledger::{DeliveryNo, LedgerTime};
+use kassa_contract::ledger::DeliveryNo;
 use kassa_contract::orders::{Order, OrderState, Purchase};
 use kassa_contract::request::{Outcome, Refusal};
 use kassa_protocols::ids::{Module, Shard, ShardNo, TxnId};
@@ -24,7 +24,7 @@ impl PaymentShard {
     ) {
         if self.service.look(|_, view| placed_before(view, &purchase)).is_some() {
             self.service.read(Some(Query::Placed(purchase)), Waiter::Requester(requester));
-        } else if self.service.cluster_time(now).is_none() {
+        } else if self.cluster_time.is_none() {
             self.service.ask_again(requester);
         } else {
             let key = requester.key.expect("a purchase is a write");
@@ -38,7 +38,8 @@ impl PaymentShard {
 
     /// All units are reserved, so the decision is proposed.
     pub(super) fn propose_place(&mut self, now: Time, place: Place) {
-        let place = Place { now: self.service.cluster_time(now).unwrap_or(LedgerTime(0)), ..place };
+        let time = self.cluster_time.expect("a purchase begins only once the pod has a cluster clock");
+        let place = Place { now: time.latest(now), ..place };
         let pending = Pending::Place(place.txn);
         self.mark(place.txn, Stage::ChargeProposed);
         self.submit(Command::Place(place), pending);
@@ -131,7 +132,7 @@ impl PaymentShard {
 
     /// This pod leads no longer. The next leader delivers, and answers the repeats.
     pub(super) fn drop_deliveries(&mut self) {
-        for (requester, _) in std::mem::take(&mut self.courier).take_overdue(Time::NEVER) {
+        for (requester, _) in self.courier.reset() {
             self.service.ask_again(requester);
         }
     }

@@ -1,0 +1,58 @@
+//! What a stock shard's leader has submitted for payment shards, and has not applied yet.
+//!
+//! Payment repeats each message until it is answered. A copy of what is under way is dropped, since the first one's outcome answers
+//! both. This forbids: a slow stock shard logs every copy, gets slower by that, and is sent more copies.
+
+use super::{Pending, Wanted};
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{PodId, ShardNo, TxnId};
+use std::collections::BTreeSet;
+
+/// Each names the pod that gets the answer. A new leader of the payment shard needs an answer of its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Work {
+    Reserve(PodId, TxnId),
+    /// A confirmation or a release.
+    Resolve(PodId, TxnId),
+    Watermark(PodId, TxnId),
+    /// Any deliveries of this payment shard.
+    Deliver(PodId, ShardNo),
+    /// The end of a doubt, which nobody is told of.
+    Fate(TxnId),
+}
+
+#[derive(Default)]
+pub struct UnderWay(BTreeSet<Work>);
+
+impl UnderWay {
+    pub fn has(&self, work: Work) -> bool {
+        self.0.contains(&work) && !breaks::is("copies-logged")
+    }
+
+    /// The command that `pending` waits for is submitted.
+    pub fn begin(&mut self, pending: &Pending) {
+        for_each_work(pending, |work| _ = self.0.insert(work));
+    }
+
+    /// The command is applied, withdrawn or abandoned.
+    pub fn end(&mut self, pending: &Pending) {
+        for_each_work(pending, |work| _ = self.0.remove(&work));
+    }
+
+    pub fn count(&self) -> usize {
+        self.0.len()
+    }
+}
+
+fn for_each_work(pending: &Pending, mut visit: impl FnMut(Work)) {
+    match pending {
+        Pending::Reserve(Wanted { from, txn, .. }) => visit(Work::Reserve(*from, *txn)),
+        Pending::Resolve { from, txns, watermark } if txns.is_empty() => {
+            visit(Work::Watermark(*from, *watermark));
+        }
+        Pending::Resolve { from, txns, .. } => txns.iter().for_each(|txn| visit(Work::Resolve(*from, *txn))),
+        Pending::Deliver(from, payment) => visit(Work::Deliver(*from, *payment)),
+        Pending::Fate(txn) => visit(Work::Fate(*txn)),
+        Pending::Count(_) | Pending::Unattended => {}
+    }
+}

@@ -1,0 +1,62 @@
+//! What the runs about holds ask of pods in lockstep.
+
+use crate::scenario::{Commit, LONG_LOG, Replication, Scenario};
+use crate::steps::Steps;
+use kassa_contract::money::Money;
+use kassa_contract::orders::{Locator, Order, OrderName, Purchase, PurchaseLine, Terms};
+use kassa_contract::request::{Answer, ItemId, Op};
+use kassa_contract::v1::{ItemRow, Recount, StockAdjustment, V1Answer, V1Op};
+
+/// Of each item.
+pub const UNITS: u64 = 10_000;
+
+/// So many pods, all of which hold both modules, with the limits of a real pod.
+pub fn scenario(pods: usize) -> Scenario {
+    Scenario {
+        pods,
+        formed: pods,
+        payment_pods: pods,
+        stock_pods: pods,
+        commit: Commit::Reserve,
+        log_bytes_max: LONG_LOG,
+        history_bytes_max: LONG_LOG,
+        ..Scenario::steady(Replication::Paxos, Replication::Paxos)
+    }
+}
+
+/// The purchase that holds one unit of each item.
+pub fn hold(name: &OrderName, items: &[ItemId], seconds: u32) -> Op {
+    let line = |sku: &ItemId| PurchaseLine { sku: sku.clone(), quantity: 1, unit_price: None, stock: true };
+    let purchase = Purchase {
+        name: name.clone(),
+        lines: items.iter().map(line).collect(),
+        discount: Money::ZERO,
+        expected_total: None,
+        terms: Terms::Hold { seconds },
+    };
+    V1Op::Purchase(purchase.into()).into()
+}
+
+impl Steps {
+    pub fn put_item(&mut self, sku: &ItemId) {
+        let (units, reason) = (Recount::To(UNITS), String::new());
+        let adjustment = Some(StockAdjustment { id: "opening".into(), units, reason, if_version: None });
+        let row = ItemRow { sku: sku.clone(), price: Money::whole(1), if_version: None, adjustment };
+        self.done(0, V1Op::PutItem(row).into());
+    }
+
+    /// The units of the item that are for sale.
+    pub fn available(&mut self, sku: &ItemId) -> u64 {
+        match self.done(0, Op::FindItem(sku.clone())) {
+            Answer::Item { stock, .. } => stock,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    pub fn find_order(&mut self, name: &OrderName) -> Order {
+        let answer = self.done(0, V1Op::FindOrder(Locator::Name(name.clone())).into());
+        let Answer::V1(answer) = answer else { panic!("{answer:?}") };
+        let V1Answer::Order(order) = *answer else { panic!("{answer:?}") };
+        order
+    }
+}

@@ -160,6 +160,7 @@ fn an_event_blocks_its_part_and_is_repeated_until_it_gets_a_2xx() {
     assert_eq!(events, [0, 0, 0, 0, 0, 1, 2].map(|index| &feed[index]));
     for attempt in &attempts {
         assert_eq!(attempt.target, "/hooks?key=hidden");
+        assert_eq!(attempt.headers["content-type"], "application/json");
         assert_eq!(attempt.headers["webhook-id"], attempt.event["id"].as_str().unwrap());
         assert_eq!(attempt.headers["authorization"], "Basic YW5uOmhpZGRlbi8=");
     }
@@ -168,6 +169,19 @@ fn an_event_blocks_its_part_and_is_repeated_until_it_gets_a_2xx() {
     assert!(next.headers["webhook-timestamp"] > throttled.headers["webhook-timestamp"]);
     let log = stop(webhooks);
     assert!(log.contains("500 Internal Server Error") && log.contains("redirects are not followed"), "{log}");
+}
+
+#[test]
+fn events_can_be_sent_with_the_content_type_of_cloud_events() {
+    let setup = Setup::new();
+    let _pods = setup.plan.start_all();
+    setup.open_customer(0);
+    let receiver = setup.receiver(&[ACCEPT]);
+    let webhooks = setup.start(&["receiver.content_type = 'application/cloudevents+json'"]);
+    eventually("the event is delivered", || !receiver.accepted().is_empty());
+    stop(webhooks);
+    assert_eq!(receiver.attempts()[0].headers["content-type"], "application/cloudevents+json");
+    assert_eq!(receiver.accepted(), setup.feed());
 }
 
 #[test]
@@ -353,6 +367,7 @@ fn a_wrong_configuration_is_named_with_its_fix_and_without_its_secrets() {
         (&["receiver.secret = whsec_hidden"], "toml, line 1: "),
         (&["receiver.url = 'ann:hidden@localhost'"], "`receiver.url`: is not an http or https URL"),
         (&["receiver.url = 'http://ann:1/hidden@localhost'"], "percent-encode a user and a password"),
+        (&["receiver.content_type = 'text/xml'"], "`receiver.content_type`: is not \"application/json\" or"),
         (&["receiver.url_env = 'SHORT'"], "`receiver.url_env`: cannot go with `receiver.url`"),
         (&["receiver.url", "receiver.url_env = 'SHORT'"], "the value of SHORT is not an http or https URL"),
         (&["feed.url = 'http://localhost/?token=hidden'"], "`feed.url`: takes no user, query or route"),

@@ -14,7 +14,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-const KEYS: [&str; 16] = [
+const KEYS: [&str; 17] = [
     "state",
     "metrics",
     "feed.url",
@@ -26,12 +26,15 @@ const KEYS: [&str; 16] = [
     "receiver.url",
     "receiver.url_env",
     "receiver.ca_file",
+    "receiver.content_type",
     "receiver.secret_file",
     "receiver.secret_env",
     "receiver.timeout_ms",
     "receiver.retry_min_ms",
     "receiver.retry_max_ms",
 ];
+/// The default, and the type by which the libraries of CloudEvents know a whole event in the body.
+const CONTENT_TYPES: [&str; 2] = ["application/json", "application/cloudevents+json"];
 const HOUR_MS: u64 = 3_600_000;
 
 pub struct Config {
@@ -46,6 +49,7 @@ pub struct Config {
     /// The pause of a part that has nothing to deliver.
     pub poll: Duration,
     pub receiver: Endpoint,
+    pub content_type: &'static str,
     pub secrets: Secrets,
     /// For one attempt to deliver.
     pub timeout: Duration,
@@ -68,6 +72,7 @@ impl Config {
             page_size: file.get("feed.page_size", number(1..=1_000))?.unwrap_or(100),
             poll: duration("feed.poll_ms", 500)?,
             receiver: file.receiver()?,
+            content_type: file.get("receiver.content_type", content_type)?.unwrap_or(CONTENT_TYPES[0]),
             secrets: file.secrets()?,
             timeout: duration("receiver.timeout_ms", 15_000)?,
             backoff: Backoff::new(
@@ -190,6 +195,12 @@ fn variable(name: &str) -> Result<String, String> {
     }
     // The error of `var` would quote the value.
     std::env::var(name).map_err(|_| format!("the variable {name} is not set, or is not UTF-8"))
+}
+
+fn content_type(text: &str) -> Result<&'static str, String> {
+    let [json, cloud_events] = CONTENT_TYPES;
+    let known = CONTENT_TYPES.into_iter().find(|known| *known == text);
+    known.ok_or_else(|| format!("is not \"{json}\" or \"{cloud_events}\""))
 }
 
 fn start(text: &str) -> Result<Position, &'static str> {

@@ -38,7 +38,7 @@ impl<'a> Part<'a> {
         stop: &'a Stop,
     ) -> Self {
         let feed = Feed::new(&config.feed, index);
-        let receiver = Receiver::new(&config.receiver, &config.secrets, config.timeout);
+        let receiver = Receiver::new(config);
         Self { index, config, cursors, metrics, stop, feed, receiver, position: cursors.get(index) }
     }
 

@@ -1,24 +1,26 @@
 //! One attempt to deliver one event.
 
-use super::client::{Client, Endpoint, Retry};
+use super::client::{Client, Retry};
+use super::config::Config;
 use super::feed::Event;
 use super::signature::Secrets;
 use hyper::Method;
 use hyper::header::CONTENT_TYPE;
 use jiff::Timestamp;
-use std::time::Duration;
 
 /// The body of an answer is read only to keep the connection. A longer body costs the connection, and the status still counts.
 const ANSWER_BYTES_MAX: usize = 64 << 10;
 
 pub struct Receiver<'a> {
     client: Client<'a>,
+    content_type: &'static str,
     secrets: &'a Secrets,
 }
 
 impl<'a> Receiver<'a> {
-    pub const fn new(endpoint: &'a Endpoint, secrets: &'a Secrets, timeout: Duration) -> Self {
-        Self { client: Client::new(endpoint, timeout, ANSWER_BYTES_MAX), secrets }
+    pub const fn new(config: &'a Config) -> Self {
+        let client = Client::new(&config.receiver, config.timeout, ANSWER_BYTES_MAX);
+        Self { client, content_type: config.content_type, secrets: &config.secrets }
     }
 
     /// Succeeds on a 2xx. An error quotes nothing of the answer, since error pages and redirects often repeat the URL.
@@ -27,7 +29,7 @@ impl<'a> Receiver<'a> {
         let (endpoint, timestamp_s) = (self.client.endpoint, Timestamp::now().as_second());
         let request = endpoint
             .request(Method::POST, &endpoint.path_and_query)
-            .header(CONTENT_TYPE, "application/json")
+            .header(CONTENT_TYPE, self.content_type)
             .header("webhook-id", &event.id)
             .header("webhook-timestamp", timestamp_s)
             .header("webhook-signature", self.secrets.sign(&event.id, timestamp_s, &event.json));

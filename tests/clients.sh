@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Clients that are generated from /openapi.json make a purchase at a running cluster, in Python and in TypeScript.
+# The one in Python also calls every operation with each of its parameters.
 # A browser then clicks through examples/shop. Installs the packages that are missing. `clients.sh URL`
 set -euo pipefail
 
@@ -17,6 +18,7 @@ check_python() {
   PATH=$venv/bin:$PATH openapi-python-client generate --url "$KASSA_URL/openapi.json" --fail-on-warning \
     --meta none --output-path "$work/kassa_client"
   PYTHONPATH=$work "$venv/bin/python" "$root/tests/clients/purchase.py" "$KASSA_URL"
+  PYTHONPATH=$work "$venv/bin/python" "$root/tests/clients/every_operation.py" "$KASSA_URL"
 }
 
 check_typescript() {

@@ -217,4 +217,6 @@ impl Contract {
 }
 
 #[cfg(test)]
+mod parameter_tests;
+#[cfg(test)]
 mod tests;

@@ -10,8 +10,8 @@ use utoipa::openapi::schema::{
 };
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement, SecurityScheme};
 use utoipa::openapi::{
-    Components, Content, ContentBuilder, Header, HttpMethod, InfoBuilder, OpenApi, OpenApiBuilder, Paths,
-    Ref, Required, Response, ResponseBuilder,
+    Components, Content, ContentBuilder, Header, HeaderBuilder, HttpMethod, InfoBuilder, OpenApi,
+    OpenApiBuilder, Paths, Ref, Required, Response, ResponseBuilder,
 };
 use utoipa::{PartialSchema, ToSchema};
 
@@ -21,6 +21,9 @@ const ABOUT: &str = "Orders, stock and payments of a shop. Begin with the routes
     Other requests need the `Idempotency-Key` of the answer.";
 const KEY_ABOUT: &str = "Repeat a request with the same key, method and path within 10 minutes: the first outcome is \
     given again, and nothing changes. Every answer carries its key. Under `/v1` only a change of price needs one.";
+const TRACEPARENT_ABOUT: &str = "The caller's span, as W3C Trace Context writes it. If it is sampled, kassa keeps the trace of \
+    this request. A malformed value is ignored.";
+const REQUEST_ID_ABOUT: &str = "Log it: `kassa trace` explains a request by this id.";
 const TOKEN_ABOUT: &str = "Needed unless the cluster is open. A GET under `/v1` needs the right `view` or `shop`, `batch_init` needs `load`, and all else `shop`.";
 
 /// What every operation may answer, whatever it does.
@@ -67,7 +70,7 @@ impl Document {
             parameter.required(Required::True).schema(Some(schema)).build()
         });
         Operation {
-            parameters: parameters.chain([key_parameter()]).collect(),
+            parameters: parameters.chain([header_parameter("Idempotency-Key", KEY_ABOUT, key())]).collect(),
             document: self,
             method,
             path: path.into(),
@@ -145,13 +148,19 @@ impl Operation<'_> {
         if self.document.paths.get_path_item(&self.path).is_some() {
             name.push_str("_post");
         }
+        // Some generators make positional arguments of parameters, so new ones go last.
+        self.parameters.push(header_parameter(
+            "traceparent",
+            TRACEPARENT_ABOUT,
+            Object::with_type(Type::String),
+        ));
         let mut operation = OperationBuilder::new()
             .tag(module)
             .summary(Some(summary))
             .operation_id(Some(self.name.as_deref().unwrap_or(name.trim_start_matches('_'))))
             .parameters(Some(std::mem::take(&mut self.parameters)))
             .request_body(self.body.take())
-            .response("200", done.header("Idempotency-Key", key_header()));
+            .response("200", with_headers(done));
         for (status, codes) in problems {
             operation = operation.response(status.to_string(), problem(&codes));
         }
@@ -182,7 +191,7 @@ fn problem(codes: &[Code]) -> Response {
     let schema = Ref::from_schema_name(ProblemDetails::name());
     let body = ContentBuilder::new().schema(Some(schema)).examples_from_iter(examples).build();
     let response = ResponseBuilder::new().description(titles.join(", ") + ".").content(PROBLEM_JSON, body);
-    let response = response.header("Idempotency-Key", key_header());
+    let response = with_headers(response);
     if codes.iter().any(|code| code.is_passing()) {
         let seconds = ObjectBuilder::new().schema_type(Type::Integer).minimum(Some(0.0));
         return response.header("Retry-After", Header::new(seconds)).build();
@@ -194,11 +203,13 @@ fn key() -> Object {
     ObjectBuilder::new().schema_type(Type::String).pattern(Some("^[!-~]{1,255}$")).build()
 }
 
-fn key_header() -> Header {
-    Header::new(key())
+/// Adds the headers that every answer has.
+fn with_headers(response: ResponseBuilder) -> ResponseBuilder {
+    let request_id = HeaderBuilder::new().schema(Some(key())).description(Some(REQUEST_ID_ABOUT));
+    response.header("Idempotency-Key", Header::new(key())).header("Kassa-Request-Id", request_id.build())
 }
 
-fn key_parameter() -> Parameter {
-    let header = ParameterBuilder::new().name("Idempotency-Key").parameter_in(ParameterIn::Header);
-    header.required(Required::False).description(Some(KEY_ABOUT)).schema(Some(key())).build()
+fn header_parameter(name: &str, about: &str, schema: Object) -> Parameter {
+    let header = ParameterBuilder::new().name(name).parameter_in(ParameterIn::Header);
+    header.required(Required::False).description(Some(about)).schema(Some(schema)).build()
 }

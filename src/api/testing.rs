@@ -40,7 +40,12 @@ impl Pod {
     /// Sends a request to the routes; the event loop says that its outcome is `outcome`.
     pub async fn ask(&self, method: &str, path: &str, outcome: Outcome) -> Told {
         let request = Request::builder().method(method).uri(path).header("host", "x");
-        let request = request.body(Body::empty()).expect("a request");
+        self.send(request.body(Body::empty()).expect("a request"), outcome).await
+    }
+
+    /// The same for a request that may have headers and a body.
+    pub async fn send(&self, request: Request<Body>, outcome: Outcome) -> Told {
+        let (method, path) = (request.method().clone(), request.uri().clone());
         let mut answer = pin!(self.front.answer(request, false));
         // An operation is handed over before anything is waited for.
         let first = poll_fn(|context| Poll::Ready(answer.as_mut().poll(context))).await;

@@ -46,7 +46,8 @@ impl Query {
             query.take(&name, &value).map_err(|what| bad(&name, &what))?;
             seen.push(name);
         }
-        let conflict = [("cursor", "from"), ("id", "cursor"), ("id", "limit")]
+        // `limit` goes with `id`, because generated clients send a parameter's default with every request.
+        let conflict = [("cursor", "from"), ("id", "cursor")]
             .into_iter()
             .find(|(one, other)| [one, other].iter().all(|name| seen.iter().any(|it| it == *name)));
         conflict.map_or(Ok(query), |(one, other)| {
@@ -101,7 +102,10 @@ pub fn describe(name: &str) -> (&'static str, Schema) {
         "cursor" => ("The `cursor` of the page before.", text().into()),
         "id" => {
             let ids = ArrayBuilder::new().items(<ItemId as Argument>::schema()).max_items(Some(IDS_MAX));
-            ("Only these accounts, without `cursor` and `limit`. Unknown ones are left out.", ids.into())
+            (
+                "Only these accounts, all on one page: it takes no `cursor`, and `limit` has no effect. Unknown ones are left out.",
+                ids.into(),
+            )
         }
         "from" => ("Without a cursor: `start` (the default), `now`, or a time in RFC 3339.", text().into()),
         _ => (

@@ -1,0 +1,102 @@
+"""The generated client calls every operation, once more for each optional parameter, and always gets 200. `every_operation.py URL`
+
+The arguments are chosen by the names in /openapi.json, so a new operation is called without a change here, or fails for want of a value.
+The batches replace the item, the user and the order `0`.
+"""
+
+import importlib
+import inspect
+import json
+import os
+import sys
+import typing
+from uuid import uuid4
+
+from kassa_client import Client
+
+token = os.environ.get("KASSA_TOKEN")
+headers = {"Authorization": f"Bearer {token}"} if token else {}
+client = Client(base_url=sys.argv[1], headers=headers)
+http = client.get_httpx_client()
+
+
+def ask(method, path, body=None):
+    return http.request(method, path, json=body).raise_for_status().json()
+
+
+def prepare(operation):
+    """Makes new accounts and orders in the state that `operation` needs. Gives a value for each parameter, and each operation's body."""
+    sku, customer = f"item-{uuid4()}", f"customer-{uuid4()}"
+    stock = {"id": "1", "delta": 100, "reason": "test"}
+    funds = {"id": "1", "delta": "100", "reason": "test"}
+    items = {"rows": [{"sku": sku, "price": "1", "adjustment": stock}]}
+    customers = {"rows": [{"id": customer, "adjustment": funds}]}
+    ask("POST", "/v1/items", items)
+    ask("POST", "/v1/customers", customers)
+    purchase = {"lines": [{"sku": sku, "quantity": 1}], "payment": "external"}
+    if not operation.startswith("refund"):
+        purchase["hold_seconds"] = 60
+    order = ask("PUT", f"/v1/customers/{customer}/orders/1", purchase)
+    cart = ask("POST", f"/orders/create/{customer}")["order_id"]
+    ask("POST", f"/orders/addItem/{cart}/{sku}")
+    if operation.startswith("payment_cancel"):
+        ask("POST", f"/orders/checkout/{cart}")
+    if operation == "list_orders":
+        ask("PUT", f"/v1/customers/{customer}/orders/2", purchase)
+    values = {
+        **dict.fromkeys(["sku", "item_id"], sku),
+        **dict.fromkeys(["customer", "user_id"], customer),
+        **dict.fromkeys(["order_id", "order_ids"], cart),
+        **dict.fromkeys(["id", "refund", "price", "amount", "quantity", "limit"], 1),
+        **dict.fromkeys(["n", "n_items", "n_users", "item_price", "starting_stock", "starting_money"], 1),
+        "ref": order["ref"],
+        "from": "now",
+        "part": "0/2",
+        "Idempotency-Key": str(uuid4()),
+        "traceparent": f"00-{uuid4().hex}-{uuid4().hex[:16]}-00",
+    }
+    bodies = {
+        "put_item": {"price": "2"},
+        "put_items": items,
+        "put_customers": customers,
+        "adjust_stock": {"delta": 100, "reason": "test"},
+        "adjust_wallet": {"delta": "100", "reason": "test"},
+        "place_order": purchase,
+        "place_orders": {"orders": [{"customer": customer, "id": "2", **purchase}]},
+        "capture_order": {"reference": "pay-1"},
+        "refund_order": {"amount": "1", "reason": "test"},
+    }
+    return values, bodies.get(operation.removesuffix("_by_ref"), {})
+
+
+def body_class(function):
+    annotation = inspect.signature(function).parameters["body"].annotation
+    return (typing.get_args(annotation) or [annotation])[0]
+
+
+def call(path, described, optional):
+    name = described["operationId"]
+    module = name.replace("Item", "_item")
+    function = importlib.import_module(f"kassa_client.api.{described['tags'][0]}.{module}").sync_detailed
+    values, body = prepare(name)
+    in_path = [values[it["name"]] for it in described["parameters"] if it["in"] == "path"]
+    arguments = {"body": body_class(function).from_dict(body)} if "requestBody" in described else {}
+    if optional == "cursor":
+        arguments["cursor"] = ask("GET", path.format(**values) + "?limit=1")["cursor"]
+    elif optional == "id":
+        arguments["id"] = [values["sku"], values["customer"]]
+    elif optional:
+        arguments[{"from": "from_"}.get(optional, optional.lower().replace("-", "_"))] = values[optional]
+    answer = function(*in_path, client=client, **arguments)
+    assert answer.status_code == 200 and answer.parsed, (name, arguments, answer.content)
+    if optional == "id":
+        assert len(json.loads(answer.content)["data"]) == 1, answer.content
+
+
+calls = 0
+for path, methods in ask("GET", "/openapi.json")["paths"].items():
+    for described in methods.values():
+        for optional in [None, *(it["name"] for it in described["parameters"] if not it["required"])]:
+            call(path, described, optional)
+            calls += 1
+print(f"Python's client has made {calls} calls, with each parameter of each operation.")

@@ -12,6 +12,7 @@ pub mod money;
 pub mod orders;
 pub mod print;
 pub mod request;
+pub mod shell;
 pub mod status;
 pub mod text;
 mod time;

@@ -64,7 +64,7 @@ fn known(data: Option<&Path>) -> anyhow::Result<Vec<String>> {
                 .into())
         }
         (Err(_), Some(data)) => {
-            let data = data.display();
+            let data = kassa_contract::shell::path(data);
             Err(fail::impossible(format!(
                 "--data {data}: no cluster runs there\nstart it with `kassa up --data {data}`, or say where it is with --url"
             ))

@@ -80,7 +80,7 @@ pub fn run(args: &ConvertArgs) -> anyhow::Result<Exit> {
         return Err(fail::usage(format!("--into {into}: it is there already")).into());
     }
     print::line(&if args.into.join(LAYOUT).exists() {
-        format!("\nNext: `kassa up --data {into}`")
+        format!("\nNext: `kassa up --data {}`", kassa_contract::shell::path(&args.into))
     } else {
         format!("\nNext: start each pod on its directory in {into}")
     });

@@ -169,7 +169,8 @@ fn run_command() -> anyhow::Result<Exit> {
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         Err(error) if error.use_stderr() => {
-            let named = std::env::args().skip(1).find(|word| Cli::command().find_subcommand(word).is_some());
+            let mut words = std::env::args_os().skip(1).filter_map(|word| word.into_string().ok());
+            let named = words.find(|word| Cli::command().find_subcommand(word).is_some());
             return Err(fail::usage(shorten(&error.to_string(), named.as_deref())).into());
         }
         Err(help) => {

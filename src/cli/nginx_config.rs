@@ -4,7 +4,8 @@ use super::up::nginx::{CONTAINER_PODS_MIN, Front};
 use super::up::{self, layout};
 use anyhow::Context;
 use clap::{Args, ValueEnum};
-use kassa_contract::print;
+use kassa_contract::text::escape_lines;
+use kassa_contract::{fail, print, shell};
 use kassa_lab::place::DATA_DEFAULT;
 
 /// As many as may be in a file for Docker Compose.
@@ -44,7 +45,7 @@ enum Place {
 /// Prints it.
 ///
 /// # Errors
-/// Where the current directory is gone.
+/// Where the current directory is gone, or its path cannot be printed.
 pub fn run(args: &NginxConfigArgs) -> anyhow::Result<()> {
     let on_kubernetes = match args.pods {
         Some(pods) => Front::in_container(pods),
@@ -53,6 +54,13 @@ pub fn run(args: &NginxConfigArgs) -> anyhow::Result<()> {
     let front = match args.place {
         Place::Up => {
             let data = std::path::absolute(DATA_DEFAULT).context("cannot tell the current directory")?;
+            if data.to_str().is_none_or(|text| escape_lines(text) != text) {
+                return Err(fail::usage(format!(
+                    "cannot print the path {}: it has a control character, or is not UTF-8\nrun this in another directory",
+                    shell::path(&data)
+                ))
+                .into());
+            }
             let ports: Vec<u16> =
                 (0..args.pods.unwrap_or(layout::PODS_MAX)).map(|pod| up::HTTP_PORT_DEFAULT + pod).collect();
             up::front(&data, up::HTTP_PORT_DEFAULT - up::NGINX_BELOW, &ports)

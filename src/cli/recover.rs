@@ -74,7 +74,7 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<Exit> {
     print::line(&told(&left, &sources, pods));
     let into = args.into.display();
     print::line(&match layout {
-        Some(_) => format!("\nNext: `kassa up --data {into}`"),
+        Some(_) => format!("\nNext: `kassa up --data {}`", kassa_contract::shell::path(&args.into)),
         None => format!("\nNext: start each pod on its directory in {into}"),
     });
     Ok(Exit::Done)

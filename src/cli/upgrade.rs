@@ -82,7 +82,7 @@ async fn reports(pods: &[Target]) -> anyhow::Result<Vec<Report>> {
 /// What `kassa up` says at its start, if the cluster in `data` is below the highest level.
 pub async fn hint(pods: &[Target], data: &Path) -> Option<String> {
     let level = operate::planner(pods).await.ok()??.level;
-    let (highest, data) = (Level::HIGHEST, data.display());
+    let (highest, data) = (Level::HIGHEST, kassa_contract::shell::path(data));
     (level < highest).then(|| {
         format!(
             "The cluster is at level {level}, and level {highest} is available: `kassa upgrade --data {data}` raises it. \

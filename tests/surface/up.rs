@@ -5,27 +5,33 @@ use crate::retired::FIRST_TEMPLATE;
 use crate::shop::{credit, done, keys, run, sell, status_code, value};
 use kassa::cli::up::nginx::Nginx;
 use rustix::process::Signal;
+use std::ffi::OsStr;
 use std::io::Write;
 use std::net::TcpListener;
+use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// A cluster may move its ports into those of a neighbour. So all of these use the same, one after the other.
-fn turn() -> MutexGuard<'static, ()> {
+pub fn turn() -> MutexGuard<'static, ()> {
     static TURN: Mutex<()> = Mutex::new(());
     TURN.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-struct Up {
+pub struct Up {
     process: Pod,
-    dir: tempfile::TempDir,
+    pub dir: tempfile::TempDir,
     /// The port of nginx, or of pod 0 without one.
-    shop: u16,
+    pub shop: u16,
 }
 
 impl Up {
-    fn start(config: &str, nginx: u16, more: &[&str]) -> Self {
-        let (dir, port, has_nginx) = (scratch(), ports_of_up(), Nginx::find().is_some());
+    pub fn start(config: &str, nginx: u16, more: &[&str]) -> Self {
+        Self::start_in(scratch(), config, nginx, more)
+    }
+
+    fn start_in(dir: tempfile::TempDir, config: &str, nginx: u16, more: &[&str]) -> Self {
+        let (port, has_nginx) = (ports_of_up(), Nginx::find().is_some());
         std::fs::write(dir.path().join("shared.toml"), config).unwrap();
         let mut command = kassa();
         command.current_dir(dir.path()).args([
@@ -50,12 +56,12 @@ impl Up {
         std::fs::read_to_string(self.path(file)).unwrap()
     }
 
-    fn operate(&self, arguments: &[&str]) {
+    pub fn operate(&self, arguments: &[&str]) {
         let ended = run(kassa().current_dir(self.dir.path()).args(arguments));
         assert_eq!(ended.code, Some(0), "{arguments:?}: {ended:?}");
     }
 
-    fn stop(self) {
+    pub fn stop(self) {
         let (code, said) = self.process.terminate();
         assert_eq!(code, Some(0), "{said:?}");
     }
@@ -147,6 +153,45 @@ fn a_healthy_cluster_logs_nothing_and_no_log_grows_without_a_bound() {
         });
     }
     up.stop();
+}
+
+#[test]
+fn no_character_of_the_directory_means_anything_to_nginx_or_a_pod() {
+    let (_turn, port) = (turn(), ports_of_up());
+    let name = "cash$box ${x} \"a\" 'b' \\n; #{c} @dir@ @error_log@ *[ü]\n\t\r%s";
+    let dir = tempfile::Builder::new().prefix(name).tempdir().unwrap();
+    let up = Up::start_in(dir, "cluster.shards = 2", port - 100, &["--pods=1", "--no-restart", "--tls"]);
+    sell(up.shop);
+    assert!(up.path("pod-0/journal").is_dir());
+    if up.shop != port {
+        assert!(up.path("nginx/pid").is_file());
+        let pod = up.read("pod-0/pid").trim().parse().unwrap();
+        kill(pod, Signal::STOP);
+        assert_eq!(status_code(up.shop, "GET /stock/find/1", ""), 503);
+        kill(pod, Signal::CONT);
+        eventually("the failure is logged", || up.read("nginx/error.log").contains("GET /stock/find/1 "));
+    }
+    up.stop();
+}
+
+#[test]
+fn a_directory_that_is_not_utf8_is_refused_before_anything_is_written() {
+    let (_turn, outer) = (turn(), scratch());
+    let dir = outer.path().join(OsStr::from_bytes(b"caf\xe9"));
+    std::fs::create_dir(&dir).unwrap();
+    for arguments in [&["up", "--http-port", &ports_of_up().to_string()][..], &["nginx-config"]] {
+        let ended = run(kassa().current_dir(&dir).args(arguments));
+        assert_eq!(ended.code, Some(2), "{ended:?}");
+        assert!(ended.said.contains(r"caf\xe9/kassa-data'") && ended.said.contains("not UTF-8"), "{ended:?}");
+    }
+    assert_eq!(dir.read_dir().unwrap().count(), 0);
+    assert_eq!(run(kassa().arg("--no-such-flag").arg(&dir)).code, Some(2));
+}
+
+#[test]
+fn a_command_to_paste_has_its_path_in_quotes() {
+    let ended = run(kassa().args(["status", "--data", "my shop; it's $HOME"]));
+    assert!(ended.said.contains(r"`kassa up --data 'my shop; it'\''s $HOME'`"), "{ended:?}");
 }
 
 /// During a move a shard has one more member than it has replicas.

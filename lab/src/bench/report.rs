@@ -127,7 +127,7 @@ impl Report {
             Quantile { quantile: step.quantile_iterated_to(), count, ms }
         });
         Self {
-            command: std::env::args().collect::<Vec<_>>().join(" "),
+            command: kassa_contract::shell::line(std::env::args_os()),
             urls: shop.targets.iter().map(Target::url).collect(),
             load: load.clone(),
             seconds,

@@ -96,9 +96,9 @@ fn minutes(text: &str) -> Result<f64, String> {
 impl TortureArgs {
     /// What to type to have the same faults again.
     fn again(&self, seed: u64) -> String {
-        let typed: Vec<String> = std::env::args().skip(1).collect();
+        let typed = kassa_contract::shell::line(std::env::args_os().skip(1));
         let seed = if self.seed.is_none() { format!(" --seed {seed}") } else { String::new() };
-        format!("kassa {}{seed}", typed.join(" "))
+        format!("kassa {typed}{seed}")
     }
 }
 

@@ -117,7 +117,11 @@ fn keep_what_is_there(dir: &Path, names: &[&str], advice: &str) -> Result<(), Fa
 fn read(dir: &Path, name: &str) -> Result<String, Failure> {
     let file = dir.join(name);
     std::fs::read_to_string(&file).map_err(|error| {
-        fail::usage(format!("{}: {error}\n`kassa certs init {}` makes a CA", file.display(), dir.display()))
+        fail::usage(format!(
+            "{}: {error}\n`kassa certs init {}` makes a CA",
+            file.display(),
+            kassa_contract::shell::path(dir)
+        ))
     })
 }
 

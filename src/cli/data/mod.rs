@@ -47,7 +47,8 @@ pub fn pods(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
     }
     let shown = dir.display();
     if is_half_converted(dir) {
-        let why = format!("the conversion of {shown} was interrupted\n`kassa up --data {shown}` finishes it");
+        let word = kassa_contract::shell::path(dir);
+        let why = format!("the conversion of {shown} was interrupted\n`kassa up --data {word}` finishes it");
         return Err(fail::impossible(why).into());
     }
     let pods = pods_in(dir).map_err(|error| fail::impossible(format!("{shown} cannot be read: {error}")))?;

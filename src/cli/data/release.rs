@@ -50,11 +50,12 @@ pub fn require_current_with_log(pod: &Path) -> Result<(), OtherRelease> {
 fn how_to_convert(pod: &Path) -> String {
     match pod.parent().filter(|data| data.join(LAYOUT).is_file()) {
         Some(data) => {
-            let data = if data.as_os_str().is_empty() { Path::new(".") } else { data }.display();
+            let data =
+                kassa_contract::shell::path(if data.as_os_str().is_empty() { Path::new(".") } else { data });
             format!("stop all pods, and run `kassa up --data {data}` or `kassa convert {data} --into NEW`")
         }
         None => {
-            let pod = pod.display();
+            let pod = kassa_contract::shell::path(pod);
             format!("stop all pods, and run `kassa convert {pod} OTHER-PODS… --into NEW`")
         }
     }

@@ -57,8 +57,9 @@ fn convert_in_place(data: &Path, pods: &[PathBuf], sources: &Sources) -> anyhow:
     if let Some(apart) = pods.iter().find(|pod| pod.is_symlink() || device(pod) != device(data)) {
         return Err(fail::impossible(format!(
             "{shown} holds data of release e732328, and {} is a link or a file system of its own\n\
-             convert it with `kassa convert {shown} --into NEW`",
-            apart.display()
+             convert it with `kassa convert {} --into NEW`",
+            apart.display(),
+            kassa_contract::shell::path(data)
         ))
         .into());
     }

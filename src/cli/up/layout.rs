@@ -9,7 +9,7 @@ use crate::cli::data::{self, LAYOUT as MARKER, is_number, is_pod_name, stopped};
 use crate::litter;
 use anyhow::Context;
 use clap::Args;
-use kassa_contract::fail;
+use kassa_contract::{fail, shell};
 use kassa_lab::place::{BEING_WRITTEN, write_whole};
 use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
@@ -124,6 +124,7 @@ pub fn lock(path: &Path) -> anyhow::Result<(PathBuf, File)> {
 /// Where it is another's, is in use, or cannot be read or written.
 pub fn take(path: &Path) -> anyhow::Result<(PathBuf, File)> {
     let shown = path.display();
+    check_is_text(path)?;
     std::fs::create_dir_all(path).with_context(|| format!("cannot make the data directory {shown}"))?;
     let (path, lock) = lock(path)?;
     let marker = path.join(MARKER);
@@ -137,6 +138,21 @@ pub fn take(path: &Path) -> anyhow::Result<(PathBuf, File)> {
         .into());
     }
     Ok((path, lock))
+}
+
+/// The full path goes into the pods' configuration, and TOML holds only UTF-8. The path need not exist yet.
+fn check_is_text(path: &Path) -> anyhow::Result<()> {
+    let absolute = std::path::absolute(path).with_context(|| format!("--data {}", shell::path(path)))?;
+    let resolve = |part: &Path| Some(part.canonicalize().ok()?.join(absolute.strip_prefix(part).ok()?));
+    let full = absolute.ancestors().find_map(resolve).unwrap_or_else(|| absolute.clone());
+    if full.to_str().is_none() {
+        return Err(fail::usage(format!(
+            "cannot use the data directory {}: its path is not UTF-8\nrename it, or choose another directory with --data",
+            shell::path(&full)
+        ))
+        .into());
+    }
+    Ok(())
 }
 
 /// Makes a directory that was taken that of a cluster of this `size`; empties it first if that is asked for.

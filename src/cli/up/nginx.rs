@@ -148,8 +148,6 @@ impl Front {
 
     #[must_use]
     pub fn render(&self) -> String {
-        // For between double quotes.
-        let escaped = |text: &str| text.replace('\\', r"\\").replace('"', "\\\"");
         let servers = |way: &dyn Fn(usize) -> Option<String>| {
             let weights = WEIGHTS.into_iter().filter(|_| self.ordered).chain(std::iter::repeat(""));
             let line =
@@ -169,12 +167,6 @@ impl Front {
             .map(|before| format!("        \"~^{before}(?!400|429|503)[0-9].*\\|{before}[1-9]\" 1;\n"));
         // A name with several addresses makes more attempts than were counted. What those did is not known.
         let in_doubt = in_doubt.chain([format!("        \"~^{}\" 1;\n", skip(attempts))]);
-        let access_log = if self.error_log == "stderr" {
-            // /dev/stderr cannot be opened where it is a socket, as under systemd.
-            "    # The file without a name is standard error.\n    access_log \"\"".to_owned()
-        } else {
-            format!("    access_log \"{}\"", escaped(&self.error_log))
-        };
         let user = self.worker_user.as_ref().map(|user| format!("user {user};\n"));
         let if_looks_up = |text: &str| if self.looks_up { text.to_owned() } else { String::new() };
         let first_pods =
@@ -195,11 +187,22 @@ impl Front {
             ("@connect_within@", format!("{}ms", self.connect_within_ms)),
             ("@listen@", self.listen.to_string()),
             ("@container@", if self.is_in_container { OF_CONTAINERS } else { "" }.to_owned()),
-            ("@access_log@", access_log + " failed if=$has_failed;\n"),
-            ("@error_log@", escaped(&self.error_log)),
-            ("@dir@", escaped(&self.dir.display().to_string())),
         ];
-        values.iter().fold(with_answers(TEMPLATE), |conf, (name, value)| conf.replace(name, value))
+        let conf =
+            values.iter().fold(with_answers(TEMPLATE), |conf, (name, value)| conf.replace(name, value));
+        self.with_paths(&conf)
+    }
+
+    /// Fills in the paths, last and in one pass, because a path may itself contain `@name@`.
+    ///
+    /// nginx has no escape for `$`. So a path may only go where nginx expands no variables, and `access_log` is no such place. That
+    /// log goes to standard error, which nginx redirects to the file of `error_log`. The template names standard error by an empty
+    /// name, because /dev/stderr cannot be opened where it is a socket, as under systemd.
+    fn with_paths(&self, conf: &str) -> String {
+        // For between double quotes.
+        let escaped = |text: &str| text.replace('\\', r"\\").replace('"', "\\\"");
+        let (dir, error_log) = (escaped(&self.dir.display().to_string()), escaped(&self.error_log));
+        conf.split("@dir@").map(|part| part.replace("@error_log@", &error_log)).collect::<Vec<_>>().join(&dir)
     }
 }
 

@@ -28,14 +28,15 @@ function showFindings({ findings: [worst, ...others], pods, backup, builds: { le
   byId("findings").replaceChildren(...items);
 }
 
-function showTrial({ customers, checked, unchecked, first_unchecked, wrong, first_wrong }: Trial) {
+function showTrial({ customers, problem, checked, unchecked, first_unchecked, wrong, first_wrong }: Trial) {
   if (byId("try").hidden) zoomIn();
   byId("try").hidden = false;
   say(byId("customers"), customers ? "Stop customers" : "Start customers");
   byId("customers").onclick = () => post(`try/customers/${customers ? "stop" : "start"}`, customers ? "No more customers come." : "Customers come.");
-  say(byId("try-next"), customers
-    ? "Now press Kill on a pod below, and watch the sales. Some items are scarce and some users poor, on purpose."
-    : "Start customers, then kill a pod below. They add their own items, users and orders to this cluster.");
+  const next = customers
+    ? "Now press Kill on a pod below, and watch the sales. Now and then an item sells out or a wallet is empty, on purpose."
+    : "Start customers, then kill a pod below. Their few items, their wallets and their orders stay in this cluster.";
+  say(byId("try-next"), problem ? `The customers have stopped: ${problem}.` : next);
   const books = wrong
     ? `The books disagree in ${count(wrong)} places. The first: ${first_wrong}.`
     : checked ? `The books agree: every cent and unit of ${count(checked)} orders.` : "No books are checked yet.";

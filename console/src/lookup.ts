@@ -14,8 +14,9 @@ function entity(kind: string, { state, problem, located }: Found) {
   }
   const parts: HTMLElement[] = [make("p", "", capitalize(problem ?? "")), make("dl", "", ...terms(facts))];
   if (!located?.history.length) return parts;
+  const ofOrder = "ref" in state ? "The customer's statement has every step of the order." : "The last checkout stands for all edits before it.";
   const note = kind === "order"
-    ? "The last checkout stands for all edits before it."
+    ? ofOrder
     : "The latest commands that its shard still has in memory. Those that were refused or repeated are among them.";
   return [...parts, make("h3", "", "History"), make("p", "muted", note), list(located.history)];
 }
@@ -26,10 +27,33 @@ function trace({ request, steps }: Trace) {
   return [make("p", "", request ? `${request.method} ${request.path}: ${request.status}` : ""), list(lines)];
 }
 
-onSubmit("lookup", async () => {
-  const [kind, id] = [byId<HTMLSelectElement>("lookup-kind").value, byId<HTMLInputElement>("lookup-id").value.trim()];
-  const parts = await request(`${kind === "request" ? "traces" : `lookup/${kind}`}/${encodeURIComponent(id)}`)
+const kindInput = byId<HTMLSelectElement>("lookup-kind");
+const idInput = byId<HTMLInputElement>("lookup-id");
+const customerInput = byId<HTMLInputElement>("lookup-customer");
+
+function fitForm() {
+  customerInput.hidden = kindInput.value !== "order";
+  idInput.placeholder = customerInput.hidden ? "id" : "id or ref";
+}
+
+/** `customer` is empty unless `id` is the shop's own id of an order. */
+async function lookUp(kind: string, id: string, customer: string) {
+  const query = customer && `?${new URLSearchParams({ customer })}`;
+  const parts = await request(`${kind === "request" ? "traces" : `lookup/${kind}`}/${encodeURIComponent(id)}${query}`)
     .then(async (answer) => (kind === "request" ? trace(await answer.json()) : entity(kind, await answer.json())))
     .catch((error: Error) => [make("p", "", error.message)]);
   byId("found").replaceChildren(make("h3", "", `${sentence(kind)} ${id}`), ...parts);
-});
+}
+
+/** Fills in the form, and shows the order. A cart has no `customer`. */
+export async function openOrder(id: string, customer = "") {
+  [kindInput.value, idInput.value, customerInput.value] = ["order", id, customer];
+  fitForm();
+  byId("lookup-show").focus();
+  await lookUp("order", id, customer);
+  byId("found").scrollIntoView({ block: "nearest" });
+}
+
+kindInput.addEventListener("change", fitForm);
+fitForm();
+onSubmit("lookup", () => lookUp(kindInput.value, idInput.value.trim(), customerInput.hidden ? "" : customerInput.value.trim()));

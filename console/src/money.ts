@@ -1,6 +1,7 @@
 // The ledger: today's sums, the newest events, and an account's statement. Amounts stay text, so that no digit is lost.
 
 import { byId, count, make, onSubmit, say } from "./dom";
+import { openOrder } from "./lookup";
 import { request } from "./server";
 import type { Entry, Page, Today } from "./types";
 
@@ -11,17 +12,46 @@ const STATEMENT_PAGE = 20;
 
 const get = async <T>(path: string): Promise<T> => (await request(path)).json();
 
-const grouped = (amount: string | null) => amount?.replace(/^-?\d+/, (whole) => BigInt(whole).toLocaleString("en")) ?? "";
+/** The sign stays out of the number, since the whole part of -0.75 has none. */
+const grouped = (amount: string | null) => amount?.replace(/\d+/, (whole) => BigInt(whole).toLocaleString("en")) ?? "";
 
-function cells({ kind, delta, balance }: Entry) {
-  const change = delta && delta !== "0" && !delta.startsWith("-") ? `+${grouped(delta)}` : grouped(delta);
-  return [make("td", "", kind), make("td", "amount", change), make("td", "amount", grouped(balance))];
+/** Why the amount of an order or a cart has not changed the wallet, by the kind of the entry. */
+const NOT_FROM_WALLET: Record<string, string> = {
+  "order.held": "due",
+  "order.paid": "external",
+  "order.refunded": "external",
+  "order.released": "not paid",
+  "order.expired": "not paid",
+  "cart.paid": "prepaid",
+};
+
+const noted = (value: string, note: string | undefined) => (note ? [value, " ", make("small", "", note)] : [value]);
+
+/** The change of the balance. An entry that leaves the balance alone shows what it is about instead, such as the total of a card order. */
+function change({ kind, delta, amount, price }: Entry) {
+  if (delta && delta !== "0") return [`${delta.startsWith("-") ? "" : "+"}${grouped(delta)}`];
+  if (amount && amount !== "0") return noted(grouped(amount), NOT_FROM_WALLET[kind]);
+  return kind === "item.repriced" ? noted(grouped(price), "each") : ["–"];
 }
+
+function cells(entry: Entry) {
+  const balance = noted(grouped(entry.balance), entry.held ? `${count(entry.held)} held` : undefined);
+  return [make("td", "", entry.kind), make("td", "amount", ...change(entry)), make("td", "amount", ...balance)];
+}
+
+const link = (text: string, onclick: () => void) => Object.assign(make("button", "link", text), { onclick });
 
 function eventRow(entry: Entry) {
   const { account, time } = entry;
-  const link = account && Object.assign(make("button", "link", account.id), { onclick: () => openStatement(account.type, account.id) });
-  return make("tr", "", make("td", "", time.slice(11, 23)), make("td", "id", link ?? entry.reason ?? ""), ...cells(entry));
+  const name = account ? link(account.id, () => openStatement(account.type, account.id)) : entry.reason ?? "";
+  return make("tr", "", make("td", "", time.slice(11, 23)), make("td", "id", name), ...cells(entry));
+}
+
+function statementRow(entry: Entry) {
+  const { order, cart, time } = entry;
+  const id = order?.id ?? cart;
+  const cause = id ? link(id, () => openOrder(id, order?.customer)) : entry.reason ?? "";
+  return make("tr", "", make("td", "", time.slice(0, 23).replace("T", " ")), make("td", "id", cause), ...cells(entry));
 }
 
 let cursor: string | null = null;
@@ -69,8 +99,7 @@ async function showStatement(type: string, id: string, from: string | null) {
   if (page instanceof Error) {
     say(byId("statement-note"), `${page.message}.`);
   } else {
-    const time = (entry: Entry) => make("td", "", entry.time.slice(0, 23).replace("T", " "));
-    rows.append(...page.data.map((entry) => make("tr", "", time(entry), make("td", "id", entry.order?.id ?? entry.cart ?? entry.reason ?? ""), ...cells(entry))));
+    rows.append(...page.data.map(statementRow));
     say(byId("statement-note"), rows.children.length ? `The ${type} ${id}, newest first.` : `The ${type} ${id} has not changed since the ledger began.`);
     older.onclick = () => showStatement(type, id, page.cursor);
   }

@@ -1,4 +1,4 @@
-// What the operators' port sends. The other side is src/operator/overview.rs, and lab/src/trial.rs.
+// What the operators' port sends. The other side is src/operator/overview.rs and lookup.rs, and lab/src/trial.rs.
 
 export interface Finding { kind: string; what: string; means: string; advice: string }
 
@@ -24,6 +24,7 @@ export type Point = [second: number, outcomes: number[], percentilesUs: (number 
 export interface Trial {
   faults: Record<number, string>;
   customers: boolean;
+  problem: string | null;
   checked: number;
   unchecked: number;
   first_unchecked: string | null;
@@ -57,7 +58,10 @@ export interface Entry {
   account: { type: string; id: string } | null;
   delta: string | null;
   balance: string | null;
-  order: { id: string } | null;
+  held: number | null;
+  price: string | null;
+  amount: string | null;
+  order: { customer: string; id: string } | null;
   cart: string | null;
   reason: string | null;
 }

@@ -14,8 +14,12 @@ after(() => shop.close());
 
 const healthy = () => shows(page, "#verdict-what", "Healthy");
 
-async function lookUp(kind, id) {
+/** The rows of the statement, with a tab between two cells. */
+const rows = () => page.locator("#statement-rows tr").evaluateAll((all) => all.map((row) => [...row.cells].map((cell) => cell.textContent).join("\t")));
+
+async function lookUp(kind, id, customer = "") {
   await page.getByLabel("Kind").selectOption(kind);
+  if (kind === "order") await page.getByLabel("Customer", { exact: true }).fill(customer);
   await page.getByLabel("Id", { exact: true }).fill(id);
   await press(page, "Look up");
   await shows(page, "#found h3", id);
@@ -34,6 +38,7 @@ test("a pod is killed by its button, sales go on, it returns, and the books agre
     const text = (selector) => document.querySelector(selector).textContent;
     return text("#pods .badge") === "down" && text("#sold") !== "0" && text("#books") !== before;
   }, books);
+  await shows(page, "#p50", /^\d/);
   await looksRight(page, "killed");
   await healthy();
   assert.match(await page.locator("#books").innerText(), /^The books agree: [^.]*\.$/);
@@ -96,7 +101,6 @@ test("today's sums, the events and a statement show a sale and its refund", asyn
   await shows(page, "#event-rows tr", "stock.sold");
   await page.locator("#event-rows tr", { hasText: "cart.cancelled" }).getByRole("button", { name: user_id }).click();
   await shows(page, "#statement-note", `The customer ${user_id}, newest first.`);
-  const rows = () => page.locator("#statement-rows tr").allInnerTexts();
   assert.match((await rows())[1], new RegExp(`^20\\S+ [\\d:.]{12}\t${order_id}\tcart.paid\t-1,200,000.000000000000000001\t799,999.999999999999999999$`));
   await press(page, "Older entries");
   await shows(page, "#statement-rows tr:last-child", "customer.opened");
@@ -108,6 +112,42 @@ test("today's sums, the events and a statement show a sale and its refund", asyn
     await press(page, "Show");
     await shows(page, selector, text);
   }
+});
+
+test("a card order shows its total, a small debit its sign, and an order of /v1 is found in three ways", async () => {
+  const customer = "c/1 & ü";
+  const send = async (method, path, body) => {
+    const answer = await fetch(`http://127.0.0.1:${PORT}/v1/customers/${encodeURIComponent(customer)}/${path}`, { method, body: JSON.stringify(body) });
+    assert.equal(answer.status, 200, path);
+    return answer.json();
+  };
+  const lines = [{ sku: "POST", quantity: 3, unit_price: "4.95", stock: false }];
+  const { ref } = await send("PUT", "orders/1001", { lines, payment: "external", hold_seconds: 900 });
+  await send("POST", "orders/1001/capture", { reference: "pay_81" });
+  await send("PUT", "orders/1001/refunds/r1", { amount: "0.5", reason: "late" });
+  await send("PUT", "adjustments/gift", { delta: "1000", reason: "gift" });
+  await send("PUT", "adjustments/fee", { delta: "-0.75", reason: "fee" });
+
+  await page.getByLabel("Account type").selectOption("customer");
+  await page.getByLabel("Account id").fill(customer);
+  await press(page, "Show");
+  await shows(page, "#statement-note", customer);
+  assert.deepEqual((await rows()).slice(0, 5).map((row) => row.split("\t").slice(1).join(" | ")), [
+    "fee | wallet.adjusted | -0.75 | 999.25",
+    "gift | wallet.adjusted | +1,000 | 1,000",
+    "1001 | order.refunded | 0.5 external | 0",
+    "1001 | order.paid | 14.85 external | 0",
+    "1001 | order.held | 14.85 due | 0",
+  ]);
+
+  const order = /3 × POST at 4\.95.*pay_81.*Refunded\n0\.5.*State\npaid.*Total\n14\.85.*payment\/\d+.*refund r1 of 0\.5: late/s;
+  await page.locator("#statement-rows").getByRole("button", { name: "1001" }).first().click();
+  await shows(page, "#found h3", "Order 1001");
+  assert.match(await page.locator("#found").innerText(), order);
+  assert.match(await lookUp("order", ref), order);
+  assert.match(await lookUp("order", "1001", customer), order);
+  assert.match(await lookUp("order", "1002"), /name its customer too/);
+  await lookUp("order", ref);
 });
 
 test("it is accessible in light and dark, narrow and wide", async () => {

@@ -44,12 +44,21 @@ pub struct Counts {
     pub durations: BTreeMap<&'static str, Histogram>,
     /// By reason, in the order of [`Rejected`].
     pub rejected: [(&'static str, u64); 4],
+    /// Requests for a checkout or a purchase, by status. The route does not tell these, since a GET has a purchase's path too.
+    pub sales: BTreeMap<u16, u64>,
+    pub sale_durations: Histogram,
 }
 
 impl Default for Counts {
     fn default() -> Self {
         let rejected = ["connections", "queue", "event_loop", "unavailable"].map(|why| (why, 0));
-        Self { requests: BTreeMap::new(), durations: BTreeMap::new(), rejected }
+        Self {
+            requests: BTreeMap::new(),
+            durations: BTreeMap::new(),
+            rejected,
+            sales: BTreeMap::new(),
+            sale_durations: Histogram::default(),
+        }
     }
 }
 
@@ -57,7 +66,15 @@ impl Tally {
     /// A request has come.
     #[must_use]
     pub fn begin(&self, route: &'static str) -> Asked<'_> {
-        Asked { tally: self, route, status: CLIENT_GONE, began: Instant::now() }
+        Asked { tally: self, route, is_sale: route == CHECKOUT, status: CLIENT_GONE, began: Instant::now() }
+    }
+
+    /// A request for one or many purchases of `/v1` has come.
+    #[must_use]
+    pub fn begin_purchase(&self, route: &'static str) -> Asked<'_> {
+        let mut asked = self.begin(route);
+        asked.is_sale = true;
+        asked
     }
 
     pub fn rejected(&self, why: Rejected) {
@@ -75,6 +92,7 @@ impl Tally {
 pub struct Asked<'a> {
     tally: &'a Tally,
     route: &'static str,
+    is_sale: bool,
     status: u16,
     began: Instant,
 }
@@ -93,6 +111,10 @@ impl Drop for Asked<'_> {
         // Strangers must not change the percentiles of customers.
         if !matches!(self.status, 401 | 403) {
             counts.durations.entry(self.route).or_default().record(took);
+            if self.is_sale {
+                *counts.sales.entry(self.status).or_default() += 1;
+                counts.sale_durations.record(took);
+            }
         }
     }
 }

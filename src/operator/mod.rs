@@ -10,6 +10,7 @@
 //! - Monitoring: `metrics` lists what it is told, `page` writes it, and [`process`] asks the system.
 //! - The [`console`] shows an `overview` of all pods' [`report`]s, which each makes of its [`vitals`]. [`findings`] says what is wrong.
 //! - `cluster` gathers reports, lookups and [`trace`]s from the `peers`. `otlp` exports traces.
+//! - `lookup` shows one order, user or item.
 //! - `ledger` serves the console and the commands that read the books.
 //! - [`builds`] says what the pods run, and [`upgrade`] raises the cluster level.
 
@@ -19,6 +20,7 @@ pub mod console;
 pub mod findings;
 mod guard;
 mod ledger;
+mod lookup;
 mod metrics;
 pub mod moved;
 mod otlp;

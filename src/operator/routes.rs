@@ -2,13 +2,12 @@
 
 use super::cluster::Cluster;
 use super::console;
+use super::lookup;
 use super::metrics::{self, Sources};
 use super::report::Report;
 use super::upgrade;
-use crate::api::arguments::Args;
 use crate::api::problem::{Code, Problem};
 use crate::api::{REQUEST_WAIT, health, outcome};
-use crate::node::lookup::Entity;
 use crate::runtime::Handle;
 use crate::runtime::figures::Figures;
 use axum::extract::rejection::QueryRejection;
@@ -18,7 +17,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use hyper::header::CONTENT_TYPE;
 use kassa_contract::level::Level;
-use kassa_contract::request::{Answer, Op, Outcome, Request, Scale};
+use kassa_contract::request::{Op, Outcome, Request, Scale};
 use kassa_contract::status::Status;
 use kassa_protocols::ids::{OpId, PodId};
 use serde::Deserialize;
@@ -29,8 +28,6 @@ use tracing::info;
 
 /// An event loop that says nothing for so long hangs: it does so several times a second.
 const SILENCE_MAX: Duration = Duration::from_millis(1_500);
-/// An operator wants to know where a record is, above all when it cannot be read.
-const LOOKUP_WAIT: Duration = Duration::from_secs(3);
 
 pub fn operators(cluster: Arc<Cluster>) -> Router {
     let sources = cluster.sources.clone();
@@ -58,18 +55,7 @@ fn of_cluster(cluster: Arc<Cluster>) -> Router<Handle> {
     console::routes(cluster.clone())
         .route("/report/{seconds}", get(report))
         .route("/reports", get(async |State(all): All| Json(all.reports(0).await)))
-        .route(
-            "/lookup/order/{order_id}",
-            get(async |State(all): All, Args(id)| look_up(&all, Entity::Order(id)).await),
-        )
-        .route(
-            "/lookup/user/{user_id}",
-            get(async |State(all): All, Args(id)| look_up(&all, Entity::User(id)).await),
-        )
-        .route(
-            "/lookup/item/{item_id}",
-            get(async |State(all): All, Args(id)| look_up(&all, Entity::Item(id)).await),
-        )
+        .merge(lookup::routes())
         .route("/traces", get(async |State(all): All| Json(all.traced().await)))
         .route("/traces/{id}", get(trace))
         .route("/drain/{pod}", post(async |State(all): All, Path(pod)| drain(&all, pod, true).await))
@@ -90,33 +76,6 @@ async fn report(State(all): State<Arc<Cluster>>, Path(seconds): Path<String>) ->
         seconds.parse().map_err(|_| Problem::new(Code::BadAmount, "the seconds are no whole number"))?;
     figures(&all.sources.handle)?;
     Ok(Json(all.vitals.report(seconds)).into_response())
-}
-
-/// Its state as a shop would read it, where it is, and its history.
-async fn look_up(all: &Cluster, entity: Entity) -> Response {
-    let op = match entity.clone() {
-        Entity::Order(id) => Op::FindOrder(id),
-        Entity::User(id) => Op::FindUser(id),
-        Entity::Item(id) => Op::FindItem(id),
-    };
-    let reply = all.sources.handle.ask_for_reply(Request::new(op, OpId(rand::random())), LOOKUP_WAIT).await;
-    let read = reply.outcome;
-    // Amounts are texts here, since JavaScript would round them.
-    let (state, problem) = if let Outcome::Done(Answer::Order(it)) = read {
-        let items: Vec<String> = it.items.iter().map(|(item, units)| format!("{units} × {item}")).collect();
-        let paid = if it.paid { "yes" } else { "no" };
-        (
-            json!({"user": it.user, "paid": paid, "items": items.join(", "), "total": it.total_cost.to_string()}),
-            reply.is_stale.then(|| "the order's owner did not answer: this copy may be out of date".into()),
-        )
-    } else if let Outcome::Done(Answer::User { credit, .. }) = read {
-        (json!({"credit": credit.to_string()}), None)
-    } else if let Outcome::Done(Answer::Item { stock, price, .. }) = read {
-        (json!({"stock": stock.to_string(), "price": price.to_string()}), None)
-    } else {
-        (json!({}), outcome::tell(read).err().map(|problem| problem.detail))
-    };
-    Json(json!({"state": state, "problem": problem, "located": all.locate(entity).await})).into_response()
 }
 
 async fn trace(State(all): State<Arc<Cluster>>, Path(id): Path<String>) -> Result<Response, Problem> {

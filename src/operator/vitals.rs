@@ -4,7 +4,6 @@ use super::metrics::Sources;
 use super::process;
 use super::report::{Contact, Disk, HISTORY_S, Report, Sales, Usage};
 use crate::api::noted::is_failure;
-use crate::api::tally::CHECKOUT;
 use crate::runtime::clock::{span, wall_us};
 use crate::runtime::faults::SlowDisk;
 use parking_lot::Mutex;
@@ -91,15 +90,14 @@ impl Vitals {
         }
     }
 
-    /// All checkouts since the start.
+    /// All checkouts and purchases since the start.
     fn total(&self) -> Sales {
         let figures = self.sources.handle.board().newest();
         let it = figures.map(|(_, figures)| figures.node.counts.checkouts).unwrap_or_default();
         let http = self.sources.shop.tally().read();
         let failed =
-            http.requests.iter().filter(|((route, status), _)| *route == CHECKOUT && is_failure(*status));
-        let failed = failed.map(|(_, count)| count).sum();
-        let took = http.durations.get(CHECKOUT).copied().unwrap_or_default();
+            http.sales.iter().filter(|(status, _)| is_failure(**status)).map(|(_, count)| count).sum();
+        let took = http.sale_durations;
         Sales { outcomes: [it.committed, it.out_of_stock, it.insufficient_credit, it.refused, failed], took }
     }
 

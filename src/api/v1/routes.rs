@@ -134,11 +134,13 @@ impl Routes<'_> {
         } else {
             (if method == Put { MethodFilter::PUT } else { MethodFilter::POST }, Right::Shop)
         };
+        let is_purchase = matches!(name, "place_order" | "place_orders");
         let answer = async move |State(shop): State<Arc<Shop>>,
                                  key: Result<Key, Problem>,
                                  taken: Taken,
                                  request: Request| {
-            let asked = shop.tally().begin(path);
+            let asked =
+                if is_purchase { shop.tally().begin_purchase(path) } else { shop.tally().begin(path) };
             let key = shop.gate.check(request.headers(), right).and(key);
             let body = request.into_parts().0.extensions.remove::<Arc<Received>>().unwrap_or_default();
             let answer =

@@ -245,7 +245,8 @@ fn kassa(arguments: &[&str], till: SocketAddr) -> Output {
 
 /// The four numbers, the line after them, and the exit code.
 fn verify(cheat: Cheat) -> ([u64; 4], String, Option<i32>) {
-    let output = kassa(&["verify", "--orders", "600", "--clients", "16", "--seed", "7"], open(cheat));
+    let output =
+        kassa(&["verify", "--orders", "600", "--clients", "16", "--seed", "7", "--long-prices"], open(cheat));
     let text = String::from_utf8(output.stdout).expect("text");
     let lines: Vec<&str> = text.lines().collect();
     let names = [

@@ -11,10 +11,10 @@ cat "$work/up"
 # The longest of these tests wait for time-outs, so more threads than cores end sooner.
 KASSA_URLS=$shop env -u KASSA_CLUSTER_LEADERS cargo test --test contract -- --test-threads 5
 tests/openapi.sh "http://127.0.0.1:$port" "$shop"
-tests/clients.sh "$shop"
 "$kassa" verify --url "$shop" --orders 5000
+tests/clients.sh "$shop"
 for pod in 0 1 2; do
-  "$kassa" verify --url "$shop" --orders 5000 &
+  "$kassa" verify --url "$shop" --orders 5000 --long-prices &
   verifying=$!
   sleep 1
   echo "killing pod $pod"

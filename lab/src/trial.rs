@@ -2,11 +2,18 @@
 //! checked.
 //!
 //! Faults are signals, or lines on a pod's standard input. So only the process that started a pod can cause them.
+//!
+//! The customers are those of the `demo`, and the `books` compare what they were told with the ledger.
+
+mod books;
+mod demo;
 
 use crate::children::Remote;
 use crate::fault::PodFault;
 use crate::http::Target;
 use crate::verify::{VerifyArgs, verify};
+use books::Findings;
+use demo::{Demo, Feed};
 use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -17,11 +24,12 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 const FAULT_LASTS: Duration = Duration::from_secs(10);
 const SLOW_SYNC_MS: u64 = 100;
-/// Customers come in groups, each to a small shop of its own, whether or not the last group is done.
-const GROUP_ORDERS: u32 = 20;
+/// Customers come in groups, whether or not the last group is done.
+const GROUP_ORDERS: u32 = 10;
 const GROUP_EVERY: Duration = Duration::from_millis(100);
 const GROUPS_MAX: usize = 50;
-/// They stop by themselves, since their orders stay on the disk.
+const CHECK_EVERY: Duration = Duration::from_millis(500);
+/// Customers stop by themselves, since their orders stay on the disk.
 const CUSTOMERS_FOR: Duration = Duration::from_secs(15 * 60);
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -38,15 +46,27 @@ pub enum Fault {
 pub struct State {
     faults: BTreeMap<u16, Fault>,
     customers: bool,
+    /// Why the customers have stopped by themselves.
+    problem: Option<String>,
     #[serde(skip)]
     has_task: bool,
     /// Orders whose answers, stock and credit were compared; and those for which the cluster was away too long.
     checked: u32,
-    unchecked: u32,
+    unchecked: usize,
     first_unchecked: Option<String>,
     /// How much disagreed, and the first of it.
     wrong: usize,
     first_wrong: Option<String>,
+}
+
+impl State {
+    fn add(&mut self, Findings { checked, unchecked, wrong }: Findings) {
+        self.checked += checked;
+        self.unchecked += unchecked.len();
+        self.wrong += wrong.len();
+        self.first_unchecked = self.first_unchecked.take().or_else(|| unchecked.into_iter().next());
+        self.first_wrong = self.first_wrong.take().or_else(|| wrong.into_iter().next());
+    }
 }
 
 #[derive(Debug)]
@@ -101,14 +121,32 @@ impl Trial {
     /// Lets customers come, or no more of them.
     pub fn admit(self: Arc<Self>, customers: bool) {
         let mut state = self.state();
-        state.customers = customers;
+        (state.customers, state.problem) = (customers, None);
         if !std::mem::replace(&mut state.has_task, true) {
             tokio::spawn(self.clone().serve_customers());
         }
     }
 
     async fn serve_customers(self: Arc<Self>) {
-        let (mut groups, mut every, mut began) = (JoinSet::new(), interval(GROUP_EVERY), Instant::now());
+        loop {
+            sleep(GROUP_EVERY).await;
+            if !self.state().customers {
+                continue;
+            }
+            match Demo::open(&self.shop).await {
+                Ok(Some((demo, feed))) => self.serve_demo(Arc::new(demo), feed).await,
+                Ok(None) => self.send_groups(|| self.clone().verify_group()).await,
+                Err(why) => {
+                    let mut state = self.state();
+                    (state.customers, state.problem) = (false, Some(why));
+                }
+            }
+        }
+    }
+
+    /// Starts one group after the other, until the customers are stopped. Groups that have begun go on.
+    async fn send_groups<G: Future<Output = ()> + Send + 'static>(&self, mut group: impl FnMut() -> G) {
+        let (mut groups, mut every, began) = (JoinSet::new(), interval(GROUP_EVERY), Instant::now());
         every.set_missed_tick_behavior(MissedTickBehavior::Skip);
         loop {
             every.tick().await;
@@ -116,14 +154,35 @@ impl Trial {
             let mut state = self.state();
             state.customers &= began.elapsed() < CUSTOMERS_FOR;
             if !state.customers {
-                began = Instant::now();
+                return groups.detach_all();
             } else if groups.len() < GROUPS_MAX {
-                groups.spawn(self.clone().serve_group());
+                groups.spawn(group());
             }
         }
     }
 
-    async fn serve_group(self: Arc<Self>) {
+    async fn serve_demo(self: &Arc<Self>, demo: Arc<Demo>, feed: Feed) {
+        tokio::spawn(self.clone().check_books(demo.clone(), feed));
+        self.send_groups(|| demo.clone().serve(demo.draw(GROUP_ORDERS))).await;
+        demo.books().close();
+    }
+
+    /// Follows the feed until the demo's last order is checked. Without the feed nothing can be checked, so the customers then stop.
+    async fn check_books(self: Arc<Self>, demo: Arc<Demo>, mut feed: Feed) {
+        while !demo.books().is_done() {
+            sleep(CHECK_EVERY).await;
+            let read = demo.read(&mut feed).await;
+            let mut state = self.state();
+            state.add(demo.books().take_findings());
+            if let Err(why) = read {
+                (state.customers, state.problem) = (false, Some(why));
+                return;
+            }
+        }
+    }
+
+    /// For a cluster without `/v1`: the group is a small `kassa verify`, with items and users of its own.
+    async fn verify_group(self: Arc<Self>) {
         let args = VerifyArgs {
             url: Vec::new(),
             data: None,
@@ -131,21 +190,17 @@ impl Trial {
             clients: 4,
             seed: None,
             partitions: true,
+            long_prices: false,
         };
-        let report = verify(self.shop.clone(), &args).await;
-        let mut state = self.state();
-        let report = match report {
-            Ok(report) => report,
+        let findings = match verify(self.shop.clone(), &args).await {
+            Ok(report) => {
+                let wrong = report.wrong.into_iter().map(|wrong| wrong.text).collect();
+                Findings { checked: GROUP_ORDERS, wrong, ..Findings::default() }
+            }
             Err(error) => {
-                state.unchecked += GROUP_ORDERS;
-                state.first_unchecked.get_or_insert_with(|| error.to_string());
-                return;
+                Findings { unchecked: vec![error.to_string(); GROUP_ORDERS as usize], ..Findings::default() }
             }
         };
-        state.checked += GROUP_ORDERS;
-        state.wrong += report.wrong.len();
-        if let Some(wrong) = report.wrong.into_iter().next() {
-            state.first_wrong.get_or_insert(wrong.text);
-        }
+        self.state().add(findings);
     }
 }

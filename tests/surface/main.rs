@@ -5,6 +5,7 @@
 mod bench;
 mod containers;
 mod files;
+mod first_minutes;
 mod moved;
 mod openapi;
 #[path = "../faults/pods.rs"]

@@ -154,6 +154,7 @@ async fn inconsistencies(cluster: &Cluster) -> anyhow::Result<Vec<String>> {
         clients: 64,
         seed: None,
         partitions: false,
+        long_prices: true,
     };
     let report = verify::verify(cluster.fronts.clone(), &args).await?;
     let found = report.lines().into_iter().filter(|(_, count)| *count > 0);

@@ -32,8 +32,10 @@ const SET_ASIDE_MAX: Duration = Duration::from_secs(15);
 /// A partition ends within this time, and the replicas have compared their orders.
 const SPREAD_MAX: Duration = Duration::from_secs(30);
 const READ_AGAIN_AFTER: Duration = Duration::from_millis(100);
+/// In whole cents, because the sales stay in the cluster's books and add to the sums of the day.
+const PRICES: [&str; 5] = ["7.25", "0.1", "3", "7.29", "12.01"];
 /// Among them long decimals, as a client gets from a random float.
-const PRICES: [&str; 5] = ["7.25", "0.1", "3", "7.289374982374123", "12.000000000000000001"];
+const LONG_PRICES: [&str; 5] = ["7.25", "0.1", "3", "7.289374982374123", "12.000000000000000001"];
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -65,6 +67,9 @@ pub struct VerifyArgs {
     /// and the pod may show a paid order as open. Money and stock must still agree with each receipt.
     #[arg(long)]
     pub partitions: bool,
+    /// Use prices with up to 18 digits after the point, in place of whole cents; the sums of the day then have such digits too
+    #[arg(long)]
+    pub long_prices: bool,
 }
 
 /// Runs the test and prints its lines.
@@ -113,7 +118,7 @@ pub async fn verify(targets: Vec<Target>, args: &VerifyArgs) -> anyhow::Result<R
     let run = crowd::run_word();
     let seed = args.seed.unwrap_or_else(|| xxhash_rust::xxh3::xxh3_64(run.as_bytes()));
     let clients = usize::from(args.clients);
-    let books = make_up(args.orders as usize, seed);
+    let books = make_up(args.orders as usize, seed, if args.long_prices { LONG_PRICES } else { PRICES });
     let mut shop = Shop { targets, clients, partitions: args.partitions, run, keys: 0, books };
     let started = Instant::now();
     shop.load().await?;
@@ -145,10 +150,10 @@ pub async fn verify(targets: Vec<Target>, args: &VerifyArgs) -> anyhow::Result<R
 
 /// A shop in which half of the items are scarce and a quarter of the users poor: there is stock for two fifths of what
 /// is wanted of every second item, and for all of the rest; likewise credit for half of what every fourth user orders.
-fn make_up(orders: usize, seed: u64) -> Books {
+fn make_up(orders: usize, seed: u64, prices: [&str; 5]) -> Books {
     let mut random = StdRng::seed_from_u64(seed);
     let mut books = Books::default();
-    for price in PRICES.into_iter().cycle().take((orders / 50).clamp(2, 1000)) {
+    for price in prices.into_iter().cycle().take((orders / 50).clamp(2, 1000)) {
         let price = Money::parse(price).expect("a price of ours");
         books.items.push(Item { price, ..Item::default() });
     }

@@ -1,0 +1,275 @@
+//! Compares what the demo's customers were told with the entries of the ledger. Pure, so that a test can cook the books.
+//!
+//! A paid order must show its total once, take that total from the wallet unless a card paid, and take its units from each item. Any
+//! other order must leave money and units as they were. Each entry of an order must also continue its account's balance.
+//!
+//! The check goes by orders and not by final balances, so that others may buy the same items meanwhile.
+
+use crate::wire::signed;
+use kassa_contract::money::Money;
+use serde::Deserialize;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Stock records a sale after the customer has been told, and after a failover some seconds later. An order disagrees if its entries
+/// still differ when the feed has been read to its end so many times, which takes half a minute or more.
+const READS_MAX: u32 = 60;
+
+/// What a customer wants to buy.
+#[derive(Debug)]
+pub struct Sale {
+    pub customer: String,
+    /// SKU, unit price and quantity.
+    pub lines: Vec<(&'static str, Money, u64)>,
+    pub is_by_card: bool,
+}
+
+/// The fields of a ledger entry that the check needs.
+#[derive(Debug, Deserialize)]
+pub struct Entry {
+    kind: String,
+    account: Option<Account>,
+    delta: Option<String>,
+    balance: Option<String>,
+    amount: Option<String>,
+    order: Option<OrderName>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
+struct Account {
+    r#type: String,
+    id: String,
+}
+
+#[derive(Debug, Deserialize)]
+struct OrderName {
+    id: String,
+}
+
+/// What the check has found since it was last asked.
+#[derive(Debug, Default)]
+pub struct Findings {
+    pub checked: u32,
+    /// For each order whose outcome stayed unknown, the reason.
+    pub unchecked: Vec<String>,
+    pub wrong: Vec<String>,
+}
+
+/// A sum that the entries of an order add to.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Sum {
+    Paid,
+    Balance(Account),
+}
+
+/// An order that is not checked yet.
+#[derive(Debug, Default)]
+struct Open {
+    /// What the ledger has, less what the customer was told. Both money and units are in 10^-18.
+    differences: BTreeMap<Sum, i128>,
+    /// How often the feed has been read since the customer was told. `None` while the customer waits.
+    reads: Option<u32>,
+}
+
+#[derive(Debug, Default)]
+pub struct Books {
+    /// The ids of this run's orders begin with this.
+    prefix: String,
+    orders: u64,
+    open: BTreeMap<String, Open>,
+    /// Orders that were reported as unchecked or wrong. Their further entries are ignored.
+    given_up: BTreeSet<String>,
+    /// The latest balance of each account that an order has used.
+    balances: BTreeMap<Account, i128>,
+    findings: Findings,
+    is_closed: bool,
+}
+
+impl Books {
+    pub fn new(prefix: String) -> Self {
+        Self { prefix, ..Self::default() }
+    }
+
+    /// Gives the id of a new order.
+    pub fn begin(&mut self) -> String {
+        self.orders += 1;
+        let id = format!("{}{}", self.prefix, self.orders);
+        self.open.insert(id.clone(), Open::default());
+        id
+    }
+
+    /// Notes what the customer was told: the sale if the order is paid, `None` if it never will be, or why that is unknown.
+    pub fn end(&mut self, id: &str, told: Result<Option<&Sale>, String>) {
+        let Some(order) = self.open.get_mut(id) else { return };
+        match told {
+            Ok(paid) => {
+                order.reads = Some(0);
+                for (sum, expected) in paid.into_iter().flat_map(Sale::sums) {
+                    *order.differences.entry(sum).or_default() -= expected;
+                }
+            }
+            Err(why) => {
+                self.open.remove(id);
+                self.given_up.insert(id.to_owned());
+                self.findings.unchecked.push(why);
+            }
+        }
+    }
+
+    /// Takes the next entry of the feed.
+    pub fn record(&mut self, entry: &Entry) {
+        let number = |text: &Option<String>| text.as_deref().and_then(signed).unwrap_or_default();
+        let Some(account) = &entry.account else { return };
+        let (delta, balance) = (number(&entry.delta), number(&entry.balance));
+        let order = entry.order.as_ref().map(|order| &order.id).filter(|id| id.starts_with(&self.prefix));
+        if order.is_some() || self.balances.contains_key(account) {
+            let before = self.balances.insert(account.clone(), balance);
+            if let Some(before) = before.filter(|before| before.checked_add(delta) != Some(balance)) {
+                let ([before, delta, balance], id) = ([before, delta, balance].map(show), &account.id);
+                self.findings
+                    .wrong
+                    .push(format!("{id} had {before} and changed by {delta}, but has {balance}"));
+            }
+        }
+        // The demo refunds nothing, so a refund is somebody else's doing.
+        let is_refund = matches!(entry.kind.as_str(), "order.refunded" | "stock.returned");
+        let Some(id) = order.filter(|id| !is_refund && !self.given_up.contains(*id)) else { return };
+        let paid = if entry.kind == "order.paid" { number(&entry.amount) } else { 0 };
+        match self.open.get_mut(id) {
+            Some(order) => {
+                *order.differences.entry(Sum::Paid).or_default() += paid;
+                *order.differences.entry(Sum::Balance(account.clone())).or_default() += delta;
+            }
+            None if paid == 0 && delta == 0 => {}
+            None => {
+                let kind = &entry.kind;
+                self.findings
+                    .wrong
+                    .push(format!("order {id} has one more {kind} than its customer was told"));
+            }
+        }
+    }
+
+    /// Checks the orders whose customers have been told. Call it whenever the feed has been read to its end.
+    pub fn feed_is_read(&mut self) {
+        self.open.retain(|id, order| {
+            let Some(reads) = &mut order.reads else { return true };
+            *reads += 1;
+            match order.differences.iter().find(|(_, difference)| **difference != 0) {
+                // The first read may have begun before the customer was told.
+                None if *reads == 1 => return true,
+                None => self.findings.checked += 1,
+                Some(_) if *reads < READS_MAX => return true,
+                Some((sum, difference)) => {
+                    let what = match sum {
+                        Sum::Paid => "the sum paid",
+                        Sum::Balance(account) => &account.id,
+                    };
+                    let by = show(*difference);
+                    self.findings.wrong.push(format!("order {id}: the ledger is off by {by} for {what}"));
+                    self.given_up.insert(id.clone());
+                }
+            }
+            false
+        });
+    }
+
+    pub fn take_findings(&mut self) -> Findings {
+        std::mem::take(&mut self.findings)
+    }
+
+    /// No more orders begin.
+    pub const fn close(&mut self) {
+        self.is_closed = true;
+    }
+
+    pub fn is_done(&self) -> bool {
+        self.is_closed && self.open.is_empty()
+    }
+}
+
+impl Sale {
+    /// What the entries of the paid order must add up to.
+    fn sums(&self) -> Vec<(Sum, i128)> {
+        let balance = |kind: &str, id: &str| Sum::Balance(Account { r#type: kind.into(), id: id.into() });
+        let times = |amount: Money, quantity: u64| amount.to_units() * i128::from(quantity);
+        let total: i128 = self.lines.iter().map(|&(_, price, quantity)| times(price, quantity)).sum();
+        let wallet = (balance("customer", &self.customer), if self.is_by_card { 0 } else { -total });
+        let units = self
+            .lines
+            .iter()
+            .map(|&(sku, _, quantity)| (balance("item", sku), -times(Money::whole(1), quantity)));
+        units.chain([(Sum::Paid, total), wallet]).collect()
+    }
+}
+
+fn show(number: i128) -> String {
+    let size = Money::from_units(number.saturating_abs()).unwrap_or_default();
+    format!("{}{size}", if number < 0 { "-" } else { "" })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    /// Kind, order, delta and balance. An entry of stock is of the item `jam`, and any other of the customer `c`.
+    type Row = (&'static str, &'static str, &'static str, &'static str);
+
+    const PAID: Row = ("order.paid", "run-1", "-8.3", "1.7");
+    const SOLD: Row = ("stock.sold", "run-1", "-2", "8");
+
+    fn record(books: &mut Books, rows: &[Row]) {
+        for (kind, order, delta, balance) in rows {
+            let (r#type, id) = if kind.starts_with("stock") { ("item", "jam") } else { ("customer", "c") };
+            let entry = json!({
+                "kind": kind, "account": {"type": r#type, "id": id}, "order": {"id": order},
+                "delta": delta, "balance": balance, "amount": "8.3",
+            });
+            books.record(&serde_json::from_value(entry).unwrap());
+        }
+    }
+
+    /// The customer wants two jars at 4.15 from the wallet. The `late` entries come when the order has been checked.
+    fn check(is_paid: bool, rows: &[Row], late: &[Row]) -> Vec<String> {
+        let mut books = Books::new("run-".into());
+        let lines = vec![("jam", Money::parse("4.15").unwrap(), 2)];
+        let (id, sale) = (books.begin(), Sale { customer: "c".into(), lines, is_by_card: false });
+        books.close();
+        books.end(&id, Ok(is_paid.then_some(&sale)));
+        books.feed_is_read();
+        record(&mut books, rows);
+        (1..READS_MAX).for_each(|_| books.feed_is_read());
+        assert!(books.is_done());
+        record(&mut books, late);
+        let findings = books.take_findings();
+        assert!(findings.checked == 1 || !findings.wrong.is_empty());
+        findings.wrong
+    }
+
+    #[test]
+    fn true_books_agree_whatever_others_buy() {
+        let others = [("stock.sold", "other", "-3", "5"), ("stock.returned", "run-1", "1", "6")];
+        assert_eq!(check(true, &[PAID, SOLD], &others), [""; 0]);
+        assert_eq!(check(false, &[("order.released", "run-1", "0", "10")], &[]), [""; 0]);
+    }
+
+    #[test]
+    fn every_kind_of_fault_is_seen() {
+        assert_eq!(check(true, &[], &[]), ["order run-1: the ledger is off by -8.3 for the sum paid"]);
+        assert_eq!(check(true, &[PAID], &[]), ["order run-1: the ledger is off by 2 for jam"]);
+        let cheap = ("order.paid", "run-1", "-8.29", "1.71");
+        assert_eq!(check(true, &[cheap, SOLD], &[]), ["order run-1: the ledger is off by 0.01 for c"]);
+        assert_eq!(
+            check(false, &[PAID, SOLD], &[]),
+            ["order run-1: the ledger is off by 8.3 for the sum paid"]
+        );
+        assert_eq!(
+            check(true, &[PAID, SOLD], &[("stock.sold", "run-1", "-2", "6")]),
+            ["order run-1 has one more stock.sold than its customer was told"]
+        );
+        assert_eq!(
+            check(true, &[PAID, SOLD], &[("stock.sold", "other", "-1", "6")]),
+            ["jam had 8 and changed by -1, but has 6"]
+        );
+    }
+}

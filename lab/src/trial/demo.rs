@@ -1,0 +1,203 @@
+//! The shop of the console's customers: a few items and wallets with readable ids, which every run uses again.
+//!
+//! Customers buy through `/v1`, from a wallet or by card. An item that has sold out gets a delivery, and a wallet that is empty gets a
+//! top-up. So some purchases are refused all the time, and the shop can still sell when the demo ends.
+
+use super::books::{Books, Entry, Sale};
+use crate::crowd::{Ask, Caller};
+use crate::http::{Kept, Target, field};
+use kassa_contract::money::Money;
+use rand::RngExt;
+use rand::seq::IndexedRandom;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// SKUs and prices. The ending keeps the demo away from the items of a shop on the same cluster.
+const CATALOGUE: [(&str, &str); 8] = [
+    ("Apron (demo)", "14.95"),
+    ("Candle (demo)", "3.45"),
+    ("Coffee (demo)", "8.75"),
+    ("Jam (demo)", "4.15"),
+    ("Notebook (demo)", "5.99"),
+    ("Pencil (demo)", "0.85"),
+    ("Soap (demo)", "2.49"),
+    ("Umbrella (demo)", "19.95"),
+];
+const CUSTOMERS: u32 = 20;
+const DELIVERY_UNITS: u32 = 40;
+const TOP_UP: &str = "250";
+/// Far longer than a fault of the trial lasts.
+const HOLD_SECONDS: u32 = 120;
+/// The most that the feed gives at once.
+const PAGE_EVENTS: usize = 1_000;
+
+/// One run, from a press of "Start customers" until they stop.
+#[derive(Debug)]
+pub struct Demo {
+    targets: Vec<Target>,
+    books: Mutex<Books>,
+}
+
+/// A reader of the feed.
+#[derive(Debug)]
+pub struct Feed {
+    caller: Caller,
+    cursor: String,
+}
+
+#[derive(Deserialize)]
+struct Page {
+    data: Vec<Event>,
+    cursor: String,
+    has_more: bool,
+}
+
+#[derive(Deserialize)]
+struct Event {
+    data: Entry,
+}
+
+impl Demo {
+    /// Creates the items and customers that are missing. Gives `None` if the cluster has no `/v1`.
+    pub async fn open(targets: &[Target]) -> Result<Option<(Self, Feed)>, String> {
+        let mut caller = Caller::new(targets, 0);
+        let now = caller.know(&Ask::get("/v1/events?from=now&limit=1".to_owned())).await?;
+        if matches!(field(&now.body, "code"), Some("upgrade_needed" | "not_supported")) {
+            return Ok(None);
+        }
+        let cursor = page(&now)?.cursor;
+        let items = CATALOGUE.map(|(sku, price)| delivery(sku, price, "opening"));
+        put_rows(&mut caller, "/v1/items", items.into()).await?;
+        let customers = (1..=CUSTOMERS).map(|number| top_up(&customer(number), "opening"));
+        put_rows(&mut caller, "/v1/customers", customers.collect()).await?;
+        let books = Books::new(format!("{:06x}-", rand::random_range(0..1_u32 << 24)));
+        Ok(Some((Self { targets: targets.to_vec(), books: Mutex::new(books) }, Feed { caller, cursor })))
+    }
+
+    pub fn books(&self) -> MutexGuard<'_, Books> {
+        self.books.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Makes up so many purchases, and gives each an order id.
+    pub fn draw(&self, count: u32) -> Vec<(String, Sale)> {
+        let mut random = rand::rng();
+        let purchase = |_| {
+            let items = random.random_range(1..=3);
+            let items: Vec<_> = CATALOGUE.sample(&mut random, items).copied().collect();
+            let line =
+                |(sku, price)| (sku, Money::parse(price).expect("a price"), random.random_range(1..=2));
+            let lines = items.into_iter().map(line).collect();
+            let customer = customer(random.random_range(1..=CUSTOMERS));
+            (self.books().begin(), Sale { customer, lines, is_by_card: random.random_ratio(1, 3) })
+        };
+        (0..count).map(purchase).collect()
+    }
+
+    /// Makes the purchases one after the other, and notes in the books how each has ended.
+    pub async fn serve(self: Arc<Self>, purchases: Vec<(String, Sale)>) {
+        let mut caller = Caller::new(&self.targets, rand::random::<u16>().into());
+        for (id, sale) in purchases {
+            let is_paid = buy(&mut caller, &id, &sale).await;
+            self.books().end(&id, is_paid.map(|is_paid| is_paid.then_some(&sale)));
+        }
+    }
+
+    /// Passes the new entries of the feed to the books.
+    ///
+    /// # Errors
+    /// If the feed refuses its reader. A cluster that does not answer is no error, since the next call asks again.
+    pub async fn read(&self, feed: &mut Feed) -> Result<(), String> {
+        loop {
+            let ask = Ask::get(format!("/v1/events?limit={PAGE_EVENTS}&cursor={}", feed.cursor));
+            let Ok(answer) = feed.caller.know(&ask).await else { return Ok(()) };
+            let Page { data, cursor, has_more } = page(&answer)?;
+            feed.cursor = cursor;
+            let mut books = self.books();
+            data.iter().for_each(|event| books.record(&event.data));
+            if !has_more {
+                books.feed_is_read();
+            }
+            // A page that is not full has more only if a shard is silent, or has just written.
+            if data.len() < PAGE_EVENTS {
+                return Ok(());
+            }
+        }
+    }
+}
+
+/// Whether the order is paid in the end.
+async fn buy(caller: &mut Caller, id: &str, sale: &Sale) -> Result<bool, String> {
+    let order = format!("/v1/customers/{}/orders/{id}", sale.customer);
+    let line = |(sku, price, quantity): &(&str, Money, u64)| json!({"sku": sku, "quantity": quantity, "unit_price": price.to_string()});
+    let body = json!({
+        "lines": sale.lines.iter().map(line).collect::<Value>(),
+        "payment": if sale.is_by_card { "external" } else { "wallet" },
+        "hold_seconds": sale.is_by_card.then_some(HOLD_SECONDS),
+    });
+    let placed = send(caller, "PUT", order.clone(), &body).await?;
+    let last = match word(&placed) {
+        "held" => {
+            send(caller, "POST", format!("{order}/capture"), &json!({"reference": format!("card-{id}")}))
+                .await?
+        }
+        "out_of_stock" | "insufficient_credit" => {
+            // After a failover a late copy of the refused request may still succeed, unless the order is released.
+            let released = send(caller, "POST", format!("{order}/release"), &json!({})).await?;
+            // If this fails, the next refusal makes up for it.
+            let _ = replenish(caller, id, sale, field(&placed.body, "item_id")).await;
+            released
+        }
+        _ => placed,
+    };
+    match word(&last) {
+        "paid" | "order_paid" => Ok(true),
+        "released" | "expired" | "order_expired" => Ok(false),
+        _ => Err(format!("order {id}: {}", last.detail())),
+    }
+}
+
+/// Delivers the item that has sold out, or else tops up the customer's wallet.
+async fn replenish(caller: &mut Caller, id: &str, sale: &Sale, sold_out: Option<&str>) -> Result<(), String> {
+    match CATALOGUE.into_iter().find(|(sku, _)| Some(*sku) == sold_out) {
+        Some((sku, price)) => put_rows(caller, "/v1/items", vec![delivery(sku, price, id)]).await,
+        None => put_rows(caller, "/v1/customers", vec![top_up(&sale.customer, id)]).await,
+    }
+}
+
+fn customer(number: u32) -> String {
+    format!("demo-{number}")
+}
+
+fn delivery(sku: &str, price: &str, id: &str) -> Value {
+    json!({"sku": sku, "price": price, "adjustment": {"id": id, "delta": DELIVERY_UNITS, "reason": "delivery"}})
+}
+
+fn top_up(customer: &str, id: &str) -> Value {
+    json!({"id": customer, "adjustment": {"id": id, "delta": TOP_UP, "reason": "top-up"}})
+}
+
+async fn put_rows(caller: &mut Caller, path: &str, rows: Vec<Value>) -> Result<(), String> {
+    let answer = send(caller, "POST", path.to_owned(), &json!({"rows": rows})).await?;
+    let body: Value = serde_json::from_str(&answer.body).unwrap_or_default();
+    match body["refused"][0]["problem"]["detail"].as_str() {
+        Some(why) => Err(format!("POST {path} refused a row: {why}")),
+        None if answer.status == 200 => Ok(()),
+        None => Err(format!("POST {path} failed: {}", answer.detail())),
+    }
+}
+
+/// Every request of the demo has an id in its path or body, and so needs no key to be repeated.
+async fn send(caller: &mut Caller, method: &'static str, path: String, body: &Value) -> Result<Kept, String> {
+    caller.know(&Ask { method, path, key: None, body: Some(body.to_string()) }).await
+}
+
+/// The order's state, or the code of the refusal.
+fn word(answer: &Kept) -> &str {
+    field(&answer.body, if answer.status == 200 { "state" } else { "code" }).unwrap_or_default()
+}
+
+fn page(answer: &Kept) -> Result<Page, String> {
+    let why = |error| if answer.status == 200 { format!("{error}") } else { answer.detail() };
+    serde_json::from_str(&answer.body).map_err(|error| format!("the feed cannot be read: {}", why(error)))
+}

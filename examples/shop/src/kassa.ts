@@ -65,11 +65,11 @@ export const isRefused = (error: unknown, ...codes: string[]) => error instanceo
 
 export type Page<T> = { data: T[]; cursor: string | null };
 
-/** Reads up to `size` elements of a list. A page of kassa may be short or empty and still not be the last. */
+/** Reads pages of a list until there are `size` elements or more. A page of kassa may be short or empty and still not be the last. */
 export async function fillPage<T>(size: number, cursor: string | undefined, read: (query: { limit: number; cursor?: string }) => Promise<Page<T>>) {
   const data: T[] = [];
   do {
-    const page = await read({ limit: size - data.length, cursor });
+    const page = await read({ limit: size, cursor });
     data.push(...page.data);
     cursor = page.cursor ?? undefined;
   } while (cursor && data.length < size);

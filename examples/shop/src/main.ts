@@ -11,6 +11,7 @@ import { HTTPException } from "hono/http-exception";
 import { decodeBasket, identifyCustomer, readBasket, saveBasket, UUID } from "./cookies.js";
 import { OutcomeUnknown, Refused } from "./kassa.js";
 import * as pages from "./pages.js";
+import * as provider from "./provider.js";
 import * as shop from "./shop.js";
 
 const STYLE = readFileSync("style.css", "utf8");
@@ -74,6 +75,12 @@ app.post(`/orders/:order{${UUID}}`, async (c) => {
   return c.redirect(order.state === "held" ? `/provider/${order.id}` : `/orders/${order.id}`, 303);
 });
 
+app.post(`/orders/:order{${UUID}}/cancel`, async (c) => {
+  const order = await ownOrder(c);
+  await shop.cancel(order);
+  return c.redirect(`/orders/${order.id}`, 303);
+});
+
 // A real shop lets only its staff refund.
 app.post(`/orders/:order{${UUID}}/refunds/:refund{${UUID}}`, async (c) => {
   const order = await ownOrder(c);
@@ -83,12 +90,14 @@ app.post(`/orders/:order{${UUID}}/refunds/:refund{${UUID}}`, async (c) => {
 
 // These two routes play the card provider. A real provider has its own page, and calls the shop's server.
 // Check that call's signature and amount, and never take a browser's word for a payment.
-app.get(`/provider/:order{${UUID}}`, async (c) => c.html(pages.provider(await ownOrder(c))));
+app.get(`/provider/:order{${UUID}}`, async (c) => c.html(pages.provider(await ownOrder(c), c.req.query("declined") !== undefined)));
 
 app.post(`/provider/:order{${UUID}}/:payment{${UUID}}`, async (c) => {
   const order = await ownOrder(c);
   const decision = await field(c, "decision", /^(accept|decline|silence)$/);
-  if (decision === "decline") await shop.handleDeclined(order);
+  if (provider.isCancelled(order.ref)) return c.html(pages.problem("This payment was cancelled. Your card was not charged."), 409);
+  // The customer may try another card, so the shop keeps the hold.
+  if (decision === "decline") return c.redirect(`/provider/${order.id}?declined`, 303);
   if (decision === "accept" && !(await shop.handleAccepted(order, c.req.param("payment")))) {
     return c.html(pages.problem("The order no longer waited for a payment, so your card was refunded."), 409);
   }

@@ -6,7 +6,7 @@ import { encodeBasket } from "./cookies.js";
 import type { Item, Order, Page, Refused } from "./kassa.js";
 import { formatMoney, totalOf } from "./money.js";
 
-const STATES: Record<string, string> = { held: "Waiting for payment", paid: "Paid", released: "Declined", expired: "Expired" };
+const STATES: Record<string, string> = { held: "Waiting for payment", paid: "Paid", released: "Cancelled", expired: "Expired" };
 
 const layout = (title: string, content: unknown) => html`<!doctype html>
   <html lang="en">
@@ -77,13 +77,15 @@ export function basket(lines: (Item & { quantity: number })[]) {
     </form>`);
 }
 
-export const provider = (order: Order) => layout("Pretend card provider", html`
+export const provider = (order: Order, wasDeclined: boolean) => layout("Pretend card provider", html`
   <form class="terminal" method="post" action="/provider/${order.id}/${randomUUID()}">
+    ${wasDeclined && html`<p role="alert">The card was declined. Your items are still set aside, so you can try another card.</p>`}
     <p>Corner shop asks for <strong>${formatMoney(order.total)}</strong> What does the provider tell the shop?</p>
     <div class="actions">
       <button name="decision" value="accept">Accept</button>
       <button name="decision" value="decline" class="quiet">Decline</button>
       <button name="decision" value="silence" class="quiet">Stay silent</button>
+      <button formaction="/orders/${order.id}/cancel" class="quiet">Cancel the order</button>
     </div>
   </form>`);
 

@@ -133,7 +133,7 @@ test("an accepted card pays the exact total, and a return refunds one unit", asy
   assert.equal((await fetch(orderUrl)).status, 404, "a stranger does not see the order");
 });
 
-test("a new price is refused until the customer has seen it, and a declined card frees the units", async () => {
+test("a new price is refused until the customer has seen it, and a cancelled order frees the units", async () => {
   const sku = await fillBasket("7.25");
   await press("One more");
   await press("One less");
@@ -143,10 +143,25 @@ test("a new price is refused until the customer has seen it, and a declined card
   await page.goto(`${shop}/basket`);
   await press("Pay by card");
   await shows(".terminal", "€8.00");
-  await press("Decline");
-  await shows(".badge", "Declined");
-  await photograph("order-declined");
+  const paymentPage = page.url();
+  await press("Cancel the order");
+  await shows(".badge", "Cancelled");
+  await photograph("order-cancelled");
   assert.deepEqual(await units(sku), { available: 3, held: 0 });
+  await page.goto(paymentPage);
+  await press("Accept");
+  await shows("[role=alert]", "Your card was not charged");
+});
+
+test("after a decline the units stay held, and a second card pays", async () => {
+  const sku = await fillBasket("6.10");
+  await press("Pay by card");
+  await press("Decline");
+  await shows("[role=alert]", "try another card");
+  await photograph("provider-declined");
+  await press("Accept");
+  await shows(".badge", "Paid");
+  assert.deepEqual(await units(sku), { available: 2, held: 0 });
 });
 
 test("a silent provider leaves the order held, and its units are not for sale", async () => {

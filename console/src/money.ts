@@ -35,7 +35,7 @@ function change({ kind, delta, amount, price }: Entry) {
 }
 
 function cells(entry: Entry) {
-  const balance = noted(grouped(entry.balance), entry.held ? `${count(entry.held)} held` : undefined);
+  const balance = noted(grouped(entry.balance), entry.held ? `(${count(entry.held)} held)` : undefined);
   return [make("td", "", entry.kind), make("td", "amount", ...change(entry)), make("td", "amount", ...balance)];
 }
 

@@ -113,7 +113,8 @@ impl Caller {
         let started = Instant::now();
         loop {
             let heard = match self.ask(ask, ANSWER_WAIT_MAX).await {
-                Ok(answer) if answer.status < 500 && answer.status != 429 => return Ok(answer),
+                // 501 says that this cluster never takes the request.
+                Ok(answer) if !matches!(answer.status, 429 | 500 | 502..) => return Ok(answer),
                 Ok(answer) => format!("{} {}", answer.status, answer.body.trim()),
                 Err(broken) => broken.to_string(),
             };

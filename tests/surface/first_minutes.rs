@@ -107,3 +107,11 @@ fn the_demo_and_verify_leave_a_shop_in_which_the_tour_and_the_tutorial_work() {
     }
     up.stop();
 }
+
+#[test]
+fn the_demo_also_runs_on_a_cluster_without_v1() {
+    let (_turn, port) = (turn(), ports_of_up());
+    let up = Up::start("cluster.shards = 2\ncheckout.commit = \"blocking\"", port - 100, &["--pods=1"]);
+    demo(port + 99, 10);
+    up.stop();
+}

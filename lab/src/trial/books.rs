@@ -66,7 +66,7 @@ enum Sum {
 struct Open {
     /// What the ledger has, less what the customer was told. Both money and units are in 10^-18.
     differences: BTreeMap<Sum, i128>,
-    /// How often the feed has been read since the customer was told. `None` while the customer waits.
+    /// How often the feed has been read to its end since the customer was told. `None` while the customer waits.
     reads: Option<u32>,
 }
 
@@ -82,6 +82,7 @@ pub struct Books {
     balances: BTreeMap<Account, i128>,
     findings: Findings,
     is_closed: bool,
+    is_done: bool,
 }
 
 impl Books {
@@ -149,14 +150,14 @@ impl Books {
         }
     }
 
-    /// Checks the orders whose customers have been told. Call it whenever the feed has been read to its end.
-    pub fn feed_is_read(&mut self) {
+    /// Checks the orders whose customers have been told. Call it after each page of the feed, so that the check goes on while a shard
+    /// is silent. An entry that comes after its order was checked is found by [`Self::record`].
+    pub fn end_page(&mut self, is_end_of_feed: bool) {
+        self.is_done = is_end_of_feed && self.is_closed && self.open.is_empty();
         self.open.retain(|id, order| {
             let Some(reads) = &mut order.reads else { return true };
-            *reads += 1;
+            *reads += u32::from(is_end_of_feed);
             match order.differences.iter().find(|(_, difference)| **difference != 0) {
-                // The first read may have begun before the customer was told.
-                None if *reads == 1 => return true,
                 None => self.findings.checked += 1,
                 Some(_) if *reads < READS_MAX => return true,
                 Some((sum, difference)) => {
@@ -182,8 +183,9 @@ impl Books {
         self.is_closed = true;
     }
 
-    pub fn is_done(&self) -> bool {
-        self.is_closed && self.open.is_empty()
+    /// Whether the last order is checked, and the feed has been read to its end since.
+    pub const fn is_done(&self) -> bool {
+        self.is_done
     }
 }
 
@@ -236,11 +238,15 @@ mod tests {
         let (id, sale) = (books.begin(), Sale { customer: "c".into(), lines, is_by_card: false });
         books.close();
         books.end(&id, Ok(is_paid.then_some(&sale)));
-        books.feed_is_read();
+        if is_paid {
+            // While a shard is silent, entries may be missing for any time.
+            (0..2 * READS_MAX).for_each(|_| books.end_page(false));
+        }
         record(&mut books, rows);
-        (1..READS_MAX).for_each(|_| books.feed_is_read());
-        assert!(books.is_done());
+        (0..READS_MAX).for_each(|_| books.end_page(true));
         record(&mut books, late);
+        books.end_page(true);
+        assert!(books.is_done());
         let findings = books.take_findings();
         assert!(findings.checked == 1 || !findings.wrong.is_empty());
         findings.wrong

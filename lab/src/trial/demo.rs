@@ -115,9 +115,7 @@ impl Demo {
             feed.cursor = cursor;
             let mut books = self.books();
             data.iter().for_each(|event| books.record(&event.data));
-            if !has_more {
-                books.feed_is_read();
-            }
+            books.end_page(!has_more);
             // A page that is not full has more only if a shard is silent, or has just written.
             if data.len() < PAGE_EVENTS {
                 return Ok(());

@@ -198,7 +198,7 @@ fn put_in_place(workspace: &Workspace, into: &Path, config: &Config) -> anyhow::
     write_file(&workspace.output().join(LAYOUT), Size::of_config(config).marker()?.as_bytes())?;
     write_file(&workspace.output().join(RESTORED), settings(config).as_bytes())?;
     workspace.finish(into)?;
-    let (file, into) = (into.join(RESTORED), into.display());
+    let (file, into) = (into.join(RESTORED), kassa_contract::shell::path(into));
     Ok(format!(
         "`kassa up --data {into}`, or start each pod on its directory, with the settings in {}",
         file.display()

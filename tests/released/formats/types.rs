@@ -168,6 +168,7 @@ pub const UNLISTED: &[&str] = &[
     // Others define them: a query string, and the API of Kubernetes.
     "kassa::cli::serve::statefulset::Object",
     "kassa::cli::serve::statefulset::Spec",
+    "kassa::operator::lookup::Owner",
     "kassa::operator::routes::Modules",
     // The bodies of `/v1` are JSON from clients, which the OpenAPI document and tests/contract describe.
     "kassa::api::v1::bodies::Capture",

@@ -73,8 +73,9 @@ impl<'a> Keeper<'a> {
             self.writer.scan(remote, progress::show("scanning")).await?;
             run().await
         };
-        let is_damaged = self.writer.newest_damage().is_some();
-        match if wants_scan || is_damaged { scan_and_run().await } else { run().await } {
+        let scans_first = wants_scan || self.writer.newest_damage().is_some();
+        let ran = if scans_first { scan_and_run().await } else { run().await };
+        match ran {
             Err(Error::NeedsScan) => scan_and_run().await,
             done => done,
         }

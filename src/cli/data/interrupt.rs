@@ -11,8 +11,9 @@ use futures_util::future::select_all;
 use kassa_contract::exit::say;
 use kassa_storage::{COPY_PREFIX, copies_in_use};
 use std::ffi::OsString;
+use std::io;
 use std::os::unix::process::CommandExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -35,8 +36,8 @@ pub struct CleanUpArgs {
 /// If the system has no thread or file descriptor for that.
 pub fn listen() -> anyhow::Result<()> {
     let runtime = crate::cli::runtime()?;
-    let signals = runtime.block_on(async { kinds().map(|kind| Ok((kind, signal(kind)?))).collect() });
-    let signals: std::io::Result<Vec<_>> = signals;
+    let listen = |kind| signal(kind).map(|signal| (kind, signal));
+    let signals: io::Result<Vec<_>> = runtime.block_on(async { kinds().map(listen).collect() });
     let signals = signals.context("cannot listen for signals")?;
     let wait = move || {
         let each = signals.into_iter().map(|(kind, mut signal)| {
@@ -103,9 +104,9 @@ pub fn clean_up(args: &CleanUpArgs) -> ! {
     std::process::exit(args.exit.into())
 }
 
-fn report(dir: &std::path::Path, deleted: std::io::Result<()>) {
+fn report(dir: &Path, deleted: io::Result<()>) {
     if let Err(error) = deleted
-        && error.kind() != std::io::ErrorKind::NotFound
+        && error.kind() != io::ErrorKind::NotFound
     {
         say(&format!("{} cannot be deleted, and may hold a copy of the shop: {error}", dir.display()));
     }

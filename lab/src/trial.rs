@@ -144,7 +144,7 @@ impl Trial {
         }
     }
 
-    /// Starts one group after the other, until the customers are stopped. Groups that have begun go on.
+    /// Starts one group after the other, until the customers are stopped. Purchases that have begun go on.
     async fn send_groups<G: Future<Output = ()> + Send + 'static>(&self, mut group: impl FnMut() -> G) {
         let (mut groups, mut every, began) = (JoinSet::new(), interval(GROUP_EVERY), Instant::now());
         every.set_missed_tick_behavior(MissedTickBehavior::Skip);
@@ -163,7 +163,7 @@ impl Trial {
 
     async fn serve_demo(self: &Arc<Self>, demo: Arc<Demo>, feed: Feed) {
         tokio::spawn(self.clone().check_books(demo.clone(), feed));
-        self.send_groups(|| demo.clone().serve(demo.draw(GROUP_ORDERS))).await;
+        self.send_groups(|| demo.clone().serve(GROUP_ORDERS)).await;
         demo.books().close();
     }
 

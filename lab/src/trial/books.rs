@@ -90,12 +90,15 @@ impl Books {
         Self { prefix, ..Self::default() }
     }
 
-    /// Gives the id of a new order.
-    pub fn begin(&mut self) -> String {
+    /// Gives the id of a new order, unless the books are closed.
+    pub fn begin(&mut self) -> Option<String> {
+        if self.is_closed {
+            return None;
+        }
         self.orders += 1;
         let id = format!("{}{}", self.prefix, self.orders);
         self.open.insert(id.clone(), Open::default());
-        id
+        Some(id)
     }
 
     /// Notes what the customer was told: the sale if the order is paid, `None` if it never will be, or why that is unknown.
@@ -235,8 +238,9 @@ mod tests {
     fn check(is_paid: bool, rows: &[Row], late: &[Row]) -> Vec<String> {
         let mut books = Books::new("run-".into());
         let lines = vec![("jam", Money::parse("4.15").unwrap(), 2)];
-        let (id, sale) = (books.begin(), Sale { customer: "c".into(), lines, is_by_card: false });
+        let (id, sale) = (books.begin().unwrap(), Sale { customer: "c".into(), lines, is_by_card: false });
         books.close();
+        assert_eq!(books.begin(), None);
         books.end(&id, Ok(is_paid.then_some(&sale)));
         if is_paid {
             // While a shard is silent, entries may be missing for any time.

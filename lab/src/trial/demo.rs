@@ -7,7 +7,6 @@ use super::books::{Books, Entry, Sale};
 use crate::crowd::{Ask, Caller};
 use crate::http::{Kept, Target, field};
 use kassa_contract::money::Money;
-use rand::RngExt;
 use rand::seq::IndexedRandom;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -79,25 +78,12 @@ impl Demo {
         self.books.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes up so many purchases, and gives each an order id.
-    pub fn draw(&self, count: u32) -> Vec<(String, Sale)> {
-        let mut random = rand::rng();
-        let purchase = |_| {
-            let items = random.random_range(1..=3);
-            let items: Vec<_> = CATALOGUE.sample(&mut random, items).copied().collect();
-            let line =
-                |(sku, price)| (sku, Money::parse(price).expect("a price"), random.random_range(1..=2));
-            let lines = items.into_iter().map(line).collect();
-            let customer = customer(random.random_range(1..=CUSTOMERS));
-            (self.books().begin(), Sale { customer, lines, is_by_card: random.random_ratio(1, 3) })
-        };
-        (0..count).map(purchase).collect()
-    }
-
-    /// Makes the purchases one after the other, and notes in the books how each has ended.
-    pub async fn serve(self: Arc<Self>, purchases: Vec<(String, Sale)>) {
+    /// Makes so many purchases one after the other, or fewer if the demo ends. Notes in the books how each has ended.
+    pub async fn serve(self: Arc<Self>, purchases: u32) {
         let mut caller = Caller::new(&self.targets, rand::random::<u16>().into());
-        for (id, sale) in purchases {
+        for _ in 0..purchases {
+            let Some(id) = self.books().begin() else { return };
+            let sale = draw_sale();
             let is_paid = buy(&mut caller, &id, &sale).await;
             self.books().end(&id, is_paid.map(|is_paid| is_paid.then_some(&sale)));
         }
@@ -121,6 +107,16 @@ impl Demo {
                 return Ok(());
             }
         }
+    }
+}
+
+fn draw_sale() -> Sale {
+    let items = CATALOGUE.sample(&mut rand::rng(), rand::random_range(1..=3));
+    let line = |(sku, price)| (sku, Money::parse(price).expect("a price"), rand::random_range(1..=2));
+    Sale {
+        customer: customer(rand::random_range(1..=CUSTOMERS)),
+        lines: items.copied().map(line).collect(),
+        is_by_card: rand::random_ratio(1, 3),
     }
 }
 

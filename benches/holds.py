@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Lets 1,000 buyers race for 100 units, and times how soon expired units are for sale again. Needs nginx.
 
-With --outage it does something else: all pods are down while so many holds become due. It then measures how soon the pods sell
-again, and how much memory they take until all units are back. That needs Linux.
+With --outage it does something else: all pods are down while so many holds become due. It then measures how soon the
+pods sell again, and how much memory they take until all units are back. That needs Linux.
 
 Examples:
   benches/holds.py target/release/kassa
@@ -120,19 +120,30 @@ def hold_until(cluster: Cluster, skus: list[str], holds: int, lines: int, due: f
         list(threads.map(place, range(0, holds, ORDERS_PER_REQUEST)))
 
 
-def sell_until_all_are_back(cluster: Cluster, skus: list[str]) -> list[tuple[float, float]]:
-    """One customer buys again and again. Gives when each purchase began and ended."""
-    sales: list[tuple[float, float]] = []
+def processor_seconds(cluster: Cluster) -> float:
+    """What all pods have used since their start. Unlike a duration, this does not grow on a busy machine."""
+    stats = [Path("/proc", str(cluster.pid(pod)), "stat").read_text().rpartition(")")[2].split() for pod in range(PODS)]
+    return sum(int(user) + int(system) for user, system in (stat[11:13] for stat in stats)) / os.sysconf("SC_CLK_TCK")
+
+
+def buy(cluster: Cluster, sku: str, buyer: int) -> float:
+    """Gives how many seconds the purchase took."""
+    began = time.monotonic()
+    body = {"lines": [{"sku": sku, "quantity": 1}], "payment": "external"}
+    cluster.do("PUT", path("customers", f"late buyer {buyer}", "orders", "1"), body)
+    return time.monotonic() - began
+
+
+def sell_until_all_are_back(cluster: Cluster, skus: list[str]) -> list[float]:
+    """One customer after the other buys. Gives how long each purchase took."""
+    waits: list[float] = []
     held = list(skus)
     while held:
-        began = time.monotonic()
-        body = {"lines": [{"sku": random.choice(skus), "quantity": 1}], "payment": "external"}
-        cluster.do("PUT", path("customers", f"late buyer {len(sales)}", "orders", "1"), body)
-        sales.append((began, time.monotonic()))
+        waits.append(buy(cluster, random.choice(skus), 1 + len(waits)))
         while held and cluster.do("GET", path("items", held[-1]))["held"] == 0:
             held.pop()
         time.sleep(0.05)
-    return sales
+    return waits
 
 
 def outage(program: str, port: int, holds: int, lines: int, due_in_s: int) -> None:
@@ -150,16 +161,19 @@ def outage(program: str, port: int, holds: int, lines: int, due_in_s: int) -> No
         sleep_until(due + 5)
         started = time.monotonic()
         with start_in(Path(folder), program, port) as cluster:
-            sales = sell_until_all_are_back(cluster, skus)
-            back_s = time.monotonic() - started
+            buy(cluster, skus[0], 0)
+            first_s, used_s = time.monotonic() - started, processor_seconds(cluster)
+            print(f"{holds} holds of {lines} lines were due at the start")
+            print(f"the first sale came after {first_s:.1f} s, and {used_s:.1f} s of processor time")
+            waits = sell_until_all_are_back(cluster, skus)
+            back_s, used_s = time.monotonic() - started, processor_seconds(cluster)
+            print(f"all units were back after {back_s:.1f} s, and {used_s:.1f} s of processor time")
+            print(f"the slowest of {len(waits)} sales meanwhile took {max(waits):.2f} s")
             peak_mb = max(process_figure(cluster, "status", "VmHWM")) >> 10
             written_mb = sum(process_figure(cluster, "io", "wchar")) >> 20
-            first_s, longest_s = sales[0][1] - started, max(ended - began for began, ended in sales)
-            print(f"{holds} holds of {lines} lines were due at the start, and their units are back after {back_s:.1f} s")
-            print(f"the first sale came after {first_s:.1f} s, and the slowest of {len(sales)} took {longest_s:.2f} s")
             print(f"a pod took {peak_mb} MiB of its {MEMORY_MB}, and all together wrote {written_mb} MiB")
             print(cluster.run("audit"), end="")
-    if peak_mb > MEMORY_MB or max(first_s, longest_s) > SELLS_WITHIN_S:
+    if peak_mb > MEMORY_MB or max(first_s, *waits) > SELLS_WITHIN_S:
         raise SystemExit(f"a pod has passed its memory limit, or nothing was sold for {SELLS_WITHIN_S} s")
 
 

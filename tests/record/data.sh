@@ -3,12 +3,16 @@
 # Usage: data.sh BINARY tests/released/COMMIT PORT [CASE…]
 # Each case becomes CASE.tar.gz, unless that exists. tests/released/README.md says what an archive holds.
 set -euo pipefail
+scripts=$(realpath "$(dirname "$0")")
 # shellcheck source=tests/record/lib.sh
-. "$(dirname "$0")/lib.sh"
+. "$scripts/lib.sh"
+# shellcheck source=tests/record/purchases.sh
+. "$scripts/purchases.sh"
 
 CASES=(stopped killed checkpoints checkpoints-killed other-protocols other-protocols-killed blocking blocking-killed
   replaced-disk five-pods one-pod)
 if has_command scale; then CASES+=(scaled); fi
+if has_command trim; then CASES+=(holds-open holds-due); fi
 
 # The load checks out the first ORDERS orders of a batch, which name the first BUYERS users and items.
 ORDERS=300 BUYERS=10
@@ -174,10 +178,11 @@ fill_long_cart() {
 }
 
 # Makes the logs long, so that checkpoints write all that came before. These requests are refused, and compress well.
+# fill_logs ROUTE…
 fill_logs() {
   local id paths
   printf -v id '%0128d' 0
-  paths=("/payment/add_funds/${id}/[1-500]" "/stock/add/${id}/[1-500]")
+  paths=("${@/%//${id}/[1-500]}")
   curl --no-progress-meter --parallel --parallel-max 8 -X POST "${paths[@]/#/$(pod 0)}" >/dev/null
 }
 
@@ -222,7 +227,7 @@ configure() {
     blocking*) echo 'checkout.commit = "blocking"' ;;
   esac
   case $1 in
-    stopped | killed) ;;
+    stopped | killed | holds-due) ;;
     *)
       echo 'limits.log_bytes_max = 65536'
       # The logs of e732328 stay below that size.
@@ -231,18 +236,46 @@ configure() {
   esac
 }
 
+# A hold lasts a week at most. So one case is recorded a century ahead, where its holds stay open, and one in the past.
+shift_clocks() {
+  LD_PRELOAD=$(faketime -m -f +0 printenv LD_PRELOAD) || fail 'this case needs faketime'
+  export LD_PRELOAD FAKETIME=$1 FAKETIME_DONT_FAKE_MONOTONIC=1 FAKETIME_FORCE_MONOTONIC_FIX=0 NO_FAKE_STAT=1
+}
+
+# One case leaves its outbox in a checkpoint, and the other only in the log.
+end_with_holds() {
+  record_v1_answers
+  fill_outbox
+  case $1 in
+    holds-open) fill_logs /payment/add_funds /payment/pay ;;
+    holds-due) kill -KILL "$(<data/pod-0/pid)" "$(<data/pod-1/pid)" "$(<data/pod-2/pid)" ;;
+  esac
+}
+
 record() {
-  local flags=()
+  local flags=() files=(data kassa.toml {reads,repeats,books,load}.tsv)
   pods=3 keys=0
   case $1 in
     five-pods) pods=5 flags=(--pods 5 --payment-pods 3) ;;
     one-pod) pods=1 flags=(--pods 1) ;;
     *killed) flags=(--no-restart) ;;
+    holds-*) pods=5 flags=(--pods 5 --payment-pods 3 --stock-pods 3 --no-restart) ;;
+  esac
+  case $1 in
+    holds-open) shift_clocks +36500d ;;
+    holds-due) shift_clocks -365d ;;
   esac
   configure "$1" >kassa.toml
   start "${flags[@]}"
+  if [[ $1 == holds-* ]]; then
+    mkdir purchases
+    files+=(purchases)
+    trim_ledger
+    trade
+  fi
   fill_shop
   case $1 in
+    holds-*) read_feed ;;
     one-pod) fill_long_cart ;;
     scaled) "$kassa" scale 4 --wait --data data >>up.log ;;
     replaced-disk)
@@ -251,7 +284,7 @@ record() {
       eventually curl -sf -o /dev/null "$(pod 2)/readyz"
       ;;
   esac
-  if grep -q log_bytes_max kassa.toml; then fill_logs; fi
+  if grep -q log_bytes_max kassa.toml; then fill_logs /payment/add_funds /stock/add; fi
   record_answers
   if [[ $1 == *killed ]]; then
     kill_under_load | sent >load.tsv
@@ -260,8 +293,10 @@ record() {
     load | sent >load.tsv
     [ "$(grep -c '200$' load.tsv)" = "$ORDERS" ] || fail "not all checkouts succeeded"
   fi
+  if [[ $1 == holds-* ]]; then end_with_holds "$1"; fi
   stop
-  tar --sparse --sort=name --owner=0 --group=0 --numeric-owner -cf - data kassa.toml {reads,repeats,books,load}.tsv | gzip -9n >archive
+  unset LD_PRELOAD
+  tar --sparse --sort=name --owner=0 --group=0 --numeric-owner -cf - "${files[@]}" | gzip -9n >archive
   mv archive "$out/$1.tar.gz"
 }
 

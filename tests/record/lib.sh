@@ -3,12 +3,12 @@
 # Both take BINARY DIRECTORY PORT first. The cluster listens on 127.0.0.1, from PORT to PORT + 215.
 
 [ $# -ge 3 ] || { echo "usage: $0 BINARY DIRECTORY PORT [NAME…]" >&2; exit 2; }
-port=$3 up=
+port=$3 up='' background=()
 mkdir -p "$2"
 # shellcheck disable=SC2034 # The scripts write there.
 out=$(realpath "$2")
 work=$(mktemp -d)
-trap '[ -z "$up" ] || stop; rm -rf "$work"' EXIT
+trap 'kill "${background[@]}" 2>/dev/null || true; [ -z "$up" ] || stop; rm -rf "$work"' EXIT
 # Reports quote the command, and should not say where the binary was.
 kassa=$work/kassa
 ln -s "$(realpath "$1")" "$kassa"

@@ -21,12 +21,13 @@ try_values() {
     case $line in
       *'<URL>'*) values=(http://127.0.0.1:8000) ;;
       *'<KEY=VALUE>'*) values=(cluster.shards=4) ;;
+      *'<TIME>'*) values=(2026-03-01T00:00:00Z) ;;
       *) values=(anything) ;;
     esac
   else
     # The help names defaults and choices.
     read -ra words <<<"$(tr -c '[:alnum:]:=.\n_-' ' ' <<<"$line" | sed -E 's/[.:]( |$)/ /g; s/ -+[^ ]*//g')"
-    mapfile -t values < <(printf '%s\n' "${NUMBERS[@]}" zipf:0.99 checkout=8,edit=1,read=1 "${words[@]}" | sort -u)
+    mapfile -t values < <(printf '%s\n' "${NUMBERS[@]}" zipf:0.99 checkout=8,edit=1,read=1 sku=Article 2026-03-01 Europe/Berlin "${words[@]}" | sort -u)
   fi
   for value in "${values[@]}"; do
     if accepts "$@" "$value"; then echo "$* $value" && taken=$value; fi
@@ -111,6 +112,23 @@ bench() {
   save "$1" bench "${place[@]}" --seconds 1 --clients 2 --items 10 --users 10 "${@:2}"
 }
 
+# What the commands that read the ledger print, after one order of /v1 with a refund.
+books() {
+  local order what
+  order=$(pod 0)/v1/customers/ann/orders/1
+  {
+    curl -sSf --data '{"rows": [{"sku": "MUG", "price": "7.25", "adjustment": {"id": "1", "count": 5, "reason": ""}}]}' "$(pod 0)/v1/items"
+    curl -sSf -X PUT --data '{"lines": [{"sku": "MUG", "quantity": 2}], "payment": "external", "reference": "pay_1"}' "$order"
+    curl -sSf -X PUT --data '{"lines": [{"line": 0, "quantity": 1, "restock": true}], "reason": "returned"}' "$order/refunds/1"
+  } >/dev/null
+  save audit audit --data data
+  save report report --data data --day "$(curl -sSf "$order" | jq -r '.created_at[:10]')"
+  for what in items customers orders entries; do
+    "$kassa" export "$what" --data data --format jsonl 2>>up.log | jq --slurp . >"$out/export-$what.json"
+    "$kassa" export "$what" --data data 2>>up.log | sed -n "1s/^/$what /p"
+  done >"$out/export-columns.txt"
+}
+
 part_cluster() {
   local flags=() pods trace=0af7651916cd43dd8448eb211c80319c
   if has_flag up --tls; then flags=(--tls); fi
@@ -118,6 +136,8 @@ part_cluster() {
   start "${flags[@]}"
   pods=(--url "$(operators 0)" --url "$(operators 1)" --url "$(operators 2)")
 
+  # Before the load, so that the exports are short.
+  if has_command export; then books; fi
   bench bench --count 20000
   bench bench-rate --orders http --count 100 --rate 20
   cp "$out/bench-rate.json" before.json

@@ -1,28 +1,25 @@
 //! Each recorded data directory opens under `kassa up`, and gives the answers that its release gave. Then it is upgraded,
 //! sells, and passes the audit.
 
+use crate::cluster::{Cluster, Request};
 use crate::release::{Recorded, read, recorded};
-use crate::wait::{eventually, eventually_some};
-use futures_util::future::join_all;
+use crate::wait::eventually_some;
+use crate::{purchases, readers};
 use kassa_contract::money::Money;
-use kassa_lab::http::{Connection, Kept, Target};
-use rustix::process::{Pid, Signal, kill_process};
+use kassa_lab::http::Kept;
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::sync::Mutex;
 use std::thread;
 
 /// A cluster spends most of its start waiting, so several run at once.
 const CLUSTERS_AT_ONCE: usize = 3;
-const CONNECTIONS: usize = 8;
 /// These fields of an answer are for people, and may change.
-const PROSE: [&str; 3] = ["msg", "detail", "title"];
+pub const PROSE: [&str; 3] = ["msg", "detail", "title"];
 
 /// `ARCHIVE=502ec2a/killed` chooses the archives whose names contain that text.
 #[test]
@@ -77,22 +74,20 @@ fn check(archive: &Recorded, port: u16) {
     }
     assert_eq!(cluster.paid_once_books_agree(&load, &books), load.sent);
 
+    let has_purchases = directory.join("purchases").exists();
+    if has_purchases {
+        purchases::requests_get_their_answers(&cluster);
+        purchases::outbox_drains_and_holds_end(&cluster);
+        readers::saved_cursor_goes_on(&cluster);
+    }
     cluster.run(&["upgrade", "--yes"]);
     if !read(&directory.join("kassa.toml")).contains("blocking") {
         cluster.sell_and_audit(*load.sent.first().unwrap());
     }
-}
-
-#[derive(Clone, Debug)]
-struct Request {
-    method: String,
-    path: String,
-    key: Option<String>,
-}
-
-impl Request {
-    fn new(method: &str, path: String, key: Option<String>) -> Self {
-        Self { method: method.to_owned(), path, key }
+    if has_purchases {
+        purchases::requests_get_their_answers(&cluster);
+        readers::saved_cursor_goes_on(&cluster);
+        readers::webhooks_go_on(&cluster);
     }
 }
 
@@ -191,69 +186,7 @@ impl Books {
     }
 }
 
-/// `kassa up` on an unpacked archive.
-struct Cluster<'a> {
-    up: Child,
-    directory: &'a Path,
-    pods: Vec<Target>,
-}
-
-impl<'a> Cluster<'a> {
-    fn start(directory: &'a Path, port: u16) -> Self {
-        let log = File::create(directory.join("up.log")).unwrap();
-        let up = Command::new(env!("CARGO_BIN_EXE_kassa"))
-            .args(["up", "--data", "data", "--config", "kassa.toml", "--no-restart"])
-            .args(["--http-port", &port.to_string()])
-            // This leaves nginx out, so that each pod is asked.
-            .env("PATH", "")
-            .current_dir(directory)
-            .stdin(Stdio::null())
-            .stdout(log.try_clone().unwrap())
-            .stderr(log)
-            .spawn()
-            .unwrap();
-        let mut cluster = Self { up, directory, pods: Vec::new() };
-        eventually("the cluster is ready", || {
-            assert_eq!(cluster.up.try_wait().unwrap(), None, "`kassa up` ended");
-            read(&directory.join("up.log")).contains("kassa is ready")
-        });
-        let pods = (0..).take_while(|pod| directory.join(format!("data/pod-{pod}/pid")).exists());
-        cluster.pods = pods.map(|pod| Target::local(port + pod)).collect();
-        cluster
-    }
-
-    /// Spreads the requests over all pods. The answers are in the order of the requests.
-    fn ask_all(&self, requests: &[Request]) -> Vec<Kept> {
-        let shares = requests.chunks(requests.len().div_ceil(CONNECTIONS));
-        let clients = shares.zip(self.pods.iter().cycle()).map(async |(share, pod)| {
-            let mut connection = Connection::new(pod);
-            let mut answers = Vec::new();
-            for request in share {
-                let bytes = pod.request(&request.method, &request.path, request.key.as_deref());
-                answers.push(
-                    connection.ask(&bytes).await.unwrap_or_else(|error| panic!("{request:?}: {error}")),
-                );
-            }
-            answers
-        });
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-        runtime.block_on(join_all(clients)).concat()
-    }
-
-    fn run(&self, arguments: &[&str]) {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_kassa"));
-        let output =
-            command.args(arguments).args(["--data", "data"]).current_dir(self.directory).output().unwrap();
-        assert!(output.status.success(), "kassa {arguments:?}: {output:?}");
-    }
-
-    #[track_caller]
-    fn ask<T: DeserializeOwned>(&self, method: &str, path: String) -> T {
-        let answer = self.ask_all(&[Request::new(method, path, None)]).remove(0);
-        assert_eq!(answer.status, 200, "{}", answer.body);
-        serde_json::from_str(&answer.body).unwrap()
-    }
-
+impl Cluster<'_> {
     /// Cancels a paid order and buys it again. Its user's statement must lead from the old balance to the same again.
     fn sell_and_audit(&self, order: u32) {
         let Order { user_id: user, items, .. } = self.ask("GET", format!("/orders/find/{order}"));
@@ -303,21 +236,5 @@ impl<'a> Cluster<'a> {
             }
             if books == expected { Ok(paid) } else { Err(format!("{books:?} instead of {expected:?}")) }
         })
-    }
-}
-
-impl Drop for Cluster<'_> {
-    fn drop(&mut self) {
-        if self.up.try_wait().is_ok_and(|ended| ended.is_none()) {
-            let _ = kill_process(Pid::from_child(&self.up), Signal::TERM);
-            let _ = self.up.wait();
-        }
-        if thread::panicking() {
-            for log in ["up.log", "data/pod-0/log"] {
-                let text = std::fs::read_to_string(self.directory.join(log)).unwrap_or_default();
-                let lines: Vec<&str> = text.lines().collect();
-                eprintln!("{log} ends:\n{}", lines[lines.len().saturating_sub(20)..].join("\n"));
-            }
-        }
     }
 }

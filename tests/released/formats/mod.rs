@@ -5,7 +5,9 @@
 //!
 //! `types` lists the types. `schema` traces them with `qualified` names, `samples` makes golden bytes of them, and `sources`
 //! finds those that the list lacks. `records` has what the machines write, and what every pod must derive alike.
+//! `purchases` has the same for cluster level 2.
 
+mod purchases;
 mod qualified;
 mod records;
 mod samples;
@@ -13,12 +15,12 @@ mod schema;
 mod sources;
 mod types;
 
+use crate::json::contains;
 use crate::release::{assert_kept, project, read, recorded};
 use expect_test::expect_file;
 use kassa::api::access::{Grant, Grants, Right};
 use kassa::fabric::identity::Identity;
 use ring::digest::{SHA256, digest};
-use serde_json::Value;
 use std::collections::BTreeSet;
 use types::{Encoding, Type};
 
@@ -63,6 +65,11 @@ fn commands_write_the_released_records() {
     assert_unchanged("records.txt", &records::lines());
 }
 
+#[test]
+fn commands_of_level_2_write_the_released_records() {
+    assert_unchanged("purchases.txt", &purchases::lines());
+}
+
 /// A new field without a default fails here: a pod of the release does not send it.
 #[test]
 fn operator_messages_of_releases_are_understood() {
@@ -80,19 +87,6 @@ fn operator_messages_of_releases_are_understood() {
         }
     };
     assert_kept("formats/messages.txt", |text| text.lines().filter_map(problem).collect());
-}
-
-/// Whether `whole` equals `part`, but for further fields.
-fn contains(whole: &Value, part: &Value) -> bool {
-    match (whole, part) {
-        (Value::Object(whole), Value::Object(part)) => {
-            part.iter().all(|(name, part)| whole.get(name).is_some_and(|whole| contains(whole, part)))
-        }
-        (Value::Array(whole), Value::Array(part)) => {
-            whole.len() == part.len() && whole.iter().zip(part).all(|(whole, part)| contains(whole, part))
-        }
-        _ => whole == part,
-    }
 }
 
 /// A pod that has not been upgraded has to leave a file that its release can read.

@@ -27,23 +27,23 @@ pub fn lines() -> Vec<String> {
 }
 
 /// A replica that writes down what each command does.
-struct Script<M> {
+pub struct Script<M> {
     name: &'static str,
-    machine: M,
-    state: State,
-    lines: Vec<String>,
+    pub machine: M,
+    pub state: State,
+    pub lines: Vec<String>,
 }
 
 impl<M: Machine<Outcome: Serialize>> Script<M> {
-    fn new(name: &'static str) -> Self {
+    pub fn new(name: &'static str) -> Self {
         Self { name, machine: M::default(), state: empty_state(), lines: Vec::new() }
     }
 
-    fn records(&self) -> Records {
+    pub fn records(&self) -> Records {
         self.state.scan(&[]).into_iter().chain(self.machine.deferred()).collect()
     }
 
-    fn apply(&mut self, command: M::Command) {
+    pub fn apply(&mut self, command: M::Command) {
         let before = self.records();
         self.state.time.0 += 1_000;
         let outcome = self.machine.execute(&command, &mut self.state);
@@ -72,7 +72,7 @@ fn variant(value: &impl Serialize) -> String {
 }
 
 /// Each key that changed, with its new value.
-fn changes(before: &Records, after: &Records) -> String {
+pub fn changes(before: &Records, after: &Records) -> String {
     let gone = before.keys().filter(|key| !after.contains_key(*key)).map(|key| (key, "deleted".to_owned()));
     let set = after.iter().filter(|(key, value)| before.get(*key) != Some(value));
     let changed = gone.chain(set.map(|(key, value)| (key, hex::encode(value))));
@@ -82,15 +82,15 @@ fn changes(before: &Records, after: &Records) -> String {
     if shown.is_empty() { "no change".to_owned() } else { shown.join(" ") }
 }
 
-fn money(text: &str) -> Money {
+pub fn money(text: &str) -> Money {
     Money::parse(text).unwrap()
 }
 
-const fn txn(n: u64) -> TxnId {
+pub const fn txn(n: u64) -> TxnId {
     TxnId { shard: ShardNo(3), ballot: Ballot { round: 300, by: Member { pod: PodId(2), disk: 5 } }, n }
 }
 
-fn batch(incarnation: u64, load: Load) -> BatchRecord {
+pub fn batch(incarnation: u64, load: Load) -> BatchRecord {
     BatchRecord {
         incarnation: Incarnation(incarnation),
         key: OpId(900 + u128::from(incarnation)),
@@ -99,7 +99,7 @@ fn batch(incarnation: u64, load: Load) -> BatchRecord {
     }
 }
 
-fn receipt(n: u64, generation: Option<TxnId>) -> Receipt {
+pub fn receipt(n: u64, generation: Option<TxnId>) -> Receipt {
     let (item, price) = ("tea".into(), money("7.25"));
     let line = ReceiptLine { item, incarnation: Incarnation(0), units: 2, price, stock_shard: ShardNo(9) };
     Receipt {

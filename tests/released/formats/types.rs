@@ -109,10 +109,10 @@ fn of_level_2() -> Vec<Type> {
         postcard::<stock::Purpose>("Purpose"),
         postcard::<ledger::OrderEvent>("OrderEvent"),
         postcard::<ledger::MoveKind>("MoveKind"),
-        // Backups. The manifest is JSON, and backups/ has whole ones.
+        // Backups. The manifest is JSON, so it may get a field with a default. backups/ has whole ones.
         postcard::<kassa_contract::ledger::Origin>("Origin"),
         postcard::<kassa::backup::format::Part>("BackupPart"),
-        postcard::<kassa::backup::format::Manifest>("BackupManifest"),
+        json::<kassa::backup::format::Manifest>("BackupManifest"),
     ]
 }
 

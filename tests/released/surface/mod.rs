@@ -9,14 +9,20 @@ use std::collections::BTreeSet;
 use today::Today;
 
 /// What `tests/record/surface.sh` keeps of a running cluster. `tests/released_reports.rs` has the slower commands.
-const DOCUMENTS: [&str; 11] = [
+const DOCUMENTS: [&str; 17] = [
+    "audit.json",
     "bench.json",
     "bench-compare.json",
     "bench-rate.json",
     "doctor.json",
+    "export-customers.json",
+    "export-entries.json",
+    "export-items.json",
+    "export-orders.json",
     "get-lookup.json",
     "get-status.json",
     "replace.json",
+    "report.json",
     "status.json",
     "status-down.json",
     "trace.json",
@@ -29,6 +35,15 @@ fn a_cluster_shows_the_released_fields_and_metrics() {
     today.assert_has_fields(&DOCUMENTS);
     let found = metrics(&read(&today.file("metrics.txt")));
     assert_kept("surface/metrics.txt", |text| metrics(text).difference(&found).cloned().collect());
+    let columns = read(&today.file("export-columns.txt"));
+    assert_kept("surface/export-columns.txt", |text| {
+        text.lines().filter(|header| !keeps_columns(&columns, header)).map(str::to_owned).collect()
+    });
+}
+
+/// Whether one of today's headers of CSV begins with all columns of the released one.
+fn keeps_columns(today: &str, released: &str) -> bool {
+    today.lines().any(|header| format!("{header},").starts_with(&format!("{released},")))
 }
 
 /// The type of each metric, each of its series' names, and each label with its values.
@@ -44,7 +59,7 @@ fn metrics(page: &str) -> BTreeSet<String> {
                 let (label, value) = label.trim_end_matches("\"}").split_once("=\"").unwrap();
                 facts.insert(format!("{name} {label}"));
                 // The values of the others depend on the build, and on the requests of the run.
-                if !["version", "route", "code"].contains(&label) {
+                if !["version", "commit", "route", "code"].contains(&label) {
                     facts.insert(format!("{name} {label}={value}"));
                 }
             }

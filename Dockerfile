@@ -12,12 +12,15 @@ ENV RUSTFLAGS="-C target-feature=+crt-static" CARGO_PROFILE_RELEASE_STRIP=symbol
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/src/target \
     target=$(rustc --print host-tuple) && \
     cargo build --profile dist --locked --bin kassa --target "$target" && \
-    install -D "target/$target/dist/kassa" /out/kassa && \
+    install -D "target/$target/dist/kassa" /out/root/kassa && \
+    mkdir -m 1777 /out/root/tmp && \
     mkdir -p /out/volumes/data /out/volumes/certs
 
 FROM ${RUN_IMAGE}
-COPY --from=build /out/kassa /kassa
+COPY --from=build /out/root/ /
 COPY --from=build --chown=10001:10001 /out/volumes/ /
+# `kassa audit URL` and `kassa import` keep temporary files here. As a volume, it is writable under a read-only root file system too.
+VOLUME /tmp
 USER 10001:10001
 EXPOSE 8000 8100 8200
 ENTRYPOINT ["/kassa"]

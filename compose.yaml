@@ -1,4 +1,4 @@
-# A whole cluster in containers: `docker compose up`, then the tour of README.md on port 7900.
+# A whole cluster in containers: `docker compose up`, then the tour of README.md on port 7900. The console is on port 8100.
 name: kassa
 
 x-kassa: &kassa
@@ -16,6 +16,7 @@ x-pod: &pod
     KASSA_POD: hostname
     KASSA_PEERS: 0=kassa-0:8200,1=kassa-1:8200,2=kassa-2:8200
     KASSA_HTTP: "[::]:8000"
+    KASSA_OPERATOR: "[::]:8100"
     # For trying it out. docs/security.md tells how to ask for tokens instead.
     KASSA_API_OPEN: "true"
     KASSA_FABRIC: "[::]:8200"
@@ -39,9 +40,22 @@ services:
     command: [certs, ensure, /certs]
     volumes: ["certs:/certs"]
 
-  kassa-0: {<<: *pod, hostname: kassa-0, volumes: ["data-0:/data", "certs:/certs:ro"]}
-  kassa-1: {<<: *pod, hostname: kassa-1, volumes: ["data-1:/data", "certs:/certs:ro"]}
-  kassa-2: {<<: *pod, hostname: kassa-2, volumes: ["data-2:/data", "certs:/certs:ro"]}
+  # The operators' ports ask for no token, so they are published on loopback only.
+  kassa-0:
+    <<: *pod
+    hostname: kassa-0
+    volumes: ["data-0:/data", "certs:/certs:ro"]
+    ports: ["127.0.0.1:8100:8100"]
+  kassa-1:
+    <<: *pod
+    hostname: kassa-1
+    volumes: ["data-1:/data", "certs:/certs:ro"]
+    ports: ["127.0.0.1:8101:8100"]
+  kassa-2:
+    <<: *pod
+    hostname: kassa-2
+    volumes: ["data-2:/data", "certs:/certs:ro"]
+    ports: ["127.0.0.1:8102:8100"]
 
   nginx:
     image: nginxinc/nginx-unprivileged:1.30-alpine

@@ -103,6 +103,47 @@ fn compose_builds_the_image_once() {
     assert_eq!([shared, services].map(|part| part.matches("build:").count()), [0, 1]);
 }
 
+/// By default a pod's ports are on the loopback of its own container, which no browser and no other container reaches.
+#[test]
+fn compose_opens_the_operators_port_to_containers_and_to_the_host_alone() {
+    let compose = settings("compose.yaml");
+    assert!(compose.contains(&r#"KASSA_OPERATOR: "[::]:8100""#.to_owned()));
+    let published: Vec<&str> = compose.iter().filter_map(|line| line.strip_prefix("ports: ")).collect();
+    assert!(published.contains(&r#"["127.0.0.1:8100:8100"]"#), "{published:?}");
+    assert!(published.iter().all(|ports| ports.starts_with(r#"["127.0.0.1:"#)), "{published:?}");
+}
+
+#[test]
+fn the_image_has_a_directory_for_temporary_files() {
+    let dockerfile = settings("Dockerfile").join("\n");
+    assert!(dockerfile.contains("mkdir -m 1777 /out/root/tmp") && dockerfile.contains("\nVOLUME /tmp\n"));
+}
+
+/// Git for Windows sets `core.autocrlf` by default.
+#[test]
+fn a_checkout_with_autocrlf_changes_no_file() {
+    let files = [".gitattributes", ".ci/run", "Dockerfile", "k8s/base/nginx-start.sh", "k8s/base/nginx.conf"];
+    let repository = tempfile::tempdir().expect("a directory");
+    for file in files {
+        let copy = repository.path().join(file);
+        std::fs::create_dir_all(copy.parent().expect("it has a parent")).expect("a directory");
+        std::fs::write(copy, read(file)).expect("it is written");
+    }
+    for arguments in ["init", "add .", "-c core.autocrlf=true checkout-index --all --prefix=checkout/"] {
+        let mut git = Command::new("git");
+        git.args(arguments.split(' '))
+            .current_dir(&repository)
+            .env_remove("GIT_DIR")
+            .env_remove("GIT_INDEX_FILE");
+        let output = git.output().expect("git runs");
+        assert!(output.status.success(), "{output:?}");
+    }
+    for file in files {
+        let checked_out = std::fs::read_to_string(repository.path().join("checkout").join(file));
+        assert!(checked_out.expect("it is checked out") == read(file), "{file} has other line endings");
+    }
+}
+
 #[test]
 fn the_storage_engine_has_an_exact_version() {
     assert!(read("Cargo.toml").contains(r#"fjall = { version = "="#));

@@ -19,17 +19,27 @@ from pathlib import Path
 BASE = Path(__file__).resolve().parent.parent / "k8s/base"
 FRONT, PODS, NAMES = 18590, 18591, 18592
 NAME = b"\x0bkassa-ready\x04shop\x03svc\x04test\x00"
+# The flags of an answer.
+NOERROR, SERVFAIL = 0x8580, 0x8582
 ready = [0, 1, 2]
 asked = []
 on_request = {}
+fail_next_lookup = threading.Event()
+lookup_has_failed = threading.Event()
 
 
 class NameServer(socketserver.BaseRequestHandler):
     def handle(self):
         query, connection = self.request
-        pods = list(ready) if query[12:] == NAME + b"\0\1\0\1" else []
+        is_for_pods = query[12:] == NAME + b"\0\1\0\1"
+        if is_for_pods and fail_next_lookup.is_set():
+            fail_next_lookup.clear()
+            connection.sendto(query[:2] + struct.pack("!5H", SERVFAIL, 1, 0, 0, 0) + query[12:], self.client_address)
+            lookup_has_failed.set()
+            return
+        pods = list(ready) if is_for_pods else []
         records = b"".join(b"\xc0\x0c" + struct.pack("!HHIH", 1, 1, 30, 4) + socket.inet_aton(address(pod)) for pod in pods)
-        connection.sendto(query[:2] + struct.pack("!5H", 0x8580, 1, len(pods), 0, 0) + query[12:] + records, self.client_address)
+        connection.sendto(query[:2] + struct.pack("!5H", NOERROR, 1, len(pods), 0, 0) + query[12:] + records, self.client_address)
 
 
 class Pod(http.server.BaseHTTPRequestHandler):
@@ -108,6 +118,10 @@ def check():
     wait_for_pods(ready)
     ready.extend(range(3, 12))
     wait_for_pods(range(12))
+
+    # One failed lookup must not freeze the list.
+    fail_next_lookup.set()
+    assert lookup_has_failed.wait(15), "nginx does not look the pods up again"
     del ready[4:]
     wait_for_pods(range(4))
 

@@ -9,9 +9,11 @@ case $server in *:*) server="[$server]" ;; esac
 # The first three pods stand in nginx.conf too, under addresses that never change. The weight keeps them from getting a double share.
 # Where nginx.conf gives them weights of their own, it asks them in order, and that order stays.
 if grep -q 'weight=' /config/nginx.conf; then weight=1; else weight=1000; fi
+# After a failed lookup, nginx keeps the old list of pods for `resolver_timeout`, which is 30 s by default.
 cat >/tmp/ready-pods.conf <<END
 zone pods 256k;
 resolver $server valid=2s;
+resolver_timeout 2s;
 server kassa-ready.$domain:8000 resolve weight=$weight max_fails=1 fail_timeout=1s;
 END
 exec nginx -e stderr -c /config/nginx.conf

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Renders the manifests in k8s/ and checks them against the schemas of Kubernetes, which a PyPI package carries. Then it
-# checks that they apply over each release, and that the steps to update and to remove kassa keep what they should. It needs `jq`.
+# checks that they apply over each release, and that the steps to update, stop, restore and remove kassa keep what they should.
+# It needs `jq`.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -42,9 +43,10 @@ fail() { echo "$*"; exit 1; }
 # Manifests as a JSON list. This needs no cluster.
 as_json() { kubectl patch --local --filename - --type merge --patch '{}' --output json | jq --slurp .; }
 
-# tests/manifests/RELEASE/OVERLAY.json is what immutable.jq gives for that release.
+# tests/manifests/RELEASE/OVERLAY.json is what immutable.jq gives for that release. `monitored` is the overlay above.
 for released in tests/manifests/*/*.json; do
   overlay=k8s/overlays/$(basename "$released" .json)
+  if [ "$overlay" = k8s/overlays/monitored ]; then overlay=$work/monitored; fi
   changed=$(kubectl kustomize "$overlay" | as_json | jq --from-file tests/manifests/immutable.jq |
     jq --raw-output --slurpfile old "$released" 'to_entries[] | select(($old[0][.key] // .value) != .value) | .key')
   [ -z "$changed" ] || fail "$overlay does not apply over $released: an immutable field has changed in $changed"
@@ -73,3 +75,9 @@ done
 wrong=$(RUNNING=5 KUBECTL=$work/kubectl k8s/apply.sh "$work/monitored" | as_json | jq --raw-output --from-file tests/manifests/webhooks.jq)
 [ -z "$wrong" ] || fail "components/webhooks lacks: $wrong"
 echo 'updates keep the size, the Secrets and the immutable fields; removal spares the namespace'
+
+kubectl kustomize "$work/monitored" | as_json >"$work/objects.json"
+tests/manifests/restore.sh "$work/objects.json" "$work/restore"
+jq --raw-output '.[] | "---", tojson' "$work/restore/created.json" >"$work/jobs.yaml"
+"$work/python/bin/kubernetes-validate" --strict --kubernetes-version "${releases[0]}" "$work/jobs.yaml" >"$work/said" 2>&1 ||
+  fail "the objects of k8s/restore.sh are not valid: $(cat "$work/said")"

@@ -14,6 +14,8 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: kassa-backup, app.kubernetes.io/part-of: kassa}
     spec:
+      # On TERM the backup makes a last run, which takes 20 s at most.
+      terminationGracePeriodSeconds: 60
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:
@@ -39,6 +41,11 @@ spec:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        # `kassa audit URL` restores a copy of the shop here.
+        - {name: tmp, emptyDir: {}}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

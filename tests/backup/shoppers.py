@@ -1,4 +1,7 @@
-"""For run.sh. `buy URL FILE` trades until TERM, and notes what was acknowledged when. `check URL FILE TIME FLAGS` looks for all of that."""
+"""For run.sh. `buy URL FILE` trades until TERM, and notes what was acknowledged when. `check URL FILE TIME FLAGS` looks for all of that.
+
+`buy-without-retries` is for tests/upgrade/roll.sh, where no request may fail.
+"""
 
 import datetime
 import http.client
@@ -18,6 +21,7 @@ ITEMS = 12
 UNITS = 1_000_000
 CREDIT = 1_000_000
 mode, shop, path = sys.argv[1:4]
+may_retry = mode != "buy-without-retries"
 stopping = threading.Event()
 
 
@@ -30,9 +34,9 @@ def send(method, route, body=None):
             with urllib.request.urlopen(urllib.request.Request(shop + route, data, headers, method=method), timeout=20) as answer:
                 return json.load(answer)
         except urllib.error.HTTPError as error:
-            assert error.code in (429, 502, 503, 504), (route, error.read())
-        except (OSError, http.client.HTTPException):
-            pass
+            assert may_retry and error.code in (429, 502, 503, 504), (route, error.read())
+        except (OSError, http.client.HTTPException) as error:
+            assert may_retry, (route, error)
         time.sleep(0.1)
     raise SystemExit
 
@@ -90,4 +94,4 @@ def check():
     print(f"{len(expected)} orders and carts are as they were acknowledged; {later} answers came after the cut")
 
 
-{"buy": buy, "check": check}[mode]()
+{"buy": buy, "buy-without-retries": buy, "check": check}[mode]()

@@ -1,12 +1,23 @@
 #!/usr/bin/env bash
-# Three pods of 502ec2a are rolled forward, back and forward, and the level is raised. Meanwhile `kassa verify` runs again
-# and again, beside clients of `kassa bench` that never retry. Afterwards 502ec2a has to be refused.
-#   roll.sh NEW_KASSA PORT OLD_KASSA      `build.sh 502ec2a` makes the old one. Needs nginx and jq.
+# Three pods of a release are rolled forward, back and forward, and the level is raised. Meanwhile `kassa verify` runs again
+# and again, beside clients of `kassa bench` that never retry. Afterwards the release has to be refused.
+# If the release has a ledger, shop.sh adds purchases, holds and a backup.
+#   roll.sh NEW_KASSA PORT OLD_KASSA      `build.sh COMMIT` makes the old one. Needs nginx, jq and Python.
+# CLIENTS=2 RATE=5 makes the load of `kassa bench` lighter, for debug builds.
 # shellcheck source=tests/faults/lib.sh
 . "$(dirname "$0")/../faults/lib.sh"
 new=$kassa
 old=$(realpath "${3:?usage: roll.sh NEW_KASSA PORT OLD_KASSA}")
 operators=http://127.0.0.1:$((port + 100))
+# shellcheck source=tests/upgrade/shop.sh
+. "$(dirname "$0")/shop.sh"
+
+# 502ec2a does not name its level.
+highest_level() { "$1" --version | sed -E 's/.*highest cluster level ([0-9]+).*/\1/; t; s/.*/1/'; }
+old_level=$(highest_level "$old")
+new_level=$(highest_level "$new")
+[ "$new_level" -gt "$old_level" ] || fail "$new supports no higher level than $old"
+with_ledger() { if [ "$old_level" -ge 2 ]; then "$@"; fi; }
 
 # `kassa up` starts a pod that has ended from this path again, whichever build lies there by then.
 installed=$work/kassa
@@ -20,10 +31,12 @@ roll() {
   local pod before
   install_build "$1"
   for pod in "${@:2}"; do
+    with_ledger place_holds
     before=$(pid_of "$pod")
     kill "$before"
     eventually has_restarted "$pod" "$before"
     cmp -s "/proc/$(pid_of "$pod")/exe" "$1" || fail "pod $pod does not run $1"
+    with_ledger end_holds
     verified_once_more
   done
   echo "pods ${*:2} run $("$1" --version)"
@@ -42,7 +55,7 @@ verified_once_more() {
   [ ! -e "$work/wrong" ] || fail "$(cat "$work/verify")"
 }
 
-is_raised() { statuses 3 | jq -e 'length == 3 and all(.level == 2 and .disk_level == 2)'; }
+is_raised() { statuses 3 | jq -e --argjson level "$new_level" 'length == 3 and all(.level == $level and .disk_level == $level)'; }
 
 # refuses CODE TEXT COMMAND…
 refuses() {
@@ -53,18 +66,26 @@ refuses() {
 
 install_build "$old"
 kassa=$installed start_behind_nginx
-clients_begin --overwrite --clients 8
+clients_begin --overwrite --clients "${CLIENTS:-8}" ${RATE:+--rate "$RATE"}
 : >"$work/verified"
 verify_until_told &
 verifier=$!
-trap 'kill "$verifier" 2>/dev/null || true; clean_up' EXIT
+trap 'kill $verifier $shoppers $follower 2>/dev/null || true; clean_up' EXIT
+with_ledger shop_begins
 
 roll "$new" 0 1
-refuses 3 'pod 2 runs kassa 0.1.0' "$new" upgrade --url "$operators" --yes
+refuses 3 "pod 2 runs $("$old" --version | cut -d ' ' -f 1,2)" "$new" upgrade --url "$operators" --yes
 roll "$new" 2
+with_ledger follow_with "$new"
 refuses 3 'There is no way back' "$new" upgrade --url "$operators"
 roll "$old" 2 1 0
+with_ledger follow_with "$old"
 roll "$new" 1 2 0
+with_ledger follow_with "$new"
+with_ledger stop_following
+with_ledger audit_backup_with "$old"
+with_ledger audit_backup_with "$new"
+with_ledger follow_with "$new"
 "$new" upgrade --data "$data" --yes
 verified_once_more
 eventually is_raised
@@ -75,20 +96,22 @@ wait "$verifier"
 [ ! -e "$work/wrong" ] || fail "$(cat "$work/verify")"
 echo "$(runs) runs of kassa verify found nothing wrong"
 clients_end
+with_ledger shop_ends
 
 # The old build on its old disk ends with 4, so that `kassa up` does not start it again.
 install_build "$old"
 kill "$(pid_of 2)"
 eventually grep 'pod 2 ended (exit code 4)' "$work/up"
-grep -F 'identity is of version 2, and this kassa knows 1' "$data/pod-2/log" || fail 'the old build gave no reason'
+grep -E "identity is of (version 2, and this kassa knows 1|cluster level $new_level, and)" "$data/pod-2/log" || fail 'the old build gave no reason'
 
 "$old" serve --config "$data/pod-2/kassa.toml" --data "$work/empty" --with-parent $$ >"$work/empty.log" 2>&1 &
 empty=$!
-eventually grep -F 'it needs a newer kassa' "$work/empty.log"
-grep -m1 -F 'it needs a newer kassa' "$work/empty.log"
+eventually grep -F 'a newer kassa' "$work/empty.log"
+grep -m1 -F 'a newer kassa' "$work/empty.log"
 kill "$empty"
 wait "$empty"
 sells 0
 stop
 whole
+with_ledger restore_all
 echo 'the upgrade lost nothing'

@@ -1,0 +1,72 @@
+# shellcheck shell=bash
+# The part of roll.sh for a release that has a ledger: purchases and holds of /v1, and a backup that the release begins.
+# shellcheck disable=SC2154 # roll.sh and faults/lib.sh set the variables.
+shoppers_script=$(realpath "$(dirname "$0")/../backup/shoppers.py")
+backup=$work/backup
+shoppers='' follower='' holds=0
+
+shop_begins() {
+  python3 "$shoppers_script" buy-without-retries "$shop" "$work/acknowledged" &
+  shoppers=$!
+  eventually test -s "$work/acknowledged"
+  backup_began=$("$old" backup "$backup" --data "$data" | sed -n 's/.*any time from \([^ ]*\) to .*/\1/p')
+  follow_with "$old"
+}
+
+v1() { curl -fsS -X "$1" "$shop/v1/customers/patient/orders/$2" ${3:+--data "$3"}; }
+has_state() { [ "$(v1 GET "$1" | jq -r .state)" = "$2" ]; }
+
+# Two holds are open while a pod changes its build. One is captured afterwards, and the other expires.
+place_holds() {
+  local order='"lines": [{"sku": "item-0", "quantity": 1}], "payment": "external"'
+  holds=$((holds + 1))
+  v1 PUT "long-$holds" "{$order, \"hold_seconds\": 3600}" >/dev/null
+  v1 PUT "short-$holds" "{$order, \"hold_seconds\": 2}" >/dev/null
+}
+
+end_holds() {
+  v1 POST "long-$holds/capture" '{}' >/dev/null || fail "hold $holds cannot be captured"
+  eventually has_state "short-$holds" expired
+}
+
+has_backup_since() { statuses 3 | jq -e --argjson since "$1" 'any(.backup_ms >= $since)'; }
+
+stop_following() {
+  kill "$follower"
+  wait "$follower" || fail "the backup ended with $?: $(cat "$work/follow")"
+  follower=''
+}
+
+# The backup goes on with this build.
+follow_with() {
+  [ -z "$follower" ] || stop_following
+  "$1" backup "$backup" --follow --data "$data" >>"$work/follow" 2>&1 &
+  follower=$!
+  eventually has_backup_since "$(date +%s%3N)"
+}
+
+# This build finds the backup whole, with the one range of times that the release began, and with books that balance.
+audit_backup_with() {
+  "$1" audit "$backup" >"$work/said" 2>&1 || fail "$(cat "$work/said")"
+  grep -E "any time from $backup_began to [^ ]+\$" "$work/said" || fail "the backup has begun again: $(cat "$work/said")"
+}
+
+shop_ends() {
+  kill "$shoppers"
+  wait "$shoppers" || fail 'a request of /v1 failed'
+  shoppers=''
+  echo "$(wc -l <"$work/acknowledged") answers of /v1 and /orders, and no failure"
+  stop_following
+  audit_backup_with "$new"
+  "$new" audit --data "$data"
+}
+
+# Replaces the stopped cluster by a restore of the backup, which must have every order that was acknowledged.
+restore_all() {
+  rm -rf "$data"
+  "$new" restore "$backup" --into "$data" >"$work/restored" || fail "$(cat "$work/restored")"
+  start --config "$data/restored.toml"
+  python3 "$shoppers_script" check "http://127.0.0.1:$port" "$work/acknowledged" "$(date -u +%FT%TZ)" ''
+  "$new" audit --data "$data"
+  stop
+}

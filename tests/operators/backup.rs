@@ -2,6 +2,7 @@
 
 mod bucket;
 mod damage;
+mod forks;
 mod s3;
 mod stops;
 

@@ -164,12 +164,12 @@ mod tests {
     }
 
     #[test]
-    fn the_widest_cursors_fit_into_a_uri() {
+    fn the_widest_cursors_fit_into_a_uri_of_8_kib() {
         for shards in [256, crate::books::feed::SHARDS_MAX] {
             // The ledgers began a day apart, and have 4 GB each.
             let (cursor, anchors) = anchored(vec![(86_400_000, Position((1 << 28) - 1)); shards]);
             let uri = format!("/v1/events?part=100/100&limit=1000&cursor={}", cursor.encode_with(&anchors));
-            assert!(uri.len() <= crate::api::URI_BYTES_MAX, "{shards} shards take {} bytes", uri.len());
+            assert!(uri.len() <= 8 << 10, "{shards} shards take {} bytes", uri.len());
         }
     }
 

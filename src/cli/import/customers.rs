@@ -1,9 +1,9 @@
 //! Opens customers with their balances. An import never changes the wallet of a customer who exists.
 
+use super::batch::{Import, Outcome};
 use super::client::{Client, is_amount};
 use super::fault::{Fault, quote};
 use super::rows::Row;
-use super::send::{Import, Outcome};
 use kassa_contract::text::escape;
 use serde_json::json;
 

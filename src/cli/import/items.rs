@@ -5,10 +5,10 @@
 //! row and not on its adjustment, where it would be part of the adjustment's identity: a rerun with `--force-counts`, or of an
 //! import that 0.2.0 began, would then be refused with `id_reused`.
 
+use super::batch::{Import, Outcome};
 use super::client::{Account, Client, Refusal};
 use super::fault::{Fault, quote};
 use super::rows::Row;
-use super::send::{Import, Outcome};
 use serde_json::{Value, json};
 
 const PATH: &str = "/v1/items";

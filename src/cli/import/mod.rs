@@ -7,8 +7,9 @@
 //! `source` opens the file, `encoding` turns its bytes into text, and `records` splits the text into cells. `header` finds the
 //! columns. `rows` reads each row, with `id`, `spelling` and `number` for its cells, and `shop` for the further columns of Shopify and
 //! WooCommerce. `fault` and `notes` collect what the user is told. `file` puts these steps together, and needs no cluster.
-//! `send` hands batches of rows to `items` or `customers`, which write them through `client`.
+//! `send` hands each `batch` of rows to `items` or `customers`, which write them through `client`.
 
+mod batch;
 mod client;
 mod customers;
 mod encoding;
@@ -144,7 +145,7 @@ fn import(args: &ImportArgs, name: &str, file: &mut Checked<Source>) -> anyhow::
         name.to_owned()
     };
     let targets = place::shop(&args.url, args.data.as_deref())?;
-    let (import, count) = (send::Import { kind: file.kind(), name }, file.count);
+    let (import, count) = (batch::Import { kind: file.kind(), name }, file.count);
     let tally = super::runtime()?.block_on(async {
         crowd::reach(&targets).await?;
         import.send(&targets, file.rows()?, count).await

@@ -1,33 +1,20 @@
 //! Writes checked rows to the cluster, in several bulk requests at once.
-//!
-//! The import's name is the id of each row's adjustment, so the cluster applies each count and balance once, however often the
-//! command runs. An id that came from the file's content would change when somebody corrects one row, and the rerun would then
-//! apply all other rows again.
 
-use super::client::{Client, Refusal};
-use super::fault::{Fault, counted, quote};
+use super::batch::{Import, Outcome};
+use super::client::Client;
+use super::fault::{Fault, counted};
 use super::header::Kind;
 use super::rows::Row;
 use super::{customers, items};
 use crate::cli::books::progress;
 use kassa_contract::exit::say;
 use kassa_contract::fail;
-use kassa_contract::text::escape;
 use kassa_contract::v1::ROWS_MAX;
 use kassa_lab::http::Target;
-use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
 /// Enough to keep the pods busy while each request waits for its sync.
 const REQUESTS_IN_FLIGHT: usize = 8;
-/// The reason is part of an adjustment's identity. If it ever changed, a rerun would be refused with `id_reused`.
-const REASON: &str = "import";
-
-#[derive(Clone, Debug)]
-pub struct Import {
-    pub kind: Kind,
-    pub name: String,
-}
 
 #[derive(Debug, Default)]
 pub struct Tally {
@@ -70,16 +57,6 @@ impl Tally {
         self.counts_left_out += outcome.counts_left_out.len() as u64;
         self.refused += outcome.refused.len() as u64;
     }
-}
-
-/// What became of the rows of one batch. The fields are those of [`Tally`].
-#[derive(Default)]
-pub struct Outcome {
-    pub written: usize,
-    pub new: usize,
-    pub existing: usize,
-    pub counts_left_out: Vec<Fault>,
-    pub refused: Vec<Fault>,
 }
 
 impl Import {
@@ -141,36 +118,5 @@ impl Import {
             tally.add(&outcome);
             progress(tally.rows(), count);
         }
-    }
-
-    /// The body of an adjustment, whose `field` is `count` or `delta`.
-    pub fn adjustment(field: &str, value: Value) -> Value {
-        json!({field: value, "reason": REASON})
-    }
-
-    pub fn with_adjustment(&self, mut row: Value, field: &str, value: Option<Value>) -> Value {
-        if let Some(value) = value {
-            row["adjustment"] = Self::adjustment(field, value);
-            row["adjustment"]["id"] = json!(self.name);
-        }
-        row
-    }
-
-    pub fn explain(&self, refusal: &Refusal, batch: &[Row]) -> Fault {
-        let why = match (refusal.code.as_str(), self.kind) {
-            ("id_reused", Kind::Items) => format!(
-                "it has had another count under the name {}; to count it again, import only this row with a new --id",
-                quote(&self.name)
-            ),
-            ("item_busy", _) => "it was being sold just then; run the same command again".to_owned(),
-            _ => escape(&refusal.detail).into_owned(),
-        };
-        let text = format!(
-            "{} {} is unchanged ({}): {why}",
-            self.kind.noun(),
-            quote(&refusal.id),
-            escape(&refusal.code)
-        );
-        Fault { row: batch.iter().find(|row| row.id == refusal.id).map(|row| row.number), column: None, text }
     }
 }

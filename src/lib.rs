@@ -16,6 +16,7 @@ pub mod modules;
 pub mod net;
 pub mod node;
 pub mod operator;
+pub mod recovery;
 pub mod runtime;
 mod trust;
 pub mod version;

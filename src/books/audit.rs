@@ -6,12 +6,13 @@
 //! 2. An account's record agrees with the entry of its version.
 //! 3. Each checkout in the cut has its sales exactly once, and each sale that names a cart has its checkout, no later than itself.
 //! 4. Each debit is the sum of its cart's lines, and each refund is a payment that stood. No cart is paid twice.
-//! 5. The same for orders: each decision fits the order as it was, the record agrees, and stock has moved its units exactly once. So an
-//!    item's held units are those of its open holds.
+//! 5. The same for orders: each decision fits the order as it was, the record agrees, and stock has moved its units exactly once.
+//! 6. An item's held units are those of its open holds.
 //!
 //! It takes opening balances as given, and so the balances at the time of a trim. It does not compare replicas.
 
 use super::cut::Settled;
+use super::held::{HeldUnits, Sums};
 use super::orders::{Replay, Replayed};
 use super::shapes::AccountName;
 use super::{Cluster, Error, Result, all_shards, head, read, scan, scan_orders};
@@ -45,6 +46,8 @@ pub struct Verdict {
     pub unnamed: u64,
     /// Ledgers that cannot be read to their end, and files of a backup that are not whole.
     pub damaged: Vec<String>,
+    /// The entries before this time are trimmed, so they are not checked.
+    pub trimmed: Option<LedgerTime>,
 }
 
 #[derive(Serialize)]
@@ -81,8 +84,9 @@ pub(super) async fn audit_cut(
     settled: Settled,
     mut progress: impl FnMut(u64, u64),
 ) -> Result<Verdict> {
-    let mut verdict = Verdict { time: settled.cut.time, ..Verdict::default() };
-    let (mut sales, mut done, all) = (Sales::default(), 0, settled.cut.bytes());
+    let mut verdict = Verdict { time: settled.cut.time, trimmed: settled.trimmed(), ..Verdict::default() };
+    let (mut sales, mut held) = (Sales::default(), HeldUnits::default());
+    let (mut done, all) = (0, settled.cut.bytes());
     // Stock comes first, so the sales that name no cart are known when their checkouts are read.
     for shard in all_shards(cluster) {
         let mut books = Books {
@@ -94,10 +98,16 @@ pub(super) async fn audit_cut(
         };
         let mut orders = Orders::default();
         if shard.module == Module::Payment {
-            scan_orders(cluster, shard, |it| orders.add_record(&it, settled.horizon)).await?;
+            scan_orders(cluster, shard, |it| {
+                orders.add_record(&it, settled.horizon);
+                held.add_order(&it);
+            })
+            .await?;
         }
         scan(cluster, shard, |it| {
+            held.add_held(&it.id, it.balance.held().into());
             let tracked = books.accounts.entry(it.id.clone()).or_default();
+            tracked.scanned_version = it.chain.version;
             tracked.scanned = Some(Box::new(it));
         })
         .await?;
@@ -110,11 +120,14 @@ pub(super) async fn audit_cut(
             }
             if let Some(posting) = entry.posting() {
                 books.check(at, posting, &mut verdict);
-                let decision = orders.check(at < books.noted, posting, &mut verdict);
-                decision
-                    .filter(|_| entry.time <= settled.cut.time)
-                    .into_iter()
-                    .for_each(|it| sales.expect(&it, &mut verdict));
+                held.add_held(&posting.account, books.held_correction(at, &entry, posting));
+                match orders.check(at < books.noted, posting, &mut verdict) {
+                    Some((decision, _)) if entry.time <= settled.cut.time => {
+                        sales.expect(&decision, &mut verdict)
+                    }
+                    Some((decision, true)) => held.undo(&decision),
+                    Some((_, false)) | None => {}
+                }
             }
             true
         };
@@ -126,6 +139,11 @@ pub(super) async fn audit_cut(
         orders.finish(&mut verdict);
         done += settled.cut.shards[&shard].head.bytes;
         progress(done, all);
+    }
+    for (item, Sums { held, of_holds }) in held.differences() {
+        verdict.blame(Module::Stock, &item, || {
+            format!("{held} units are held, and its open holds have {of_holds}")
+        });
     }
     sales.finish(&mut verdict);
     Ok(verdict)
@@ -146,6 +164,7 @@ struct Books<'a> {
 struct Tracked {
     /// Its record, until the entry of that version comes.
     scanned: Option<Box<Account>>,
+    scanned_version: u64,
     chain: Chain,
     value: i128,
     held: u64,
@@ -203,6 +222,15 @@ impl Books<'_> {
         }
     }
 
+    /// What an entry adds to the held units of its item's record, to give those of the cut. The record may show a move that was
+    /// decided after the cut. It shows all other moves, since the cut was settled before the scan.
+    fn held_correction(&self, at: Position, entry: &Entry, posting: &Posting) -> i128 {
+        let delta = posting.change.held_delta();
+        let is_later = || at >= self.noted || !self.settled.completes(entry);
+        let is_scanned = || posting.version <= self.accounts[&posting.account].scanned_version;
+        if delta != 0 && is_later() && is_scanned() { -delta } else { 0 }
+    }
+
     fn finish(self, verdict: &mut Verdict) {
         let count =
             if self.shard.module == Module::Stock { &mut verdict.items } else { &mut verdict.customers };
@@ -247,12 +275,18 @@ impl Orders {
         }
     }
 
-    /// `is_older` says that the entry was written before the scan.
-    fn check(&mut self, is_older: bool, posting: &Posting, verdict: &mut Verdict) -> Option<Replayed> {
+    /// `is_older` says that the entry was written before the scan. Gives the decision, and whether the order's record shows it.
+    fn check(
+        &mut self,
+        is_older: bool,
+        posting: &Posting,
+        verdict: &mut Verdict,
+    ) -> Option<(Replayed, bool)> {
         let mut blame = |problem: String| verdict.blame(Module::Payment, &posting.account, || problem);
         let replayed = self.replay.apply(posting)?.map_err(&mut blame).ok()?;
         let (name, version) = (&replayed.order.name, replayed.order.version);
-        match self.scanned.get(name).copied() {
+        let record = self.scanned.get(name).copied();
+        match record {
             Some(record) if record.version > version => {}
             Some(record) if record.version == version => {
                 self.scanned.remove(name);
@@ -268,7 +302,7 @@ impl Orders {
             }
             Some(_) | None => {}
         }
-        Some(replayed)
+        Some((replayed, record.is_some_and(|record| record.version >= version)))
     }
 
     fn finish(self, verdict: &mut Verdict) {
@@ -343,9 +377,11 @@ impl Sales {
         } else if let Some(Posting { account, change: Change::Moved { cause, units, left }, .. }) =
             entry.posting()
         {
-            // Only a full item excuses units that were not moved.
-            let excused = if matches!(cause.kind, MoveKind::Restock(_)) { *left } else { 0 };
-            self.count_move(account, cause, units + excused, 1);
+            // A sale has to move all its units. An item may be too full for a restock, and held units have a check of their own.
+            let excused = if matches!(cause.kind, MoveKind::Sell | MoveKind::Capture) { 0 } else { *left };
+            if !cause.is_recovery() {
+                self.count_move(account, cause, units + excused, 1);
+            }
         } else if let Some(change @ Change::Cart(_, _, cart)) = entry.posting().map(|posting| &posting.change)
             && let Some(receipt) = change.decision().filter(|_| is_in_cut)
         {

@@ -113,12 +113,21 @@ impl Settled {
         let horizon = cut.trimmed().max(before.min(cut.time));
         let mut starts = BTreeMap::new();
         for &shard in cut.shards.keys() {
-            starts.insert(
-                shard,
-                if horizon.0 == 0 { Position(0) } else { seek(cluster, shard, horizon).await?.0 },
-            );
+            let (start, head) =
+                if horizon.0 == 0 { Default::default() } else { seek(cluster, shard, horizon).await? };
+            // A seek passes over what was trimmed since the cut.
+            if head.trimmed > horizon {
+                return Err(Error::Trimmed(shard));
+            }
+            starts.insert(shard, start);
         }
         Ok(Self { cut, ends, later, horizon, starts })
+    }
+
+    /// The time before which entries do not count, unless all do.
+    #[must_use]
+    pub fn trimmed(&self) -> Option<LedgerTime> {
+        (self.horizon.0 > 0).then_some(self.horizon)
     }
 
     /// Whether an account's entry at this position does not count. A restore leaves no position of an entry that was trimmed.

@@ -5,13 +5,15 @@
 //!
 //! # Layout
 //! [`pages`] and [`feed`] answer clients, in the [`shapes`] of the contract, and continue from a [`cursor`]. A [`cut`] is the books as of
-//! one time. [`audit`], [`report`] and [`export`] read such a cut, and replay its `orders`. [`trim`] drops old entries.
+//! one time. [`audit`], [`report`] and [`export`] read such a cut, and replay its `orders`. The audit also sums up `held` units.
+//! [`trim`] drops old entries.
 
 pub mod audit;
 pub mod cursor;
 pub mod cut;
 pub mod export;
 pub mod feed;
+mod held;
 mod orders;
 pub mod pages;
 pub mod report;

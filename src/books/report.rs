@@ -73,7 +73,9 @@ pub async fn report(
     let mut report =
         Report { as_of: cut.time, began: cut.began(), trimmed: cut.trimmed(), ..Report::default() };
     for shard in shards_of(cluster, Module::Payment) {
-        let (head, (from, _)) = (cut.shards[&shard].head, seek(cluster, shard, times.start).await?);
+        let (head, (from, now)) = (cut.shards[&shard].head, seek(cluster, shard, times.start).await?);
+        // A trim may have come since the cut.
+        report.trimmed = report.trimmed.max(now.trimmed);
         let add = |_, entry: Entry| {
             let counts = entry.time < times.end && entry.time <= cut.time;
             entry.posting().filter(|_| counts).into_iter().for_each(|posting| report.add(&posting.change));

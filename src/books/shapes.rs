@@ -227,7 +227,11 @@ impl Entry {
 
     /// The same for what stock does about that decision.
     fn show_move(&mut self, cause: &ledger::Move) -> &'static str {
-        self.order = Some(OrderVersion::new(&cause.order, cause.version));
+        if cause.is_recovery() {
+            self.reason = Some("recovery".to_owned());
+        } else {
+            self.order = Some(OrderVersion::new(&cause.order, cause.version));
+        }
         match &cause.kind {
             MoveKind::Sell | MoveKind::Capture => "stock.sold",
             MoveKind::Hold => "stock.held",

@@ -142,7 +142,15 @@ impl Cluster for Shop {
             (Module::Stock, LedgerOp::Advance(time)) => {
                 stock.execute(&stock::Command::Clock(time), items).into()
             }
-            (Module::Stock, op) => stock.query(items, &stock::Query::Ledger(op)).into(),
+            (Module::Stock, LedgerOp::Trim(time)) => stock.execute(&stock::Command::Trim(time), items).into(),
+            (Module::Stock, op) => {
+                let outcome = stock.query(items, &stock::Query::Ledger(op));
+                if let stock::Outcome::Cold(read) = outcome {
+                    return Ok(read.run(shard, &()));
+                }
+                outcome.into()
+            }
+            (_, LedgerOp::Trim(time)) => payments.execute(&payment::Command::Trim(time), users).into(),
             (_, LedgerOp::Advance(time)) => payments.execute(&payment::Command::Clock(time), users).into(),
             (_, op) => {
                 let outcome = payments.query(users, &payment::Query::Ledger(op));

@@ -2,7 +2,7 @@
 
 use super::audit::{Verdict, audit, audit_cut};
 use super::cut::Settled;
-use super::{Cluster, Result, all_shards, head};
+use super::{Cluster, Result, WINDOWS_MAX, all_shards, head, read_windows, seek};
 use futures_util::future::try_join_all;
 use kassa_contract::ledger::{LedgerOp, LedgerTime};
 use kassa_protocols::ids::Shard;
@@ -28,6 +28,41 @@ pub async fn harm(
         after.wrong.retain(|account, _| !now.wrong.contains_key(account));
     }
     Ok(after)
+}
+
+/// What a trim would take out of the books.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Preview {
+    pub entries: u64,
+    /// About what each replica would drop, and what it has now. Only whole pages are dropped.
+    pub bytes: u64,
+    pub all_bytes: u64,
+}
+
+/// Changes nothing. `progress` is told how many shards of how many are done.
+///
+/// # Errors
+/// If a shard does not answer, or is trimmed meanwhile.
+pub async fn preview(
+    cluster: &impl Cluster,
+    before: LedgerTime,
+    mut progress: impl FnMut(u64, u64),
+) -> Result<Preview> {
+    let (shards, mut preview) = (all_shards(cluster), Preview::default());
+    for (done, &shard) in (1..).zip(&shards) {
+        let (end, head) = seek(cluster, shard, before).await?;
+        // The entries before an earlier trim's time have left the books already, though their last page is still there.
+        let (counts_from, mut from) = (seek(cluster, shard, head.trimmed).await?.0, head.floor);
+        while from < end {
+            for (at, stored) in read_windows(cluster, shard, &mut from, end, WINDOWS_MAX).await? {
+                preview.entries += u64::from(at >= counts_from);
+                preview.bytes += if at.page() < end.page() { stored.len() as u64 + 1 } else { 0 };
+            }
+        }
+        preview.all_bytes += head.bytes;
+        progress(done, shards.len() as u64);
+    }
+    Ok(preview)
 }
 
 /// Deletes all full pages whose entries are before this time. Gives the bytes that each replica has dropped. `progress` is told how

@@ -3,24 +3,31 @@
 //!
 //! The new directories are of the same cluster, on new disks: should an old one come back it is refused.
 
+use super::data::new_cluster::Disks;
 use super::data::new_pod::NewPod;
 use super::data::stopped::StoppedPod;
 use super::data::workspace::{Workspace, write_file};
 use super::data::{self, LAYOUT};
+use crate::backup::restore::Tables;
+use crate::books::shapes;
 use crate::fabric::formed::Formed;
 use crate::fabric::identity::Identity;
+use crate::recovery::{self, Plan, Repairs, Uncovered};
 use crate::runtime::clock;
 use anyhow::Context;
 use clap::Args;
 use comfy_table::{Table, presets};
 use kassa_contract::fail::{self, Exit};
-use kassa_contract::ledger::LedgerTime;
 use kassa_contract::print;
+use kassa_contract::text::escape;
 use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard};
 use kassa_protocols::timeline::{Conflict, Speaker};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+
+/// The records that a recovery changes take so much memory before they are written.
+const MEMORY_BYTES: usize = 24 << 20;
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -31,6 +38,7 @@ Example:
 Only for a cluster that cannot go on: as long as the majority of its disks is good, `kassa replace` refills the
 others and loses nothing. All pods must be stopped. Of each shard the newest copy in the directories is taken; what only
 other disks had is lost, and is named as far as anybody knows. The directories that you name are only read.
+Stock then carries out what payment has decided. An open hold that stock cannot cover expires, and is named.
 Where pods went on from an old copy of a disk there are two histories: name the directories of the one to keep.
 On Kubernetes, copy each new directory into the volume of its pod.")]
 pub struct RecoverArgs {
@@ -59,12 +67,8 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<Exit> {
     left.sort_by_key(|pod| Reverse(pod.node.shards().newest(Shard::CLUSTER)));
     let sources = sources(&left)?;
     merge_orders(&mut left, &sources);
-    let replaced = new_disks(&left);
     let pods = &left[0].node.shards().placement()[&Shard::CLUSTER];
-    let now = clock::wall();
-    for &pod in pods {
-        write(&workspace.output(), pod, &left, &sources, &replaced, now)?;
-    }
+    let repairs = write(&workspace.output(), &left, &sources)?;
     let layout = left[0].dir.parent().map(|parent| parent.join(LAYOUT)).filter(|layout| layout.is_file());
     if let Some(layout) = &layout {
         let text = std::fs::read(layout).with_context(|| layout.display().to_string())?;
@@ -72,6 +76,7 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<Exit> {
     }
     workspace.finish(&args.into)?;
     print::line(&told(&left, &sources, pods));
+    describe(&repairs).iter().for_each(|line| print::line(line));
     let into = args.into.display();
     print::line(&match layout {
         Some(_) => format!("\nNext: `kassa up --data {}`", kassa_contract::shell::path(&args.into)),
@@ -149,24 +154,35 @@ fn new_disks(left: &[StoppedPod]) -> BTreeMap<PodId, Replacement> {
     pods.map(new).collect()
 }
 
-fn write(
-    data: &Path,
-    pod: PodId,
-    left: &[StoppedPod],
-    sources: &BTreeMap<Shard, usize>,
-    replaced: &BTreeMap<PodId, Replacement>,
-    now: LedgerTime,
-) -> anyhow::Result<()> {
-    let new = NewPod::create(data, pod)?;
-    for (shard, pods) in left[0].node.shards().placement().iter().filter(|(_, pods)| pods.contains(&pod)) {
-        new.write(*shard, &left[sources[shard]].node.shards().export(*shard, pods, replaced, now))?;
+/// Copies each shard to its new pods in `data`, settles the books there, and gives the pods their identities.
+fn write(data: &Path, left: &[StoppedPod], sources: &BTreeMap<Shard, usize>) -> anyhow::Result<Repairs> {
+    let (placement, replaced) = (left[0].node.shards().placement(), new_disks(left));
+    let pods = placement[&Shard::CLUSTER].iter().map(|&pod| Ok((pod, NewPod::create(data, pod)?)));
+    let disks = Disks::new(placement.clone(), pods.collect::<anyhow::Result<_>>()?);
+    let failed = |error| fail::impossible(format!("{error}\nnothing is recovered"));
+    for (&shard, pods) in &placement {
+        for page in left[sources[&shard]].node.shards().export(shard, pods, &replaced) {
+            let changes = page.into_iter().map(|(key, value)| (key, Some(value))).collect();
+            disks.write(shard, changes).map_err(failed)?;
+        }
     }
+    let plan = Plan {
+        shards: u16::try_from(placement.keys().filter(|shard| shard.module == Module::Stock).count())?,
+        level: left.iter().map(|left| left.node.level()).max().unwrap_or_default(),
+        now: clock::wall(),
+        memory_bytes: MEMORY_BYTES,
+    };
+    let repairs = recovery::settle(&disks, plan).map_err(failed)?;
+
     let identity = &left[0].identity;
     let level = left.iter().map(|left| left.identity.level).max().unwrap_or_default();
     let formed =
         identity.formed.as_ref().map(|formed| Formed { replaced: replaced.clone(), ..formed.clone() });
-    let identity = Identity { pod, disk: replaced[&pod].disk, fixed: identity.fixed.clone(), formed, level };
-    Ok(new.finish(&identity)?)
+    for (pod, new) in disks.into_pods() {
+        let (disk, fixed, formed) = (replaced[&pod].disk, identity.fixed.clone(), formed.clone());
+        new.finish(&Identity { pod, disk, fixed, formed, level })?;
+    }
+    Ok(repairs)
 }
 
 /// Where what came from, and what nobody has any more.
@@ -198,4 +214,51 @@ fn told(left: &[StoppedPod], sources: &BTreeMap<Shard, usize>, pods: &[PodId]) -
         )
     };
     format!("{table}\n\n{lost}")
+}
+
+/// What the recovery has changed in the books, as lines. There are none if stock and payment agreed.
+fn describe(repairs: &Repairs) -> Vec<String> {
+    let Repairs { completed, oversold, uncovered, held, trimmed } = repairs;
+    let mut lines = Vec::new();
+    if *completed > 0 {
+        lines.push(format!("\nStock has made {completed} entries for decisions of payment that it lacked."));
+    }
+    if let Some(time) = trimmed {
+        lines.push(format!(
+            "\nA copy of stock is older than {}, and payment's entries before that time are trimmed. So stock may lack sales, \
+             and offer their units again: count all items before you sell.",
+            shapes::time(*time)
+        ));
+    }
+    let mut list = |title: &str, rows: Vec<String>| {
+        lines.extend((!rows.is_empty()).then(|| format!("\n{title}")));
+        lines.extend(rows);
+    };
+    list(
+        "These units were paid for, and stock does not have them. Count these items:",
+        oversold.iter().map(|(item, units)| format!("  item \"{}\": {units}", escape(&item.0))).collect(),
+    );
+    let hold = |Uncovered { order, item }: &Uncovered| {
+        let [customer, id, item] = [&order.customer.0, &order.id.0, &item.0].map(|id| escape(id));
+        format!("  order \"{id}\" of customer \"{customer}\": too few units of item \"{item}\"")
+    };
+    list(
+        "Stock cannot cover these holds, so they have expired. Your provider may have taken their money:",
+        uncovered.iter().map(hold).collect(),
+    );
+    list(
+        "The held units of these items differed from their open holds. An order that is lost may have been paid for:",
+        held.iter()
+            .map(|(item, (before, after))| {
+                format!("  item \"{}\": {before} were held, and {after} are now", escape(&item.0))
+            })
+            .collect(),
+    );
+    if !lines.is_empty() {
+        lines.push(
+            "\nOnce the cluster runs, `kassa audit` names the items whose entries differ from payment's."
+                .to_owned(),
+        );
+    }
+    lines
 }

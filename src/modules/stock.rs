@@ -10,6 +10,7 @@ mod adjust;
 mod commands;
 mod deliveries;
 mod queries;
+mod recovery;
 mod reservations;
 mod restore;
 

@@ -12,6 +12,7 @@ mod import_files;
 #[expect(dead_code, reason = "these tests need only a part of it")]
 #[path = "../faults/pods.rs"]
 mod pods;
+mod recover;
 mod scale;
 mod status;
 mod text;

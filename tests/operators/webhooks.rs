@@ -402,3 +402,14 @@ fn a_wrong_configuration_is_named_with_its_fix_and_without_its_secrets() {
     }
     assert!(!setup.dir.path().join("state").exists());
 }
+
+#[test]
+fn a_start_before_the_trim_is_reported() {
+    let setup = Setup::new();
+    let _pods = setup.plan.start_all();
+    setup.open_customer(1);
+    let (code, said) = told(&mut setup.plan.operate(0, &["trim", "--before", "now", "--without-backup"]));
+    assert_eq!(code, Some(0), "{said}");
+    let _receiver = setup.receiver(&[]);
+    setup.start(&[]).wait_line("the ledger is trimmed beyond `feed.from`");
+}

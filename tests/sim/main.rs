@@ -46,6 +46,7 @@ mod pod;
 mod promised;
 mod quiet;
 mod readers;
+mod recovered;
 mod removed;
 mod replicas;
 mod rerouted;

@@ -9,7 +9,7 @@ use crate::world::pod_id;
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, ItemId, Op, OrderId, UserId};
-use kassa_protocols::ids::{Module, OpId, PodId, Shard, ShardNo};
+use kassa_protocols::ids::{Module, OpId, PodId, Replacement, Shard, ShardNo};
 use kassa_protocols::paxos::{self, Body};
 use kassa_protocols::time::{Span, Time};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -78,10 +78,18 @@ impl Steps {
 
     /// A cluster that is up, and has elected its leaders. Pods that have not formed it are dead.
     pub fn of(scenario: &Scenario) -> Self {
+        Self::on(scenario, (0..scenario.pods).map(|_| Disk::default()).collect(), &BTreeMap::new(), Time(0))
+    }
+
+    /// The same on disks that have records, and that have `replaced` others.
+    pub fn on(
+        scenario: &Scenario,
+        disks: Vec<Disk>,
+        replaced: &BTreeMap<PodId, Replacement>,
+        now: Time,
+    ) -> Self {
         let pods = scenario.pods;
-        let disks: Vec<Disk> = (0..pods).map(|_| Disk::default()).collect();
-        let now = Time(0);
-        let node = |n: usize| adapter::start(pod_id(n), BTreeMap::new(), scenario, &disks[n], now);
+        let node = |n: usize| adapter::start(pod_id(n), replaced.clone(), scenario, &disks[n], now);
         let nodes = (0..pods).map(node).collect();
         let links = |n: usize| {
             let others = (0..scenario.formed).filter(move |&other| other != n);

@@ -6,10 +6,10 @@
 use super::Work;
 use super::shards::{Replica, Tables, states};
 use crate::backup::{Result, Target};
-use crate::modules::ledger::{Cause, Change, Entry, Move, Sale};
+use crate::modules::ledger::Cause;
 use crate::modules::payment::Payments;
 use crate::modules::stock::{Owed, Stock};
-use kassa_contract::orders::OrderState;
+use kassa_contract::orders::OrderName;
 use kassa_contract::request::ItemId;
 use kassa_protocols::ids::{Module, Shard};
 use kassa_protocols::placement::shard_of;
@@ -31,7 +31,11 @@ impl<T: Target, D: Tables> Work<'_, T, D> {
         let (mut open, mut count) = (HashMap::<(Cause, ItemId), (u64, Owed)>::new(), 0);
         while let Some((.., entry)) = entries.next().await? {
             if let Some(cause) = entry.decides() {
-                for (item, owed) in owed(&entry, &cause, payment) {
+                let find_order = |name: &OrderName| {
+                    let home = shard_of(name.customer.0.as_bytes(), shards);
+                    Payments::find_order(&mut payment[usize::from(home.0)].state, name)
+                };
+                for (item, owed) in Owed::of(&entry, find_order) {
                     count += 1;
                     open.insert((cause.clone(), item), (count, owed));
                 }
@@ -50,37 +54,5 @@ impl<T: Target, D: Tables> Work<'_, T, D> {
             self.memory.step(states(stock))?;
         }
         Ok(completed)
-    }
-}
-
-/// What stock has to do about a decision, for each item.
-fn owed(entry: &Entry, cause: &Cause, payment: &mut [Replica<Payments>]) -> Vec<(ItemId, Owed)> {
-    let Some(change) = entry.posting().map(|posting| &posting.change) else { return Vec::new() };
-    let moves = |cause: Move, units: BTreeMap<ItemId, u64>| {
-        units.into_iter().map(|(item, units)| (item, Owed::Move(cause.clone(), units))).collect()
-    };
-    match (change, cause) {
-        (Change::Placed(order), _) => {
-            moves(Move::first(order.name.clone(), order.state == OrderState::Held), order.units())
-        }
-        (Change::Decided(decision), Cause::Order(name, version)) => {
-            let shards = u16::try_from(payment.len()).expect("a shard's number has 16 bits");
-            let state = &mut payment[usize::from(shard_of(name.customer.0.as_bytes(), shards).0)].state;
-            // The audit names a decision without an order.
-            let Some(order) = Payments::find_order(state, name) else { return Vec::new() };
-            let (cause, units) = decision.event.moves(&order);
-            moves(Move { version: *version, ..cause }, units)
-        }
-        _ => {
-            let mut sales = BTreeMap::new();
-            let (Some(receipt), Some((_, cart))) = (change.decision(), entry.cart()) else {
-                return Vec::new();
-            };
-            for line in &receipt.lines {
-                let sale = Sale { txn: receipt.txn, units: 0, cart: Some(cart.id.clone()) };
-                sales.entry(line.item.clone()).or_insert((line.incarnation, sale)).1.units += line.units;
-            }
-            sales.into_iter().map(|(item, (life, sale))| (item, Owed::Sale(life, sale))).collect()
-        }
     }
 }

@@ -210,3 +210,70 @@ fn an_order_that_is_placed_twice_fails_its_customer() {
     shop.restock(1, "a");
     assert_eq!(shop.findings()[0], "customer ann: order o1: it is placed twice");
 }
+
+#[test]
+fn held_units_without_a_hold_fail_their_item_though_all_entries_agree() {
+    let shop = Shop::new();
+    shop.buy(1, HOLD);
+    let set_held = |held| {
+        let Replica(stock, state) = &mut *shop.stock.borrow_mut();
+        stock.set_held(state, &"pen".into(), held);
+    };
+    set_held(5);
+    assert_eq!(shop.findings(), ["item pen: 5 units are held, and its open holds have 2"]);
+    set_held(2);
+    assert_eq!(shop.findings(), [""; 0]);
+}
+
+#[test]
+fn a_trim_does_not_hide_the_units_of_a_lost_hold() {
+    let shop = Shop::new();
+    shop.buy(1, HOLD);
+    shop.payment
+        .borrow_mut()
+        .offline(|state| state.scan(b"s").into_iter().for_each(|(key, _)| state.delete(key)));
+    shop.advance(2_000);
+    now(trim::trim(&shop, LedgerTime(2_000), |_, _| {})).unwrap();
+    assert_eq!(shop.findings(), ["item pen: 2 units are held, and its open holds have 0"]);
+}
+
+#[test]
+fn holds_that_begin_or_end_after_the_cut_raise_no_alarm() {
+    let shop = Shop::new();
+    (1..=3).for_each(|n| shop.buy(n, HOLD));
+    let settled = now(Settled::take(&shop)).unwrap();
+    shop.capture(1);
+    shop.deliver();
+    // Stock has heard of none of these.
+    (2..=3).for_each(|n| _ = shop.payment(&payment::Command::Release(at(n))));
+    shop.place(4, HOLD);
+    let verdict = now(audit::audit_cut(&shop, settled, |_, _| {})).unwrap();
+    assert!(verdict.is_clean(), "{verdict:?}");
+}
+
+#[test]
+fn a_cut_whose_entries_are_trimmed_meanwhile_is_not_read_with_a_gap() {
+    /// Trims the ledger right after each cut.
+    struct Trimming(Shop);
+
+    impl Cluster for Trimming {
+        fn shards(&self) -> u16 {
+            1
+        }
+        async fn ask(&self, shard: Shard, op: LedgerOp) -> Result<LedgerAnswer> {
+            self.0.ask(shard, op).await
+        }
+        async fn pause(&self) {}
+        async fn cut(&self) -> Result<cut::Cut> {
+            let cut = self.0.cut().await?;
+            trim::trim(&self.0, cut.time, |_, _| {}).await.map(|_| cut)
+        }
+    }
+
+    let shop = Trimming(Shop::new());
+    shop.0.advance(2_000);
+    let report = now(report::report(&shop, LedgerTime(0)..LedgerTime(u64::MAX), |_, _| {})).unwrap();
+    assert_eq!(report.trimmed, LedgerTime(2_000));
+    shop.0.advance(3_000);
+    assert!(matches!(now(Settled::take(&shop)), Err(Error::Trimmed(_))));
+}

@@ -19,7 +19,8 @@ Example:
   kassa export entries --format jsonl > ledger.jsonl
 
 All rows are of one moment, while the cluster sells. Items and customers that only a batch has made are left out, and so are
-checkouts from before the ledger. With tokens, KASSA_TOKEN needs the right `operate`.")]
+checkouts from before the ledger. The command says if a trim has taken rows away.
+With tokens, KASSA_TOKEN needs the right `operate`.")]
 pub struct ExportArgs {
     what: What,
     #[arg(long, default_value = "csv")]
@@ -34,8 +35,19 @@ enum What {
     Customers,
     /// Each order, and each checkout of a cart. CSV has a row for each of its lines
     Orders,
-    /// The whole ledger, shard by shard
+    /// All entries that are not trimmed, shard by shard
     Entries,
+}
+
+impl What {
+    /// The rows that a trim takes out of this export.
+    const fn trimmed_rows(self) -> Option<&'static str> {
+        match self {
+            Self::Items | Self::Customers => None,
+            Self::Orders => Some("checkouts of carts"),
+            Self::Entries => Some("entries"),
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -79,6 +91,12 @@ pub fn run(args: &ExportArgs) -> anyhow::Result<Exit> {
         }
         drop(progress);
         say(&format!("exported {} records as of {}", out.count, shapes::time(settled.cut.time)));
+        if let Some((time, rows)) = settled.trimmed().zip(args.what.trimmed_rows()) {
+            say(&format!(
+                "incomplete: the ledger is trimmed up to {}, so the earlier {rows} are left out",
+                shapes::time(time)
+            ));
+        }
         Ok(Exit::Done)
     })
 }

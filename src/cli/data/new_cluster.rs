@@ -30,7 +30,8 @@ pub struct NewCluster {
     disks: Arc<Disks>,
 }
 
-struct Disks {
+/// The stores of new pods. Each shard is written to all its pods, and read from one.
+pub struct Disks {
     placement: BTreeMap<Shard, Vec<PodId>>,
     pods: BTreeMap<PodId, NewPod>,
     /// Takes the shards that none of those pods holds, since a restore reads all shards back.
@@ -86,8 +87,7 @@ impl NewCluster {
         }
         let level = restored.level;
         drop(restored);
-        let Disks { pods, .. } = Arc::into_inner(self.disks).expect("nothing reads the disks any more");
-        for (pod, new) in pods {
+        for (pod, new) in self.disks.into_pods() {
             let disk = self.identity.formed.as_ref().map_or(self.identity.disk, |formed| formed.disks[&pod]);
             new.finish(&Identity { pod, disk, level, ..self.identity.clone() })?;
         }
@@ -96,6 +96,19 @@ impl NewCluster {
 }
 
 impl Disks {
+    /// `pods` has all pods that the `placement` names.
+    #[must_use]
+    pub fn new(placement: BTreeMap<Shard, Vec<PodId>>, pods: BTreeMap<PodId, NewPod>) -> Arc<Self> {
+        Arc::new(Self { placement, pods, spare: None })
+    }
+
+    /// # Panics
+    /// If something still reads the stores.
+    #[must_use]
+    pub fn into_pods(self: Arc<Self>) -> BTreeMap<PodId, NewPod> {
+        Arc::into_inner(self).expect("nothing reads the disks any more").pods
+    }
+
     fn holders(&self, shard: Shard) -> Vec<&NewPod> {
         let own: Vec<&NewPod> = self.placement[&shard].iter().filter_map(|pod| self.pods.get(pod)).collect();
         if own.is_empty() { self.spare.iter().collect() } else { own }
@@ -137,7 +150,17 @@ impl Disk for Disks {
 
 impl Tables for NewCluster {
     fn disk(&self) -> Arc<dyn Disk> {
-        self.disks.clone()
+        self.disks.disk()
+    }
+
+    fn write(&self, shard: Shard, changes: Vec<Change>) -> backup::Result<()> {
+        self.disks.write(shard, changes)
+    }
+}
+
+impl Tables for Arc<Disks> {
+    fn disk(&self) -> Arc<dyn Disk> {
+        Self::clone(self)
     }
 
     fn write(&self, shard: Shard, changes: Vec<Change>) -> backup::Result<()> {
@@ -147,7 +170,6 @@ impl Tables for NewCluster {
         let changes = || changes.iter().map(|(key, value)| (&key[..], value.as_deref()));
         std::thread::scope(|scope| {
             let writers: Vec<_> = self
-                .disks
                 .holders(shard)
                 .into_iter()
                 .map(|pod| scope.spawn(move || pod.change(shard, changes())))

@@ -23,6 +23,8 @@ pub struct Page {
     /// The position after the last event.
     pub next: Position,
     pub has_more: bool,
+    /// Whether events that were asked for are trimmed.
+    pub truncated: bool,
 }
 
 #[derive(Deserialize)]
@@ -41,6 +43,8 @@ struct List {
     data: Vec<Box<RawValue>>,
     cursor: String,
     has_more: bool,
+    #[serde(default)]
+    truncated: bool,
 }
 
 pub enum Error {
@@ -98,6 +102,7 @@ fn parse_page(body: &[u8]) -> Option<Page> {
         events: events.collect::<Option<_>>()?,
         next: Position::Cursor(list.cursor),
         has_more: list.has_more,
+        truncated: list.truncated,
     })
 }
 

@@ -98,6 +98,12 @@ impl<'a> Part<'a> {
                     if failures > 0 {
                         info!(part, failures, "the feed answers again");
                     }
+                    if page.truncated {
+                        warn!(
+                            part,
+                            "the ledger is trimmed beyond `feed.from`, so the earliest events are not delivered"
+                        );
+                    }
                     return Ok(Some(page));
                 }
                 Err(feed::Error::Transient(retry)) => retry,

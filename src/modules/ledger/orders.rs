@@ -71,6 +71,17 @@ impl Move {
     pub const fn first(order: OrderName, is_hold: bool) -> Self {
         Self { order, version: 1, kind: if is_hold { MoveKind::Hold } else { MoveKind::Sell } }
     }
+
+    /// Why `kassa recover` changes an item's held units where no order explains that. No order has an empty id or version 0.
+    #[must_use]
+    pub fn recovery(kind: MoveKind) -> Self {
+        Self { order: OrderName { customer: "".into(), id: "".into() }, version: 0, kind }
+    }
+
+    #[must_use]
+    pub const fn is_recovery(&self) -> bool {
+        self.version == 0
+    }
 }
 
 impl OrderEvent {

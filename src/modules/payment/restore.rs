@@ -6,14 +6,15 @@ use super::records::{OrderPayments, OrderRef, User, order_key, order_of_key};
 use super::{BATCHES, ORDERS, Outcome, Payments, Query, USERS, Users};
 use crate::modules::batch::BatchRecord;
 use crate::modules::ledger::{
-    ADJUSTMENTS, Cart, Change, ColdRead, Entry, Ledger, Posting, account_of_adjustment, import_account,
+    ADJUSTMENTS, Cart, Change, ColdRead, Entry, Ledger, OrderEvent, Posting, account_of_adjustment,
+    import_account,
 };
 use crate::modules::machine::{Machine, decode, save};
 use crate::modules::restore::{Restorable, Shape};
 use crate::modules::stock::store_batch;
 use bytes::Bytes;
 use kassa_contract::ledger::{Balance, LedgerAnswer, LedgerOp};
-use kassa_contract::orders::{Locator, Order, OrderName, Ref};
+use kassa_contract::orders::{Locator, Order, OrderName, OrderState, Ref};
 use kassa_contract::request::{Answer, UserId};
 use kassa_protocols::ids::{Ballot, Module, OpId, ShardNo, TxnId};
 use kassa_protocols::placement::{shard_of, shard_of_hash};
@@ -34,6 +35,17 @@ impl Payments {
     /// The order as it is now.
     pub fn find_order(state: &mut State, name: &OrderName) -> Option<Order> {
         state.peek(&orders::key(Ref::of(name))).map(|stored| decode::<OrderRecord>(&stored).order)
+    }
+
+    /// Lets an open hold expire before it is due, for a forced recovery.
+    ///
+    /// # Panics
+    /// Unless the order is held, and the outbox has room.
+    pub fn expire_offline(&mut self, state: &mut State, name: &OrderName) {
+        let record = orders::find(state, Ref::of(name)).filter(|it| it.order.state == OrderState::Held);
+        let user = self.opened(state, &name.customer);
+        let outcome = self.decide(state, record.expect("the order is held"), &user, OrderEvent::Expired);
+        assert!(matches!(outcome, Outcome::Decided(_)), "the outbox has room");
     }
 
     /// The orders of a restored shard that are held.

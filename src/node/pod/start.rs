@@ -81,6 +81,7 @@ impl Node {
     pub fn force(&mut self, now: Time) {
         self.shards.groups_mut().for_each(|group| group.step(&Replica::force));
         self.settle_all(now);
+        self.shards.groups_mut().for_each(|group| group.save_deferred());
     }
 
     fn settle_all(&mut self, now: Time) {

@@ -5,23 +5,26 @@ use super::Shards;
 use super::orders::{OrderShard, meta};
 use crate::modules::disks::Disks;
 use crate::modules::keys::Expiry;
-use crate::modules::ledger::{self, Ledger};
 use crate::modules::machine::encode;
 use crate::modules::order::OrderSet;
 use crate::node::group::{META, Meta, Replicated};
 use bytes::Bytes;
-use kassa_contract::ledger::LedgerTime;
 use kassa_protocols::eventual::{self, Sets};
 use kassa_protocols::ids::{Ballot, Member, Module, PodId, Replacement, Shard, ShardNo};
 use kassa_protocols::members::Members;
 use kassa_protocols::paxos::{self, Replica};
+use kassa_protocols::tables::State;
 use kassa_protocols::time::ShardTime;
 use std::collections::BTreeMap;
+use std::iter;
 
 /// Log records up to this position are covered by what a new disk begins with.
 pub const POSITION: u64 = 1;
 /// A cluster has fewer replicas than that fit before it begins anew.
 const REPLICAS_BITS: u32 = 20;
+/// An exported page ends at so many records or bytes. Each page costs a sync of the new disks.
+const PAGE_RECORDS_MAX: usize = 1 << 16;
+const PAGE_BYTES_MAX: usize = 4 << 20;
 
 impl Shards {
     /// All edits of orders that this pod holds in a shard.
@@ -61,36 +64,41 @@ impl Shards {
         replica.filter(is_whole).map(Replica::newest)
     }
 
-    /// The records of a shard for a cluster whose disks were all `replaced`: the same for each of the `pods` that get it.
-    #[must_use]
-    pub fn export(
-        &self,
+    /// The records of a shard for a cluster whose disks were all `replaced`: the same for each of the `pods` that get it. Those of
+    /// stock and payment come a page at a time. The pod is [forced](crate::node::Node::force).
+    pub fn export<'a>(
+        &'a self,
         shard: Shard,
         pods: &[PodId],
         replaced: &BTreeMap<PodId, Replacement>,
-        now: LedgerTime,
-    ) -> Vec<(Bytes, Bytes)> {
+    ) -> Box<dyn Iterator<Item = Vec<(Bytes, Bytes)>> + 'a> {
         let replica = new_replica_number(replaced);
-        if shard.module == Module::Order {
-            let orders = self.payment.get(shard.no).map(|payment| payment.orders.export(replica));
-            return orders.unwrap_or_default();
-        }
-        let Some(group) = self.group(shard) else { return Vec::new() };
-        if shard.module != Module::Cluster {
-            let members = pods.iter().map(|&pod| Member { pod, disk: replica });
-            let mut records = export_group(group, replica, Members::of(members));
-            for (_, head) in records.iter_mut().filter(|(key, _)| key[..] == [ledger::HEAD]) {
-                *head = Ledger::with_new_epoch(head, now);
+        match (shard.module, self.group(shard)) {
+            (Module::Order, _) => {
+                Box::new(self.payment.get(shard.no).map(|payment| payment.orders.export(replica)).into_iter())
             }
-            return records;
+            (_, None) => Box::new(iter::empty()),
+            (Module::Cluster, Some(group)) => Box::new(iter::once(self.export_cluster(group, replaced))),
+            (Module::Stock | Module::Payment, Some(group)) => {
+                let members = Members::of(pods.iter().map(|&pod| Member { pod, disk: replica }));
+                Box::new(pages(group.state()).chain([vec![new_checkpoint(group, replica, members)]]))
+            }
         }
+    }
+
+    fn export_cluster(
+        &self,
+        group: &dyn Replicated,
+        replaced: &BTreeMap<PodId, Replacement>,
+    ) -> Vec<(Bytes, Bytes)> {
         let members = group
             .holding()
             .wanted
             .iter()
             .map(|&pod| Member { pod, disk: replaced.get(&pod).map_or(0, |it| it.count) });
-        let mut records = export_group(group, 0, Members::of(members));
-        let plan = self.plan().anew(replica);
+        let checkpoint = new_checkpoint(group, 0, Members::of(members));
+        let mut records: Vec<_> = pages(group.state()).flatten().chain([checkpoint]).collect();
+        let plan = self.plan().anew(new_replica_number(replaced));
         let new: BTreeMap<Bytes, Bytes> = Disks::anew(replaced).chain(plan).collect();
         records.retain(|(key, _)| !new.contains_key(key));
         records.extend(new);
@@ -149,11 +157,19 @@ fn new_replica_number(replaced: &BTreeMap<PodId, Replacement>) -> u32 {
     replaced.values().map(|known| known.count).max().unwrap_or_default() << REPLICAS_BITS
 }
 
-fn export_group(group: &dyn Replicated, replica: u32, members: Members) -> Vec<(Bytes, Bytes)> {
-    let mut records = group.records();
-    records.retain(|(key, _)| key != META);
+/// All records but the checkpoint, in key order.
+fn pages(state: &State) -> impl Iterator<Item = Vec<(Bytes, Bytes)>> {
+    let mut after = Some(Bytes::new());
+    iter::from_fn(move || {
+        let (mut page, last) = state.page(&[], &after.take()?, PAGE_RECORDS_MAX, PAGE_BYTES_MAX);
+        after = (!page.at_end).then_some(last);
+        page.records.retain(|(key, _)| key != META);
+        Some(page.records)
+    })
+}
+
+fn new_checkpoint(group: &dyn Replicated, replica: u32, members: Members) -> (Bytes, Bytes) {
     let durable = group.replica().anew(members);
     let meta = Meta { position: POSITION, replica, durable, expiry: Expiry::default() };
-    records.push((Bytes::from_static(META), encode(&meta)));
-    records
+    (Bytes::from_static(META), encode(&meta))
 }

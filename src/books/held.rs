@@ -1,0 +1,52 @@
+//! Compares each item's held units with the units of its open holds, as of a cut.
+//!
+//! Both sides begin with the records, and take back what was decided after the cut. So the comparison needs no older entry, and a
+//! trim hides nothing from it.
+
+use super::orders::Replayed;
+use kassa_contract::ledger::AccountId;
+use kassa_contract::orders::{Order, OrderState};
+use std::collections::BTreeMap;
+
+/// Only items with held units or open holds take memory.
+#[derive(Default)]
+pub struct HeldUnits(BTreeMap<AccountId, Sums>);
+
+#[derive(Clone, Copy, Default)]
+pub struct Sums {
+    /// What stock holds.
+    pub held: i128,
+    /// What the open holds have.
+    pub of_holds: i128,
+}
+
+impl HeldUnits {
+    /// Adds to the units that stock holds of an item.
+    pub fn add_held(&mut self, item: &AccountId, units: i128) {
+        if units != 0 {
+            self.0.entry(item.clone()).or_default().held += units;
+        }
+    }
+
+    /// Takes an order's record.
+    pub fn add_order(&mut self, order: &Order) {
+        if order.state == OrderState::Held {
+            for (item, units) in order.units() {
+                self.0.entry(item.0).or_default().of_holds += i128::from(units);
+            }
+        }
+    }
+
+    /// Takes back a decision after the cut, which the order's record shows already.
+    pub fn undo(&mut self, Replayed { cause, units, .. }: &Replayed) {
+        let (_, sign) = cause.kind.signs();
+        for (item, units) in units.iter().filter(|_| sign != 0) {
+            self.0.entry(item.0.clone()).or_default().of_holds -= sign * i128::from(*units);
+        }
+    }
+
+    /// The items whose two sums differ.
+    pub fn differences(self) -> impl Iterator<Item = (AccountId, Sums)> {
+        self.0.into_iter().filter(|(_, sums)| sums.held != sums.of_holds)
+    }
+}

@@ -1,0 +1,82 @@
+//! Makes stock agree with payment after a forced recovery, whose shards may be of different moments.
+//!
+//! Payment has decided, so stock follows. [`settle`] works on the new disks before any pod starts on them, and has no IO of its own.
+//!
+//! 1. All ledgers get a new epoch.
+//! 2. `catch_up` carries out the decisions that stock lacks: unfinished confirmations, queued deliveries, and those that only a lost
+//!    copy of stock had.
+//! 3. `holds` ends the open holds that the remaining units cannot cover, and sets each item's held units from the other holds.
+//!
+//! Apart from the entry that marks the recovery, only the formats of level 2 are written.
+
+mod catch_up;
+mod holds;
+mod shards;
+
+use crate::backup::Result;
+use crate::backup::restore::Tables;
+use catch_up::Known;
+use kassa_contract::ledger::LedgerTime;
+use kassa_contract::level::Level;
+use kassa_contract::orders::OrderName;
+use kassa_contract::request::ItemId;
+use shards::Shards;
+use std::collections::BTreeMap;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Plan {
+    /// The number of shards of each module.
+    pub shards: u16,
+    /// The cluster's level, which a recovery keeps.
+    pub level: Level,
+    /// The wall clock. It goes into the new epoch, and stamps no entry.
+    pub now: LedgerTime,
+    /// Records take about so much memory before they are written.
+    pub memory_bytes: usize,
+}
+
+/// What [`settle`] has changed, and what the operator has to know.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Repairs {
+    /// How many entries of stock were made for deliveries and for decisions that only a lost copy had.
+    pub completed: u64,
+    /// The units of each item that were paid for, and that stock did not have.
+    pub oversold: BTreeMap<ItemId, u64>,
+    /// The open holds that stock could not cover. They have expired.
+    pub uncovered: Vec<Uncovered>,
+    /// The items whose held units no entry of an open hold explained: those units before, and afterwards.
+    pub held: BTreeMap<ItemId, (u64, u64)>,
+    /// Some copy of stock is older than this time, up to which payment's ledger is trimmed. So that copy may lack sales for good.
+    pub trimmed: Option<LedgerTime>,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub struct Uncovered {
+    pub order: OrderName,
+    /// The first of the order's items that has too few units.
+    pub item: ItemId,
+}
+
+/// Settles the shards of stock and payment that `tables` has. A cluster without a ledger has no holds, and its pods finish its
+/// checkouts by themselves, so nothing is changed there.
+///
+/// # Errors
+/// If the tables cannot be written, or a ledger is damaged.
+pub fn settle(tables: &impl Tables, plan: Plan) -> Result<Repairs> {
+    let (mut shards, mut repairs) = (Shards::open(tables, plan), Repairs::default());
+    if shards.time().0 == 0 {
+        return Ok(repairs);
+    }
+    let stock_heads: Vec<_> = shards.stock.iter().map(shards::Replica::head).collect();
+    let oldest = stock_heads.iter().map(|head| head.time).min();
+    repairs.trimmed = shards.payment.iter().map(|it| it.head().trimmed).max().filter(|it| Some(*it) > oldest);
+
+    shards.begin_epoch();
+    catch_up::end_reservations(&mut shards)?;
+    let mut known = Known::read(&mut shards, &stock_heads)?;
+    catch_up::empty_queues(&mut shards, &mut known, &mut repairs)?;
+    catch_up::follow_ledgers(&mut shards, &known, &mut repairs)?;
+    holds::cover(&mut shards, &known, &mut repairs)?;
+    shards.finish()?;
+    Ok(repairs)
+}

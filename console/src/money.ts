@@ -100,7 +100,9 @@ async function showStatement(type: string, id: string, from: string | null) {
     say(byId("statement-note"), `${page.message}.`);
   } else {
     rows.append(...page.data.map(statementRow));
-    say(byId("statement-note"), rows.children.length ? `The ${type} ${id}, newest first.` : `The ${type} ${id} has not changed since the ledger began.`);
+    const shown = rows.children.length ? `The ${type} ${id}, newest first.` : `The ${type} ${id} has not changed since the ledger began.`;
+    const trimmed = rows.children.length ? `${shown} Older entries are trimmed.` : `All entries of the ${type} ${id} are trimmed.`;
+    say(byId("statement-note"), page.truncated ? trimmed : shown);
     older.onclick = () => showStatement(type, id, page.cursor);
   }
   older.hidden = page instanceof Error ? !from : !page.has_more;

@@ -66,4 +66,4 @@ export interface Entry {
   reason: string | null;
 }
 
-export interface Page<T> { data: T[]; cursor: string | null; has_more: boolean }
+export interface Page<T> { data: T[]; cursor: string | null; has_more: boolean; truncated: boolean }

@@ -156,4 +156,6 @@ fn a_trim_refuses_the_books_of_an_old_copy_of_payment_until_it_is_told() {
     }
     assert!(shop.operate(0, &["audit", "--json"]).contains("\"trimmed\":\"20"));
     assert!(!shop.operate(0, &["export", "items"]).contains("trimmed"));
+    let backup = shop.operate(0, &["backup", &shop.dir.path().join("backup").display().to_string()]);
+    assert!(backup.contains("lacks the entries before 20"), "{backup}");
 }

@@ -108,11 +108,19 @@ impl<'a> Keeper<'a> {
         let damage = self.writer.damage();
         let is_whole = |place: &usize| damage.iter().all(|damage| damage.history != *place);
         let whole = (0..manifest.histories.len()).filter(is_whole).map(|place| &manifest.histories[place]);
+        let trimmed = manifest.histories.last().map(|history| history.trimmed).filter(|time| time.0 > 0);
+        let lacks = trimmed.map(|time| {
+            format!(
+                "\nits last range of times lacks the entries before {}, which the cluster had trimmed",
+                shapes::time(time)
+            )
+        });
         format!(
-            "wrote {} to {}\nit can be restored to any time {}",
+            "wrote {} to {}\nit can be restored to any time {}{}",
             HumanBytes(self.writer.written()),
             self.store,
-            reader::times_of(whole)
+            reader::times_of(whole),
+            lacks.unwrap_or_default()
         )
     }
 }

@@ -3,12 +3,13 @@
 # and again, beside clients of `kassa bench` that never retry. Afterwards the release has to be refused.
 # If the release has a ledger, shop.sh adds purchases, holds and a backup.
 #   roll.sh NEW_KASSA PORT OLD_KASSA      `build.sh COMMIT` makes the old one. Needs nginx, jq and Python.
-# CLIENTS=2 RATE=5 makes the load of `kassa bench` lighter, for debug builds.
+# CLIENTS=2 RATE=5 makes the load lighter, for debug builds.
 # shellcheck source=tests/faults/lib.sh
 . "$(dirname "$0")/../faults/lib.sh"
 new=$kassa
 old=$(realpath "${3:?usage: roll.sh NEW_KASSA PORT OLD_KASSA}")
 operators=http://127.0.0.1:$((port + 100))
+client_count=${CLIENTS:-8}
 # shellcheck source=tests/upgrade/shop.sh
 . "$(dirname "$0")/shop.sh"
 
@@ -44,7 +45,7 @@ roll() {
 
 verify_until_told() {
   until [ -e "$work/enough" ]; do
-    "$new" verify --url "$shop" --orders 200 --clients 8 >"$work/verify" 2>&1 || { touch "$work/wrong"; return; }
+    "$new" verify --url "$shop" --orders $((25 * client_count)) --clients "$client_count" >"$work/verify" 2>&1 || { touch "$work/wrong"; return; }
     echo >>"$work/verified"
   done
 }
@@ -66,7 +67,7 @@ refuses() {
 
 install_build "$old"
 kassa=$installed start_behind_nginx
-clients_begin --overwrite --clients "${CLIENTS:-8}" ${RATE:+--rate "$RATE"}
+clients_begin --overwrite --clients "$client_count" ${RATE:+--rate "$RATE"}
 : >"$work/verified"
 verify_until_told &
 verifier=$!

@@ -1,7 +1,7 @@
 //! Runs this build on an unpacked archive, and asks its pods.
 
 use crate::release::read;
-use crate::wait::eventually;
+use crate::wait::{PATIENCE, eventually};
 use futures_util::future::join_all;
 use kassa_lab::http::{Connection, Kept, Target};
 use rustix::process::{Pid, Signal, kill_process};
@@ -10,8 +10,10 @@ use std::fs::File;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::thread;
+use std::time::{Duration, Instant};
 
 const CONNECTIONS: usize = 8;
+const REPEAT_AFTER: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Debug)]
 pub struct Request {
@@ -28,6 +30,22 @@ impl Request {
 
     pub fn with_body(method: &str, path: String, body: &str) -> Self {
         Self { body: body.to_owned(), ..Self::new(method, path, None) }
+    }
+
+    /// Gives the final answer. A busy machine pauses pods, which then answer 429, 503 or 504. As the manual tells clients,
+    /// the request is then sent again if that cannot double its effect.
+    async fn send(&self, pod: &Target, connection: &mut Connection) -> Kept {
+        let Self { method, path, key, body } = self;
+        let bytes = pod.request_with_body(method, path, key.as_deref(), body);
+        let may_repeat = key.is_some() || method == "GET" || path.starts_with("/v1/");
+        let started = Instant::now();
+        loop {
+            let answer = connection.ask(&bytes).await.unwrap_or_else(|error| panic!("{self:?}: {error}"));
+            if !may_repeat || ![429, 503, 504].contains(&answer.status) || started.elapsed() > PATIENCE {
+                return answer;
+            }
+            tokio::time::sleep(REPEAT_AFTER).await;
+        }
     }
 }
 
@@ -70,11 +88,7 @@ impl<'a> Cluster<'a> {
             let mut connection = Connection::new(pod);
             let mut answers = Vec::new();
             for request in share {
-                let Request { method, path, key, body } = request;
-                let bytes = pod.request_with_body(method, path, key.as_deref(), body);
-                answers.push(
-                    connection.ask(&bytes).await.unwrap_or_else(|error| panic!("{request:?}: {error}")),
-                );
+                answers.push(request.send(pod, &mut connection).await);
             }
             answers
         });

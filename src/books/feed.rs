@@ -68,6 +68,8 @@ struct Place {
     width: usize,
     has_more: bool,
     is_silent: bool,
+    /// Whether the shard's first answer to this reader began behind trimmed entries.
+    begins_at_floor: bool,
     /// From the shard's last answer.
     head: Head,
 }
@@ -143,7 +145,8 @@ pub async fn page(cluster: &impl Cluster, start: &Start, part: Option<Part>, lim
     let truncated = match start {
         Start::Beginning => trimmed.0 > 0,
         Start::Time(time) => trimmed > *time,
-        Start::Now | Start::Cursor(_) => false,
+        // A shard may have been silent on the first page, or have had no ledger yet.
+        Start::Now | Start::Cursor(_) => places.iter().any(|place| place.begins_at_floor),
     };
     Ok(Events { data, cursor, has_more: places.iter().any(|place| place.has_more), truncated, forks })
 }
@@ -190,6 +193,7 @@ async fn begin(cluster: &impl Cluster, start: &Start, part: Option<Part>) -> Res
         width,
         has_more: true,
         is_silent: false,
+        begins_at_floor: false,
         head: Head::default(),
     };
     Ok((chosen, shards.into_iter().zip(found).zip(anchors).map(place).collect()))
@@ -214,6 +218,7 @@ async fn take(
             }
             Err(error) => return Err(error),
         };
+        place.begins_at_floor |= place.next < page.head.floor;
         (place.epoch, place.next) = (page.head.epoch, page.next.unwrap_or(place.next));
         (place.has_more, place.head) = (place.next < page.head.end, page.head);
         found.extend(page.entries.into_iter().map(|(at, entry)| (n, at, entry)));

@@ -295,3 +295,18 @@ fn a_cursor_ends_with_a_forced_recovery() {
     });
     assert_eq!(now(feed::page(&shop, &cursor, None, 10)).err(), Some(Error::CursorExpired));
 }
+
+#[test]
+fn a_reader_is_told_of_a_trim_in_a_shard_that_answers_late() {
+    let shop = Shop::new();
+    for n in 0..200 {
+        shop.stock(&stock::Command::Add { key: OpId(100 + n), item: "pen".into(), units: 1 });
+    }
+    shop.advance(3_000);
+    shop.stock(&stock::Command::Trim(LedgerTime(2_000)));
+    // A first page gives this cursor if no shard answers.
+    let unanswered = cursor::Cursor::Feed { part: (0, 1), shards: vec![Default::default(); 2] }.encode();
+    let page = now(feed::page(&shop, &Start::Cursor(unanswered), None, 1)).unwrap();
+    assert!(page.truncated);
+    assert!(!now(feed::page(&shop, &Start::Cursor(page.cursor), None, 1)).unwrap().truncated);
+}

@@ -103,6 +103,7 @@ for flags in '--pods 3' '--pods 5' '--shards 48 --without-carts'; do
   # shellcheck disable=SC2086 # Its words are arguments.
   "$kassa" restore "$backup" --into "$data" $flags >"$work/restored"
   grep -v '^  order' "$work/restored"
+  # shellcheck disable=SC2119 # A restored directory needs no flags.
   start
   shop=http://127.0.0.1:$port
   python3 "$shoppers" check "$shop" "$work/acknowledged" "$(sed -n 's/^the books balance as of //p' "$work/restored")" "$flags"

@@ -253,10 +253,15 @@ impl Scenario {
         if apart.random_bool(0.5) {
             drawn.quiet_after_us = apart.random_range(0..50_000);
         }
-        if drawn.founding_level == Level::HIGHEST && apart.random_bool(0.5) {
-            drawn.founding_level = Level::LEDGER;
-            drawn.upgrade_from_us = Some(apart.random_range(0..drawn.faults_end_us));
+        drawn.maybe_at_level_2(&mut apart)
+    }
+
+    /// Half of the clusters that do not form at level 1 form at level 2.
+    fn maybe_at_level_2(mut self, rng: &mut ChaCha8Rng) -> Self {
+        if self.founding_level == Level::HIGHEST && rng.random_bool(0.5) {
+            self.founding_level = Level::LEDGER;
+            self.upgrade_from_us = Some(rng.random_range(0..self.faults_end_us));
         }
-        drawn
+        self
     }
 }

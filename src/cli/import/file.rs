@@ -111,7 +111,10 @@ impl<'a, R: Read + Seek> Checked<'a, R> {
                 Ok(Ok(row)) => good_rows += u64::from(row.is_some()),
                 Ok(Err(found)) => {
                     bad_rows += 1;
-                    found.into_iter().inspect(&mut on_bad_row).for_each(|fault| faults.push(fault));
+                    for fault in found {
+                        on_bad_row(&fault);
+                        faults.push(fault);
+                    }
                 }
                 Err(fault) => {
                     is_cut_short = true;

@@ -85,7 +85,7 @@ fn a_restore_keeps_the_level_of_its_moment() {
     expect(0, &mut shop.restore("late", &[]));
     for (name, level, forks) in [("early", Level::LEDGER, 0), ("late", Level::HIGHEST, 4)] {
         shop.switch(name, 1, 2);
-        assert_eq!(shop.levels(), [level.0.into(); 2], "{name}");
+        assert_eq!(shop.levels(), [u64::from(level.0); 2], "{name}");
         assert_eq!(values(&shop.events(), "kassa.history.forked", "/id").len(), forks, "{name}");
     }
 }

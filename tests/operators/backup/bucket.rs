@@ -17,11 +17,13 @@ use tokio_rustls::TlsAcceptor;
 
 /// The status, code and message of an error.
 pub type Refusal = (u16, &'static str, &'static str);
+/// How a provider differs from the plain bucket: which requests it refuses.
+pub type Quirk = dyn FnMut(&Parts) -> Option<Refusal> + Send;
 
 pub struct State {
     pub objects: BTreeMap<String, Bytes>,
     /// Sees each request first.
-    pub quirk: Box<dyn FnMut(&Parts) -> Option<Refusal> + Send>,
+    pub quirk: Box<Quirk>,
     /// Further headers of the answer to an upload.
     pub upload_headers: Vec<(&'static str, &'static str)>,
 }

@@ -5,31 +5,32 @@
 //! sale again because no open hold needs them.
 
 use super::Repairs;
-use super::shards::Shards;
+use super::shards::{Replica, Shards};
 use crate::backup::Result;
 use crate::backup::restore::Tables;
 use crate::books::audit::LATE_MS_MAX;
 use crate::modules::delivery::Delivery;
 use crate::modules::ledger::{Cause, Entry, Move, MoveKind};
 use crate::modules::payment::{self, Payments};
-use crate::modules::stock::Owed;
-use kassa_contract::ledger::{Head, LedgerTime};
-use kassa_contract::orders::{Order, OrderState};
+use crate::modules::stock::{Owed, Stock};
+use kassa_contract::ledger::LedgerTime;
+use kassa_contract::orders::{Order, OrderName, OrderState};
 use kassa_contract::request::ItemId;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::ShardNo;
 use kassa_protocols::placement::shard_of;
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 /// Which decisions stock has carried out.
 ///
-/// A copy of stock has the decisions that are [`LATE_MS_MAX`] older than its ledger's time, as the audit assumes after a trim. So
-/// only the entries of that last minute take memory, however long the ledgers are and however old the copy is.
+/// A shard that works carries a decision out within [`LATE_MS_MAX`]. So only the entries of the last minute in which a stock shard has
+/// worked take memory, however long the ledgers are and however old the copy is. A second counts as work only if it has an entry.
+/// This forbids: the copy is from just after an outage, its time is new, and the decisions of the outage count as carried out.
 pub struct Known {
     /// For each stock shard, the time of the first decision that the shard may lack.
     since: Vec<LedgerTime>,
-    /// A hash of the item and the decision, for each entry of stock from that time on.
+    /// A hash of the item and the decision, for each entry of stock from that time on, and for each one of an open hold.
     entries: HashSet<u64>,
 }
 
@@ -38,16 +39,23 @@ fn fingerprint(item: &ItemId, cause: &Cause) -> u64 {
 }
 
 impl Known {
-    /// `heads` are those of the stock shards before the recovery.
-    pub fn read(shards: &mut Shards<impl Tables>, heads: &[Head]) -> Result<Self> {
-        let since = |head: &Head| LedgerTime(head.time.0.saturating_sub(LATE_MS_MAX)).max(head.trimmed);
-        let mut known = Self { since: heads.iter().map(since).collect(), entries: HashSet::new() };
-        for (replica, since) in shards.stock.iter_mut().zip(&known.since) {
-            let mut from = replica.seek(*since);
+    /// `open_holds` may have ended at stock long ago, so all their entries are noted.
+    pub fn read(shards: &mut Shards<impl Tables>, open_holds: &BTreeSet<OrderName>) -> Result<Self> {
+        let mut known = Self { since: Vec::new(), entries: HashSet::new() };
+        for replica in &mut shards.stock {
+            let since = last_minute_of_work(replica)?.max(replica.head().trimmed);
+            let mut from = if open_holds.is_empty() { replica.seek(since) } else { replica.head().floor };
             while let Some(entries) = replica.read(&mut from)? {
-                let done = entries.iter().filter_map(Entry::carries_out);
-                known.entries.extend(done.map(|(item, cause)| fingerprint(&ItemId(item.clone()), &cause)));
+                for entry in &entries {
+                    let Some((item, cause)) = entry.carries_out() else { continue };
+                    if entry.time >= since
+                        || matches!(&cause, Cause::Order(name, _) if open_holds.contains(name))
+                    {
+                        known.entries.insert(fingerprint(&ItemId(item.clone()), &cause));
+                    }
+                }
             }
+            known.since.push(since);
         }
         Ok(known)
     }
@@ -63,6 +71,23 @@ impl Known {
     pub fn lacks_order(&self, item: &ItemId, order: &Order) -> bool {
         self.lacks(item, &Cause::Order(order.name.clone(), 1), order.created_at)
     }
+}
+
+/// The time from which the shard has made entries in a minute's worth of different seconds. Zero if the ledger has fewer.
+fn last_minute_of_work(replica: &mut Replica<Stock>) -> Result<LedgerTime> {
+    if breaks::is("outage-counts-as-work") {
+        return Ok(LedgerTime(replica.head().time.0.saturating_sub(LATE_MS_MAX)));
+    }
+    // The recovery's own entries may add a second.
+    let wanted = usize::try_from(LATE_MS_MAX / 1_000 + 2).expect("a minute has few seconds");
+    let (mut seconds, mut from) = (BTreeSet::new(), replica.head().floor);
+    while let Some(entries) = replica.read(&mut from)? {
+        seconds.extend(entries.iter().map(|entry| entry.time.0 / 1_000));
+        while seconds.len() > wanted {
+            seconds.pop_first();
+        }
+    }
+    Ok(LedgerTime(seconds.first().filter(|_| seconds.len() == wanted).map_or(0, |second| second * 1_000)))
 }
 
 /// Confirms the unfinished charges, and releases all other reservations. Their coordinators are gone.

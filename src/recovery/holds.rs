@@ -15,7 +15,7 @@ use kassa_contract::ledger::{LedgerAnswer, LedgerOp, LedgerTime};
 use kassa_contract::orders::{Order, OrderName, OrderState};
 use kassa_contract::request::ItemId;
 use kassa_protocols::breaks;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// An open hold. Its lines stay on the disk.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -87,6 +87,10 @@ impl Hold {
         Payments::find_order(&mut shards.payment[self.payment].state, &self.name)
             .expect("orders stay for good")
     }
+}
+
+pub fn open_names(shards: &mut Shards<impl Tables>) -> BTreeSet<OrderName> {
+    open_holds(shards).into_iter().map(|hold| hold.name).collect()
 }
 
 /// Oldest first.

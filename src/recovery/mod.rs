@@ -67,13 +67,14 @@ pub fn settle(tables: &impl Tables, plan: Plan) -> Result<Repairs> {
     if shards.time().0 == 0 {
         return Ok(repairs);
     }
-    let stock_heads: Vec<_> = shards.stock.iter().map(shards::Replica::head).collect();
-    let oldest = stock_heads.iter().map(|head| head.time).min();
+    let oldest = shards.stock.iter().map(|replica| replica.head().time).min();
     repairs.trimmed = shards.payment.iter().map(|it| it.head().trimmed).max().filter(|it| Some(*it) > oldest);
 
     shards.begin_epoch();
     catch_up::end_reservations(&mut shards)?;
-    let mut known = Known::read(&mut shards, &stock_heads)?;
+    let open_holds = holds::open_names(&mut shards);
+    let mut known = Known::read(&mut shards, &open_holds)?;
+    drop(open_holds);
     catch_up::empty_queues(&mut shards, &mut known, &mut repairs)?;
     catch_up::follow_ledgers(&mut shards, &known, &mut repairs)?;
     holds::cover(&mut shards, &known, &mut repairs)?;

@@ -1,10 +1,10 @@
 //! A forced recovery from shards of different moments. The shop then sells all that is left, and the old holds are captured, released
 //! or expire. No hold may lose its units, and no unit may be sold twice.
 
-use crate::adapter::{self, Commit, Node, Outcome};
+use crate::adapter::{self, Commit, Message, Node, Outcome};
 use crate::disk::Disk;
 use crate::scenario::{Replication, Scenario};
-use crate::steps::{PODS, Steps};
+use crate::steps::{PODS, Steps, nothing};
 use crate::wall;
 use crate::world::pod_id;
 use futures_util::FutureExt;
@@ -342,4 +342,63 @@ fn shards_of_any_moments_sell_no_unit_twice() {
         }
     }
     assert!(uncovered > 0 && corrected > 0, "too little has happened: {uncovered}, {corrected}");
+}
+
+impl Shop {
+    /// Lets so many seconds pass, in long rounds.
+    fn wait(&mut self, seconds: u64) {
+        let steps = self.steps.get_mut();
+        let round = std::mem::replace(&mut steps.round, Span::from_millis(20));
+        steps.run(1_000 * seconds);
+        steps.round = round;
+    }
+
+    fn copy(&mut self) -> Disk {
+        self.steps.get_mut().run(200);
+        self.steps.get_mut().disks[0].copy()
+    }
+}
+
+#[test]
+fn a_copy_of_stock_from_just_after_an_outage_gets_the_decisions_of_the_outage() {
+    let mut shop = Shop::new(0);
+    let hold = shop.purchase(&ITEMS, Terms::Hold { seconds: NEW_HOLD_SECONDS });
+    let order = Locator::Name(shop.send(hold).expect("there are units").name);
+    shop.wait(1);
+    shop.steps.get_mut().loses =
+        Box::new(|_, _, message| matches!(message, Message::Deliver { .. } | Message::Relay { .. }));
+    shop.steps.get_mut().ask(0, V1Op::Capture(order, None).into());
+    shop.wait(70);
+    // The stock shard that another pod leads has the new time, and not yet the capture.
+    at_once(shop.cut()).expect("the shards answer");
+    let behind = shop.copy();
+    assert!(ITEMS.iter().any(|item| shop.units(item) == (UNITS, 1)), "no delivery was lost");
+    shop.steps.get_mut().loses = Box::new(nothing);
+    shop.wait(4);
+    let copies = [behind, shop.copy()];
+
+    let (_, unfinished) = shop.recover(&copies, |shard| usize::from(shard.module != Module::Stock));
+    assert_eq!(unfinished, [0, 0], "only payment's ledger has the capture");
+    assert_eq!(ITEMS.map(|item| shop.units(item)), [(UNITS - 1, 0); 3]);
+    assert_eq!(shop.check_held_units(), [""; 0]);
+}
+
+#[test]
+fn a_hold_that_stock_has_released_long_ago_is_not_released_again() {
+    let mut shop = Shop::new(0);
+    let before_releases = shop.copy_while_all_is_held();
+    shop.buy_all(&Terms::External { reference: None });
+    for _ in 0..65 {
+        shop.steps.get_mut().done(0, Op::AddStock { item: "mug".into(), units: 1 });
+        shop.steps.get_mut().done(0, Op::SubtractStock { item: "mug".into(), units: 1 });
+        shop.wait(1);
+    }
+    let version = |shop: &Shop| {
+        at_once(pages::find(shop, Module::Stock, &["mug".into()])).expect("stock answers")[0].chain.version
+    };
+    let (before, copies) = (version(&shop), [before_releases, shop.copy()]);
+
+    let (repairs, _) = shop.recover(&copies, |shard| usize::from(shard.module == Module::Stock));
+    assert!(repairs.uncovered.iter().any(|hold| hold.item == "mug".into()), "{repairs:?}");
+    assert_eq!(version(&shop), before, "the item has new entries");
 }

@@ -88,7 +88,7 @@ pub fn clean_up_and_exit(exit: u8) -> ! {
 
 /// `kassa clean-up`.
 pub fn clean_up(args: &CleanUpArgs) -> ! {
-    // A second signal is not to stop the deletion. A handler stays when its listener is dropped.
+    // From here on, a second signal does not stop the deletion. A handler stays when its listener is dropped.
     if let Ok(runtime) = crate::cli::runtime() {
         runtime.block_on(async { kinds().for_each(|kind| drop(signal(kind))) });
     }

@@ -95,6 +95,7 @@ fn the_feed_has_each_entry_once_from_a_cursor_from_a_time_and_in_parts() {
     let paid = json!({
         "specversion": "1.0", "id": events[2]["id"], "source": "/kassa", "type": "kassa.cart.paid", "subject": format!("customers/{user}"),
         "time": statement[1]["time"], "datacontenttype": "application/json", "data": statement[1],
+        "history": events[0]["history"].as_str().unwrap(),
     });
     assert_eq!(events[2], paid);
     let from = format!("from={}", events[0]["time"].as_str().unwrap());

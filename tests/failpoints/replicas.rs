@@ -95,7 +95,8 @@ pub fn are_the_same(plan: &Plan) {
         }
         let all_lead = replicas.iter().all(|replica| replica.node.status().not_ready.is_empty());
         if all_lead && are_level(&replicas) {
-            return;
+            // A store that is still open when the test deletes its directory ends the whole process.
+            return replicas.into_iter().for_each(|replica| replica.writer.close());
         }
     }
     panic!("the replicas never come to the same positions");

@@ -130,6 +130,8 @@ fn a_bad_request_is_told_what_is_wrong() {
         let detail = shop.get(&format!("/v1/events?{query}")).refused(400, "bad_query");
         assert!(detail.contains(name), "{detail}");
     }
+    assert_eq!(get(&format!("/v1/items?{}", ["id=none"; 128].join("&")))["data"], json!([]));
+    shop.get(&format!("/v1/items?{}", ["id=none"; 129].join("&"))).refused(400, "bad_query");
     let (user, other) = (shop.user("1"), shop.user("1"));
     let cursor = get(&format!("/v1/customers/{user}/entries?limit=1"))["cursor"].as_str().unwrap().to_owned();
     for path in [&format!("/v1/customers/{other}/entries"), "/v1/customers", "/v1/events"] {

@@ -40,8 +40,11 @@ impl Query {
                     if takes.is_empty() { "none".to_owned() } else { format!("`{}`", takes.join("`, `")) };
                 return Err(bad(&name, &format!("is unknown: this route takes {known}")));
             }
-            if name != "id" && seen.contains(&name) {
+            let times_before = seen.iter().filter(|earlier| **earlier == name).count();
+            if name != "id" && times_before > 0 {
                 return Err(bad(&name, "is given twice: send it once"));
+            } else if times_before == IDS_MAX {
+                return Err(bad(&name, &format!("is given more than {IDS_MAX} times")));
             }
             query.take(&name, &value).map_err(|what| bad(&name, &what))?;
             seen.push(name);
@@ -64,7 +67,6 @@ impl Query {
                 self.limit = limit.ok_or(format!("is not a whole number from 1 to {LIMIT_MAX}"))?;
             }
             "cursor" => self.cursor = Some(value.to_owned()),
-            "id" if self.ids.len() == IDS_MAX => return Err(format!("is given more than {IDS_MAX} times")),
             "id" if value.is_empty() => {
                 return Err("is empty: send an id, or leave the parameter out".to_owned());
             }

@@ -27,9 +27,13 @@ fn told(response: &Response, sent: &str) -> (u16, Option<String>, Vec<Option<Str
 fn ask(address: SocketAddr, request: &[u8]) -> Response {
     let mut conn = Conn::open(address);
     conn.send(request);
-    conn.end();
+    // nginx may cut a long answer short for a client that has closed its sending side: see docs/limits.md.
+    if Some(address) != shop().proxy || !request.starts_with(b"GET /openapi.json") {
+        conn.end();
+    }
     let has_body = !request.starts_with(b"HEAD") && !request.starts_with(b"OPTIONS");
-    conn.response(has_body).unwrap_or_else(|error| panic!("{address}: {error}"))
+    let start = String::from_utf8_lossy(&request[..request.len().min(100)]);
+    conn.response(has_body).unwrap_or_else(|error| panic!("{start:?} at {address}: {error}"))
 }
 
 #[test]

@@ -44,7 +44,7 @@ tour() {
   mkdir "$work/empty"
   cd "$work/empty"
   : >"$work/up"
-  PATH=$PATH:/usr/sbin "$kassa" >"$work/up" 2>&1 &
+  "$kassa" >"$work/up" 2>&1 &
   up=$!
   for _ in $(seq 300); do
     if grep -q 'is ready' "$work/up"; then break; fi

@@ -188,7 +188,7 @@ fn given_up(
     if let (Child::Nginx, Some(front)) = (which, &cluster.front) {
         let log = &front.spec.log;
         return Ok(Some(format!(
-            "nginx does not start: {}\nall that it said is in {}; a PATH without nginx leaves it out",
+            "nginx does not start: {}\nall that it said is in {}; an empty PATH leaves nginx out",
             last_line(log),
             log.display()
         )));

@@ -232,12 +232,15 @@ pub struct Nginx {
 }
 
 impl Nginx {
-    /// The nginx on the PATH.
+    /// The nginx on the PATH, or else in an `sbin` beside a `bin` of the PATH.
+    ///
+    /// Debian installs nginx in `/usr/sbin`, which only root has on the PATH. An empty PATH leaves nginx out.
     #[must_use]
     pub fn find() -> Option<Self> {
         let path = std::env::var_os("PATH").unwrap_or_default();
-        let program =
-            std::env::split_paths(&path).map(|dir| dir.join("nginx")).find(|file| file.is_file())?;
+        let bins = std::env::split_paths(&path).filter(|dir| dir.ends_with("bin"));
+        let dirs = std::env::split_paths(&path).chain(bins.map(|dir| dir.with_file_name("sbin")));
+        let program = dirs.map(|dir| dir.join("nginx")).find(|file| file.is_file())?;
         let help = Command::new(&program).arg("-h").output().ok()?;
         let takes_error_log = String::from_utf8_lossy(&help.stderr).contains("-e filename");
         Some(Self { program, takes_error_log })

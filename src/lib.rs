@@ -1,22 +1,15 @@
 //! kassa: the order, stock and payment back end of a web shop.
 //!
-//! # Layout
-//! A request walks one way: [`api`] → [`runtime`] → [`node`] → [`modules`] and the protocols crate →
-//! effects → storage → [`fabric`] or reply. No part calls back up. `ARCHITECTURE.md` tells the rest.
+//! This crate is the command line ([`cli`]). It parses arguments, calls the crate that does the work, and prints the result. It also
+//! holds `kassa up`, which runs a whole cluster on one machine. `ARCHITECTURE.md` describes the other crates.
 
-pub mod api;
-pub mod backup;
-pub mod books;
-pub mod checkout;
 pub mod cli;
-pub mod fabric;
-pub mod failpoint;
-mod litter;
-pub mod modules;
-pub mod net;
-pub mod node;
-pub mod operator;
-pub mod recovery;
-pub mod runtime;
-mod trust;
 pub mod version;
+
+// The paths of release 0.2.0, which had all of these in one crate.
+#[doc(hidden)]
+pub use {
+    kassa_api as api, kassa_books as books, kassa_books::backup, kassa_fabric as fabric, kassa_net as net,
+    kassa_node as node, kassa_runtime as runtime, kassa_runtime::failpoint, kassa_server::operator,
+    kassa_shop as modules, kassa_shop::checkout,
+};

@@ -17,7 +17,7 @@ static ALLOCATOR: stats_alloc::StatsAlloc<mimalloc::MiMalloc> =
 
 fn main() -> ExitCode {
     #[cfg(feature = "count-allocations")]
-    kassa::runtime::event_loop::ALLOCATIONS
+    kassa_runtime::event_loop::ALLOCATIONS
         .get_or_init(|| || (ALLOCATOR.stats().allocations + ALLOCATOR.stats().reallocations) as u64);
     // A broken invariant ends the process at once, whichever thread finds it.
     std::panic::set_hook(Box::new(|broken| {

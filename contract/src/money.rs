@@ -199,6 +199,13 @@ impl fmt::Display for Money {
     }
 }
 
+/// Parses an amount that may be negative, such as the `delta` of a ledger entry, into units of 10^-18.
+#[must_use]
+pub fn parse_signed(text: &str) -> Option<i128> {
+    let (sign, amount) = text.strip_prefix('-').map_or((1, text), |amount| (-1, amount));
+    Some(sign * Money::parse(amount).ok()?.to_units())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -9,18 +9,21 @@
 //! is judged by the [`histories`], also for the simulator. Reports are drawn with [`page`].
 
 pub mod bench;
-pub mod children;
 pub mod compare;
 pub mod crowd;
-pub mod fault;
-pub mod histories;
 pub mod http;
 pub mod machine;
 pub mod page;
 pub mod place;
-pub mod prepared;
 pub mod status;
 pub mod torture;
 pub mod trial;
 pub mod verify;
 pub mod wire;
+
+// The paths of release 0.2.0.
+#[doc(hidden)]
+pub use {
+    kassa_histories as histories,
+    kassa_supervisor::{children, fault, prepared},
+};

@@ -1,14 +1,13 @@
 //! Where a running cluster is: what `up` wrote down, unless `--url` says otherwise.
 
 use crate::http::Target;
-use anyhow::Context;
 use kassa_contract::fail;
+#[doc(hidden)]
+pub use kassa_supervisor::files::{BEING_WRITTEN, write_whole};
 use std::path::Path;
 
 /// In the data directory while `up` runs: where shops ask, then the operators' port of each pod.
 const FILE: &str = "urls";
-/// Ends the name of a file until it is whole. No file of a user has this ending, so none is overwritten.
-pub const BEING_WRITTEN: &str = ".kassa-new";
 /// The data directory where none is named.
 pub const DATA_DEFAULT: &str = "kassa-data";
 /// Where a cluster is when nothing says so: the default ports of a pod.
@@ -71,22 +70,6 @@ fn known(data: Option<&Path>) -> anyhow::Result<Vec<String>> {
             .into())
         }
     }
-}
-
-/// Writes a file that is either the old or the new one, never half of it. One that is so already is left
-/// alone: on a disk that is full a cluster can still be started.
-///
-/// # Errors
-/// Where the file system refuses.
-pub fn write_whole(file: &Path, text: &str) -> anyhow::Result<()> {
-    if std::fs::read(file).is_ok_and(|old| old == text.as_bytes()) {
-        return Ok(());
-    }
-    let mut beside = file.as_os_str().to_owned();
-    beside.push(BEING_WRITTEN);
-    std::fs::write(&beside, text)
-        .and_then(|()| std::fs::rename(&beside, file))
-        .with_context(|| format!("cannot write {}", file.display()))
 }
 
 #[cfg(test)]

@@ -8,12 +8,12 @@
 mod books;
 mod demo;
 
-use crate::children::Remote;
-use crate::fault::PodFault;
 use crate::http::Target;
 use crate::verify::{VerifyArgs, verify};
 use books::Findings;
 use demo::{Demo, Feed};
+use kassa_supervisor::children::Remote;
+use kassa_supervisor::fault::PodFault;
 use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

@@ -53,12 +53,6 @@ pub fn body(op: &Op) -> Option<String> {
     if let Op::V1(op) = op { v1::request(op).2.map(|body| body.to_string()) } else { None }
 }
 
-/// An amount that may be negative, in 10^-18.
-pub(crate) fn signed(text: &str) -> Option<i128> {
-    let (sign, amount) = text.strip_prefix('-').map_or((1, text), |amount| (-1, amount));
-    Some(sign * Money::parse(amount).ok()?.to_units())
-}
-
 /// What an answer means.
 ///
 /// # Errors

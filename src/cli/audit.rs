@@ -1,10 +1,11 @@
-//! `kassa audit`: see [`crate::books::audit`] for what it checks.
+//! `kassa audit`: see [`kassa_books::audit`] for what it checks.
 
 use super::backup::check;
-use super::books::{Remote, failure, progress, verdict};
+use super::books::{Remote, failure, verdict};
 use super::operate::Cluster;
-use crate::books::audit::{Verdict, audit};
 use clap::Args;
+use kassa_books::audit::{Verdict, audit};
+use kassa_client::progress;
 use kassa_contract::fail::Exit;
 use kassa_contract::print;
 
@@ -35,7 +36,7 @@ pub struct AuditArgs {
 /// # Errors
 /// If the cluster or the backup cannot be read to the end.
 pub fn run(args: &AuditArgs) -> anyhow::Result<Exit> {
-    let verdict: Verdict = super::runtime()?.block_on(async {
+    let verdict: Verdict = kassa_client::runtime()?.block_on(async {
         if let Some(url) = &args.backup {
             return check::audit_backup(url, args.at.as_deref()).await;
         }

@@ -3,12 +3,11 @@
 //! A CA signs them, all for the same name; a pod accepts whoever shows one of a CA in its `ca.crt`. The files
 //! are named as Kubernetes and cert-manager name them.
 
-mod make;
-
 use clap::{Args, Subcommand};
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
+use kassa_maintenance::certificates;
 use std::path::{Path, PathBuf};
 
 const CA_DAYS: u16 = 3_650;
@@ -110,7 +109,7 @@ struct EnsureArgs {
 pub fn run(args: &CertsArgs) -> anyhow::Result<Exit> {
     match &args.command {
         CertsCommand::Init(InitArgs { dir, days, kubernetes }) => {
-            make::authority(dir, *days)?;
+            certificates::authority(dir, *days)?;
             say(&format!("a new CA is in {}; keep ca.key safe. Next: `kassa certs leaf`", dir.display()));
             if *kubernetes {
                 print_secret(
@@ -121,7 +120,7 @@ pub fn run(args: &CertsArgs) -> anyhow::Result<Exit> {
         }
         CertsCommand::Leaf(LeafArgs { dir, out, days, replace, kubernetes }) => {
             let out = out.as_deref().unwrap_or(dir);
-            make::leaf(dir, out, *days, *replace)?;
+            certificates::leaf(dir, out, *days, *replace)?;
             say(&format!("a new certificate for pods is in {}: ca.crt, tls.crt, tls.key", out.display()));
             if *kubernetes {
                 print_leaf(out)?;
@@ -143,11 +142,11 @@ pub fn run(args: &CertsArgs) -> anyhow::Result<Exit> {
 /// If a file cannot be read or written.
 pub fn ensure(dir: &Path) -> anyhow::Result<()> {
     if !dir.join("ca.crt").exists() && !dir.join("ca.key").exists() {
-        make::authority(dir, CA_DAYS)?;
+        certificates::authority(dir, CA_DAYS)?;
         say(&format!("a new CA is in {}", dir.display()));
     }
-    if make::days_left(dir)?.is_none_or(|days| days < u64::from(RENEW_DAYS)) {
-        make::leaf(dir, dir, LEAF_DAYS, true)?;
+    if certificates::days_left(dir)?.is_none_or(|days| days < u64::from(RENEW_DAYS)) {
+        certificates::leaf(dir, dir, LEAF_DAYS, true)?;
         say(&format!("a new certificate for pods is in {}", dir.display()));
     }
     Ok(())

@@ -1,20 +1,20 @@
 //! `kassa check`: whether a pod's data directory is whole, and what is in it. Changes nothing there.
 
-use super::data::release::{self, OtherRelease};
-use super::data::stopped::StoppedPod;
-use super::data::{self, IDENTITY, LAYOUT};
-use crate::fabric::formed::ClusterId;
-use crate::fabric::identity::Identity;
-use crate::node::log::{POSITION, STORES, Written, position_of};
-use crate::node::timelines;
-use crate::runtime::stores::{JOURNAL, NAMES, number};
 use clap::Args;
 use comfy_table::{Table, presets};
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
+use kassa_fabric::formed::ClusterId;
+use kassa_fabric::identity::Identity;
+use kassa_maintenance::data::stopped::StoppedPod;
+use kassa_maintenance::data::{self, IDENTITY, LAYOUT};
+use kassa_node::log::{POSITION, STORES, Written, position_of};
+use kassa_node::timelines;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::timeline::{Conflict, Speaker, Timelines};
+use kassa_runtime::stores::{JOURNAL, NAMES, number};
+use kassa_server::release::{self, OtherRelease};
 use kassa_storage::{Log, OpenError, Report};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

@@ -1,11 +1,6 @@
 //! `kassa doctor`: what is wrong with this machine and with the cluster, what it means, and what to do.
 
 use super::operate::{self, Cluster};
-use crate::operator::builds::{self, Builds};
-use crate::operator::findings::{self, Finding, Kind};
-use crate::operator::report::{self, Report, Usage};
-use crate::operator::vitals::probe;
-use crate::runtime::faults::SlowDisk;
 use clap::Args;
 use comfy_table::{CellAlignment, Table, presets};
 use futures_util::future::join_all;
@@ -13,6 +8,11 @@ use indicatif::{HumanBytes, ProgressBar};
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_lab::http::Target;
+use kassa_runtime::faults::SlowDisk;
+use kassa_server::operator::builds::{self, Builds};
+use kassa_server::operator::findings::{self, Finding, Kind};
+use kassa_server::operator::report::{self, Report, Usage};
+use kassa_server::operator::vitals::probe;
 use rustix::process::{Resource, getrlimit};
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -53,7 +53,7 @@ pub fn run(args: &DoctorArgs) -> anyhow::Result<Exit> {
         Some(dir) => (of_directory(dir), Vec::new()),
         None => {
             let pods = args.cluster.pods()?;
-            let reports = super::runtime()?.block_on(look(&pods))?;
+            let reports = kassa_client::runtime()?.block_on(look(&pods))?;
             let mut found = findings::of_reports(&reports);
             for finding in found.iter_mut().filter(|finding| finding.kind == Kind::NoCluster) {
                 finding.what +=

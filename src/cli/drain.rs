@@ -29,7 +29,7 @@ pub struct DrainArgs {
 pub fn run(DrainArgs { pod, undo, cluster }: &DrainArgs) -> anyhow::Result<Exit> {
     let (path, then) =
         if *undo { ("undrain", "takes its leaders back") } else { ("drain", "gives its leaders away") };
-    super::runtime()?.block_on(operate::tell(&cluster.pods()?, &format!("/{path}/{pod}")))?;
+    kassa_client::runtime()?.block_on(operate::tell(&cluster.pods()?, &format!("/{path}/{pod}")))?;
     print::line(&format!("pod {pod} {then}; `kassa status` shows who leads what"));
     Ok(Exit::Done)
 }

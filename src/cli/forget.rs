@@ -38,7 +38,7 @@ pub struct ForgetArgs {
 /// Where it is refused or not confirmed, or where there is no cluster.
 pub fn run(args: &ForgetArgs) -> anyhow::Result<Exit> {
     let (pod, pods) = (args.pod, args.cluster.pods()?);
-    super::runtime()?.block_on(async {
+    kassa_client::runtime()?.block_on(async {
         if !args.yes {
             let known = operate::planner(&pods).await?;
             let known =

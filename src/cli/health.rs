@@ -25,7 +25,7 @@ pub struct HealthArgs {
 /// A URL that is none.
 pub fn run(args: &HealthArgs) -> anyhow::Result<Exit> {
     let target = Target::parse(&args.url)?;
-    let runtime = super::runtime()?;
+    let runtime = kassa_client::runtime()?;
     let request = target.request("GET", "/readyz", None);
     let answer =
         runtime.block_on(async { tokio::time::timeout(WAIT, Connection::new(&target).ask(&request)).await });

@@ -11,38 +11,37 @@ mod backup;
 mod books;
 pub mod certs;
 pub mod check;
-pub mod config;
-pub mod convert;
-mod data;
 mod doctor;
 mod drain;
-mod faults;
 mod forget;
 pub mod health;
-pub mod import;
-mod loss;
 mod manual;
 pub mod nginx_config;
 mod noop;
 mod operate;
-pub mod parent;
 pub mod recover;
 pub mod replace;
 mod scale;
-pub mod serve;
 pub mod status;
-mod stop;
 mod token;
 mod trace;
 pub mod up;
 mod upgrade;
-mod webhooks;
 
-use anyhow::Context;
+// The paths of release 0.2.0.
+#[doc(hidden)]
+pub use {
+    kassa_import as import,
+    kassa_maintenance::convert,
+    kassa_server::{config, serve},
+    kassa_supervisor::parent,
+};
+
 use clap::{CommandFactory, Parser, Subcommand};
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_lab::{bench, compare, http, torture, verify};
+use kassa_maintenance::data;
 use std::sync::LazyLock;
 
 static VERSION: LazyLock<String> = LazyLock::new(|| crate::version::build().to_string());
@@ -79,7 +78,7 @@ enum Command {
     /// Show where the time of a slow or failed request went
     Trace(trace::TraceArgs),
     /// Deliver the events of the feed to a URL, as signed webhooks
-    Webhooks(webhooks::WebhooksArgs),
+    Webhooks(kassa_webhooks::WebhooksArgs),
     /// Move the leaders off a pod
     Drain(drain::DrainArgs),
     /// Have a pod whose disk is lost refilled from the others
@@ -158,6 +157,7 @@ impl Command {
 /// # Errors
 /// What went wrong, in one or two lines; [`fail::exit_of`] tells the exit code.
 pub fn run() -> anyhow::Result<Exit> {
+    crate::version::register_commit();
     let exit = run_command()?;
     match print::error() {
         Some(error) => Err(fail::impossible(format!("the output cannot be written: {error}")).into()),
@@ -191,7 +191,7 @@ fn run_command() -> anyhow::Result<Exit> {
         Some(Command::Status(args)) => status::run(&args),
         Some(Command::Doctor(args)) => doctor::run(&args),
         Some(Command::Trace(args)) => trace::run(&args),
-        Some(Command::Webhooks(args)) => webhooks::run(&args),
+        Some(Command::Webhooks(args)) => kassa_webhooks::run(&args),
         Some(Command::Drain(args)) => drain::run(&args),
         Some(Command::Replace(args)) => replace::run(&args),
         Some(Command::Scale(args)) => scale::run(&args),
@@ -216,7 +216,7 @@ fn run_command() -> anyhow::Result<Exit> {
         Some(Command::Health(args)) => health::run(&args),
         Some(Command::NginxConfig(args)) => nginx_config::run(&args).map(|()| Exit::Done),
         Some(Command::Openapi) => {
-            print::line(&crate::api::document().to_pretty_json()?);
+            print::line(&kassa_api::document().to_pretty_json()?);
             Ok(Exit::Done)
         }
         Some(Command::Completions(args)) => manual::complete(&args, &mut Cli::command()),
@@ -238,18 +238,9 @@ fn shorten(error: &str, command: Option<&str>) -> String {
     format!("{}\n{tip}see {help}", what.join(" "))
 }
 
-/// For a command that asks and waits.
-fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start a runtime")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::api::testing::Pod;
-    use kassa_contract::money::Money;
-    use kassa_contract::request::{Answer, Op, OrderView, Outcome, Refusal};
-    use kassa_lab::wire;
 
     #[test]
     fn the_command_tree_is_sound() {
@@ -274,47 +265,5 @@ mod tests {
             assert_eq!(text.lines().count(), 2, "{text}");
             assert!(text.contains("--help`"), "{text}");
         }
-    }
-
-    /// Whatever is asked is understood as what it is, and whatever is answered as well.
-    #[tokio::test]
-    async fn the_server_means_what_the_laboratory_understands() {
-        let (order, item, user) = ("0-ab".into(), "i1".into(), "u1".into());
-        let amount = Money::parse("7.289374982374123").unwrap();
-        let view = OrderView {
-            order: "0-ab".into(),
-            user: "u1".into(),
-            paid: true,
-            items: vec![("i1".into(), 2), ("i2".into(), 1)],
-            total_cost: amount,
-        };
-        let op = Op::AddItem { order, item, units: 3 };
-        let cases = [
-            (op.clone(), Outcome::Done(Answer::Order(view))),
-            (op, Outcome::Refused(Refusal::ItemNotFound("i1".into()))),
-            (
-                Op::Checkout("0-ab".into()),
-                Outcome::Done(Answer::CheckedOut { order: "0-ab".into(), total_cost: amount }),
-            ),
-            (Op::Checkout("0-ab".into()), Outcome::Refused(Refusal::ItemNotFound("i7".into()))),
-            (Op::Checkout("0-ab".into()), Outcome::Refused(Refusal::OutOfStock("i7".into()))),
-            (Op::AddFunds { user, amount }, Outcome::Refused(Refusal::UserNotFound("u1".into()))),
-            (
-                Op::PaymentStatus { user: "u1".into(), order: "0-ab".into() },
-                Outcome::Done(Answer::PaymentStatus(false)),
-            ),
-            (Op::LoadItems { n: 3, stock: 4, price: amount }, Outcome::Done(Answer::Loaded(3))),
-            (Op::CreateUser, Outcome::Unknown),
-            (Op::CreateUser, Outcome::Overloaded),
-        ];
-        let pod = Pod::start();
-        for (op, told) in cases {
-            let (method, path) = wire::request(&op);
-            let answer = pod.ask(method, &path, told.clone()).await;
-            assert_eq!(answer.op.as_ref(), Some(&op));
-            assert_eq!(wire::outcome(&op, answer.status(), &answer.body), Ok(told));
-        }
-        assert!(wire::outcome(&Op::CreateUser, 500, "{}").is_err());
-        assert!(wire::outcome(&Op::CreateUser, 200, "{}").is_err());
     }
 }

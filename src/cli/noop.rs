@@ -1,13 +1,13 @@
 //! What the retired `kassa bench --noop` measures against: handlers that do nothing, behind an nginx like that of `kassa up`.
 
 use super::up::nginx::{Front, Nginx};
-use crate::api::server::Service;
-use crate::api::{self, Limits};
 use anyhow::Context;
 use axum::response::{IntoResponse, Response};
 use hyper::Request;
 use hyper::body::Incoming;
 use hyper::header::CONTENT_TYPE;
+use kassa_api::Limits;
+use kassa_api::server::Service;
 use kassa_lab::bench::noop::Handlers;
 use kassa_lab::http::Target;
 use rustix::process::{Pid, Signal, kill_process};
@@ -15,7 +15,7 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::process::{Child, Command, Stdio};
 
 /// As many as `kassa up` has pods.
-const HANDLERS: usize = super::up::layout::PODS_DEFAULT as usize;
+const HANDLERS: usize = kassa_maintenance::data::layout::PODS_DEFAULT as usize;
 
 /// Answers every request as a checkout would.
 #[derive(Clone)]
@@ -53,7 +53,7 @@ pub fn start() -> anyhow::Result<Handlers> {
         addresses.push(listener.local_addr()?);
         let _entered = runtime.enter();
         let listener = tokio::net::TcpListener::from_std(listener)?;
-        runtime.spawn(api::serve(listener, Noop, Limits::default(), std::future::pending::<()>()));
+        runtime.spawn(kassa_api::serve(listener, Noop, Limits::default(), std::future::pending::<()>()));
     }
     let Some(nginx) = Nginx::find() else {
         let targets = addresses.iter().map(|address| Target::local(address.port())).collect();

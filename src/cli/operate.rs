@@ -1,12 +1,12 @@
 //! What operators tell a running cluster: any pod that lives takes it.
 
-use crate::operator::report::Report;
 use anyhow::Context;
 use clap::Args;
 use kassa_contract::fail;
 use kassa_contract::status::Status;
 use kassa_lab::http::{Broken, Connection, Kept, Target, field};
 use kassa_lab::place;
+use kassa_server::operator::report::Report;
 use serde::de::DeserializeOwned;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};

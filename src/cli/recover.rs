@@ -3,25 +3,25 @@
 //!
 //! The new directories are of the same cluster, on new disks: should an old one come back it is refused.
 
-use super::data::new_cluster::Disks;
-use super::data::new_pod::NewPod;
-use super::data::stopped::StoppedPod;
-use super::data::workspace::{Workspace, write_file};
-use super::data::{self, LAYOUT};
-use crate::backup::restore::Tables;
-use crate::books::shapes;
-use crate::fabric::formed::Formed;
-use crate::fabric::identity::Identity;
-use crate::recovery::{self, Plan, Repairs, Uncovered};
-use crate::runtime::clock;
 use anyhow::Context;
 use clap::Args;
 use comfy_table::{Table, presets};
+use kassa_books::backup::restore::Tables;
+use kassa_books::recovery::{self, Plan, Repairs, Uncovered};
+use kassa_books::shapes;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_contract::text::escape;
+use kassa_fabric::formed::Formed;
+use kassa_fabric::identity::Identity;
+use kassa_maintenance::data::new_cluster::Disks;
+use kassa_maintenance::data::new_pod::NewPod;
+use kassa_maintenance::data::stopped::StoppedPod;
+use kassa_maintenance::data::workspace::{Workspace, write_file};
+use kassa_maintenance::data::{self, LAYOUT};
 use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard};
 use kassa_protocols::timeline::{Conflict, Speaker};
+use kassa_runtime::clock;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

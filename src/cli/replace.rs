@@ -54,7 +54,7 @@ struct Told<'a> {
 /// Where it is refused, where there is no cluster, or where the pod is not whole in time.
 pub fn run(args: &ReplaceArgs) -> anyhow::Result<Exit> {
     let targets = args.cluster.pods()?;
-    let runtime = super::runtime()?;
+    let runtime = kassa_client::runtime()?;
     runtime.block_on(async {
         let began = Instant::now();
         let answer = operate::tell(&targets, &format!("/replace/{}", args.pod)).await?;

@@ -4,7 +4,6 @@
 //! It may be given again at any time, with another number.
 
 use super::operate::{self, Cluster, LOOK_EVERY};
-use crate::operator::report::Report;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use kassa_contract::exit::say;
@@ -12,6 +11,7 @@ use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_contract::status::{PlanStatus, Status};
 use kassa_lab::http::Target;
+use kassa_server::operator::report::Report;
 use std::time::{Duration, Instant};
 
 /// Without a terminal there is no bar, but a line this often.
@@ -80,7 +80,7 @@ impl ScaleArgs {
 /// Where it is refused, where there is no cluster, or where it is not done in time.
 pub fn run(args: &ScaleArgs) -> anyhow::Result<Exit> {
     let mut targets = args.cluster.pods()?;
-    super::runtime()?.block_on(async {
+    kassa_client::runtime()?.block_on(async {
         let began = Instant::now();
         // Before the command is given, since a pod without data leaves at once.
         let staying = if args.wait { find_staying(&targets, args.pods).await } else { Staying::Named };

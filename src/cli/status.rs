@@ -7,15 +7,15 @@ mod survey;
 mod tables;
 mod verdict;
 
-use super::loss;
 use super::operate::Cluster;
-use crate::operator::builds::Builds;
-use crate::runtime::clock::wall_us;
 use anyhow::Context;
 use clap::Args;
 use kassa_contract::fail::Exit;
 use kassa_contract::print;
 use kassa_contract::status::{ShardStatus, Status};
+use kassa_runtime::clock::wall_us;
+use kassa_server::loss;
+use kassa_server::operator::builds::Builds;
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -71,7 +71,7 @@ fn holds(status: &Status) -> BTreeMap<&'static str, Holds> {
 /// Where no pod answers.
 pub fn run(args: &StatusArgs) -> anyhow::Result<Exit> {
     let targets = args.cluster.pods()?;
-    let runtime = super::runtime()?;
+    let runtime = kassa_client::runtime()?;
     loop {
         let survey = runtime.block_on(Survey::take(&targets));
         let problems = verdict::problems(&survey, wall_us() / 1_000_000);

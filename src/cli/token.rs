@@ -1,8 +1,8 @@
 //! `kassa token`: makes, lists and revokes access tokens.
 
-use crate::api::access::{EXTENSIONS, Grant, Grants, Right};
 use anyhow::Context;
 use clap::{Args, Subcommand};
+use kassa_api::access::{EXTENSIONS, Grant, Grants, Right};
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;

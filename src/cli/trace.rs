@@ -1,12 +1,12 @@
 //! `kassa trace`: where the time of one request went.
 
 use super::operate::{self, Cluster};
-use crate::api::noted::Noted;
-use crate::operator::trace::Trace;
-use crate::runtime::clock::wall_us;
 use clap::Args;
+use kassa_api::noted::Noted;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
+use kassa_runtime::clock::wall_us;
+use kassa_server::operator::trace::Trace;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 
@@ -36,7 +36,7 @@ pub struct TraceArgs {
 /// If no pod answers, or none remembers the request.
 pub fn run(args: &TraceArgs) -> anyhow::Result<Exit> {
     let id = args.id.as_ref().map(|id| format!("/{}", utf8_percent_encode(id.trim(), NON_ALPHANUMERIC)));
-    let (path, runtime) = (format!("/traces{}", id.unwrap_or_default()), super::runtime()?);
+    let (path, runtime) = (format!("/traces{}", id.unwrap_or_default()), kassa_client::runtime()?);
     let mut pods = args.cluster.pods()?.into_iter();
     let answer = pods.find_map(|pod| runtime.block_on(operate::get::<Value>(&pod, &path)).transpose());
     let answer =

@@ -1,9 +1,7 @@
 //! `kassa upgrade`: raises the cluster level once every pod runs a build that supports it. A pod carries out the steps,
-//! which [`crate::operator::upgrade`] describes.
+//! which [`kassa_server::operator::upgrade`] describes.
 
 use super::operate::{self, Cluster};
-use crate::operator::report::Report;
-use crate::operator::upgrade::Survey;
 use anyhow::Context;
 use clap::Args;
 use kassa_contract::fail::{self, Exit};
@@ -11,6 +9,8 @@ use kassa_contract::level::Level;
 use kassa_contract::print;
 use kassa_contract::status::Status;
 use kassa_lab::http::Target;
+use kassa_server::operator::report::Report;
+use kassa_server::operator::upgrade::Survey;
 use std::path::Path;
 
 #[derive(Args, Clone, Debug)]
@@ -36,7 +36,7 @@ pub struct UpgradeArgs {
 /// Where a pod is not ready, the upgrade is not confirmed, or there is no cluster.
 pub fn run(args: &UpgradeArgs) -> anyhow::Result<Exit> {
     let pods = args.cluster.pods()?;
-    super::runtime()?.block_on(async {
+    kassa_client::runtime()?.block_on(async {
         let reports = reports(&pods).await?;
         let survey = Survey::of(&reports);
         let present = survey.level();

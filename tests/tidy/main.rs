@@ -1,4 +1,4 @@
-//! Who may know whom: what ARCHITECTURE.md says of the parts, read off the source itself.
+//! Rules about imports that Cargo cannot enforce: those within a crate, and those about the standard library.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking, and this file is nothing else")]
 
@@ -15,14 +15,9 @@ struct Rule {
     forbidden: &'static [&'static str],
 }
 
-const PURE: &[&str] = &[
-    "tokio",
-    "hyper",
-    "hyper_util",
-    "axum",
-    "fjall",
-    "kassa_storage",
-    "rand",
+/// The crates that the simulator runs. A seed replays only if they have no IO, clock or randomness of their own.
+const PURE: [&str; 5] = ["protocols/src", "contract/src", "shop/src", "node/src", "books/src"];
+const IMPURE: &[&str] = &[
     "std::fs",
     "std::net",
     "std::thread",
@@ -31,81 +26,13 @@ const PURE: &[&str] = &[
     "std::time::Instant",
     "std::time::SystemTime",
 ];
-const ABOVE_CHECKOUT: &[&str] =
-    &["crate::api", "crate::operator", "crate::cli", "crate::runtime", "crate::fabric", "crate::node"];
-const ABOVE_NODE: &[&str] =
-    &["crate::api", "crate::operator", "crate::cli", "crate::runtime", "crate::fabric"];
-/// How processes and commands speak and end.
-const ENDS: &[&str] = &["kassa_contract::exit", "kassa_contract::fail", "kassa_contract::print"];
-const HTTP: &[&str] = &["axum", "hyper", "hyper_util", "http_body_util"];
+/// The parts of the contract that print, or end the process.
+const OUTPUT: &[&str] = &["kassa_contract::exit", "kassa_contract::fail", "kassa_contract::print"];
 
 const RULES: &[Rule] = &[
-    Rule { folder: "protocols/src", forbidden: PURE },
-    Rule { folder: "protocols/src", forbidden: &["kassa"] },
-    Rule { folder: "storage/src", forbidden: &["kassa", "kassa_protocols", "tokio", "hyper", "axum"] },
     Rule { folder: "protocols/src/paxos", forbidden: &["crate::eventual"] },
     Rule { folder: "protocols/src/eventual", forbidden: &["crate::paxos"] },
-    Rule { folder: "contract/src", forbidden: PURE },
-    Rule { folder: "lab/src", forbidden: HTTP },
-    Rule { folder: "lab/src", forbidden: &["fjall", "kassa_storage"] },
-    Rule { folder: "src/modules", forbidden: ENDS },
-    Rule { folder: "src/node", forbidden: ENDS },
-    Rule { folder: "src/modules", forbidden: PURE },
-    Rule { folder: "src/modules", forbidden: &["crate::checkout"] },
-    Rule { folder: "src/modules", forbidden: ABOVE_CHECKOUT },
-    Rule { folder: "src/checkout", forbidden: ENDS },
-    Rule { folder: "src/checkout", forbidden: PURE },
-    Rule { folder: "src/checkout", forbidden: ABOVE_CHECKOUT },
-    Rule { folder: "src/books", forbidden: ENDS },
-    Rule { folder: "src/books", forbidden: PURE },
-    Rule { folder: "src/books", forbidden: ABOVE_NODE },
-    Rule { folder: "src/books", forbidden: &["crate::backup"] },
-    Rule { folder: "src/backup", forbidden: ENDS },
-    Rule { folder: "src/backup", forbidden: PURE },
-    Rule { folder: "src/backup", forbidden: ABOVE_CHECKOUT },
-    Rule { folder: "src/backup", forbidden: &["object_store"] },
-    Rule { folder: "src/recovery", forbidden: ENDS },
-    Rule { folder: "src/recovery", forbidden: PURE },
-    Rule { folder: "src/recovery", forbidden: ABOVE_CHECKOUT },
-    Rule { folder: "src/node", forbidden: &["crate::books", "crate::backup"] },
-    Rule { folder: "src/modules", forbidden: &["crate::books", "crate::backup"] },
-    Rule { folder: "src/node", forbidden: PURE },
-    Rule { folder: "src/node", forbidden: ABOVE_NODE },
-    Rule { folder: "src/runtime", forbidden: HTTP },
-    Rule { folder: "src/runtime", forbidden: &["crate::api", "crate::operator", "crate::cli"] },
-    Rule { folder: "src/fabric", forbidden: HTTP },
-    Rule {
-        folder: "src/fabric",
-        forbidden: &[
-            "kassa_storage",
-            "fjall",
-            "crate::api",
-            "crate::operator",
-            "crate::cli",
-            "crate::runtime",
-            "crate::node",
-            "crate::modules",
-        ],
-    },
-    Rule {
-        folder: "src/api",
-        forbidden: &["kassa_storage", "fjall", "crate::fabric", "crate::cli", "crate::operator"],
-    },
-    Rule { folder: "src/operator", forbidden: &["kassa_storage", "fjall", "crate::fabric", "crate::cli"] },
-    Rule { folder: "src/cli", forbidden: &["fjall"] },
-];
-
-/// Files and folders that name storage or the fabric: the commands that read or make the directories of pods, the one that makes
-/// certificates for links, and the files that pass on what storage knows of failpoints and of litter.
-const MAY_READ_DISKS: [&str; 8] = [
-    "src/cli/certs/make.rs",
-    "src/cli/check.rs",
-    "src/cli/convert",
-    "src/cli/data",
-    "src/cli/recover.rs",
-    "src/cli/up/admission.rs",
-    "src/failpoint.rs",
-    "src/litter.rs",
+    Rule { folder: "server/src/operator", forbidden: &["kassa_storage", "kassa_fabric"] },
 ];
 
 /// The folders of the node. Each may know only those before it.
@@ -141,66 +68,22 @@ fn each_part_knows_only_those_below_it() {
 }
 
 #[test]
-fn one_command_reads_disks_and_one_opens_them() {
-    for file in files("src") {
-        let shown = file.display().to_string();
-        let serves = shown.starts_with("src/runtime/") || shown.starts_with("src/cli/serve");
-        let may = serves || MAY_READ_DISKS.iter().any(|part| shown.starts_with(part));
-        for path in paths_of(&file) {
-            assert!(may || !begins_with(&path, "kassa_storage"), "{shown} names {path}");
-            assert!(
-                may || shown.starts_with("src/fabric/") || !begins_with(&path, "crate::fabric"),
-                "{shown} names {path}"
-            );
-        }
-    }
+fn simulated_crates_have_no_io_and_no_clock() {
+    let rules =
+        PURE.into_iter().flat_map(|folder| [IMPURE, OUTPUT].map(|forbidden| Rule { folder, forbidden }));
+    let breaches: Vec<String> = rules.flat_map(|rule| breaches(&rule)).collect();
+    assert!(breaches.is_empty(), "{breaches:#?}");
 }
 
-#[test]
-fn only_the_command_line_knows_the_laboratory() {
-    for file in files("src").into_iter().filter(|file| !file.starts_with("src/cli")) {
-        for path in paths_of(&file) {
-            assert!(!begins_with(&path, "kassa_lab"), "{} names {path}", file.display());
-        }
-    }
-}
-
-#[test]
-fn only_the_conversion_knows_the_types_of_an_earlier_release() {
-    for file in
-        files("src").into_iter().filter(|file| !file.display().to_string().starts_with("src/cli/convert"))
-    {
-        for path in paths_of(&file) {
-            let is_format = ["kassa_e732328", "kassa_e732328::FORMAT"].contains(&path.as_str());
-            assert!(is_format || !begins_with(&path, "kassa_e732328"), "{} names {path}", file.display());
-        }
-    }
-}
-
-#[test]
-fn only_the_two_ports_and_the_command_line_know_http() {
-    for file in files("src") {
-        let may = ["src/api", "src/operator", "src/cli"].iter().any(|part| file.starts_with(part));
-        for path in paths_of(&file) {
-            let http = HTTP.iter().any(|name| begins_with(&path, name));
-            assert!(may || !http, "{} names {path}", file.display());
-        }
-    }
-}
-
-#[test]
-fn protocols_and_storage_depend_on_nothing_of_the_workspace() {
-    for member in ["protocols", "storage"] {
-        let text = fs::read_to_string(root().join(member).join("Cargo.toml")).unwrap();
-        let manifest: toml::Table = toml::from_str(&text).unwrap();
-        for section in ["dependencies", "dev-dependencies", "build-dependencies"] {
-            for (name, how) in manifest.get(section).and_then(toml::Value::as_table).into_iter().flatten() {
-                assert!(!name.starts_with("kassa") && how.get("path").is_none(), "{member}: {name}");
-                let io = ["tokio", "fjall", "hyper", "axum"].contains(&name.as_str());
-                assert!(member == "storage" || !io, "{member}: {name}");
-            }
-        }
-    }
+/// The source folders of the crates that the program is built from, without the frozen readers of earlier releases.
+fn shipped() -> Vec<String> {
+    let manifest: toml::Table = fs::read_to_string(root().join("Cargo.toml")).unwrap().parse().unwrap();
+    let members =
+        manifest["workspace"]["default-members"].as_array().unwrap().iter().map(|it| it.as_str().unwrap());
+    let folders = members
+        .filter(|it| !it.starts_with("releases") && *it != "testkit")
+        .map(|it| format!("{it}/src").replace("./", ""));
+    folders.filter(|folder| root().join(folder).join("lib.rs").exists()).collect()
 }
 
 /// The product's modules in a crate, by their paths.
@@ -231,10 +114,13 @@ fn imports(modules: &BTreeMap<String, Source>) -> BTreeMap<&str, BTreeSet<&str>>
 
 #[test]
 fn no_files_import_each_other_in_a_ring() {
-    for folder in ["src", "contract/src", "lab/src", "protocols/src", "storage/src"] {
-        let modules = modules(folder);
+    for folder in shipped() {
+        let modules = modules(&folder);
         let imports = imports(&modules);
-        assert!(imports.values().any(|it| !it.is_empty()), "{folder}: no import is found");
+        assert!(
+            modules.len() < 3 || imports.values().any(|it| !it.is_empty()),
+            "{folder}: no import is found"
+        );
         for first in imports.keys() {
             let (mut open, mut seen) = (vec![vec![*first]], BTreeSet::new());
             while let Some(way) = open.pop() {
@@ -249,15 +135,15 @@ fn no_files_import_each_other_in_a_ring() {
 
 /// The place in [`NODE`] of the folder that holds the module.
 fn layer(module: &str) -> Option<usize> {
-    let folder = module.strip_prefix("crate::node::")?.split("::").next().unwrap();
+    let folder = module.strip_prefix("crate::")?.split("::").next().unwrap();
     Some(NODE.iter().position(|it| *it == folder).unwrap_or_else(|| panic!("give {folder} a place in NODE")))
 }
 
 #[test]
 fn each_folder_of_the_node_imports_only_those_before_it() {
-    let modules = modules("src");
+    let modules = modules("node/src");
     let imports = imports(&modules);
-    assert!(imports["crate::node::router"].contains("crate::node::shards"));
+    assert!(imports["crate::router"].contains("crate::shards"));
     for (module, imported) in imports.iter().filter(|(module, _)| layer(module).is_some()) {
         for other in imported {
             assert!(layer(other) <= layer(module), "{module} imports {other}");
@@ -269,7 +155,7 @@ fn each_folder_of_the_node_imports_only_those_before_it() {
 /// call into the later one unseen.
 #[test]
 fn a_type_of_the_node_has_its_methods_in_its_own_folder() {
-    let modules = modules("src");
+    let modules = modules("node/src");
     for (module, source) in &modules {
         for name in &source.implemented {
             let home = home(&format!("{module}::{name}"), &modules).unwrap();
@@ -280,11 +166,11 @@ fn a_type_of_the_node_has_its_methods_in_its_own_folder() {
 
 #[test]
 fn the_node_only_puts_its_parts_together() {
-    let modules = modules("src");
+    let modules = modules("node/src");
     let files: Vec<_> =
         modules.iter().filter(|(_, it)| it.implemented.contains("Node")).map(|(it, _)| it).collect();
     assert!((1..=3).contains(&files.len()), "{files:?}");
-    assert!(modules["crate::node::pod"].fields["Node"].len() <= 15);
+    assert!(modules["crate::pod"].fields["Node"].len() <= 15);
     let parts =
         ["Node", "Outbox", "Routes", "Group", "Service", "Shards", "Router", "Wal", "RollbackCheck", "Pace"];
     for name in parts.into_iter().chain([
@@ -307,7 +193,7 @@ fn the_node_only_puts_its_parts_together() {
 /// `eprintln!` panics where stderr cannot be written: a log on a full disk, a pipe that nobody reads.
 #[test]
 fn nothing_is_said_in_a_way_that_can_fail() {
-    for file in ["src", "contract/src", "lab/src", "storage/src"].into_iter().flat_map(files) {
+    for file in shipped().iter().flat_map(|folder| files(folder)) {
         let macros = Source::read(&file).macros;
         for call in ["eprintln", "eprint", "println", "print"] {
             assert!(!macros.contains(call), "{} calls {call}!", file.display());

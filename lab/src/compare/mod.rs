@@ -10,12 +10,12 @@ mod plan;
 mod report;
 mod rounds;
 
-use crate::prepared::Prepare;
 use anyhow::Context;
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
+use kassa_supervisor::prepared::Prepare;
 use plan::{CONFIGURATIONS, Configuration, Plan};
 use std::path::PathBuf;
 use tokio::task::LocalSet;

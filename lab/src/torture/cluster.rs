@@ -2,13 +2,13 @@
 
 use super::disk::{self, is_ready, kassa};
 use super::schedule::{Fault, Kind, MORE_PODS, NGINX};
-use crate::children::{self, Spec};
-use crate::fault::PodFault;
 use crate::http::Target;
-use crate::prepared::Prepared;
 use crate::status;
 use kassa_contract::exit::{BROKEN, say};
 use kassa_contract::status::PlanStatus;
+use kassa_supervisor::children::{self, Spec};
+use kassa_supervisor::fault::PodFault;
+use kassa_supervisor::prepared::Prepared;
 use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, prlimit};
 use std::cell::{Cell, RefCell};
 use std::fs::File;

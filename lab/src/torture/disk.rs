@@ -1,10 +1,10 @@
 //! A pod whose disk is lost, or older than it was: its data taken away, and given back by the others.
 
-use crate::children::{self, Spec};
 use crate::http::Target;
 use crate::status;
 use anyhow::Context;
 use kassa_contract::exit::REFUSED;
+use kassa_supervisor::children::{self, Spec};
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
 use std::io::Write;

@@ -2,8 +2,8 @@
 
 use super::disk::kassa;
 use crate::crowd::{Ask, Caller};
-use crate::histories::feed::{Event, Mirror};
 use crate::http::Target;
+use kassa_histories::feed::{Event, Mirror};
 use serde::Deserialize;
 use std::cell::{Cell, RefCell};
 use std::time::Duration;

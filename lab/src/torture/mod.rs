@@ -16,11 +16,11 @@ pub mod schedule;
 mod timeline;
 mod weather;
 
-use crate::prepared::Prepare;
 use anyhow::Context;
 use clap::Args;
 use kassa_contract::fail::Exit;
 use kassa_contract::print;
+use kassa_supervisor::prepared::Prepare;
 use schedule::Kind;
 use std::path::PathBuf;
 use tokio::task::LocalSet;

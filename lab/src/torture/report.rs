@@ -2,9 +2,9 @@
 
 use super::schedule::Fault;
 use crate::histories;
-use crate::histories::findings::{Book, by_book};
 use crate::page::number::grouped;
 use anyhow::Context;
+use kassa_histories::findings::{Book, by_book};
 use serde::Serialize;
 use std::collections::BTreeMap;
 use std::fmt::Write;

@@ -4,8 +4,8 @@
 //! at once: clients should not notice. In the others it is a majority, up to all pods: then requests may fail,
 //! and still nothing may be lost or wrong.
 
-use crate::fault::PodFault;
 use clap::ValueEnum;
+use kassa_supervisor::fault::PodFault;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use rustix::process::Signal;

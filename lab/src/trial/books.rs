@@ -5,8 +5,8 @@
 //!
 //! The check goes by orders and not by final balances, so that others may buy the same items meanwhile.
 
-use crate::wire::signed;
 use kassa_contract::money::Money;
+use kassa_contract::money::parse_signed;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -121,7 +121,7 @@ impl Books {
 
     /// Takes the next entry of the feed.
     pub fn record(&mut self, entry: &Entry) {
-        let number = |text: &Option<String>| text.as_deref().and_then(signed).unwrap_or_default();
+        let number = |text: &Option<String>| text.as_deref().and_then(parse_signed).unwrap_or_default();
         let Some(account) = &entry.account else { return };
         let (delta, balance) = (number(&entry.delta), number(&entry.balance));
         let order = entry.order.as_ref().map(|order| &order.id).filter(|id| id.starts_with(&self.prefix));

@@ -1,9 +1,9 @@
 //! The books of `verify`: what was loaded, what clients were told, what the stores hold, and whether the
 //! three agree. Pure, so that a test can cook them.
 
-use crate::histories::findings::{Book, Wrong};
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, Outcome, Refusal};
+use kassa_histories::findings::{Book, Wrong};
 
 /// `had` is what it was loaded with, `has` what is held in the end.
 #[derive(Clone, Debug, Default)]
@@ -150,7 +150,7 @@ impl Books {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::histories::findings::by_book;
+    use kassa_histories::findings::by_book;
 
     fn paid(total: &str) -> Result<Outcome, String> {
         let total_cost = Money::parse(total).expect("an amount");

@@ -8,7 +8,6 @@
 mod books;
 
 use crate::crowd::{self, Ask, Caller, fields};
-use crate::histories::findings::{Wrong, by_book};
 use crate::http::{Kept, Target, field};
 use crate::{place, wire};
 use anyhow::Context;
@@ -19,6 +18,7 @@ use kassa_contract::fail::Exit;
 use kassa_contract::money::Money;
 use kassa_contract::print;
 use kassa_contract::request::{Op, Outcome, Refusal};
+use kassa_histories::findings::{Wrong, by_book};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use std::path::PathBuf;

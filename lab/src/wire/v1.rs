@@ -160,8 +160,11 @@ fn balance(body: &Value, on_hand: Option<u64>) -> Option<Balance> {
 fn adjusted(body: &Value) -> Option<Adjusted> {
     let balance = balance(body, body["balance"].as_str()?.parse().ok())?;
     let delta = body["delta"].as_str()?;
-    let delta =
-        if matches!(balance, Balance::Item { .. }) { delta.parse().ok()? } else { super::signed(delta)? };
+    let delta = if matches!(balance, Balance::Item { .. }) {
+        delta.parse().ok()?
+    } else {
+        kassa_contract::money::parse_signed(delta)?
+    };
     let (id, reason) = (body["adjustment"].as_str()?.into(), body["reason"].as_str()?.to_owned());
     Some(Adjusted {
         account: body["account"]["id"].as_str()?.into(),

@@ -1,16 +1,16 @@
 //! `kassa audit URL`: proves that a backup is whole, and that what it restores balances.
 
 use super::restore::{config, plan, unwritten};
-use super::target::{Place, Use};
 use super::time;
-use crate::backup::reader::{self, Moment};
-use crate::backup::{Error, Result, restore};
-use crate::books::audit::{Verdict, audit};
-use crate::cli::books::progress;
-use crate::cli::data::new_cluster::NewCluster;
-use crate::cli::data::workspace::Workspace;
-use crate::modules::restore::Shape;
+use kassa_books::audit::{Verdict, audit};
+use kassa_books::backup::reader::{self, Moment};
+use kassa_books::backup::{Error, Result, restore};
+use kassa_client::progress;
 use kassa_contract::exit::say;
+use kassa_maintenance::data::new_cluster::NewCluster;
+use kassa_maintenance::data::workspace::Workspace;
+use kassa_maintenance::target::{Place, Use};
+use kassa_shop::restore::Shape;
 
 /// # Errors
 /// If the target or the temporary directory fails, or the backup does not have that time.

@@ -2,16 +2,16 @@
 
 use super::BackupArgs;
 use super::keeper::{Keeper, withdraw};
-use super::target::{Place, Use};
-use crate::backup::format::{History, Manifest};
-use crate::backup::{Error, Result};
-use crate::books::{all_shards, heads, shapes};
 use crate::cli::books::Remote;
-use crate::cli::stop::Stop;
+use kassa_books::backup::format::{History, Manifest};
+use kassa_books::backup::{Error, Result};
+use kassa_books::{all_shards, heads, shapes};
 use kassa_contract::exit::say;
 use kassa_contract::fail::Exit;
 use kassa_contract::ledger::LedgerOp;
 use kassa_contract::print;
+use kassa_maintenance::target::{Place, Use};
+use kassa_supervisor::stop::Stop;
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep};
@@ -106,7 +106,7 @@ impl Follower<'_> {
     async fn connect(&self) -> Result<Remote> {
         Remote::connect(&self.args.cluster)
             .await
-            .map_err(|error| crate::books::Error::Unavailable(format!("{error:#}")).into())
+            .map_err(|error| kassa_books::Error::Unavailable(format!("{error:#}")).into())
     }
 
     /// A run that is under way at the signal is finished first. Were it dropped, its write of the manifest could come after the last run's.

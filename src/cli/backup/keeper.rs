@@ -1,16 +1,17 @@
 //! Brings a backup up to date, and tells the user and the cluster how it stands.
 
-use super::target::Store;
-use crate::backup::format::Manifest;
-use crate::backup::inventory::Damage;
-use crate::backup::writer::Writer;
-use crate::backup::{Error, Result, Sizes, reader};
-use crate::books::shapes;
-use crate::cli::books::{Remote, progress};
-use crate::operator::report::BACKUP_DAMAGED_MS;
+use crate::cli::books::Remote;
 use indicatif::HumanBytes;
+use kassa_books::backup::format::Manifest;
+use kassa_books::backup::inventory::Damage;
+use kassa_books::backup::writer::Writer;
+use kassa_books::backup::{Error, Result, Sizes, reader};
+use kassa_books::shapes;
+use kassa_client::progress;
 use kassa_contract::exit::say;
 use kassa_contract::ledger::LedgerTime;
+use kassa_maintenance::target::Store;
+use kassa_server::operator::report::BACKUP_DAMAGED_MS;
 use std::cell::{Cell, RefCell};
 
 pub struct Keeper<'a> {

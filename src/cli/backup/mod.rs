@@ -1,4 +1,4 @@
-//! `kassa backup`, and the other commands that work with a backup. [`crate::backup`] does the work.
+//! `kassa backup`, and the other commands that work with a backup. [`kassa_books::backup`] does the work.
 //!
 //! # Layout
 //! This file runs a backup once, and `follow` until it is stopped, both with a `keeper`. [`restore`], [`check`] and [`trim`] read one. All
@@ -8,8 +8,6 @@ pub mod check;
 mod follow;
 mod keeper;
 pub mod restore;
-mod s3;
-mod target;
 mod time;
 pub mod trim;
 
@@ -18,8 +16,8 @@ use super::operate::Cluster;
 use clap::Args;
 use kassa_contract::fail::Exit;
 use kassa_contract::print;
+use kassa_maintenance::target::{Place, Store, Use};
 use keeper::Keeper;
-use target::{Place, Store, Use};
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -50,7 +48,7 @@ pub struct BackupArgs {
 /// # Errors
 /// If the cluster or the target fails, or the manifest there is damaged or of another cluster.
 pub fn run(args: &BackupArgs) -> anyhow::Result<Exit> {
-    let (place, runtime) = (Place::parse(&args.target)?, super::runtime()?);
+    let (place, runtime) = (Place::parse(&args.target)?, kassa_client::runtime()?);
     let exit = runtime.block_on(async {
         if args.follow { follow::follow(args, place).await } else { run_once(args, place).await }
     });

@@ -1,25 +1,26 @@
 //! `kassa restore`: the data directories of a new cluster, from a backup.
 
-use super::target::{Place, Use};
 use super::time;
-use crate::backup::reader::Moment;
-use crate::backup::restore::{self, Plan, Restored};
-use crate::books::audit::audit;
-use crate::books::shapes;
-use crate::cli::books::{progress, verdict};
-use crate::cli::config::{Config, Setting};
-use crate::cli::data::new_cluster::{self, NewCluster};
-use crate::cli::data::volume::Volume;
-use crate::cli::data::workspace::{Workspace, write_file};
-use crate::cli::data::{LAYOUT, RESTORED};
-use crate::cli::up::layout::Size;
-use crate::modules::restore::Shape;
-use crate::runtime::stores::SHARDS_MAX;
+use crate::cli::books::verdict;
 use clap::Args;
+use kassa_books::audit::audit;
+use kassa_books::backup::reader::Moment;
+use kassa_books::backup::restore::{self, Plan, Restored};
+use kassa_books::shapes;
+use kassa_client::progress;
 use kassa_contract::fail::{self, Exit, Failure};
 use kassa_contract::ledger::{LedgerTime, Origin};
 use kassa_contract::{print, text};
+use kassa_maintenance::data::layout::Size;
+use kassa_maintenance::data::new_cluster::{self, NewCluster};
+use kassa_maintenance::data::volume::Volume;
+use kassa_maintenance::data::workspace::{Workspace, write_file};
+use kassa_maintenance::data::{LAYOUT, RESTORED};
+use kassa_maintenance::target::{Place, Use};
 use kassa_protocols::ids::PodId;
+use kassa_runtime::stores::SHARDS_MAX;
+use kassa_server::config::{Config, Setting};
+use kassa_shop::restore::Shape;
 use std::path::{Path, PathBuf};
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -76,7 +77,7 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<Exit> {
         );
     }
     let at = args.at.as_deref().map(|text| time::read("--at", text)).transpose()?;
-    crate::cli::runtime()?.block_on(async {
+    kassa_client::runtime()?.block_on(async {
         let store = place.open(Use::Read)?;
         let failure = |error| store.failure(&error);
         let moment = Moment::open(&store, at).await.map_err(failure)?;

@@ -1,10 +1,10 @@
 //! Times as people type them.
 
-use crate::books::shapes::{self, ledger_time};
 use jiff::civil::{Date, Time};
 use jiff::fmt::temporal::Pieces;
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp, ZonedDateTime};
+use kassa_books::shapes::{self, ledger_time};
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Failure};
 use kassa_contract::ledger::LedgerTime;

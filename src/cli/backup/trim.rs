@@ -1,21 +1,22 @@
 //! `kassa trim`: drops old entries of the ledger, once a backup has them.
 
-use super::target::{Place, Use};
 use super::time;
-use crate::backup::Error;
-use crate::backup::reader;
-use crate::backup::writer::check_origin;
-use crate::books::audit::audit;
-use crate::books::trim::{self, Preview};
-use crate::books::{Cluster as _, shapes};
-use crate::cli::books::{Remote, failure, progress, verdict};
+use crate::cli::books::{Remote, failure, verdict};
 use crate::cli::operate::Cluster;
 use clap::{ArgGroup, Args};
 use indicatif::{HumanBytes, HumanDuration};
+use kassa_books::audit::audit;
+use kassa_books::backup::Error;
+use kassa_books::backup::reader;
+use kassa_books::backup::writer::check_origin;
+use kassa_books::trim::{self, Preview};
+use kassa_books::{Cluster as _, shapes};
+use kassa_client::progress;
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit, Failure};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::print;
+use kassa_maintenance::target::{Place, Use};
 use std::time::Duration;
 
 #[derive(Args, Clone, Debug)]
@@ -52,7 +53,7 @@ pub struct TrimArgs {
 pub fn run(args: &TrimArgs) -> anyhow::Result<Exit> {
     let place = args.backup.as_deref().map(Place::parse).transpose()?;
     let before = time::read("--before", &args.before)?;
-    crate::cli::runtime()?.block_on(async {
+    kassa_client::runtime()?.block_on(async {
         let remote = Remote::connect(&args.cluster).await?;
         let (now, shown) = (remote.cut().await.map_err(failure)?.time, shapes::time(before));
         if before > now {
@@ -123,7 +124,7 @@ async fn check_backup(
     store: &super::Store,
     remote: &Remote,
     before: LedgerTime,
-) -> crate::backup::Result<()> {
+) -> kassa_books::backup::Result<()> {
     let manifest = reader::manifest(store).await?;
     check_origin(&manifest, &remote.origin)?;
     reader::require_entries(&manifest, remote, before).await?;

@@ -1,11 +1,12 @@
 //! `kassa export`: the books at a cut, on standard output.
 
-use super::csv::{self, Rows};
-use super::{Remote, failure, progress};
-use crate::books::cut::Settled;
-use crate::books::{export, shapes};
+use super::{Remote, failure};
 use crate::cli::operate::Cluster;
 use clap::{Args, ValueEnum};
+use kassa_books::cut::Settled;
+use kassa_books::{export, shapes};
+use kassa_client::csv::{self, Rows};
+use kassa_client::progress;
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit};
 use kassa_protocols::ids::Module;
@@ -65,7 +66,7 @@ pub fn run(args: &ExportArgs) -> anyhow::Result<Exit> {
         What::Orders => (&[Module::Payment], csv::ORDERS),
         What::Entries => (&[Module::Stock, Module::Payment], csv::ENTRIES),
     };
-    crate::cli::runtime()?.block_on(async {
+    kassa_client::runtime()?.block_on(async {
         let remote = Remote::connect(&args.cluster).await?;
         let settled = Settled::take(&remote).await.map_err(failure)?;
         let (shards, mut out) = (export::shards(&remote, modules), Output::new(args.format, header));

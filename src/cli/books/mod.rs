@@ -1,15 +1,13 @@
 //! The commands that read the books of a running cluster, over the operators' port of any pod that answers.
 
-pub mod csv;
 pub mod export;
-pub mod progress;
 pub mod report;
 pub mod verdict;
 
 use super::operate;
-use crate::backup::levels;
-use crate::books::cut::Cut;
-use crate::books::{self, Cluster, Error};
+use kassa_books::backup::levels;
+use kassa_books::cut::Cut;
+use kassa_books::{Cluster, Error};
 use kassa_contract::fail;
 use kassa_contract::ledger::{LedgerAnswer, LedgerOp, LedgerTime, Origin};
 use kassa_contract::level::Level;
@@ -48,12 +46,12 @@ impl Remote {
     }
 
     /// Tells the cluster that a backup has everything up to this time.
-    pub async fn note_backup(&self, time: LedgerTime) -> books::Result<()> {
+    pub async fn note_backup(&self, time: LedgerTime) -> kassa_books::Result<()> {
         self.post(&format!("/ledger/backed-up/{}", time.0)).await
     }
 
     /// Asks one pod after the other, for as long as one of them may yet answer.
-    async fn post<T: DeserializeOwned>(&self, path: &str) -> books::Result<T> {
+    async fn post<T: DeserializeOwned>(&self, path: &str) -> kassa_books::Result<T> {
         let (_place, until) = (self.places.acquire().await, Instant::now() + CLUSTER_WAIT);
         loop {
             let mut failures = Vec::new();
@@ -115,7 +113,7 @@ impl Cluster for Remote {
         self.origin.shards
     }
 
-    async fn ask(&self, shard: Shard, op: LedgerOp) -> books::Result<LedgerAnswer> {
+    async fn ask(&self, shard: Shard, op: LedgerOp) -> kassa_books::Result<LedgerAnswer> {
         let question = postcard::to_allocvec(&(shard, op)).expect("a question serializes");
         self.post(&format!("/ledger/ask/{}", hex::encode(question))).await
     }
@@ -124,11 +122,11 @@ impl Cluster for Remote {
         tokio::time::sleep(PAUSE).await;
     }
 
-    async fn cut(&self) -> books::Result<Cut> {
+    async fn cut(&self) -> kassa_books::Result<Cut> {
         self.post("/ledger/cut").await
     }
 
-    async fn level(&self) -> books::Result<Level> {
+    async fn level(&self) -> kassa_books::Result<Level> {
         Ok(levels::level_at(&self.post("/ledger/origin").await?, LedgerTime(0)))
     }
 }

@@ -1,13 +1,14 @@
 //! `kassa report`: the sums of one day.
 
-use super::{Remote, failure, progress};
-use crate::books::report::{Report, report};
-use crate::books::shapes::{ledger_time, time};
+use super::{Remote, failure};
 use crate::cli::operate::Cluster;
 use clap::Args;
 use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
+use kassa_books::report::{Report, report};
+use kassa_books::shapes::{ledger_time, time};
+use kassa_client::progress;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::print;
@@ -39,7 +40,7 @@ pub struct ReportArgs {
 /// If the day or the zone is none, or the cluster cannot be read.
 pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
     let (date, times) = day(&args.day, &args.zone, Timestamp::now())?;
-    let report = crate::cli::runtime()?.block_on(async {
+    let report = kassa_client::runtime()?.block_on(async {
         let remote = Remote::connect(&args.cluster).await?;
         anyhow::Ok(report(&remote, times.clone(), progress::show("summing")).await.map_err(failure)?)
     })?;

@@ -1,7 +1,7 @@
 //! What an audit has found, for programs and for people.
 
-use crate::books::audit::{Finding, Verdict};
-use crate::books::shapes;
+use kassa_books::audit::{Finding, Verdict};
+use kassa_books::shapes;
 use kassa_contract::text;
 use serde_json::json;
 

@@ -1,7 +1,7 @@
 //! What is on its way between pods, since their number was changed.
 
-use crate::operator::report::planner;
 use kassa_contract::status::{PlanStatus, Status};
+use kassa_server::operator::report::planner;
 
 /// What a pod does.
 pub fn state(statuses: &[&Status], status: &Status) -> &'static str {

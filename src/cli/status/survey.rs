@@ -5,12 +5,12 @@
 
 use super::{Holds, holds};
 use crate::cli::operate;
-use crate::operator::report::{self, Report};
 use futures_util::future::join_all;
 use kassa_contract::fail::{self, Failure};
 use kassa_contract::status::Status;
 use kassa_lab::http::Target;
 use kassa_lab::status::{self, NoStatus};
+use kassa_server::operator::report::{self, Report};
 use serde::Serialize;
 use std::collections::BTreeMap;
 

@@ -2,10 +2,10 @@
 
 use super::survey::{Asked, Survey};
 use super::{Holds, MODULES, Shard, holds, moves};
-use crate::operator::builds;
 use comfy_table::{CellAlignment, Table, presets};
 use kassa_contract::status::Status;
 use kassa_lab::status::NoStatus;
+use kassa_server::operator::builds;
 use std::collections::BTreeMap;
 
 fn table(header: &[&str]) -> Table {

@@ -2,9 +2,9 @@
 
 use super::Shard;
 use super::survey::{Asked, Survey};
-use crate::operator::findings::{Kind, of_silent, of_statuses};
 use kassa_contract::status::Status;
 use kassa_lab::status::NoStatus;
+use kassa_server::operator::findings::{Kind, of_silent, of_statuses};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What somebody should look at, the worst first; nothing if all is well.

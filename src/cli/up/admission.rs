@@ -1,15 +1,15 @@
 //! Whether `kassa up` can run the pods in its data directory. It decides that before it writes anything there.
 
 use super::conversion;
-use crate::cli::config::Config;
-use crate::cli::convert::Sources;
-use crate::cli::data::release::{self, OtherRelease};
-use crate::cli::data::{is_pod_name, pods_in};
-use crate::cli::serve::terms;
-use crate::fabric::hello::Terms;
-use crate::fabric::identity::Identity;
 use anyhow::Context;
 use kassa_contract::fail;
+use kassa_fabric::hello::Terms;
+use kassa_fabric::identity::Identity;
+use kassa_maintenance::convert::Sources;
+use kassa_maintenance::data::{is_pod_name, pods_in};
+use kassa_server::config::Config;
+use kassa_server::release::{self, OtherRelease};
+use kassa_server::serve::terms;
 use std::path::{Path, PathBuf};
 
 /// Converts the pods in `data` if release e732328 wrote them. The caller holds the directory's lock.

@@ -4,12 +4,6 @@
 //! requests are passed on to a pod.
 
 use super::ports::console_port;
-use crate::api::problem::{Code, PROBLEM_JSON, Problem};
-use crate::api::{self, Limits};
-use crate::cli::config::Config;
-use crate::cli::serve::access;
-use crate::operator::report::Report;
-use crate::operator::{Guard, console};
 use anyhow::Context;
 use axum::extract::rejection::PathRejection;
 use axum::extract::{Path, State};
@@ -18,8 +12,14 @@ use axum::routing::post;
 use futures_util::future::join_all;
 use hyper::header::CONTENT_TYPE;
 use hyper::{Method, StatusCode, Uri};
+use kassa_api::Limits;
+use kassa_api::problem::{Code, PROBLEM_JSON, Problem};
 use kassa_lab::http::{Connection, Target};
 use kassa_lab::trial::{Fault, Trial};
+use kassa_server::config::Config;
+use kassa_server::operator::report::Report;
+use kassa_server::operator::{Guard, console};
+use kassa_server::serve::access;
 use serde_json::{Value, json};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -52,7 +52,7 @@ pub async fn start(first_port: u16, config: &Config, trial: Arc<Trial>) -> anyho
         .with_state(local);
     let guarded = Guard::new(access::gate(config)?, config.hosts()).around(routes);
     let limits = Limits { connections_max: 128, ..Limits::default() };
-    tokio::spawn(api::serve(listener, guarded, limits, std::future::pending::<()>()));
+    tokio::spawn(kassa_api::serve(listener, guarded, limits, std::future::pending::<()>()));
     Ok(())
 }
 

@@ -12,15 +12,16 @@
 //! After a crash before the commit, e732328 may have gone on selling, so the next start converts again. After the commit, the next
 //! start does the remaining steps. Nothing here deletes a file of the old cluster.
 
-use super::layout::{self, KEPT};
-use crate::cli::convert::{self, Sources};
-use crate::cli::data::interrupt::clean_up_and_exit;
-use crate::cli::data::workspace::{OUTPUT, Workspace, rename};
-use crate::cli::data::{CONVERTING, LAYOUT, is_half_converted, is_pod_name};
-use crate::{failpoint, litter};
 use anyhow::Context;
 use kassa_contract::exit::say;
 use kassa_contract::fail;
+use kassa_maintenance::convert::{self, Sources};
+use kassa_maintenance::data::interrupt::clean_up_and_exit;
+use kassa_maintenance::data::layout::{self, KEPT};
+use kassa_maintenance::data::workspace::{OUTPUT, Workspace, rename};
+use kassa_maintenance::data::{CONVERTING, LAYOUT, is_half_converted, is_pod_name};
+use kassa_runtime::failpoint;
+use kassa_storage::litter;
 use std::fs;
 use std::io;
 use std::os::unix::fs::MetadataExt;

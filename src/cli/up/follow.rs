@@ -5,7 +5,7 @@
 
 use kassa_contract::exit::say;
 use kassa_contract::status::PlanStatus;
-use kassa_lab::children::{self, Remote, Spec};
+use kassa_supervisor::children::{self, Remote, Spec};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::process::ExitStatus;
@@ -85,7 +85,7 @@ impl Running {
             if !runs && let Some(dir) = self.leaves.remove(&which) {
                 changed = true;
                 if !plan.is_needed(number)
-                    && let Err(error) = crate::cli::data::remove_pod(&dir)
+                    && let Err(error) = kassa_maintenance::data::remove_pod(&dir)
                 {
                     say(&format!("{} cannot be removed: {error}", dir.display()));
                 }

@@ -7,26 +7,29 @@ mod admission;
 mod console;
 mod conversion;
 mod follow;
-pub mod layout;
 mod logs;
 pub mod nginx;
 mod pods;
 mod ports;
 
-use super::config::Config;
-use super::{certs, loss, token};
-use crate::api::access::{Grant, Right};
+#[doc(hidden)]
+pub use kassa_maintenance::data::layout;
+
+use super::{certs, token};
 use anyhow::Context;
 use clap::Args;
 use follow::{Child, Ended, Running};
+use kassa_api::access::{Grant, Right};
 use kassa_contract::exit::say;
 use kassa_contract::{fail, print};
-use kassa_lab::children::Spec;
 use kassa_lab::http::{self, Connection, Target};
 use kassa_lab::place::{self, DATA_DEFAULT};
-use kassa_lab::prepared::{self, Prepared, PreparedFront, Preparing};
 use kassa_lab::status;
 use kassa_lab::trial::Trial;
+use kassa_server::config::Config;
+use kassa_server::loss;
+use kassa_supervisor::children::Spec;
+use kassa_supervisor::prepared::{self, Prepared, PreparedFront, Preparing};
 use layout::{PODS_MAX, Size};
 use nginx::{Front, Nginx};
 use pods::Shared;
@@ -89,7 +92,7 @@ pub struct UpArgs {
 /// # Errors
 /// Wrong flags, a port that is taken, a directory that is not ours, or pods that all gave up.
 pub fn run(args: &UpArgs) -> anyhow::Result<()> {
-    let runtime = super::runtime()?;
+    let runtime = kassa_client::runtime()?;
     runtime.block_on(run_cluster(args))
 }
 
@@ -157,7 +160,7 @@ async fn run_cluster(args: &UpArgs) -> anyhow::Result<()> {
 /// The pods that the cluster has: as many as it begins `with`, or those that have a directory, since `kassa scale` may have
 /// changed them. As many as there are copies of a shard never leave: one of them without a directory has lost it.
 fn pods_here(all: &[Spec], with: usize, replicas: usize) -> Vec<u8> {
-    let has_directory = |spec: &Spec| spec.log.parent().is_some_and(super::data::is_used);
+    let has_directory = |spec: &Spec| spec.log.parent().is_some_and(kassa_maintenance::data::is_used);
     let is_new = !all.iter().any(has_directory);
     let is_here = |number: usize, spec| {
         if is_new { number < with } else { number < replicas || has_directory(spec) }
@@ -212,7 +215,8 @@ async fn prepare(args: &UpArgs, room: u16, leaders: &str) -> anyhow::Result<(Pre
     let size = if args.fresh { args.size } else { args.size.of_cluster_in(&args.data)? };
     let nginx = find_nginx(args)?;
     let chosen = Chosen::new(args.http_port, size.pods(), nginx.as_ref().map(|(_, port)| *port))?;
-    let restored = Some(args.data.join(super::data::RESTORED)).filter(|file| !args.fresh && file.exists());
+    let restored =
+        Some(args.data.join(kassa_maintenance::data::RESTORED)).filter(|file| !args.fresh && file.exists());
     let files = [restored.as_deref(), args.config.as_deref()];
     let (mut shared, config) = Shared::read(files, size, room.max(size.pods()), chosen.usual(), leaders)?;
     let (data, lock) = layout::take(&args.data)?;

@@ -9,8 +9,8 @@
 //! is open: then nginx says 504 `outcome_unknown`, never "nothing was done". `$upstream_status` and
 //! `$upstream_bytes_sent` list all attempts in order; no bytes sent means that the pod never saw it.
 
-use crate::api::problem::{Code, Problem};
 use anyhow::Context;
+use kassa_api::problem::{Code, Problem};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -1,12 +1,12 @@
 //! What each pod of a local cluster is started with.
 
-use super::layout::Size;
 use super::ports::Ports;
-use crate::cli::config::{self, Config, Environment, Setting, Settings};
 use anyhow::Context;
 use kassa_contract::exit::say;
 use kassa_contract::fail;
-use kassa_lab::children::{OWN_KEYS, Spec};
+use kassa_maintenance::data::layout::Size;
+use kassa_server::config::{self, Config, Environment, Setting, Settings};
+use kassa_supervisor::children::{OWN_KEYS, Spec};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use toml::{Table, Value};

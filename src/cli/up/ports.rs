@@ -2,9 +2,9 @@
 //!
 //! The user chooses those for shops. Operators and links have usual places above them, and move if something else is there.
 
-use super::layout::PODS_MAX;
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Failure};
+use kassa_maintenance::data::layout::PODS_MAX;
 use std::net::{Ipv4Addr, TcpListener};
 use std::ops::Range;
 use std::time::{Duration, Instant};

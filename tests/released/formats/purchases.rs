@@ -3,18 +3,18 @@
 //! Steps are numbered, so add new ones at the end of `lines`.
 
 use super::records::{Script, batch, changes, money, receipt, txn};
-use kassa::modules::batch::Load;
-use kassa::modules::delivery::Delivery;
-use kassa::modules::ledger::{Move, MoveKind};
-use kassa::modules::machine::{Machine, Records};
-use kassa::modules::payment::{self, Charge, OrderRef, Payments, Place};
-use kassa::modules::stock::{self, Purpose, Stock};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::orders::{
     LineName, Locator, OrderName, Purchase, PurchaseLine, Ref, RefundRequest, Returned, Terms,
 };
 use kassa_contract::v1::{ItemRow, Recount, StockAdjustment, WalletAdjustment};
 use kassa_protocols::ids::{Incarnation, OpId, ShardNo};
+use kassa_shop::batch::Load;
+use kassa_shop::delivery::Delivery;
+use kassa_shop::ledger::{Move, MoveKind};
+use kassa_shop::machine::{Machine, Records};
+use kassa_shop::payment::{self, Charge, OrderRef, Payments, Place};
+use kassa_shop::stock::{self, Purpose, Stock};
 use ring::digest::{SHA256, digest};
 use serde::Serialize;
 

@@ -4,21 +4,21 @@
 //! Steps are numbered, so add new ones at the end of a script.
 
 use bytes::Bytes;
-use kassa::fabric::{formed::Formed, frame};
-use kassa::modules::batch::{BatchRecord, Load};
-use kassa::modules::machine::{self, Machine, Records};
-use kassa::modules::order::{self, Edit, EditKind, Operation, OrderStore};
-use kassa::modules::payment::{self, Charge, OrderRef, Payments};
-use kassa::modules::receipt::{Receipt, ReceiptLine};
-use kassa::modules::{cluster, keys, plan::Holding, stock};
 use kassa::node::{self, Message, log};
 use kassa_contract::money::Money;
 use kassa_contract::request::{Scale, UNITS_MAX};
+use kassa_fabric::{formed::Formed, frame};
 use kassa_protocols::ids::{Ballot, DiskId, Incarnation, Member, Module, OpId, PodId, Shard, ShardNo, TxnId};
 use kassa_protocols::members::Members;
 use kassa_protocols::tables::State;
 use kassa_protocols::time::ShardTime;
 use kassa_protocols::{eventual, placement};
+use kassa_shop::batch::{BatchRecord, Load};
+use kassa_shop::machine::{self, Machine, Records};
+use kassa_shop::order::{self, Edit, EditKind, Operation, OrderStore};
+use kassa_shop::payment::{self, Charge, OrderRef, Payments};
+use kassa_shop::receipt::{Receipt, ReceiptLine};
+use kassa_shop::{cluster, keys, plan::Holding, stock};
 use serde::Serialize;
 use std::sync::Arc;
 
@@ -313,7 +313,7 @@ fn derived() -> Vec<String> {
         ("id of a receipt", json(&order::receipt_id(txn(1)).0)),
         ("id of a refund", json(&order::refund_id(txn(1)).0)),
         ("id of a line", json(&order::line_id(txn(1), 2).0)),
-        ("id of a request in traces", json(&kassa::api::key::hash_id(b"request"))),
+        ("id of a request in traces", json(&kassa_api::key::hash_id(b"request"))),
         ("orders of a batch", json(&[0, 1, 8].map(|number| orders.order(number)))),
         ("keys are kept for", json(&keys::KEPT)),
         ("keys are kept since", json(&keys::kept_since(ShardTime(3_600_000_000)))),

@@ -6,13 +6,20 @@ use crate::release::{files, project, read};
 use std::collections::BTreeSet;
 use syn::{Attribute, Item, ItemEnum, ItemImpl, ItemStruct, Meta, Type};
 
-/// The laboratory stores and sends nothing of a cluster.
-const CRATES: [(&str, &str); 4] = [
-    ("kassa", "src"),
-    ("kassa_contract", "contract/src"),
-    ("kassa_protocols", "protocols/src"),
-    ("kassa_storage", "storage/src"),
-];
+/// The name and the source folder of each crate that may store or send a type. The laboratory and the tests do neither, and the
+/// types of earlier releases are frozen.
+fn crates() -> Vec<(String, String)> {
+    let manifest: toml::Table = read(&project("Cargo.toml")).parse().unwrap();
+    let members =
+        manifest["workspace"]["default-members"].as_array().unwrap().iter().map(|it| it.as_str().unwrap());
+    let is_exempt =
+        |folder: &str| ["lab", "releases", "sim", "testkit"].iter().any(|it| folder.starts_with(it));
+    let name = |folder| if folder == "." { "kassa".to_owned() } else { format!("kassa_{folder}") };
+    members
+        .filter(|folder| !is_exempt(folder))
+        .map(|folder| (name(folder), format!("{folder}/src")))
+        .collect()
+}
 
 #[test]
 fn every_type_that_can_be_decoded_is_listed() {
@@ -35,12 +42,12 @@ fn every_type_that_can_be_decoded_is_listed() {
 /// The paths of all types that derive or implement `Deserialize`, outside of tests.
 fn decodable() -> BTreeSet<String> {
     let mut found = BTreeSet::new();
-    for (name, folder) in CRATES {
-        let root = project(folder);
+    for (name, folder) in crates() {
+        let root = project(&folder);
         for file in files(&root).into_iter().filter(|file| file.extension().is_some_and(|it| it == "rs")) {
             let (text, inner) = (read(&file), file.strip_prefix(&root).unwrap().with_extension(""));
             let mut module: Vec<&str> =
-                [name].into_iter().chain(inner.iter().map(|it| it.to_str().unwrap())).collect();
+                [name.as_str()].into_iter().chain(inner.iter().map(|it| it.to_str().unwrap())).collect();
             module.pop_if(|last| ["mod", "lib"].contains(last));
             if text.contains("Deserialize") && !module.contains(&"tests") {
                 search(&module.join("::"), &syn::parse_file(&text).unwrap().items, &mut found);

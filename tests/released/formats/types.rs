@@ -4,15 +4,15 @@
 //! give it a name, if another type has the same one. A listed type keeps its name here when it is renamed or moved.
 
 use super::qualified::Qualified;
-use kassa::api::noted;
-use kassa::books::{cursor, cut};
-use kassa::fabric::hello;
-use kassa::modules::{batch, cluster, disks, ledger, order, payment, plan, stock};
 use kassa::node::{self, log, lookup, message};
 use kassa::operator::{self, report, trace};
+use kassa_api::noted;
+use kassa_books::{cursor, cut};
 use kassa_contract::ledger::{Balance, Chain, Head, LedgerAnswer, LedgerOp};
 use kassa_contract::{money, orders, request, v1};
+use kassa_fabric::hello;
 use kassa_protocols::{eventual, ids, paxos};
+use kassa_shop::{batch, cluster, disks, ledger, order, payment, plan, stock};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -33,7 +33,7 @@ fn of_level_1() -> Vec<Type> {
         postcard::<message::CallKind>("CallKind"),
         postcard::<message::Response>("Response"),
         postcard::<message::Fate>("Fate"),
-        postcard::<kassa::checkout::Vote>("Vote"),
+        postcard::<kassa_shop::checkout::Vote>("Vote"),
         postcard::<paxos::Message>("PaxosMessage"),
         postcard::<eventual::Message>("OrdersMessage"),
         postcard::<eventual::Item>("OrdersItem"),
@@ -111,8 +111,8 @@ fn of_level_2() -> Vec<Type> {
         postcard::<ledger::MoveKind>("MoveKind"),
         // Backups. The manifest is JSON, so it may get a field with a default. backups/ has whole ones.
         postcard::<kassa_contract::ledger::Origin>("Origin"),
-        postcard::<kassa::backup::format::Part>("BackupPart"),
-        json::<kassa::backup::format::Manifest>("BackupManifest"),
+        postcard::<kassa_books::backup::format::Part>("BackupPart"),
+        json::<kassa_books::backup::format::Manifest>("BackupManifest"),
     ]
 }
 
@@ -153,41 +153,41 @@ pub const UNLISTED: &[&str] = &[
     "kassa_protocols::ids::OpId",
     "kassa_protocols::members::Members",
     // Tests read the files that releases wrote.
-    "kassa::api::access::Grant",
-    "kassa::api::access::Right",
-    "kassa::backup::format::Envelope",
-    "kassa::cli::up::layout::Size",
-    "kassa::fabric::identity::Lines",
+    "kassa_api::access::Grant",
+    "kassa_api::access::Right",
+    "kassa_books::backup::format::Envelope",
+    "kassa_maintenance::data::layout::Size",
+    "kassa_fabric::identity::Lines",
     // They never leave a pod's memory.
-    "kassa::modules::cluster::Outcome",
-    "kassa::modules::payment::Outcome",
-    "kassa::modules::stock::commands::Outcome",
-    "kassa::node::ClientId",
-    "kassa::node::config::Commit",
-    "kassa::node::config::Protocol",
+    "kassa_shop::cluster::Outcome",
+    "kassa_shop::payment::Outcome",
+    "kassa_shop::stock::commands::Outcome",
+    "kassa_node::ClientId",
+    "kassa_node::config::Commit",
+    "kassa_node::config::Protocol",
     // Others define them: a query string, and the API of Kubernetes.
-    "kassa::cli::serve::statefulset::Object",
-    "kassa::cli::serve::statefulset::Spec",
-    "kassa::operator::lookup::Owner",
-    "kassa::operator::routes::Modules",
+    "kassa_server::serve::statefulset::Object",
+    "kassa_server::serve::statefulset::Spec",
+    "kassa_server::operator::lookup::Owner",
+    "kassa_server::operator::routes::Modules",
     // The bodies of `/v1` are JSON from clients, which the OpenAPI document and tests/contract describe.
-    "kassa::api::v1::bodies::Capture",
-    "kassa::api::v1::bodies::CustomerRow",
-    "kassa::api::v1::bodies::CustomerRows",
-    "kassa::api::v1::bodies::ItemRow",
-    "kassa::api::v1::bodies::ItemRows",
-    "kassa::api::v1::bodies::NewPrice",
-    "kassa::api::v1::bodies::NoFields",
-    "kassa::api::v1::bodies::PurchaseLine",
-    "kassa::api::v1::bodies::Purchases",
-    "kassa::api::v1::bodies::Refund",
-    "kassa::api::v1::bodies::RefundLine",
-    "kassa::api::v1::fields::List",
-    "kassa::api::v1::fields::Object",
+    "kassa_api::v1::bodies::Capture",
+    "kassa_api::v1::bodies::CustomerRow",
+    "kassa_api::v1::bodies::CustomerRows",
+    "kassa_api::v1::bodies::ItemRow",
+    "kassa_api::v1::bodies::ItemRows",
+    "kassa_api::v1::bodies::NewPrice",
+    "kassa_api::v1::bodies::NoFields",
+    "kassa_api::v1::bodies::PurchaseLine",
+    "kassa_api::v1::bodies::Purchases",
+    "kassa_api::v1::bodies::Refund",
+    "kassa_api::v1::bodies::RefundLine",
+    "kassa_api::v1::fields::List",
+    "kassa_api::v1::fields::Object",
     // `kassa webhooks` reads the feed as any client does, and tests/operators reads its file of cursors.
-    "kassa::cli::webhooks::cursors::Position",
-    "kassa::cli::webhooks::feed::Event",
-    "kassa::cli::webhooks::feed::List",
+    "kassa_webhooks::cursors::Position",
+    "kassa_webhooks::feed::Event",
+    "kassa_webhooks::feed::List",
 ];
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -1,0 +1,294 @@
+//! Who may call what: tokens, their rights, and the files that list them.
+//!
+//! A token is 256 random bits, so a fast hash protects it as well as a slow one would. Each token has a file with its hash and
+//! its rights. `docs/security.md` says what this defends against.
+
+use super::problem::{Code, Problem};
+use clap::ValueEnum;
+use hyper::HeaderMap;
+use hyper::header::AUTHORIZATION;
+use kassa_contract::text::escape;
+use parking_lot::RwLock;
+use ring::digest::{SHA256, digest};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+use std::{fmt, fs, io};
+use subtle::ConstantTimeEq;
+use tracing::{info, warn};
+
+/// Of the files in the directory only those count. Release 502ec2a reads only the first kind, and does not start if one of those has
+/// a right that it does not know.
+pub const EXTENSIONS: [&str; 2] = ["token", "token2"];
+const PREFIX: &str = "kassa_";
+const READ_EVERY: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "lowercase")]
+pub enum Right {
+    /// Orders, stock and payment
+    Shop,
+    /// As shop, and `batch_init`, which overwrites data
+    Load,
+    /// On the operators' port: status, metrics, the console, lookups and traces
+    Read,
+    /// As read, and replace, scale, forget and drain
+    Operate,
+    /// Only reads under /v1, for reports and readers of the feed
+    View,
+}
+
+impl Right {
+    fn includes(self, other: Self) -> bool {
+        self == other
+            || matches!(
+                (self, other),
+                (Self::Load | Self::Shop, Self::Shop | Self::View) | (Self::Operate, Self::Read)
+            )
+    }
+}
+
+impl fmt::Display for Right {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.to_possible_value().expect("no right is hidden").get_name())
+    }
+}
+
+/// What is stored of a token.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Grant {
+    pub rights: Vec<Right>,
+    #[serde(with = "hex")]
+    pub sha256: [u8; 32],
+}
+
+impl Grant {
+    /// A new token, and what is stored of it.
+    #[must_use]
+    pub fn new(rights: Vec<Right>) -> (String, Self) {
+        let token = format!("{PREFIX}{}", hex::encode(rand::random::<[u8; 32]>()));
+        let sha256 = hash(&token);
+        (token, Self { rights, sha256 })
+    }
+
+    /// The extension of its file.
+    #[must_use]
+    pub fn extension(&self) -> &'static str {
+        EXTENSIONS[usize::from(self.rights.contains(&Right::View))]
+    }
+}
+
+/// Whether there is a token in `text`, which must not be printed then.
+#[must_use]
+pub fn has_token(text: &str) -> bool {
+    text.split(PREFIX).skip(1).any(|rest| rest.bytes().take_while(u8::is_ascii_hexdigit).count() == 64)
+}
+
+fn hash(token: &str) -> [u8; 32] {
+    digest(&SHA256, token.as_bytes()).as_ref().try_into().expect("SHA-256 has 32 bytes")
+}
+
+/// A comparison in constant time costs a call for each element.
+fn words(hash: &[u8; 32]) -> [u64; 4] {
+    std::array::from_fn(|n| u64::from_le_bytes(hash.as_chunks().0[n]))
+}
+
+/// What a directory of tokens holds.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Grants {
+    pub by_name: BTreeMap<String, Grant>,
+    /// Why a file does not count.
+    pub problem: Option<String>,
+    /// Names whose files are there, and could not be read.
+    unread: Vec<String>,
+}
+
+impl Grants {
+    /// # Errors
+    /// If the directory cannot be listed.
+    pub fn read(dir: &Path) -> io::Result<Self> {
+        let mut grants = Self::default();
+        for entry in kassa_storage::litter::entries(dir)? {
+            let file = entry.path();
+            let is_token = file.extension().is_some_and(|it| EXTENSIONS.iter().any(|known| it == *known));
+            let Some(name) = file.file_stem().filter(|_| is_token) else { continue };
+            // The parser's message would quote the file, into which somebody may have pasted the token itself.
+            let why = match fs::read_to_string(&file).map(|text| toml::from_str(&text)) {
+                Ok(Ok(grant)) => {
+                    grants.by_name.insert(name.to_string_lossy().into_owned(), grant);
+                    continue;
+                }
+                Ok(Err(_)) => {
+                    "it must have `rights` and `sha256`, as `kassa token new` writes them".to_owned()
+                }
+                // It was revoked just now.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
+                Err(error) => {
+                    grants.unread.push(name.to_string_lossy().into_owned());
+                    error.to_string()
+                }
+            };
+            grants.problem = Some(format!("{}: {why}", escape(&file.to_string_lossy())));
+        }
+        Ok(grants)
+    }
+}
+
+/// Lets requests in, by their tokens. Clones are the same gate.
+#[derive(Clone, Debug)]
+pub struct Gate(Option<Arc<Lock>>);
+
+#[derive(Debug)]
+struct Lock {
+    dir: PathBuf,
+    grants: RwLock<Grants>,
+}
+
+impl Gate {
+    /// Asks for no token.
+    pub const OPEN: Self = Self(None);
+
+    /// Asks for one of the tokens in `dir`.
+    ///
+    /// # Errors
+    /// If there is none, or a file is wrong.
+    pub fn locked(dir: &Path) -> Result<Self, String> {
+        let grants = Grants::read(dir).map_err(|error| format!("{}: {error}", dir.display()))?;
+        if let Some(problem) = grants.problem {
+            return Err(problem);
+        }
+        if grants.by_name.is_empty() {
+            return Err(format!("{} holds no token", dir.display()));
+        }
+        Ok(Self(Some(Arc::new(Lock { dir: dir.to_owned(), grants: RwLock::new(grants) }))))
+    }
+
+    /// The tokens that count now; `None` if the gate is open.
+    #[must_use]
+    pub fn grants(&self) -> Option<Grants> {
+        self.0.as_ref().map(|lock| lock.grants.read().clone())
+    }
+
+    /// Reads the files again and again.
+    pub async fn follow(self) {
+        while let Some(lock) = self.0.clone() {
+            tokio::time::sleep(READ_EVERY).await;
+            // An error means that the process ends.
+            let _ = tokio::task::spawn_blocking(move || lock.read_again()).await;
+        }
+    }
+
+    /// # Errors
+    /// 401 without a token that counts, 403 if it lacks the right.
+    pub fn check(&self, headers: &HeaderMap, needed: Right) -> Result<(), Problem> {
+        let Some(lock) = &self.0 else { return Ok(()) };
+        let Some(token) = bearer(headers) else {
+            let detail = format!(
+                "send a token with the right `{needed}`, in one header `Authorization: Bearer TOKEN`"
+            );
+            return Err(Problem::new(Code::Unauthorized, detail));
+        };
+        let (hash, grants) = (words(&hash(token)), lock.grants.read());
+        let (mut is_known, mut may) = (false, false);
+        for grant in grants.by_name.values() {
+            let is_it = bool::from(words(&grant.sha256).ct_eq(&hash));
+            is_known |= is_it;
+            may |= is_it & grant.rights.iter().any(|right| right.includes(needed));
+        }
+        match (is_known, may) {
+            (_, true) => Ok(()),
+            (true, false) => {
+                Err(Problem::new(Code::Forbidden, format!("this token lacks the right `{needed}`")))
+            }
+            (false, false) => {
+                Err(Problem::new(Code::Unauthorized, "this token is unknown, or it was revoked"))
+            }
+        }
+    }
+}
+
+impl Lock {
+    /// A directory that is gone revokes all tokens. What cannot be read just now stays as it was.
+    fn read_again(&self) {
+        let old = self.grants.read().clone();
+        let mut new = Grants::read(&self.dir).unwrap_or_else(|error| Grants {
+            by_name: if error.kind() == io::ErrorKind::NotFound {
+                BTreeMap::new()
+            } else {
+                old.by_name.clone()
+            },
+            problem: Some(format!("{}: {error}", self.dir.display())),
+            unread: Vec::new(),
+        });
+        new.by_name.extend(
+            new.unread.iter().filter_map(|name| Some((name.clone(), old.by_name.get(name)?.clone()))),
+        );
+        if new != old {
+            info!(names = ?new.by_name.keys(), "the tokens have changed");
+            new.problem.iter().for_each(|problem| warn!("tokens cannot be read: {problem}"));
+            *self.grants.write() = new;
+        }
+    }
+}
+
+/// RFC 6750, section 2.1.
+fn bearer(headers: &HeaderMap) -> Option<&str> {
+    let mut values = headers.get_all(AUTHORIZATION).iter();
+    let (Some(value), None) = (values.next(), values.next()) else { return None };
+    let (scheme, token) = value.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then(|| token.trim_start())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn add(dir: &Path, name: &str) -> String {
+        let (token, grant) = Grant::new(vec![Right::Shop]);
+        fs::write(dir.join(name).with_extension(EXTENSIONS[0]), toml::to_string(&grant).unwrap()).unwrap();
+        token
+    }
+
+    fn admits(gate: &Gate, values: &[&str]) -> bool {
+        let headers = values.iter().map(|value| (AUTHORIZATION, value.parse().unwrap())).collect();
+        gate.check(&headers, Right::Shop).is_ok()
+    }
+
+    #[test]
+    fn only_one_bearer_header_with_the_whole_token_counts() {
+        let dir = tempfile::tempdir().unwrap();
+        let token = add(dir.path(), "a");
+        let (gate, good) = (Gate::locked(dir.path()).unwrap(), format!("Bearer {token}"));
+        assert!(admits(&gate, &[&good]) && admits(&gate, &[&format!("bearer  {token}")]));
+        let (stored, basic) = (format!("Bearer {}", hex::encode(hash(&token))), format!("Basic {token}"));
+        for bad in [&[][..], &["Bearer "], &[&token], &[&basic], &[&stored], &[&good[..40]], &[&good, &good]]
+        {
+            assert!(!admits(&gate, bad), "{bad:?}");
+        }
+    }
+
+    #[test]
+    fn a_wrong_file_revokes_its_own_token_and_a_lost_directory_all() {
+        let dir = tempfile::tempdir().unwrap();
+        assert!(Gate::locked(dir.path()).unwrap_err().contains("holds no token"));
+        let [a, b] = ["a", "b"].map(|name| format!("Bearer {}", add(dir.path(), name)));
+        let gate = Gate::locked(dir.path()).unwrap();
+        let after_reading = || {
+            gate.0.as_ref().unwrap().read_again();
+            (admits(&gate, &[&a]), admits(&gate, &[&b]))
+        };
+        fs::write(dir.path().join("a.token"), &a).unwrap();
+        assert_eq!(after_reading(), (false, true));
+        let problem = Gate::locked(dir.path()).unwrap_err();
+        assert!(problem.contains("a.token") && !problem.contains("kassa_"), "{problem}");
+        fs::remove_file(dir.path().join("b.token")).unwrap();
+        fs::create_dir(dir.path().join("b.token")).unwrap();
+        assert_eq!(after_reading(), (false, true), "an error of reading revokes nothing");
+        drop(dir);
+        assert_eq!(after_reading(), (false, false));
+        assert!(!admits(&gate, &[]));
+    }
+}

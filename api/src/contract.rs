@@ -1,0 +1,220 @@
+//! The contract's table: each line is a route of the server and an operation of the OpenAPI document.
+
+use super::access::Right;
+use super::answers::{
+    CheckedOut, Credit, Funds, Item, ItemNamed, Loaded, Order, OrderNamed, PaymentStatus, Stock, UserNamed,
+};
+use super::arguments::{Args, Arguments, BatchSize, OrderIds, Quantity, Units};
+use super::document::{Document, Operation};
+use super::key::Key;
+use super::many::Checkouts;
+use super::problem::Code::{
+    InsufficientCredit, ItemNotFound, OrderFull, OrderNotFound, OrderPaid, OutOfStock, PaymentMismatch,
+    PaymentNotFound, UserNotFound,
+};
+use super::problem::Problem;
+use super::shop::Shop;
+use super::v1::{self, lists};
+use super::{outcome, tally};
+use axum::extract::{Request, State};
+use axum::response::IntoResponse;
+use axum::routing::{MethodFilter, on};
+use axum::{Json, Router};
+use hyper::HeaderMap;
+use kassa_contract::request::Op::{self, *};
+use kassa_contract::request::OpKind;
+use std::sync::Arc;
+use strum::IntoEnumIterator;
+use utoipa::openapi::{HttpMethod, OpenApi};
+
+/// The routes, and what they do.
+#[derive(Default)]
+pub struct Contract {
+    pub routes: Router<Arc<Shop>>,
+    pub document: Document,
+}
+
+#[must_use]
+pub fn contract() -> Contract {
+    let mut contract = Contract::default();
+    OpKind::iter().for_each(|kind| add_routes(&mut contract, kind));
+    contract
+}
+
+#[expect(clippy::too_many_lines, reason = "it is a table, with a row for each operation")]
+#[rustfmt::skip]
+fn add_routes(shop: &mut Contract, kind: OpKind) {
+    match kind {
+        OpKind::CreateOrder => shop.post("/orders/create/{user_id}", CreateOrder)
+            .gives::<OrderNamed>("Create an empty order for a user.", &[]),
+        OpKind::RemoveOrder => shop.delete("/orders/remove/{order_id}", RemoveOrder)
+            .gives::<OrderNamed>("Remove an order that is not paid.", &[OrderNotFound, OrderPaid]),
+        OpKind::AddItem => {
+            let refusals = &[OrderNotFound, ItemNotFound, OrderPaid, OrderFull];
+            let one = |(order, item)| AddItem { order, item, units: 1 };
+            shop.post("/orders/addItem/{order_id}/{item_id}", one)
+                .gives::<Order>("Add one unit of an item.", refusals);
+            let many = |(order, item, Quantity(units))| AddItem { order, item, units };
+            shop.post("/orders/addItem/{order_id}/{item_id}/{quantity}", many)
+                .gives::<Order>("Add units of an item.", refusals);
+        }
+        OpKind::RemoveItem => {
+            let refusals = &[OrderNotFound, ItemNotFound, OrderPaid];
+            let one = |(order, item)| RemoveItem { order, item, units: 1 };
+            shop.delete("/orders/removeItem/{order_id}/{item_id}", one)
+                .gives::<Order>("Take out one unit of an item.", refusals);
+            let many = |(order, item, Quantity(units))| RemoveItem { order, item, units };
+            shop.delete("/orders/removeItem/{order_id}/{item_id}/{quantity}", many)
+                .gives::<Order>("Take out units of an item, newest first.", refusals);
+        }
+        OpKind::FindOrder => shop.get("/orders/find/{order_id}", FindOrder)
+            .gives::<Order>("Show an order.", &[OrderNotFound]),
+        OpKind::Checkout => {
+            shop.post("/orders/checkout/{order_id}", Checkout).gives::<CheckedOut>(
+                "Sell the items of an order and charge its user, all or nothing.",
+                &[OrderNotFound, ItemNotFound, UserNotFound, OutOfStock, InsufficientCredit, PaymentMismatch],
+            );
+            shop.post_checkouts("/orders/checkout_many/{order_ids}")
+                .gives::<Checkouts>("Check out up to 128 orders. Each is paid or refused by itself.", &[]);
+        }
+        OpKind::LoadOrders => shop.post(
+            "/orders/batch_init/{n}/{n_items}/{n_users}/{item_price}",
+            |(BatchSize(n), BatchSize(n_items), BatchSize(n_users), item_price)| {
+                LoadOrders { n, n_items, n_users, item_price }
+            },
+        ).gives::<Loaded>("Replace the orders 0 to n-1 by new ones of two random units each.", &[]),
+
+        OpKind::CreateItem => shop.post("/stock/item/create/{price}", CreateItem)
+            .gives::<ItemNamed>("Create an item without stock.", &[]),
+        OpKind::FindItem => shop.get("/stock/find/{item_id}", FindItem)
+            .gives::<Item>("Show price and stock of an item.", &[ItemNotFound]),
+        OpKind::AddStock => shop
+            .post("/stock/add/{item_id}/{amount}", |(item, Units(units))| AddStock { item, units })
+            .gives::<Stock>("Add units.", &[ItemNotFound]),
+        OpKind::SubtractStock => shop
+            .post("/stock/subtract/{item_id}/{amount}", |(item, Units(units))| SubtractStock { item, units })
+            .gives::<Stock>("Take units away.", &[ItemNotFound, OutOfStock]),
+        OpKind::LoadItems => shop.post(
+            "/stock/batch_init/{n}/{starting_stock}/{item_price}",
+            |(BatchSize(n), Units(stock), price)| LoadItems { n, stock, price },
+        ).gives::<Loaded>("Replace the items 0 to n-1 by new ones.", &[]),
+
+        OpKind::CreateUser => shop.post("/payment/create_user", |()| CreateUser)
+            .gives::<UserNamed>("Create a user without credit.", &[]),
+        OpKind::FindUser => shop.get("/payment/find_user/{user_id}", FindUser)
+            .gives::<Credit>("Show a user's credit.", &[UserNotFound]),
+        OpKind::AddFunds => shop
+            .post("/payment/add_funds/{user_id}/{amount}", |(user, amount)| AddFunds { user, amount })
+            .gives::<Funds>("Add credit.", &[UserNotFound]),
+        OpKind::Pay => shop.post("/payment/pay/{user_id}/{amount}", |(user, amount)| Pay { user, amount })
+            .gives::<Credit>("Take credit.", &[UserNotFound, InsufficientCredit]),
+        OpKind::PayOrder => shop.post(
+            "/payment/pay/{user_id}/{order_id}/{amount}",
+            |(user, order, amount)| PayOrder { user, order, amount },
+        ).gives::<Credit>(
+            "Pay for an order before its checkout.",
+            &[OrderNotFound, UserNotFound, InsufficientCredit, OrderPaid, PaymentMismatch],
+        ),
+        OpKind::CancelPayment => shop
+            .post("/payment/cancel/{user_id}/{order_id}", |(user, order)| CancelPayment { user, order })
+            .gives::<Credit>("Refund what a user paid for an order.", &[UserNotFound, OrderNotFound, PaymentNotFound]),
+        OpKind::PaymentStatus => {
+            let (path, op) = ("/payment/status/{user_id}/{order_id}", |(user, order)| Op::PaymentStatus { user, order });
+            shop.get(path, op).gives::<PaymentStatus>("Whether a user has paid for an order.", &[OrderNotFound]);
+            shop.post(path, op).gives::<PaymentStatus>("The same as with GET.", &[OrderNotFound]);
+        }
+        OpKind::LoadUsers => shop
+            .post("/payment/batch_init/{n}/{starting_money}", |(BatchSize(n), credit)| LoadUsers { n, credit })
+            .gives::<Loaded>("Replace the users 0 to n-1 by new ones.", &[]),
+
+        OpKind::Ledger => lists::ROUTES.into_iter().for_each(|(path, read, name)| shop.get_ledger(path, read, name)),
+        OpKind::V1 => v1::Routes { router: &mut shop.routes, document: &mut shop.document }.add_all(),
+
+        // These are on the operators' port.
+        OpKind::Replace | OpKind::Scale | OpKind::Forget | OpKind::BackedUp => {}
+    }
+}
+
+/// The OpenAPI document.
+#[must_use]
+pub fn document() -> OpenApi {
+    contract().document.finish()
+}
+
+type Taken<T> = Result<T, Problem>;
+
+impl Contract {
+    fn get<A: Arguments + Send>(&mut self, path: &'static str, op: fn(A) -> Op) -> Operation<'_> {
+        self.on(MethodFilter::GET, HttpMethod::Get, path, op)
+    }
+
+    fn post<A: Arguments + Send>(&mut self, path: &'static str, op: fn(A) -> Op) -> Operation<'_> {
+        self.on(MethodFilter::POST, HttpMethod::Post, path, op)
+    }
+
+    fn delete<A: Arguments + Send>(&mut self, path: &'static str, op: fn(A) -> Op) -> Operation<'_> {
+        self.on(MethodFilter::DELETE, HttpMethod::Delete, path, op)
+    }
+
+    fn get_ledger(&mut self, path: &'static str, read: lists::Read, name: &str) {
+        let answer = async move |State(shop): State<Arc<Shop>>,
+                                 headers: HeaderMap,
+                                 key: Taken<Key>,
+                                 taken: lists::Taken| {
+            let asked = shop.tally().begin(path);
+            let served = match shop.gate.check(&headers, Right::View).and(key) {
+                Ok(_) => shop.readers.serve(|| read.answer(&shop.handle, taken)).await,
+                Err(problem) => Some(Err(problem)),
+            };
+            let answer = served.unwrap_or_else(|| Err(outcome::overloaded())).into_response();
+            asked.answered(answer.status());
+            answer
+        };
+        self.routes = std::mem::take(&mut self.routes).route(path, on(MethodFilter::GET, answer));
+        read.describe(&mut self.document, path, name);
+    }
+
+    fn post_checkouts(&mut self, path: &'static str) -> Operation<'_> {
+        let answer = async |State(shop): State<Arc<Shop>>,
+                            args: Taken<Args<OrderIds>>,
+                            headers: HeaderMap| {
+            let args = shop.gate.check(&headers, Right::Shop).and(args);
+            let (keys, orders) = args
+                .and_then(|Args(OrderIds(orders))| Ok((Key::of_checkouts(&headers, &orders)?, orders)))
+                .inspect_err(|problem| shop.tally().begin(tally::CHECKOUT).answered(problem.code.status()))?;
+            shop.check_out(&orders, keys).await.map(Json)
+        };
+        self.routes = std::mem::take(&mut self.routes).route(path, on(MethodFilter::POST, answer));
+        self.document.operation(HttpMethod::Post, path, OrderIds::schemas())
+    }
+
+    fn on<A: Arguments + Send>(
+        &mut self,
+        filter: MethodFilter,
+        method: HttpMethod,
+        path: &'static str,
+        op: fn(A) -> Op,
+    ) -> Operation<'_> {
+        let route = tally::route(path);
+        let right = if route.ends_with("/batch_init") { Right::Load } else { Right::Shop };
+        let answer = async move |State(shop): State<Arc<Shop>>,
+                                 key: Taken<Key>,
+                                 args: Taken<Args<A>>,
+                                 request: Request| {
+            let asked = shop.tally().begin(route);
+            let key = shop.gate.check(request.headers(), right).and(key);
+            drop(request);
+            let answer = match (key, args) {
+                (Ok(key), Ok(Args(args))) => shop.ask(op(args), key).await.into_response(),
+                (Err(problem), _) | (_, Err(problem)) => problem.into_response(),
+            };
+            asked.answered(answer.status());
+            answer
+        };
+        self.routes = std::mem::take(&mut self.routes).route(path, on(filter, answer));
+        self.document.operation(method, path, A::schemas())
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,48 @@
+//! Turns away requests that need a higher cluster level.
+
+use super::problem::{Code, Problem};
+use kassa_contract::level::Level;
+use kassa_protocols::breaks;
+use kassa_runtime::Handle;
+use kassa_runtime::figures::Figures;
+use std::sync::Arc;
+
+/// Gives what the pod last said of itself, if the cluster is at the `needed` level.
+///
+/// # Errors
+/// 409 only while this pod's disk is unmarked. Once it is marked, another pod may know the level already, so the answer is 503. This
+/// forbids: one pod takes a change and dies, and nginx's retry hears "nothing changed" from a slower pod.
+pub fn check_level(handle: &Handle, needed: Level) -> Result<Arc<Figures>, Problem> {
+    let starting = || Problem::new(Code::Unavailable, "this pod is starting: try again soon");
+    let (_, figures) = handle.board().newest().ok_or_else(starting)?;
+    verdict(figures.status.level, figures.status.disk_level, needed).map(|()| figures)
+}
+
+fn verdict(level: Level, mark: Level, needed: Level) -> Result<(), Problem> {
+    if level >= needed {
+        Ok(())
+    } else if mark >= needed && !breaks::is("marked-pod-refuses") {
+        let why = "the cluster level is being raised: try again soon, or repeat `kassa upgrade` if it was interrupted";
+        Err(Problem::new(Code::Unavailable, why))
+    } else {
+        let why = format!(
+            "this needs cluster level {needed}, and the cluster is at level {level}: run `kassa upgrade`"
+        );
+        Err(Problem::new(Code::UpgradeNeeded, why))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_an_unmarked_pod_says_that_an_upgrade_is_needed() {
+        let code =
+            |level, mark| verdict(Level(level), Level(mark), Level(2)).err().map(|problem| problem.code);
+        assert_eq!(
+            [code(1, 1), code(1, 2), code(2, 2)],
+            [Some(Code::UpgradeNeeded), Some(Code::Unavailable), None]
+        );
+    }
+}

@@ -1,0 +1,146 @@
+//! From the outcome of a request to what its client is told.
+
+use super::answers;
+use super::problem::{Code, Problem};
+use axum::response::Response;
+use kassa_contract::orders::{OrderState, REFUNDED_LINES_MAX, REFUNDS_MAX};
+use kassa_contract::request::{ItemId, NotReplaced, Outcome, Refusal};
+use kassa_contract::v1::Declined;
+use kassa_shop::order::ITEMS_MAX;
+
+/// # Errors
+/// Every outcome but success.
+pub fn tell(outcome: Outcome) -> Result<Response, Problem> {
+    match outcome {
+        Outcome::Done(answer) => Ok(answers::response(answer)),
+        Outcome::Refused(refusal) => Err(refuse(refusal)),
+        Outcome::Overloaded => Err(overloaded()),
+        Outcome::Unavailable => Err(unavailable()),
+        Outcome::Unknown => Err(unknown()),
+    }
+}
+
+pub(super) fn unavailable() -> Problem {
+    Problem::new(
+        Code::Unavailable,
+        "no majority of the replicas could be reached in time; nothing was done: try again soon",
+    )
+}
+
+pub(super) fn unknown() -> Problem {
+    Problem::new(
+        Code::OutcomeUnknown,
+        "the outcome was not known in time, and the request may yet take effect: \
+         repeat it with the header `Idempotency-Key` of this answer to learn how it ended",
+    )
+}
+
+/// Shed, having done nothing.
+#[must_use]
+pub fn overloaded() -> Problem {
+    Problem::new(
+        Code::Overloaded,
+        "this pod has as much to do as it may take on; nothing was done: try again soon",
+    )
+}
+
+pub(super) fn refuse(refusal: Refusal) -> Problem {
+    match refusal {
+        Refusal::BadAmount(what) => Problem::new(Code::BadAmount, what),
+        Refusal::OrderNotFound(order) => {
+            Problem::new(Code::OrderNotFound, format!("there is no order \"{order}\""))
+        }
+        Refusal::ItemNotFound(item) => {
+            Problem::new(Code::ItemNotFound, format!("there is no item \"{item}\" here"))
+        }
+        Refusal::UserNotFound(user) => {
+            Problem::new(Code::UserNotFound, format!("there is no user \"{user}\""))
+        }
+        Refusal::PaymentNotFound => {
+            Problem::new(Code::PaymentNotFound, "there is no payment of this order by this user to refund")
+        }
+        Refusal::OutOfStock(item) => out_of_stock(&item),
+        Refusal::V1(why) => decline(*why),
+        Refusal::InsufficientCredit => {
+            Problem::new(Code::InsufficientCredit, "the user's credit does not cover the amount")
+        }
+        Refusal::OrderPaid(order) => Problem::new(
+            Code::OrderPaid,
+            format!("order \"{order}\" is paid, and so closed: cancel its payment to change it"),
+        ),
+        Refusal::OrderFull(order) => Problem::new(
+            Code::OrderFull,
+            format!("order \"{order}\" holds {ITEMS_MAX} different items, and takes no more: start another"),
+        ),
+        Refusal::PaymentMismatch => Problem::new(
+            Code::PaymentMismatch,
+            "this order was paid for with another amount: cancel that payment first",
+        ),
+        Refusal::NotForgotten(why) => Problem::new(Code::NotForgotten, why.to_string()),
+        Refusal::NotScaled(why) => Problem::new(Code::NotScaled, why.to_string()),
+        Refusal::NotReplaced(why) => {
+            let is_unknown = matches!(why, NotReplaced::UnknownPod(_));
+            let code = if is_unknown { Code::PodNotFound } else { Code::NotReplaced };
+            Problem::new(code, why.to_string())
+        }
+    }
+}
+
+fn out_of_stock(item: &ItemId) -> Problem {
+    let problem = Problem::new(Code::OutOfStock, format!("there are not enough units of item \"{item}\""));
+    Problem { item: Some(item.as_str().into()), ..problem }
+}
+
+fn decline(why: Declined) -> Problem {
+    let (code, detail) = match why {
+        Declined::OutOfStock { item, held } => return Problem { held: Some(held), ..out_of_stock(&item) },
+        Declined::OrderNotFound => (Code::OrderNotFound, "there is no such order".to_owned()),
+        Declined::AdjustmentNotFound => (Code::AdjustmentNotFound, "the account has no adjustment with this id".to_owned()),
+        Declined::IdReused => (Code::IdReused, "this id was used for a request with another body: repeat that body, or choose a new id".to_owned()),
+        Declined::VersionMismatch(version) => (Code::VersionMismatch, format!("the item has version {version}: read it again")),
+        Declined::TotalMismatch(total) => (Code::TotalMismatch, format!("the total is {total}, and not what was expected: a price may have changed")),
+        Declined::OrderIs(OrderState::Released) => (Code::OrderReleased, "the order is released, and will never be paid: buy under a new id".to_owned()),
+        Declined::OrderIs(OrderState::Expired) => (Code::OrderExpired, "the hold has expired, and the order will never be paid: buy under a new id".to_owned()),
+        Declined::OrderIs(OrderState::Paid | OrderState::Held) => {
+            (Code::OrderPaid, "another request has paid the order: read the order to see its payment, which only a refund undoes".to_owned())
+        }
+        Declined::NotPaid(state) => (Code::OrderNotPaid, format!("the order is {}: only a paid order can be refunded", <&str>::from(state))),
+        Declined::BadLine(what) => (Code::BadLine, what),
+        Declined::RefundExceedsOrder(what) => (Code::RefundExceedsOrder, what),
+        Declined::TooManyRefunds => (Code::OrderFull, format!("an order takes {REFUNDS_MAX} refunds, with {REFUNDED_LINES_MAX} lines together")),
+        Declined::CountBelowHeld(held) => {
+            (Code::CountBelowHeld, format!("{held} units are held for orders, and a count includes them: release some of those orders first"))
+        }
+        Declined::StockBehind => (Code::Overloaded, "a stock shard of this order is down or far behind; nothing was done: try again soon".to_owned()),
+        Declined::ItemBusy => (Code::ItemBusy, "units of the item are being sold just now: count again soon, or send a `delta`".to_owned()),
+    };
+    Problem::new(code, detail)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_outcome_has_its_status_and_code() {
+        for (outcome, status, code) in [
+            (Outcome::Refused(Refusal::BadAmount("x".into())), 400, "bad_amount"),
+            (Outcome::Refused(Refusal::OrderNotFound("o".into())), 404, "order_not_found"),
+            (Outcome::Refused(Refusal::ItemNotFound("i".into())), 404, "item_not_found"),
+            (Outcome::Refused(Refusal::UserNotFound("u".into())), 404, "user_not_found"),
+            (Outcome::Refused(Refusal::PaymentNotFound), 404, "payment_not_found"),
+            (Outcome::Refused(Refusal::OutOfStock("i".into())), 409, "out_of_stock"),
+            (Outcome::Refused(Refusal::InsufficientCredit), 409, "insufficient_credit"),
+            (Outcome::Refused(Refusal::OrderPaid("o".into())), 409, "order_paid"),
+            (Outcome::Refused(Refusal::PaymentMismatch), 409, "payment_mismatch"),
+            (Outcome::Refused(Refusal::OrderFull("o".into())), 409, "order_full"),
+            (Outcome::Overloaded, 429, "overloaded"),
+            (Outcome::Unavailable, 503, "unavailable"),
+            (Outcome::Unknown, 504, "outcome_unknown"),
+        ] {
+            let problem = tell(outcome).expect_err(code);
+            assert_eq!((problem.code.status().as_u16(), problem.code.word()), (status, code));
+            assert_eq!(problem.code.is_passing(), matches!(status, 429 | 503), "{code}");
+        }
+    }
+}

@@ -1,0 +1,166 @@
+//! What all requests of shops share: the way to the event loop, and who may take it.
+
+use super::access::Gate;
+use super::door::Door;
+use super::key::Key;
+use super::many::{self, Checkouts};
+use super::noted::Notes;
+use super::problem::{Code, Problem};
+use super::tally::{CHECKOUT, OTHER, Rejected, Tally};
+use super::{BATCH_WAIT, Limits, REQUEST_WAIT, answers, outcome};
+use axum::response::{IntoResponse, Response};
+use hyper::StatusCode;
+use kassa_contract::request::{Answer, Op, OrderId, Outcome, Refusal, Request};
+use kassa_node::Reply;
+use kassa_runtime::Handle;
+use kassa_runtime::failpoint;
+use std::sync::Arc;
+use tokio::sync::Semaphore;
+
+/// Requests that read the ledger at a time, and those that may wait for their turn.
+const READERS_SERVED_MAX: usize = 4;
+const READERS_MAX: usize = 256;
+
+/// What all requests of shops share.
+#[derive(Debug)]
+pub struct Shop {
+    pub(super) handle: Handle,
+    pub gate: Gate,
+    pub notes: Notes,
+    door: Door,
+    /// Readers of the ledger have few places, and none of the sales'.
+    pub(super) readers: Door,
+    /// A permit for each byte that the bodies of requests may have together.
+    pub(super) bodies: Arc<Semaphore>,
+    tally: Tally,
+}
+
+impl Shop {
+    #[must_use]
+    pub fn new(handle: Handle, limits: &Limits, gate: Gate) -> Self {
+        let door = Door::new(limits.requests_in_flight_max, limits.served_max, limits.queue_wait);
+        Self {
+            handle,
+            gate,
+            notes: Notes::default(),
+            door,
+            readers: Door::new(READERS_MAX, READERS_SERVED_MAX, limits.queue_wait),
+            bodies: Arc::new(Semaphore::new(limits.bodies_bytes_max)),
+            tally: Tally::default(),
+        }
+    }
+
+    #[must_use]
+    pub const fn tally(&self) -> &Tally {
+        &self.tally
+    }
+
+    /// Requests that wait for their turn or their outcome; and those that wait for their turn.
+    #[must_use]
+    pub fn crowd(&self) -> (usize, usize) {
+        self.door.crowd()
+    }
+
+    /// Answers what is no operation, and counts it.
+    pub(super) fn refuse(&self, problem: Problem) -> Response {
+        self.tally.begin(OTHER).answered(problem.code.status());
+        problem.into_response()
+    }
+
+    /// Has an operation carried out. If the client goes away this future is dropped: the operation is handed over in one
+    /// step, so it is then either not begun or finished without the client.
+    pub(super) async fn ask(&self, op: Op, Key(key, id): Key) -> Result<Response, Problem> {
+        let wait = if op.is_load() { BATCH_WAIT } else { REQUEST_WAIT };
+        let is_read = op.is_read();
+        let served = self.door.serve(|| self.handle.ask_for_reply(Request { op, key, id }, wait)).await;
+        self.before_answer(served.as_ref().map(|reply| &reply.outcome));
+        match served.unwrap_or_else(|| Outcome::Overloaded.into()) {
+            // It has changed nothing, whatever became of it.
+            Reply { outcome: Outcome::Unknown, .. } if is_read => Err(outcome::unavailable()),
+            Reply { outcome: Outcome::Done(Answer::Order(view)), is_stale } => {
+                Ok(answers::order(view, is_stale))
+            }
+            Reply { outcome, .. } => outcome::tell(outcome),
+        }
+    }
+
+    /// Has operations carried out at once, each by itself. They have their turn together, or none begins.
+    pub(super) async fn ask_all(
+        &self,
+        requests: Vec<Request>,
+    ) -> Result<Vec<Result<Answer, Refusal>>, Problem> {
+        let (count, is_read) = (requests.len(), requests.iter().all(|request| request.op.is_read()));
+        let served = self
+            .door
+            .serve_all(requests.into_iter().map(|request| self.handle.ask(request, REQUEST_WAIT)))
+            .await;
+        (0..count).for_each(|n| self.before_answer(served.as_ref().map(|outcomes| &outcomes[n])));
+        // A read has changed nothing, whatever became of it.
+        let of_read = |problem: Problem| {
+            if is_read && problem.code == Code::OutcomeUnknown { outcome::unavailable() } else { problem }
+        };
+        many::settle(served.ok_or_else(outcome::overloaded)?).map_err(of_read)
+    }
+
+    /// Checks all `orders` out at once. Monitoring counts each as a request for one checkout.
+    pub(super) async fn check_out(&self, orders: &[OrderId], keys: Vec<Key>) -> Result<Checkouts, Problem> {
+        let counted: Vec<_> = orders.iter().map(|_| self.tally.begin(CHECKOUT)).collect();
+        let request = |(order, Key(key, id)): (OrderId, Key)| Request { op: Op::Checkout(order), key, id };
+        let results = self.ask_all(orders.iter().cloned().zip(keys).map(request).collect()).await;
+        let told = results.and_then(|results| Checkouts::of(orders, results));
+        for (n, counted) in counted.into_iter().enumerate() {
+            let problem = match &told {
+                Ok(checkouts) => checkouts.refused.get(n).map(|refused| &refused.problem),
+                Err(problem) => Some(problem),
+            };
+            counted.answered(problem.map_or(StatusCode::OK, |problem| problem.code.status()));
+        }
+        told
+    }
+
+    /// Counts an operation if it was rejected. `None` is one that had no turn.
+    fn before_answer(&self, served: Option<&Outcome>) {
+        failpoint::hit("answer.before");
+        match served {
+            None => self.tally.rejected(Rejected::Queue),
+            Some(Outcome::Overloaded) => self.tally.rejected(Rejected::EventLoop),
+            Some(Outcome::Unavailable) => self.tally.rejected(Rejected::Unavailable),
+            Some(Outcome::Done(_) | Outcome::Refused(_) | Outcome::Unknown) => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kassa_contract::money::Money;
+    use kassa_contract::request::RequestId;
+    use kassa_protocols::ids::OpId;
+    use kassa_runtime::clock::Clock;
+    use kassa_runtime::handle::Event;
+
+    #[tokio::test]
+    async fn many_checkouts_are_shed_together_and_counted_one_by_one() {
+        let (handle, events) = Handle::channel(16, Clock::start());
+        handle.readiness().open();
+        let shop = Shop::new(handle, &Limits { requests_in_flight_max: 5, ..Limits::default() }, Gate::OPEN);
+        let orders = ["a", "b", "c"].map(OrderId::from);
+        let check_out = || shop.check_out(&orders, (0..3).map(|n| Key(OpId(n), RequestId(0))).collect());
+        let event_loop = async {
+            assert_eq!(events.len(), 3, "the second request has begun nothing");
+            let paid = Outcome::Done(Answer::CheckedOut { order: "a".into(), total_cost: Money::ZERO });
+            for outcome in [paid.clone(), Outcome::Refused(Refusal::InsufficientCredit), paid] {
+                let Ok(Event::Ask { reply, .. }) = events.try_recv() else { panic!("a checkout waits") };
+                reply.send(outcome.into()).unwrap();
+            }
+        };
+        let (first, second, ()) = tokio::join!(biased; check_out(), check_out(), event_loop);
+        assert!(first.is_ok() && second.is_err());
+        let counts = shop.tally.read();
+        assert_eq!(
+            counts.requests,
+            [((CHECKOUT, 200), 2), ((CHECKOUT, 409), 1), ((CHECKOUT, 429), 3)].into()
+        );
+        assert_eq!(counts.rejected[Rejected::Queue as usize].1, 3);
+    }
+}

@@ -1,0 +1,150 @@
+//! What shops asked for and were told since the pod started, for monitoring.
+
+use hyper::StatusCode;
+use kassa_node::counts::Histogram;
+use kassa_runtime::clock::span;
+use parking_lot::Mutex;
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+/// Every checkout is counted under it, also one of many in a request.
+pub const CHECKOUT: &str = "/orders/checkout";
+/// Whatever is no operation is counted under it.
+pub const OTHER: &str = "other";
+/// Of a request whose client went away before it was answered: what nginx calls it, too.
+const CLIENT_GONE: u16 = 499;
+
+/// An operation's path without its parameters: it is counted under that.
+#[must_use]
+pub fn route(path: &'static str) -> &'static str {
+    path.split("/{").next().unwrap_or(path)
+}
+
+/// Why a request was not begun, or came to nothing.
+#[derive(Clone, Copy, Debug)]
+pub enum Rejected {
+    /// There were too many connections.
+    Connections,
+    /// It had no turn in time.
+    Queue,
+    /// The event loop had as much to do as it may take on.
+    EventLoop,
+    /// This pod cannot serve now, or no majority could be reached.
+    Unavailable,
+}
+
+#[derive(Debug, Default)]
+pub struct Tally(Mutex<Counts>);
+
+#[derive(Clone, Debug)]
+pub struct Counts {
+    /// By route and status.
+    pub requests: BTreeMap<(&'static str, u16), u64>,
+    /// By route.
+    pub durations: BTreeMap<&'static str, Histogram>,
+    /// By reason, in the order of [`Rejected`].
+    pub rejected: [(&'static str, u64); 4],
+    /// Requests for a checkout or a purchase, by status. The route does not tell these, since a GET has a purchase's path too.
+    pub sales: BTreeMap<u16, u64>,
+    pub sale_durations: Histogram,
+}
+
+impl Default for Counts {
+    fn default() -> Self {
+        let rejected = ["connections", "queue", "event_loop", "unavailable"].map(|why| (why, 0));
+        Self {
+            requests: BTreeMap::new(),
+            durations: BTreeMap::new(),
+            rejected,
+            sales: BTreeMap::new(),
+            sale_durations: Histogram::default(),
+        }
+    }
+}
+
+impl Tally {
+    /// A request has come.
+    #[must_use]
+    pub fn begin(&self, route: &'static str) -> Asked<'_> {
+        Asked { tally: self, route, is_sale: route == CHECKOUT, status: CLIENT_GONE, began: Instant::now() }
+    }
+
+    /// A request for one or many purchases of `/v1` has come.
+    #[must_use]
+    pub fn begin_purchase(&self, route: &'static str) -> Asked<'_> {
+        let mut asked = self.begin(route);
+        asked.is_sale = true;
+        asked
+    }
+
+    pub fn rejected(&self, why: Rejected) {
+        self.0.lock().rejected[why as usize].1 += 1;
+    }
+
+    #[must_use]
+    pub fn read(&self) -> Counts {
+        self.0.lock().clone()
+    }
+}
+
+/// A request that is counted when it is answered, or when its client has gone.
+#[derive(Debug)]
+pub struct Asked<'a> {
+    tally: &'a Tally,
+    route: &'static str,
+    is_sale: bool,
+    status: u16,
+    began: Instant,
+}
+
+impl Asked<'_> {
+    pub fn answered(mut self, status: StatusCode) {
+        self.status = status.as_u16();
+    }
+}
+
+impl Drop for Asked<'_> {
+    fn drop(&mut self) {
+        let took = span(self.began.elapsed());
+        let mut counts = self.tally.0.lock();
+        *counts.requests.entry((self.route, self.status)).or_default() += 1;
+        // Strangers must not change the percentiles of customers.
+        if !matches!(self.status, 401 | 403) {
+            counts.durations.entry(self.route).or_default().record(took);
+            if self.is_sale {
+                *counts.sales.entry(self.status).or_default() += 1;
+                counts.sale_durations.record(took);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_path_is_counted_under_its_beginning() {
+        assert_eq!(route("/payment/pay/{user_id}/{amount}"), "/payment/pay");
+        assert_eq!(route("/payment/create_user"), "/payment/create_user");
+    }
+
+    #[test]
+    fn what_was_asked_is_told_by_path_and_status() {
+        let tally = Tally::default();
+        let checkout = || tally.begin("/orders/checkout");
+        checkout().answered(StatusCode::OK);
+        checkout().answered(StatusCode::OK);
+        drop(checkout());
+        checkout().answered(StatusCode::UNAUTHORIZED);
+        tally.begin(OTHER).answered(StatusCode::NOT_FOUND);
+        tally.rejected(Rejected::Queue);
+        let counts = tally.read();
+        let checkout = "/orders/checkout";
+        let requests =
+            [((checkout, 200), 2), ((checkout, 401), 1), ((checkout, CLIENT_GONE), 1), ((OTHER, 404), 1)];
+        assert_eq!(counts.requests, requests.into());
+        assert_eq!(counts.durations[checkout].count(), 3);
+        assert_eq!(counts.rejected[Rejected::Queue as usize], ("queue", 1));
+    }
+}

@@ -1,0 +1,77 @@
+//! The shops' routes without a server, and a test that plays the event loop.
+
+use super::access::Gate;
+use super::{Front, Limits, Shop};
+use axum::body::{Body, to_bytes};
+use crossbeam_channel::Receiver;
+use hyper::Request;
+use hyper::http::response::Parts;
+use kassa_contract::request::{Op, Outcome};
+use kassa_runtime::Handle;
+use kassa_runtime::clock::Clock;
+use kassa_runtime::handle::Event;
+use std::future::{Future, poll_fn};
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::Poll;
+
+pub struct Pod {
+    pub front: Front,
+    events: Receiver<Event>,
+}
+
+/// What became of a request.
+#[derive(Debug)]
+pub struct Told {
+    /// What the event loop was asked, if it was.
+    pub op: Option<Op>,
+    pub head: Parts,
+    pub body: String,
+}
+
+impl Pod {
+    pub fn start() -> Self {
+        let (handle, events) = Handle::channel(1, Clock::start());
+        handle.readiness().open();
+        let shop = Arc::new(Shop::new(handle, &Limits::default(), Gate::OPEN));
+        Self { front: Front::new(shop), events }
+    }
+
+    /// Sends a request to the routes; the event loop says that its outcome is `outcome`.
+    pub async fn ask(&self, method: &str, path: &str, outcome: Outcome) -> Told {
+        let request = Request::builder().method(method).uri(path).header("host", "x");
+        self.send(request.body(Body::empty()).expect("a request"), outcome).await
+    }
+
+    /// The same for a request that may have headers and a body.
+    pub async fn send(&self, request: Request<Body>, outcome: Outcome) -> Told {
+        let (method, path) = (request.method().clone(), request.uri().clone());
+        let mut answer = pin!(self.front.answer(request, false));
+        // An operation is handed over before anything is waited for.
+        let first = poll_fn(|context| Poll::Ready(answer.as_mut().poll(context))).await;
+        let (op, response) = match first {
+            Poll::Ready(response) => (None, response),
+            Poll::Pending => {
+                let Ok(Event::Ask { request, reply, .. }) = self.events.try_recv() else {
+                    panic!("{method} {path} waits for something else")
+                };
+                reply.send(outcome.into()).expect("somebody waits");
+                (Some(request.op), answer.await)
+            }
+        };
+        let (head, body) = response.into_parts();
+        let body = to_bytes(body, usize::MAX).await.expect("a body");
+        Told { op, head, body: String::from_utf8(body.into()).expect("JSON") }
+    }
+}
+
+impl Told {
+    pub fn status(&self) -> u16 {
+        self.head.status.as_u16()
+    }
+
+    pub fn code(&self) -> String {
+        let body: serde_json::Value = serde_json::from_str(&self.body).expect("a problem");
+        body["code"].as_str().unwrap_or_else(|| panic!("no problem: {self:?}")).to_owned()
+    }
+}

@@ -1,0 +1,99 @@
+//! What `/v1` answers to one operation, and to the rows of a bulk request.
+
+use crate::outcome;
+use crate::problem::{Problem, ProblemDetails};
+use kassa_books::shapes::{Customer, Entry, Item, ItemOrCustomer, Order};
+use kassa_contract::request::{Answer, Refusal};
+use kassa_contract::v1::{V1Answer, V1Op};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+#[derive(Serialize)]
+#[serde(untagged)]
+pub enum Shown {
+    Account(ItemOrCustomer),
+    Entry(Box<Entry>),
+    Order(Box<Order>),
+}
+
+/// # Errors
+/// The problem of a refusal.
+pub fn show(result: Result<Answer, Refusal>) -> Result<Shown, Problem> {
+    let Answer::V1(answer) = result.map_err(refuse)? else { unreachable!("`/v1` has answers of its own") };
+    Ok(match *answer {
+        V1Answer::Account(account) => Shown::Account(account.into()),
+        V1Answer::Adjusted(adjusted) => Shown::Entry(Entry::of_adjustment(adjusted).into()),
+        V1Answer::Order(order) => Shown::Order(Order::from(order).into()),
+        V1Answer::LargeOrder(_) => unreachable!("a large order is fetched before it is shown"),
+    })
+}
+
+/// A purchase has many items, so a problem names the one that is unknown.
+pub fn refuse(refusal: Refusal) -> Problem {
+    let item = if let Refusal::ItemNotFound(item) = &refusal { Some(item.as_str().into()) } else { None };
+    let problem = outcome::refuse(refusal);
+    Problem { item: item.or(problem.item), ..problem }
+}
+
+/// Declares the answer of a bulk route, and its refused row.
+macro_rules! bulk_answers {
+    ($($answer:ident: $done:ident, $refused:ident { $($id:ident),* };)*) => {$(
+        /// Each row of the request is in one of the two lists, in the order of the request.
+        #[derive(ToSchema)]
+        #[expect(dead_code, reason = "only its schema is used")]
+        pub struct $answer {
+            done: Vec<$done>,
+            refused: Vec<$refused>,
+        }
+
+        /// A row, and the error that it would give alone.
+        #[derive(Serialize, ToSchema)]
+        pub struct $refused {
+            $($id: String,)*
+            #[schema(value_type = ProblemDetails)]
+            problem: Problem,
+        }
+    )*};
+}
+
+bulk_answers! {
+    ItemsPut: Item, RefusedItem { sku };
+    CustomersPut: Customer, RefusedCustomer { id };
+    OrdersPlaced: Order, RefusedPurchase { customer, id };
+}
+
+#[derive(Serialize)]
+#[serde(untagged)]
+enum Refused {
+    Item(RefusedItem),
+    Customer(RefusedCustomer),
+    Purchase(RefusedPurchase),
+}
+
+#[derive(Default, Serialize)]
+pub struct Rows {
+    done: Vec<Shown>,
+    refused: Vec<Refused>,
+}
+
+impl Rows {
+    pub fn add(&mut self, row: &V1Op, result: Result<Answer, Refusal>) {
+        let problem = match show(result) {
+            Ok(shown) => return self.done.push(shown),
+            Err(problem) => problem,
+        };
+        self.refused.push(if let V1Op::PutItem(row) = row {
+            Refused::Item(RefusedItem { sku: row.sku.to_string(), problem })
+        } else if let V1Op::PutCustomer(id, _) = row {
+            Refused::Customer(RefusedCustomer { id: id.to_string(), problem })
+        } else if let V1Op::Purchase(it) = row {
+            Refused::Purchase(RefusedPurchase {
+                customer: it.name.customer.to_string(),
+                id: it.name.id.to_string(),
+                problem,
+            })
+        } else {
+            unreachable!("{row:?} is no row")
+        });
+    }
+}

@@ -1,0 +1,259 @@
+//! The values in the bodies of `/v1`. Each checks itself while it is read, and says what is allowed.
+//!
+//! No value is built that is larger or deeper than its type allows, so a body past a limit is refused where it passes the limit.
+
+use crate::arguments::Argument;
+use crate::problem::{Code, Problem};
+use kassa_contract::ledger::AccountId;
+use kassa_contract::money::{Money, MoneyError};
+use kassa_contract::orders::Payment;
+use kassa_contract::request::{ItemId, UNITS_MAX};
+use kassa_contract::v1::{TEXT_BYTES_MAX, check_id};
+use serde::de::value::MapAccessDeserializer;
+use serde::de::{DeserializeOwned, Error, MapAccess, SeqAccess, Visitor};
+use serde::{Deserialize, Deserializer};
+use serde_path_to_error::Segment;
+use std::fmt;
+use std::marker::PhantomData;
+use utoipa::openapi::RefOr;
+use utoipa::openapi::schema::{ObjectBuilder, Schema, Type};
+
+/// A problem quotes at most so much of a body.
+const QUOTED_CHARS_MAX: usize = 160;
+const SOME_EDITORS_BEGIN_WITH: &[u8] = "\u{feff}".as_bytes();
+
+/// `pointer` is a JSON Pointer (RFC 6901) into the body.
+pub fn bad_body(pointer: impl Into<String>, what: impl fmt::Display) -> Problem {
+    let pointer = pointer.into();
+    let detail = format!("{}: {what}", if pointer.is_empty() { "the body" } else { &pointer });
+    Problem { pointer: Some(pointer.into()), ..Problem::new(Code::BadBody, detail) }
+}
+
+/// Reads a body. An empty one is an object without fields.
+///
+/// # Errors
+/// With a pointer to the first value that is wrong.
+pub fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
+    let body = body.strip_prefix(SOME_EDITORS_BEGIN_WITH).unwrap_or(body);
+    let body = if body.trim_ascii().is_empty() { b"{}" } else { body };
+    let error = match serde_json::from_slice(body) {
+        Ok(Object(parsed)) => return Ok(parsed),
+        Err(error) => error,
+    };
+    // Following the path takes time, so only a body that is wrong is read for it.
+    let tracked =
+        serde_path_to_error::deserialize::<_, Object<T>>(&mut serde_json::Deserializer::from_slice(body))
+            .err();
+    let segment = |segment: &Segment| match segment {
+        Segment::Seq { index } => format!("/{index}"),
+        Segment::Map { key } => format!("/{}", shorten(key).replace('~', "~0").replace('/', "~1")),
+        Segment::Enum { .. } | Segment::Unknown => String::new(),
+    };
+    let mut pointer: String = tracked.iter().flat_map(|it| it.path()).map(segment).collect();
+    let text = error.to_string();
+    if !error.is_data() {
+        return Err(bad_body(pointer, format!("this is not JSON in UTF-8: {text}")));
+    }
+    let text = text.rsplit_once(" at line ").map_or(&*text, |(text, _)| text);
+    // serde points at the object whose field is missing or repeated.
+    if let Some(field) = ["missing field `", "duplicate field `"].iter().find_map(|it| text.strip_prefix(it))
+    {
+        pointer = format!("{pointer}/{}", field.trim_end_matches('`'));
+    }
+    Err(bad_body(
+        pointer,
+        match text.rsplit_once(", expected ") {
+            Some((found, allowed)) => format!("{}, expected {allowed}", shorten(found)),
+            None if text.starts_with("unknown field") => shorten(text),
+            None => text.to_owned(),
+        },
+    ))
+}
+
+fn shorten(text: &str) -> String {
+    text.char_indices()
+        .nth(QUOTED_CHARS_MAX)
+        .map_or_else(|| text.to_owned(), |(at, _)| format!("{}…", &text[..at]))
+}
+
+/// A struct that is written as an object. serde would also take a list of its fields.
+pub struct Object<T>(pub T);
+
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for Object<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct Fields<T>(PhantomData<T>);
+        impl<'de, T: Deserialize<'de>> Visitor<'de> for Fields<T> {
+            type Value = T;
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str("an object")
+            }
+            fn visit_map<A: MapAccess<'de>>(self, fields: A) -> Result<T, A::Error> {
+                T::deserialize(MapAccessDeserializer::new(fields))
+            }
+        }
+        deserializer.deserialize_map(Fields(PhantomData)).map(Self)
+    }
+}
+
+/// One to `MAX` objects.
+pub struct List<T, const MAX: usize>(pub Vec<T>);
+
+impl<'de, T: Deserialize<'de>, const MAX: usize> Deserialize<'de> for List<T, MAX> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        struct Elements<T>(usize, PhantomData<T>);
+        impl<'de, T: Deserialize<'de>> Visitor<'de> for Elements<T> {
+            type Value = Vec<T>;
+            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                write!(f, "a list of 1 to {} objects", self.0)
+            }
+            fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<Vec<T>, A::Error> {
+                let mut list = Vec::new();
+                while let Some(Object(element)) = elements.next_element()? {
+                    if list.len() == self.0 {
+                        return Err(Error::custom(format!(
+                            "the list is too long: send 1 to {} elements",
+                            self.0
+                        )));
+                    }
+                    list.push(element);
+                }
+                if list.is_empty() {
+                    return Err(Error::custom(format!("the list is empty: send 1 to {} elements", self.0)));
+                }
+                Ok(list)
+            }
+        }
+        deserializer.deserialize_seq(Elements(MAX, PhantomData)).map(Self)
+    }
+}
+
+/// Reads a string with `parse`. `allowed` says what a value of another type should have been.
+struct Text<T> {
+    allowed: &'static str,
+    parse: fn(&str) -> Result<T, String>,
+}
+
+impl<T> Visitor<'_> for Text<T> {
+    type Value = T;
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.allowed)
+    }
+    fn visit_str<E: Error>(self, text: &str) -> Result<T, E> {
+        (self.parse)(text).map_err(E::custom)
+    }
+}
+
+/// Reads a whole number in a range.
+struct Whole(i64, i64);
+
+impl Visitor<'_> for Whole {
+    type Value = i64;
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "a whole number from {} to {}, without quotes", self.0, self.1)
+    }
+    fn visit_i64<E: Error>(self, number: i64) -> Result<i64, E> {
+        let wrong = || {
+            E::custom(format!("{number} is out of range: send a whole number from {} to {}", self.0, self.1))
+        };
+        Some(number).filter(|number| (self.0..=self.1).contains(number)).ok_or_else(wrong)
+    }
+    fn visit_u64<E: Error>(self, number: u64) -> Result<i64, E> {
+        let number = i64::try_from(number)
+            .map_err(|_| E::invalid_value(serde::de::Unexpected::Unsigned(number), &self))?;
+        self.visit_i64(number)
+    }
+}
+
+/// Declares a field's type, with how it is read and what the OpenAPI document says of it. A field of such a type must have no comment
+/// of its own: utoipa would wrap its schema in an `allOf` that no value satisfies.
+macro_rules! fields {
+    ($($(#[$doc:meta])* $name:ident($type:ty): $read:expr, $schema:expr;)*) => {$(
+        $(#[$doc])*
+        pub struct $name(pub $type);
+
+        impl<'de> Deserialize<'de> for $name {
+            fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+                let value = deserializer.deserialize_any($read)?;
+                value.try_into().map(Self).map_err(|_| Error::custom("the value is out of range"))
+            }
+        }
+
+        impl utoipa::PartialSchema for $name {
+            fn schema() -> RefOr<Schema> {
+                $schema.into()
+            }
+        }
+        impl utoipa::ToSchema for $name {}
+    )*};
+}
+
+const UNITS: i64 = UNITS_MAX.cast_signed();
+const HOLD_SECONDS_MAX: i64 = kassa_contract::orders::HOLD_SECONDS_MAX as i64;
+const AMOUNT: &str = "an amount in quotes, such as \"7.25\"";
+
+fields! {
+    Id(AccountId): Text { allowed: "an id in quotes", parse: id }, ItemId::schema();
+    /// A reason or a reference.
+    Note(String): Text { allowed: "text in quotes", parse: note }, text().max_length(Some(TEXT_BYTES_MAX)).description(Some("Why, for people."));
+    Amount(Money): Text { allowed: AMOUNT, parse: amount }, decimal("");
+    /// In 10^-18 units of money.
+    SignedAmount(i128): Text { allowed: AMOUNT, parse: signed_amount }, decimal("-?").description(Some("Money to add, or to take if it begins with a minus."));
+    PaidBy(Payment): Text { allowed: "\"wallet\" or \"external\"", parse: payment }, text().enum_values(Some(["wallet", "external"]))
+        .description(Some("`wallet` pays at once. `external` is an outside provider, and opens an unknown customer."));
+    Quantity(u64): Whole(1, UNITS), whole(1, UNITS);
+    Count(u64): Whole(0, UNITS), whole(0, UNITS);
+    Delta(i64): Whole(-UNITS, UNITS), whole(-UNITS, UNITS);
+    HoldSeconds(u32): Whole(1, HOLD_SECONDS_MAX), whole(1, HOLD_SECONDS_MAX);
+}
+
+fn text() -> ObjectBuilder {
+    ObjectBuilder::new().schema_type(Type::String)
+}
+
+fn decimal(sign: &str) -> ObjectBuilder {
+    text().pattern(Some(format!(r"^{sign}[0-9]{{1,15}}(\.[0-9]{{1,18}})?$"))).examples(["7.25"])
+}
+
+fn whole(min: i64, max: i64) -> ObjectBuilder {
+    ObjectBuilder::new().schema_type(Type::Integer).minimum(Some(min)).maximum(Some(max))
+}
+
+fn id(text: &str) -> Result<AccountId, String> {
+    check_id(text).map(|()| text.into()).map_err(|what| format!("the id {what}"))
+}
+
+fn note(text: &str) -> Result<String, String> {
+    let wrong = || format!("the text has {} bytes: send up to {TEXT_BYTES_MAX}", text.len());
+    (text.len() <= TEXT_BYTES_MAX).then(|| text.to_owned()).ok_or_else(wrong)
+}
+
+fn payment(text: &str) -> Result<Payment, String> {
+    text.parse()
+        .map_err(|_| format!("\"{}\" is no way to pay: send \"wallet\" or \"external\"", shorten(text)))
+}
+
+/// Only the plain form is an amount, so that a float which a client has printed as `1e-7` is noticed.
+fn amount(text: &str) -> Result<Money, String> {
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
+    let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
+    let what = if text.contains(',') {
+        "has a comma: write the decimals behind a point, and nothing between thousands".to_owned()
+    } else if text.starts_with('-') {
+        "is negative: send 0 or more".to_owned()
+    } else if !is_digits(whole) || !is_digits(fraction) {
+        "is not a plain decimal: send digits and at most one point, without sign, space or currency"
+            .to_owned()
+    } else if whole.len() > kassa_contract::money::WHOLE_DIGITS_MAX {
+        MoneyError::TooLarge.to_string()
+    } else if fraction.len() > kassa_contract::money::FRACTION_DIGITS {
+        MoneyError::TooFine.to_string()
+    } else {
+        return Money::parse(text).map_err(|error| error.to_string());
+    };
+    Err(format!("\"{}\" {what}; an amount looks like \"7.25\"", shorten(text)))
+}
+
+fn signed_amount(text: &str) -> Result<i128, String> {
+    let (sign, digits) = text.strip_prefix('-').map_or((1, text), |digits| (-1, digits));
+    amount(digits).map(|amount| sign * amount.to_units())
+}

@@ -1,0 +1,170 @@
+//! The routes of `/v1` that read the books: accounts, their statements and orders, and the feed.
+
+use super::answers::refuse;
+use super::names::Names;
+use super::pod::{Pod, check_ledger};
+use super::query::{self, Query};
+use crate::document::Document;
+use crate::problem::{Code, Problem};
+use axum::Json;
+use axum::extract::rejection::RawPathParamsRejection;
+use axum::extract::{RawPathParams, RawQuery};
+use axum::response::{IntoResponse, Response};
+use kassa_books::feed::{self, Part, Start};
+use kassa_books::pages;
+use kassa_books::shapes::{Customer, Entry, Event, Item, ItemOrCustomer, List, Order};
+use kassa_contract::ledger::AccountId;
+use kassa_contract::request::{ItemId, Refusal, UserId};
+use kassa_protocols::ids::Module::{self, Payment, Stock};
+use kassa_runtime::Handle;
+use std::time::Duration;
+use utoipa::openapi::HttpMethod;
+
+/// How long a shard is waited for. It outlasts a failover, and leaves time to answer before nginx asks another pod.
+const SHARD_WAIT: Duration = Duration::from_millis(1_200);
+
+#[derive(Clone, Copy, Debug)]
+pub enum Read {
+    Accounts(Module),
+    Account(Module),
+    Statement(Module),
+    Orders,
+    Feed,
+}
+
+/// Each path with what a GET of it reads, and its operation's id.
+pub const ROUTES: [(&str, Read, &str); 8] = [
+    ("/v1/items", Read::Accounts(Stock), "list_items"),
+    ("/v1/items/{sku}", Read::Account(Stock), "get_item"),
+    ("/v1/items/{sku}/entries", Read::Statement(Stock), "list_item_entries"),
+    ("/v1/customers", Read::Accounts(Payment), "list_customers"),
+    ("/v1/customers/{customer}", Read::Account(Payment), "get_customer"),
+    ("/v1/customers/{customer}/entries", Read::Statement(Payment), "list_customer_entries"),
+    ("/v1/customers/{customer}/orders", Read::Orders, "list_orders"),
+    ("/v1/events", Read::Feed, "list_events"),
+];
+
+/// What a route takes of a request.
+pub type Taken = (Result<RawPathParams, RawPathParamsRejection>, RawQuery);
+
+impl Read {
+    const fn parameters(self) -> &'static [&'static str] {
+        match self {
+            Self::Accounts(_) => &["limit", "cursor", "id"],
+            Self::Account(_) => &[],
+            Self::Statement(_) | Self::Orders => &["limit", "cursor"],
+            Self::Feed => &["limit", "cursor", "from", "part"],
+        }
+    }
+
+    /// # Errors
+    /// If the request is wrong, the account unknown, or the cluster cannot answer.
+    pub async fn answer(self, handle: &Handle, (path, RawQuery(query)): Taken) -> Result<Response, Problem> {
+        let names = Names::parse(path)?;
+        let query = Query::parse(query.as_deref().unwrap_or_default(), self.parameters())?;
+        let (pod, cursor) = (Pod::new(handle, SHARD_WAIT)?, query.cursor.as_deref());
+        Ok(match self {
+            Self::Accounts(module) if !query.ids.is_empty() => {
+                let found = pages::find(&pod, module, &query.ids).await?;
+                Json(List::new(found.into_iter().map(ItemOrCustomer::from), None)).into_response()
+            }
+            Self::Accounts(module) => {
+                let page = pages::list(&pod, module, cursor, query.limit).await?;
+                Json(List::new(page.data.into_iter().map(ItemOrCustomer::from), page.cursor)).into_response()
+            }
+            Self::Account(module) => {
+                let id = [names.account()];
+                let found =
+                    pages::find(&pod, module, &id).await?.pop().ok_or_else(|| not_found(module, &id[0]))?;
+                Json(ItemOrCustomer::from(found)).into_response()
+            }
+            Self::Statement(module) => {
+                let id = names.account();
+                let page = pages::statement(&pod, module, &id, cursor, query.limit).await?;
+                let page = page.ok_or_else(|| not_found(module, &id))?;
+                let list = List::new(page.data.iter().filter_map(Entry::of), page.cursor);
+                Json(List { truncated: page.truncated, ..list }).into_response()
+            }
+            Self::Orders => {
+                let id = names.account();
+                let page = pages::orders(&pod, &id, cursor, query.limit)
+                    .await?
+                    .ok_or_else(|| not_found(Payment, &id))?;
+                Json(List::new(page.data.into_iter().map(Order::from), page.cursor)).into_response()
+            }
+            Self::Feed => {
+                Json(events(&pod, &check_ledger(handle)?.origin.cluster, query).await?).into_response()
+            }
+        })
+    }
+
+    /// Adds the route to the OpenAPI document.
+    pub fn describe(self, document: &mut Document, path: &str, name: &str) {
+        let operation = document.operation(HttpMethod::Get, path, Names::schemas(path)).named(name);
+        let operation =
+            operation.with_query(self.parameters().iter().map(|name| (*name, query::describe(name))));
+        let always = [Code::BadQuery, Code::UpgradeNeeded, Code::NotSupported];
+        let codes = |more: &[Code]| [&always, more].concat();
+        let statement = |code| codes(&[code, Code::BadCursor, Code::CursorExpired]);
+        match self {
+            Self::Accounts(Stock) => operation.gives::<Items>("List items.", &codes(&[Code::BadCursor])),
+            Self::Accounts(_) => operation.gives::<Customers>("List customers.", &codes(&[Code::BadCursor])),
+            Self::Account(Stock) => operation.gives::<Item>("Show an item.", &codes(&[Code::ItemNotFound])),
+            Self::Account(_) => {
+                operation.gives::<Customer>("Show a customer.", &codes(&[Code::UserNotFound]))
+            }
+            Self::Statement(Stock) => operation
+                .gives::<Entries>("List an item's entries, newest first.", &statement(Code::ItemNotFound)),
+            Self::Statement(_) => operation
+                .gives::<Entries>("List a customer's entries, newest first.", &statement(Code::UserNotFound)),
+            Self::Orders => operation
+                .gives::<Orders>("List a customer's orders, newest first.", &statement(Code::UserNotFound)),
+            Self::Feed => operation.gives::<Events>(
+                "Follow every change of all accounts.",
+                &codes(&[Code::BadCursor, Code::CursorExpired]),
+            ),
+        }
+    }
+}
+
+/// The schemas of [`List`]. A generic type would have one name for all its instances, and its elements would have none.
+macro_rules! lists {
+    ($($name:ident: $element:ident),*) => {$(
+        #[derive(utoipa::ToSchema)]
+        #[expect(dead_code, reason = "only its schema is used")]
+        struct $name {
+            data: Vec<$element>,
+            /// Send it to get the next page. It is `null` at the end of a list, and never in the feed.
+            #[schema(required)]
+            cursor: Option<String>,
+            /// A page may be short or empty, and still not be the last.
+            has_more: bool,
+            /// Whether older entries were trimmed.
+            truncated: bool,
+        }
+    )*};
+}
+lists!(Items: Item, Customers: Customer, Entries: Entry, Orders: Order, Events: Event);
+
+async fn events(pod: &Pod, cluster_id: &str, query: Query) -> Result<List<Event>, Problem> {
+    let shards = query.part.unwrap_or(Part::WHOLE).shards(pod).len();
+    if query.cursor.is_none() && shards > feed::SHARDS_MAX {
+        let what =
+            format!("must select at most {} shards, and selects {shards}: send a larger n", feed::SHARDS_MAX);
+        return Err(query::bad("part", &what));
+    }
+    let start = query.cursor.map(Start::Cursor).or(query.from).unwrap_or(Start::Beginning);
+    let page = feed::page(pod, &start, query.part, query.limit).await?;
+    let events = page.data.iter().filter_map(|(shard, entry)| {
+        Some(Event::of(*shard, entry)?.in_history(cluster_id, page.forks.get(shard).copied()))
+    });
+    Ok(List { has_more: page.has_more, truncated: page.truncated, ..List::new(events, Some(page.cursor)) })
+}
+
+fn not_found(module: Module, id: &AccountId) -> Problem {
+    refuse(if module == Stock {
+        Refusal::ItemNotFound(ItemId(id.clone()))
+    } else {
+        Refusal::UserNotFound(UserId(id.clone()))
+    })
+}

@@ -1,0 +1,148 @@
+//! The query parameters of lists. A bad one gets a problem that names it.
+
+use crate::arguments::Argument;
+use crate::problem::{Code, Problem};
+use kassa_books::feed::{Part, Start};
+use kassa_books::shapes::ledger_time;
+use kassa_contract::ledger::AccountId;
+use kassa_contract::request::ItemId;
+use utoipa::openapi::schema::{ArrayBuilder, ObjectBuilder, Schema, Type};
+
+const LIMIT_DEFAULT: u16 = 100;
+const LIMIT_MAX: u16 = 1_000;
+/// Each id is a call to a shard.
+const IDS_MAX: usize = 128;
+
+#[derive(Debug)]
+pub struct Query {
+    pub limit: u16,
+    pub cursor: Option<String>,
+    pub ids: Vec<AccountId>,
+    pub from: Option<Start>,
+    pub part: Option<Part>,
+}
+
+pub fn bad(name: &str, what: &str) -> Problem {
+    Problem::new(Code::BadQuery, format!("the parameter `{}` {what}", name.escape_debug()))
+}
+
+impl Query {
+    /// # Errors
+    /// For the first parameter that is wrong, or not among those that the route `takes`.
+    pub fn parse(text: &str, takes: &[&str]) -> Result<Self, Problem> {
+        let (mut query, mut seen) = (
+            Self { limit: LIMIT_DEFAULT, cursor: None, ids: Vec::new(), from: None, part: None },
+            Vec::new(),
+        );
+        for (name, value) in form_urlencoded::parse(text.as_bytes()) {
+            if !takes.contains(&&*name) {
+                let known =
+                    if takes.is_empty() { "none".to_owned() } else { format!("`{}`", takes.join("`, `")) };
+                return Err(bad(&name, &format!("is unknown: this route takes {known}")));
+            }
+            let times_before = seen.iter().filter(|earlier| **earlier == name).count();
+            if name != "id" && times_before > 0 {
+                return Err(bad(&name, "is given twice: send it once"));
+            } else if times_before == IDS_MAX {
+                return Err(bad(&name, &format!("is given more than {IDS_MAX} times")));
+            }
+            query.take(&name, &value).map_err(|what| bad(&name, &what))?;
+            seen.push(name);
+        }
+        // `limit` goes with `id`, because generated clients send a parameter's default with every request.
+        let conflict = [("cursor", "from"), ("id", "cursor")]
+            .into_iter()
+            .find(|(one, other)| [one, other].iter().all(|name| seen.iter().any(|it| it == *name)));
+        conflict.map_or(Ok(query), |(one, other)| {
+            Err(bad(one, &format!("cannot go with `{other}`: send one of them")))
+        })
+    }
+
+    fn take(&mut self, name: &str, value: &str) -> Result<(), String> {
+        let number =
+            |text: &str| text.parse::<u16>().ok().filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()));
+        match name {
+            "limit" => {
+                let limit = number(value).filter(|limit| (1..=LIMIT_MAX).contains(limit));
+                self.limit = limit.ok_or(format!("is not a whole number from 1 to {LIMIT_MAX}"))?;
+            }
+            "cursor" => self.cursor = Some(value.to_owned()),
+            "id" if value.is_empty() => {
+                return Err("is empty: send an id, or leave the parameter out".to_owned());
+            }
+            "id" => {
+                let ItemId(id) = Argument::parse(value).map_err(|(_, what)| what)?;
+                self.ids.extend(Some(id).filter(|id| !self.ids.contains(id)));
+            }
+            "from" => {
+                let wrong = "is not `start`, `now` or a time such as 2026-03-01T09:30:00Z; in a zone, write `+` as %2B";
+                self.from = Some(match value {
+                    "start" => Start::Beginning,
+                    "now" => Start::Now,
+                    time => Start::Time(ledger_time(time.parse().map_err(|_| wrong)?)),
+                });
+            }
+            _ => {
+                let part =
+                    value.split_once('/').and_then(|(i, n)| Some(Part { i: number(i)?, n: number(n)? }));
+                self.part =
+                    Some(part.filter(|it| it.i < it.n).ok_or("is not `i/n` with i below n, such as 0/4")?);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// What the OpenAPI document says of a parameter.
+pub fn describe(name: &str) -> (&'static str, Schema) {
+    let text = || ObjectBuilder::new().schema_type(Type::String);
+    match name {
+        "limit" => {
+            let number = ObjectBuilder::new().schema_type(Type::Integer).default(Some(LIMIT_DEFAULT.into()));
+            ("The most elements of the page.", number.minimum(Some(1)).maximum(Some(LIMIT_MAX)).into())
+        }
+        "cursor" => ("The `cursor` of the page before.", text().into()),
+        "id" => {
+            let ids = ArrayBuilder::new().items(<ItemId as Argument>::schema()).max_items(Some(IDS_MAX));
+            (
+                "Only these accounts, all on one page: it takes no `cursor`, and `limit` has no effect. Unknown ones are left out.",
+                ids.into(),
+            )
+        }
+        "from" => ("Without a cursor: `start` (the default), `now`, or a time in RFC 3339.", text().into()),
+        _ => (
+            "`i/n` reads every n-th shard, so that n readers share the feed.",
+            text().pattern(Some("^[0-9]+/[0-9]+$")).into(),
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use expect_test::expect;
+
+    #[test]
+    fn a_bad_parameter_is_named() {
+        let texts = "limit=0 limit=%2B5 limit=1&limit=1 limt=1 %1b=1 id= id=a&cursor=b from=today part=4/4 from=now&cursor=a";
+        let problem =
+            |text| Query::parse(text, &["limit", "cursor", "id", "from", "part"]).unwrap_err().detail + "\n";
+        expect![[r#"
+            the parameter `limit` is not a whole number from 1 to 1000
+            the parameter `limit` is not a whole number from 1 to 1000
+            the parameter `limit` is given twice: send it once
+            the parameter `limt` is unknown: this route takes `limit`, `cursor`, `id`, `from`, `part`
+            the parameter `\u{1b}` is unknown: this route takes `limit`, `cursor`, `id`, `from`, `part`
+            the parameter `id` is empty: send an id, or leave the parameter out
+            the parameter `id` cannot go with `cursor`: send one of them
+            the parameter `from` is not `start`, `now` or a time such as 2026-03-01T09:30:00Z; in a zone, write `+` as %2B
+            the parameter `part` is not `i/n` with i below n, such as 0/4
+            the parameter `cursor` cannot go with `from`: send one of them
+        "#]].assert_eq(&texts.split(' ').map(problem).collect::<String>());
+    }
+
+    #[test]
+    fn ids_are_decoded_and_count_once() {
+        assert_eq!(Query::parse("id=a%2Fb&id=c+d&id=a/b", &["id"]).unwrap().ids, ["a/b", "c d"]);
+    }
+}

@@ -1,0 +1,203 @@
+//! The table of `/v1`, but for its lists. Each row is a route of the server and an operation of the OpenAPI document.
+
+use super::answers::{self, CustomersPut, ItemsPut, OrdersPlaced, Rows};
+use super::bodies::{
+    Bulk, Capture, CustomerRows, ItemRows, NewPrice, NoFields, Purchase, Purchases, Refund, StockAdjustment,
+    WalletAdjustment,
+};
+use super::fields;
+use super::lists::Taken;
+use super::names::Names;
+use super::pod::{Pod, check_ledger};
+use super::query::Query;
+use crate::access::Right;
+use crate::body::Received;
+use crate::document::{Document, Operation};
+use crate::key::Key;
+use crate::problem::Code::{self, *};
+use crate::problem::Problem;
+use crate::shop::Shop;
+use crate::{REQUEST_WAIT, outcome};
+use axum::extract::{RawQuery, Request, State};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{MethodFilter, on};
+use axum::{Json, Router};
+use kassa_books::pages;
+use kassa_books::shapes::{Customer, Entry, Item, Order};
+use kassa_contract::request::{Answer, ItemId, Op, RequestId, UserId};
+use kassa_contract::v1::{V1Answer, V1Op};
+use serde::de::DeserializeOwned;
+use std::sync::Arc;
+use utoipa::ToSchema;
+use utoipa::openapi::HttpMethod::{self, Get, Post, Put};
+
+pub struct Routes<'a> {
+    pub router: &'a mut Router<Arc<Shop>>,
+    pub document: &'a mut Document,
+}
+
+/// What a request asks for.
+enum Asked {
+    One(V1Op),
+    Rows(Vec<V1Op>),
+}
+
+type Parse = dyn Fn(&Names, &[u8]) -> Result<Asked, Problem> + Send + Sync;
+
+impl Routes<'_> {
+    #[rustfmt::skip]
+    pub fn add_all(&mut self) {
+        let (item, customer) = (|it: &Names| ItemId(it.account()), |it: &Names| UserId(it.account()));
+        self.write(Put, "/v1/items/{sku}", "put_item", |it, body: NewPrice| Ok(body.into_op(it.account(), None)))
+            .gives::<Item>("Create an item, or set its price.", &[VersionMismatch]);
+        self.bulk::<ItemRows>("/v1/items", "put_items")
+            .gives::<ItemsPut>("Create or change up to 128 items. Each is done or refused by itself.", &[]);
+        let path = "/v1/items/{sku}/adjustments/{id}";
+        self.write(Put, path, "adjust_stock", move |it, body: StockAdjustment| Ok(V1Op::AdjustStock(item(it), body.check(it.last(), "")?)))
+            .gives::<Entry>("Add, take or count units.", &[ItemNotFound, OutOfStock, IdReused, VersionMismatch, CountBelowHeld, ItemBusy]);
+        self.read(path, "get_stock_adjustment", move |it| V1Op::FindStockAdjustment(item(it), it.last()))
+            .gives::<Entry>("Show an adjustment of stock.", &[ItemNotFound, AdjustmentNotFound]);
+
+        self.write(Put, "/v1/customers/{customer}", "put_customer", move |it, NoFields {}| Ok(V1Op::PutCustomer(customer(it), None)))
+            .gives::<Customer>("Open a customer, unless there is one with this id.", &[]);
+        self.bulk::<CustomerRows>("/v1/customers", "put_customers")
+            .gives::<CustomersPut>("Open or adjust up to 128 customers. Each is done or refused by itself.", &[]);
+        let path = "/v1/customers/{customer}/adjustments/{id}";
+        self.write(Put, path, "adjust_wallet", move |it, body: WalletAdjustment| Ok(V1Op::AdjustWallet(customer(it), body.with_id(it.last()))))
+            .gives::<Entry>("Add money to a wallet, or take some.", &[UserNotFound, InsufficientCredit, IdReused]);
+        self.read(path, "get_wallet_adjustment", move |it| V1Op::FindWalletAdjustment(customer(it), it.last()))
+            .gives::<Entry>("Show an adjustment of a wallet.", &[UserNotFound, AdjustmentNotFound]);
+
+        self.write(Put, "/v1/customers/{customer}/orders/{id}", "place_order", |it, body: Purchase| body.into_op(it.order_name(), ""))
+            .gives::<Order>(
+                "Make a purchase. A repeat shows the order as it is now.",
+                &[ItemNotFound, UserNotFound, OutOfStock, InsufficientCredit, IdReused, TotalMismatch, OrderReleased],
+            );
+        self.bulk::<Purchases>("/v1/orders", "place_orders")
+            .gives::<OrdersPlaced>("Make up to 128 purchases. Each is done or refused by itself.", &[]);
+        self.add_order(["/v1/customers/{customer}/orders/{id}", "/v1/customers/{customer}/orders/{id}/capture",
+            "/v1/customers/{customer}/orders/{id}/release", "/v1/customers/{customer}/orders/{id}/refunds/{refund}"], "");
+        self.add_order(["/v1/orders/{ref}", "/v1/orders/{ref}/capture", "/v1/orders/{ref}/release", "/v1/orders/{ref}/refunds/{refund}"], "_by_ref");
+    }
+
+    /// An order has the same routes under its customer's id and under its ref.
+    #[rustfmt::skip]
+    fn add_order(&mut self, [order, capture, release, refund]: [&'static str; 4], by: &str) {
+        self.read(order, &format!("get_order{by}"), |it| V1Op::FindOrder(it.order()))
+            .gives::<Order>("Show an order.", &[OrderNotFound]);
+        self.write(Post, capture, &format!("capture_order{by}"), |it, body: Capture| Ok(V1Op::Capture(it.order(), body.reference.map(|it| it.0))))
+            .gives::<Order>("Sell the units of a hold, once the provider has the money.", &[OrderNotFound, OrderPaid, OrderReleased, OrderExpired]);
+        self.write(Post, release, &format!("release_order{by}"), |it, NoFields {}| Ok(V1Op::Release(it.order())))
+            .gives::<Order>("End a hold, and make sure that the order is never paid.", &[OrderNotFound, OrderPaid, OrderExpired]);
+        self.write(Put, refund, &format!("refund_order{by}"), |it, body: Refund| Ok(V1Op::Refund(it.order(), body.check(it.last())?)))
+            .gives::<Order>("Refund lines or an amount.", &[BadLine, OrderNotFound, OrderNotPaid, IdReused, RefundExceedsOrder, OrderFull]);
+    }
+
+    fn read(
+        &mut self,
+        path: &'static str,
+        name: &str,
+        op: impl Fn(&Names) -> V1Op + Send + Sync + 'static,
+    ) -> Operation<'_> {
+        self.add(Get, path, name, Arc::new(move |names, _| Ok(Asked::One(op(names)))))
+    }
+
+    fn write<B: DeserializeOwned + ToSchema>(
+        &mut self,
+        method: HttpMethod,
+        path: &'static str,
+        name: &str,
+        op: impl Fn(&Names, B) -> Result<V1Op, Problem> + Send + Sync + 'static,
+    ) -> Operation<'_> {
+        let parse = move |names: &Names, body: &[u8]| op(names, fields::parse(body)?).map(Asked::One);
+        self.add(method, path, name, Arc::new(parse)).takes::<B>(fields::parse::<B>(b"").is_err())
+    }
+
+    fn bulk<B: Bulk + DeserializeOwned + ToSchema>(
+        &mut self,
+        path: &'static str,
+        name: &str,
+    ) -> Operation<'_> {
+        self.add(Post, path, name, Arc::new(|_, body| fields::parse::<B>(body)?.into_ops().map(Asked::Rows)))
+            .takes::<B>(true)
+    }
+
+    fn add(
+        &mut self,
+        method: HttpMethod,
+        path: &'static str,
+        name: &str,
+        parse: Arc<Parse>,
+    ) -> Operation<'_> {
+        let (filter, right) = if method == Get {
+            (MethodFilter::GET, Right::View)
+        } else {
+            (if method == Put { MethodFilter::PUT } else { MethodFilter::POST }, Right::Shop)
+        };
+        let is_purchase = matches!(name, "place_order" | "place_orders");
+        let answer = async move |State(shop): State<Arc<Shop>>,
+                                 key: Result<Key, Problem>,
+                                 taken: Taken,
+                                 request: Request| {
+            let asked =
+                if is_purchase { shop.tally().begin_purchase(path) } else { shop.tally().begin(path) };
+            let key = shop.gate.check(request.headers(), right).and(key);
+            let body = request.into_parts().0.extensions.remove::<Arc<Received>>().unwrap_or_default();
+            let answer =
+                async { serve(&shop, key?, taken, &body.bytes, &*parse).await }.await.into_response();
+            asked.answered(answer.status());
+            answer
+        };
+        *self.router = std::mem::take(self.router).route(path, on(filter, answer));
+        let always: &[Code] = &[BadQuery, UpgradeNeeded, NotSupported];
+        self.document.operation(method, path, Names::schemas(path)).named(name).may_refuse(always)
+    }
+}
+
+async fn serve(
+    shop: &Shop,
+    Key(key, id): Key,
+    (path, RawQuery(query)): Taken,
+    body: &[u8],
+    parse: &Parse,
+) -> Result<Response, Problem> {
+    Query::parse(query.as_deref().unwrap_or_default(), &[])?;
+    let asked = parse(&Names::parse(path)?, body)?;
+    check_ledger(&shop.handle)?;
+    // Only the first row has the request's own id, so a trace shows one row.
+    let request = |n: u64, op: Arc<V1Op>| kassa_contract::request::Request {
+        key: op.key(key),
+        op: Op::V1(op),
+        id: RequestId(id.0.wrapping_add(n)),
+    };
+    let (ops, is_bulk): (Vec<Arc<V1Op>>, _) = match asked {
+        Asked::One(op) => (vec![op.into()], false),
+        Asked::Rows(ops) => (ops.into_iter().map(Arc::new).collect(), true),
+    };
+    let mut results =
+        shop.ask_all((0..).zip(&ops).map(|(n, op)| request(n, Arc::clone(op))).collect()).await?;
+    for answer in results.iter_mut().flatten() {
+        fetch_large_order(shop, answer)
+            .await
+            .map_err(|problem| if ops[0].is_read() { problem } else { outcome::unknown() })?;
+    }
+    if !is_bulk {
+        return Ok(Json(answers::show(results.pop().expect("a request has a result"))?).into_response());
+    }
+    let mut rows = Rows::default();
+    ops.iter().zip(results).for_each(|(op, result)| rows.add(op, result));
+    Ok(Json(rows).into_response())
+}
+
+/// Puts the order into an answer that only names it. The readers' few places bound what such orders take of the links.
+async fn fetch_large_order(shop: &Shop, answer: &mut Answer) -> Result<(), Problem> {
+    if let Answer::V1(answer) = answer
+        && let V1Answer::LargeOrder(name) = &**answer
+    {
+        let pod = Pod::new(&shop.handle, REQUEST_WAIT)?;
+        let order =
+            shop.readers.serve(|| pages::order(&pod, name)).await.ok_or_else(outcome::overloaded)??;
+        **answer = V1Answer::Order(order);
+    }
+    Ok(())
+}

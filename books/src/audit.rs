@@ -1,0 +1,436 @@
+//! Proves that the books balance, on a cluster that goes on selling.
+//!
+//! The audit reads one shard at a time, so it holds the accounts and carts of one shard, and a sum for each item. It checks:
+//!
+//! 1. An account's versions have no gap, and each balance is the previous one plus the entry's delta.
+//! 2. An account's record agrees with the entry of its version.
+//! 3. Each checkout in the cut has its sales exactly once, and each sale that names a cart has its checkout, no later than itself.
+//! 4. Each debit is the sum of its cart's lines, and each refund is a payment that stood. No cart is paid twice.
+//! 5. The same for orders: each decision fits the order as it was, the record agrees, and stock has moved its units exactly once.
+//! 6. An item's held units are those of its open holds.
+//!
+//! It takes opening balances as given, and so the balances at the time of a trim. It does not compare replicas.
+
+use super::cut::Settled;
+use super::held::{HeldUnits, Sums};
+use super::orders::{Replay, Replayed};
+use super::shapes::AccountName;
+use super::{Cluster, Error, Result, all_shards, head, read, scan, scan_orders};
+use kassa_contract::ledger::{Account, AccountId, Chain, LedgerOp, LedgerTime, Position};
+use kassa_contract::money::Money;
+use kassa_contract::orders::{Fingerprint, Order, OrderName, OrderState};
+use kassa_contract::request::OrderId;
+use kassa_protocols::ids::{Incarnation, Module, Shard, TxnId};
+use kassa_shop::ledger::{Cart, CartEvent, Change, Entry, Move, MoveKind, Opening, Posting, Sale};
+use kassa_shop::receipt::Receipt;
+use serde::Serialize;
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
+
+/// Accounts that are named at the most. More are only counted.
+const NAMED_MAX: usize = 100_000;
+/// For so long after the time of a trim, an entry of stock needs no decision, since that may be trimmed. [`super::trim`] makes sure
+/// that no such entry comes later.
+pub const LATE_MS_MAX: u64 = 60_000;
+
+#[derive(Debug, Default)]
+pub struct Verdict {
+    pub time: LedgerTime,
+    pub entries: u64,
+    pub items: u64,
+    pub customers: u64,
+    pub checkouts: u64,
+    /// The first thing that is wrong with each account.
+    pub wrong: BTreeMap<AccountName, String>,
+    /// What is wrong with accounts beyond those.
+    pub unnamed: u64,
+    /// Ledgers that cannot be read to their end, and files of a backup that are not whole.
+    pub damaged: Vec<String>,
+    /// The entries before this time are trimmed, so they are not checked.
+    pub trimmed: Option<LedgerTime>,
+}
+
+#[derive(Serialize)]
+pub struct Finding<'a> {
+    pub account: &'a AccountName,
+    pub problem: &'a str,
+}
+
+impl Verdict {
+    #[must_use]
+    pub fn is_clean(&self) -> bool {
+        self.wrong.is_empty() && self.damaged.is_empty()
+    }
+
+    fn blame(&mut self, module: Module, id: &AccountId, problem: impl FnOnce() -> String) {
+        if self.wrong.len() < NAMED_MAX {
+            self.wrong.entry(AccountName::new(module, id)).or_insert_with(problem);
+        } else {
+            self.unnamed += 1;
+        }
+    }
+}
+
+/// Audits a cut of the cluster. `progress` is told how many bytes of how many are checked.
+///
+/// # Errors
+/// If a shard does not answer.
+pub async fn audit(cluster: &impl Cluster, progress: impl FnMut(u64, u64)) -> Result<Verdict> {
+    audit_cut(cluster, Settled::take(cluster).await?, progress).await
+}
+
+pub(super) async fn audit_cut(
+    cluster: &impl Cluster,
+    settled: Settled,
+    mut progress: impl FnMut(u64, u64),
+) -> Result<Verdict> {
+    let mut verdict = Verdict { time: settled.cut.time, trimmed: settled.trimmed(), ..Verdict::default() };
+    let (mut sales, mut held) = (Sales::default(), HeldUnits::default());
+    let (mut done, all) = (0, settled.cut.bytes());
+    // Stock comes first, so the sales that name no cart are known when their checkouts are read.
+    for shard in all_shards(cluster) {
+        let mut books = Books {
+            shard,
+            settled: &settled,
+            noted: settled.ends[&shard],
+            accounts: HashMap::new(),
+            carts: HashMap::new(),
+        };
+        let mut orders = Orders::default();
+        if shard.module == Module::Payment {
+            scan_orders(cluster, shard, |it| {
+                orders.add_record(&it, settled.horizon);
+                held.add_order(&it);
+            })
+            .await?;
+        }
+        scan(cluster, shard, |it| {
+            held.add_held(&it.id, it.balance.held().into());
+            let tracked = books.accounts.entry(it.id.clone()).or_default();
+            tracked.scanned_version = it.chain.version;
+            tracked.scanned = Some(Box::new(it));
+        })
+        .await?;
+        // The scan may have seen entries after the cut.
+        let end = head(cluster, shard, LedgerOp::Head).await?.0.end;
+        let check = |at, entry: Entry| {
+            verdict.entries += 1;
+            if at < books.noted {
+                sales.note(&entry, &settled, &mut verdict);
+            }
+            if let Some(posting) = entry.posting() {
+                books.check(at, posting, &mut verdict);
+                held.add_held(&posting.account, books.held_correction(at, &entry, posting));
+                match orders.check(at < books.noted, posting, &mut verdict) {
+                    Some((decision, _)) if entry.time <= settled.cut.time => {
+                        sales.expect(&decision, &mut verdict)
+                    }
+                    Some((decision, true)) => held.undo(&decision),
+                    Some((_, false)) | None => {}
+                }
+            }
+            true
+        };
+        match read(cluster, shard, settled.starts[&shard]..end, check).await {
+            Err(damage @ Error::Damaged(..)) => verdict.damaged.push(damage.to_string()),
+            other => drop(other?),
+        }
+        books.finish(&mut verdict);
+        orders.finish(&mut verdict);
+        done += settled.cut.shards[&shard].head.bytes;
+        progress(done, all);
+    }
+    for (item, Sums { held, of_holds }) in held.differences() {
+        verdict.blame(Module::Stock, &item, || {
+            format!("{held} units are held, and its open holds have {of_holds}")
+        });
+    }
+    sales.finish(&mut verdict);
+    Ok(verdict)
+}
+
+/// The accounts of one shard.
+struct Books<'a> {
+    shard: Shard,
+    settled: &'a Settled,
+    /// The entries before this position were written before the scan.
+    noted: Position,
+    accounts: HashMap<AccountId, Tracked>,
+    /// The last event and its amount, for each cart that has had an entry. A batch begins a new life of a user, or of a cart.
+    carts: HashMap<(AccountId, OrderId, [Incarnation; 2]), (CartEvent, Money)>,
+}
+
+#[derive(Default)]
+struct Tracked {
+    /// Its record, until the entry of that version comes.
+    scanned: Option<Box<Account>>,
+    scanned_version: u64,
+    chain: Chain,
+    value: i128,
+    held: u64,
+    /// It was created after the ledger began, so all its payments have entries.
+    is_new: bool,
+}
+
+impl Books<'_> {
+    fn check(&mut self, at: Position, posting: &Posting, verdict: &mut Verdict) {
+        let Posting { account: id, version, previous, balance, change } = posting;
+        let mut blame = |problem: String| verdict.blame(self.shard.module, id, || problem);
+        let it = self.accounts.entry(id.clone()).or_default();
+        if it.chain.version == 0 && *version > 1 && self.settled.is_trimmed(self.shard, *previous) {
+            let before = balance.changed_by(change.delta().saturating_neg(), -change.held_delta());
+            (it.chain, it.value, it.held) =
+                (Chain { version: version - 1, last: *previous }, before.value(), before.held());
+        }
+        if *version != it.chain.version + 1 || *previous != it.chain.last {
+            blame(format!("its entry of version {version} follows that of version {}", it.chain.version));
+        } else if it.value.checked_add(change.delta()) != Some(balance.value()) {
+            let [before, delta, after] =
+                [it.value, change.delta(), balance.value()].map(|it| balance.show(it));
+            blame(format!("its entry of version {version} changes {before} by {delta}, and shows {after}"));
+        } else if i128::from(it.held) + change.held_delta() != i128::from(balance.held()) {
+            blame(format!(
+                "its entry of version {version} changes {} held units by {}, and shows {}",
+                it.held,
+                change.held_delta(),
+                balance.held()
+            ));
+        }
+        (it.chain, it.value, it.held) =
+            (Chain { version: *version, last: Some(at) }, balance.value(), balance.held());
+        if at < self.noted && it.scanned.as_ref().is_none_or(|record| record.chain.version < *version) {
+            blame(format!("its record lacks the entry of version {version}"));
+        }
+        if let Some(record) = it.scanned.take_if(|record| record.chain.version == *version) {
+            // A batch may have replaced the account since. Its next entry will say so.
+            let is_replaced = record.balance.incarnation() > balance.incarnation();
+            if record.chain != it.chain || record.balance != *balance && !is_replaced {
+                let [has, should] = [record.balance, *balance].map(|it| it.show(it.value()));
+                blame(format!(
+                    "its record differs from its entry of version {version}: the balances are {has} and {should}"
+                ));
+            }
+        }
+        it.is_new |= matches!(change, Change::Opened { reason: Opening::Created, .. });
+        if let Change::Cart(event, amount, cart) = change {
+            let key = (id.clone(), cart.id.clone(), [balance.incarnation(), cart.incarnation]);
+            let before = self.carts.insert(key, (*event, *amount));
+            let before = before.or(it.is_new.then_some((CartEvent::Returned, Money::ZERO)));
+            if let Some(problem) = check_cart(before, (*event, *amount), cart) {
+                blame(format!("cart {}: {problem}", cart.id));
+            }
+        }
+    }
+
+    /// What an entry adds to the held units of its item's record, to give those of the cut. The record may show a move that was
+    /// decided after the cut. It shows all other moves, since the cut was settled before the scan.
+    fn held_correction(&self, at: Position, entry: &Entry, posting: &Posting) -> i128 {
+        let delta = posting.change.held_delta();
+        let is_later = || at >= self.noted || !self.settled.completes(entry);
+        let is_scanned = || posting.version <= self.accounts[&posting.account].scanned_version;
+        if delta != 0 && is_later() && is_scanned() { -delta } else { 0 }
+    }
+
+    fn finish(self, verdict: &mut Verdict) {
+        let count =
+            if self.shard.module == Module::Stock { &mut verdict.items } else { &mut verdict.customers };
+        *count += self.accounts.len() as u64;
+        for (id, it) in self.accounts.into_iter().collect::<BTreeMap<_, _>>() {
+            let needs_entry =
+                |chain: &Chain| chain.version > 0 && !self.settled.is_trimmed(self.shard, chain.last);
+            if let Some(Chain { version, .. }) = it.scanned.map(|record| record.chain).filter(needs_entry) {
+                verdict.blame(self.shard.module, &id, || {
+                    format!("its record has version {version}, and no entry has")
+                });
+            }
+        }
+    }
+}
+
+/// The orders of one shard.
+#[derive(Default)]
+struct Orders {
+    /// Each record, until the entry of its version comes.
+    scanned: HashMap<OrderName, Scanned>,
+    replay: Replay,
+}
+
+#[derive(Clone, Copy)]
+struct Scanned {
+    version: u64,
+    hash: Fingerprint,
+    /// All its entries may be gone.
+    is_trimmed: bool,
+}
+
+impl Orders {
+    fn add_record(&mut self, order: &Order, horizon: LedgerTime) {
+        let is_trimmed = order.created_at < horizon;
+        self.scanned.insert(
+            order.name.clone(),
+            Scanned { version: order.version, hash: Fingerprint::of(order), is_trimmed },
+        );
+        if is_trimmed {
+            self.replay.add_older(order);
+        }
+    }
+
+    /// `is_older` says that the entry was written before the scan. Gives the decision, and whether the order's record shows it.
+    fn check(
+        &mut self,
+        is_older: bool,
+        posting: &Posting,
+        verdict: &mut Verdict,
+    ) -> Option<(Replayed, bool)> {
+        let mut blame = |problem: String| verdict.blame(Module::Payment, &posting.account, || problem);
+        let replayed = self.replay.apply(posting)?.map_err(&mut blame).ok()?;
+        let (name, version) = (&replayed.order.name, replayed.order.version);
+        let record = self.scanned.get(name).copied();
+        match record {
+            Some(record) if record.version > version => {}
+            Some(record) if record.version == version => {
+                self.scanned.remove(name);
+                if record.hash != Fingerprint::of(&replayed.order) {
+                    blame(format!(
+                        "order {}: its record differs from its entries up to version {version}",
+                        name.id
+                    ));
+                }
+            }
+            _ if is_older => {
+                blame(format!("order {}: its record lacks the entry of version {version}", name.id))
+            }
+            Some(_) | None => {}
+        }
+        Some((replayed, record.is_some_and(|record| record.version >= version)))
+    }
+
+    fn finish(self, verdict: &mut Verdict) {
+        let unexplained = self.scanned.into_iter().filter(|(_, record)| !record.is_trimmed);
+        for (name, Scanned { version, .. }) in unexplained.collect::<BTreeMap<_, _>>() {
+            verdict.blame(Module::Payment, &name.customer.0, || {
+                format!("order {}: its record has version {version}, and no entry has", name.id)
+            });
+        }
+    }
+}
+
+/// `before` is `None` if the cart may have been paid before the ledger began.
+fn check_cart(
+    before: Option<(CartEvent, Money)>,
+    (event, amount): (CartEvent, Money),
+    cart: &Cart,
+) -> Option<String> {
+    use CartEvent::{Paid, PaidBefore, Prepaid, Refunded, Returned};
+    if let Some((last, paid)) = before {
+        let may_follow = match event {
+            Prepaid | Paid => matches!(last, Refunded | Returned),
+            PaidBefore | Returned => last == Prepaid && paid == amount,
+            Refunded => matches!(last, Paid | PaidBefore) && paid == amount,
+        };
+        if !may_follow {
+            let stood = if matches!(last, Refunded | Returned) { Money::ZERO } else { paid };
+            let what = if matches!(event, Refunded | Returned) { "refunded" } else { "paid" };
+            return Some(format!("{amount} is {what}, and {stood} stood paid before"));
+        }
+    }
+    let sum = |it: &Receipt| {
+        it.lines
+            .iter()
+            .try_fold(Money::ZERO, |sum, line| sum.checked_add(line.price.checked_mul(line.units)?))
+    };
+    let is_checkout = matches!(event, Paid | PaidBefore);
+    (is_checkout && cart.receipt().and_then(sum) != Some(amount))
+        .then(|| format!("{amount} is not the sum of its lines"))
+}
+
+/// Matches checkouts with their sales. Each item has the sum of its sales' fingerprints, less those of its checkouts. That is zero if
+/// both are the same, and takes no memory for each checkout.
+#[derive(Default)]
+struct Sales {
+    /// The fingerprints, and the units.
+    open: HashMap<AccountId, (u64, i64)>,
+    /// Sales that name no cart. Their checkouts may be older than the ledger.
+    unnamed: HashSet<(TxnId, AccountId, u64)>,
+    /// The fingerprints of the entries just after a trim, until their decisions come. Those may be trimmed.
+    late: HashSet<(AccountId, u64)>,
+    /// Whether the entry that is being counted is such a one.
+    is_late: bool,
+}
+
+impl Sales {
+    fn note(&mut self, entry: &Entry, settled: &Settled, verdict: &mut Verdict) {
+        let is_in_cut = entry.time <= settled.cut.time;
+        self.is_late = settled.horizon.0 > 0 && entry.time.0 < settled.horizon.0 + LATE_MS_MAX;
+        if let Some((item, _)) = entry.carries_out().filter(|(_, cause)| settled.later.contains(cause)) {
+            if is_in_cut {
+                verdict.blame(Module::Stock, item, || {
+                    "an entry is stamped before the decision that caused it".to_owned()
+                });
+            }
+        } else if let Some((item, Sale { txn, units, cart })) = entry.sale() {
+            if let Some(cart) = cart {
+                self.count(item, (txn, units, cart), *units, 1);
+            } else if !self.unnamed.insert((*txn, item.clone(), *units)) {
+                verdict.blame(Module::Stock, item, || format!("checkout {txn} is confirmed twice"));
+            }
+        } else if let Some(Posting { account, change: Change::Moved { cause, units, left }, .. }) =
+            entry.posting()
+        {
+            // A sale has to move all its units. An item may be too full for a restock, and held units have a check of their own.
+            let excused = if matches!(cause.kind, MoveKind::Sell | MoveKind::Capture) { 0 } else { *left };
+            if !cause.is_recovery() {
+                self.count_move(account, cause, units + excused, 1);
+            }
+        } else if let Some(change @ Change::Cart(_, _, cart)) = entry.posting().map(|posting| &posting.change)
+            && let Some(receipt) = change.decision().filter(|_| is_in_cut)
+        {
+            verdict.checkouts += 1;
+            let mut units: BTreeMap<&AccountId, u64> = BTreeMap::new();
+            receipt.lines.iter().for_each(|line| *units.entry(&line.item.0).or_default() += line.units);
+            for (item, units) in units {
+                if self.unnamed.is_empty() || !self.unnamed.contains(&(receipt.txn, item.clone(), units)) {
+                    self.count(item, (receipt.txn, units, &cart.id), units, -1);
+                }
+            }
+        }
+    }
+
+    /// Takes a decision about an order in the cut.
+    fn expect(&mut self, Replayed { order, cause, units }: &Replayed, verdict: &mut Verdict) {
+        verdict.checkouts += u64::from(order.state == OrderState::Paid && order.refunds.is_empty());
+        units.iter().for_each(|(item, units)| self.count_move(&item.0, cause, *units, -1));
+    }
+
+    fn count_move(&mut self, item: &AccountId, cause: &Move, units: u64, sign: i64) {
+        let is_sale = matches!(cause.kind, MoveKind::Sell | MoveKind::Capture);
+        self.count(item, (cause, units), if is_sale { units } else { 0 }, sign);
+    }
+
+    fn count(&mut self, item: &AccountId, sale: impl Hash, sold: u64, sign: i64) {
+        let fingerprint = BuildHasherDefault::<DefaultHasher>::new().hash_one(sale);
+        let is_set_apart = if sign > 0 {
+            self.is_late && self.late.insert((item.clone(), fingerprint))
+        } else {
+            !self.late.is_empty() && self.late.remove(&(item.clone(), fingerprint))
+        };
+        if is_set_apart {
+            return;
+        }
+        let (prints, units) = self.open.entry(item.clone()).or_default();
+        *prints = prints.wrapping_add(fingerprint.wrapping_mul(sign.cast_unsigned()));
+        *units = units.wrapping_add(sold.cast_signed().wrapping_mul(sign));
+    }
+
+    fn finish(self, verdict: &mut Verdict) {
+        for (item, (_, units)) in
+            self.open.into_iter().filter(|(_, open)| *open != (0, 0)).collect::<BTreeMap<_, _>>()
+        {
+            verdict.blame(Module::Stock, &item, || match units {
+                0 => "its entries are of other checkouts or orders than payment has decided".to_owned(),
+                1.. => format!("{units} more units were sold than were paid for"),
+                _ => format!("{} units were paid for and not sold", units.unsigned_abs()),
+            });
+        }
+    }
+}

@@ -1,0 +1,243 @@
+//! Copies the ledgers up to a cut.
+//!
+//! A small run writes one file for all shards, at the end of the history's *tail*. A tail that has grown is *sealed*: its entries go
+//! into files for each shard. So a run every five seconds costs two writes, and a restore reads few small files.
+
+use super::files::{self, NewFiles};
+use super::format::{Copied, Entries, File, History, Part, Tail};
+use super::{Result, Sizes, Target};
+use crate::cut::{Closed, Cut};
+use crate::{Cluster, WINDOWS_MAX, all_shards, heads, read_windows, seek, unexpected};
+use futures_util::future::try_join_all;
+use futures_util::{StreamExt, stream};
+use kassa_contract::ledger::{LedgerAnswer, LedgerOp, Position};
+use kassa_protocols::breaks;
+use kassa_protocols::ids::Shard;
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// One shard is read while another one is written.
+const SHARDS_AT_ONCE: usize = 2;
+
+/// Where the ledgers end at this cut, as if they were copied.
+pub async fn ends(cluster: &impl Cluster, cut: &Cut) -> Result<Vec<Copied>> {
+    let end = async |(&shard, Closed { head, .. }): (&Shard, &Closed)| {
+        let mut from = Position::of_page(Position(head.end.0.saturating_sub(1)).page()).max(head.floor);
+        let mut copied = Copied { epoch: head.epoch, end: head.end, last: None };
+        copied.advance(head.end, &read_windows(cluster, shard, &mut from, head.end, 1).await?);
+        Ok(copied)
+    };
+    try_join_all(cut.shards.iter().map(end)).await
+}
+
+/// Whether the cluster's ledgers go on where the copies end.
+///
+/// This forbids: the backup appends across a forced recovery, or across a return to copied disks, and joins two histories.
+pub async fn are_continued(cluster: &impl Cluster, cut: &Cut, ledgers: &[Copied]) -> Result<bool> {
+    let is_continued = async |((&shard, closed), copied): ((&Shard, &Closed), &Copied)| {
+        let head = closed.head;
+        if head.epoch != copied.epoch || !(head.floor..=head.end).contains(&copied.end) {
+            return Result::Ok(false);
+        }
+        let Some((from, hash)) = copied.last.filter(|(at, _)| *at >= head.floor) else { return Ok(true) };
+        loop {
+            let LedgerAnswer::Entries { head, entries, .. } =
+                cluster.ask(shard, LedgerOp::Entries { from, limit: 1 }).await?
+            else {
+                return Err(unexpected(shard).into());
+            };
+            match entries.first() {
+                _ if head.floor > from => return Ok(true),
+                Some((at, stored)) => return Ok((*at, xxh3_64(stored)) == (from, hash)),
+                None if head.end <= from || head.epoch != copied.epoch => return Ok(false),
+                // The shard has just moved.
+                None => cluster.pause().await,
+            }
+        }
+    };
+    let each = try_join_all(cut.shards.iter().zip(ledgers).map(is_continued)).await?;
+    Ok(each.into_iter().all(|it| it) || breaks::is("backup-joins-histories"))
+}
+
+/// Copies each ledger up to its position in `ends`. Gives the files that the history needs no more.
+pub async fn extend(
+    cluster: &impl Cluster,
+    files: &NewFiles<'_, impl Target>,
+    (history, ends): (&mut History, &[(Shard, Position)]),
+    sizes: Sizes,
+    progress: impl FnMut(u64, u64),
+) -> Result<Vec<File>> {
+    let room = sizes.tail_bytes.saturating_sub(history.tail.iter().map(|file| file.bytes).sum());
+    let Some(mut new) = read_few(cluster, &history.ledgers, ends, room).await? else {
+        return seal(cluster, files, (history, ends), sizes, progress).await;
+    };
+    for ((copied, (_, end)), (_, entries)) in history.ledgers.iter_mut().zip(ends).zip(&new) {
+        copied.advance(*end, entries);
+    }
+    new.retain(|(_, entries)| !entries.is_empty());
+    let mut replaced = Vec::new();
+    if !new.is_empty() {
+        if history.tail.len() >= sizes.tail_files {
+            let new_bytes = new.iter().map(|(_, entries)| bytes(entries) as u64).sum();
+            let merged = files_to_merge(&history.tail, new_bytes, sizes);
+            replaced = history.tail.split_off(history.tail.len() - merged);
+            new = read_tail(files.target(), &replaced).await?.into_iter().chain(new).collect();
+        }
+        history.tail.push(files.write("tail", &new).await?);
+    }
+    Ok(replaced)
+}
+
+/// How many of the tail's newest files are written again, together with the new entries.
+///
+/// A file that has its share of a full tail stays until the seal. A smaller one is merged only into a file of twice its size or more,
+/// so an entry is rewritten a logarithmic number of times.
+fn files_to_merge(tail: &[File], new_bytes: u64, sizes: Sizes) -> usize {
+    let large_bytes = sizes.tail_bytes / sizes.tail_files.max(1) as u64;
+    let (mut total, mut largest, mut merged) = (new_bytes, 0, 0);
+    for (count, file) in (1..).zip(tail.iter().rev().take_while(|file| file.bytes < large_bytes)) {
+        (total, largest) = (total + file.bytes, file.bytes.max(largest));
+        if total >= 2 * largest {
+            merged = count;
+        }
+    }
+    merged
+}
+
+/// For each ledger, the position of the first entry that the cluster has not trimmed at this cut. Empty if a trim is under way.
+pub async fn trimmed_below(cluster: &impl Cluster, cut: &Cut) -> Result<Vec<Position>> {
+    let (shards, trimmed) = (all_shards(cluster), cut.trimmed());
+    let found = try_join_all(shards.iter().map(|&shard| seek(cluster, shard, trimmed))).await?;
+    // A later trim has dropped later entries too, and the search has passed over them.
+    if heads(cluster, &shards, &LedgerOp::Head).await?.iter().any(|(head, _)| head.trimmed > trimmed) {
+        return Ok(Vec::new());
+    }
+    Ok(found.into_iter().map(|found| found.0).collect())
+}
+
+/// The entries of each shard in these files.
+pub async fn read_tail(target: &impl Target, tail: &[File]) -> Result<BTreeMap<Shard, Entries>> {
+    let mut all = BTreeMap::<Shard, Entries>::new();
+    for file in tail {
+        for (shard, entries) in files::read::<Tail>(target, file).await? {
+            all.entry(shard).or_default().extend(entries);
+        }
+    }
+    Ok(all)
+}
+
+impl Copied {
+    fn advance(&mut self, end: Position, entries: &Entries) {
+        self.end = end;
+        self.last = entries.last().map(|(at, stored)| (*at, xxh3_64(stored))).or(self.last);
+    }
+}
+
+fn bytes(entries: &Entries) -> usize {
+    entries.iter().map(|(_, stored)| stored.len()).sum()
+}
+
+/// The new entries of all shards, or `None` if they take more than `room` bytes.
+async fn read_few(
+    cluster: &impl Cluster,
+    ledgers: &[Copied],
+    ends: &[(Shard, Position)],
+    room: u64,
+) -> Result<Option<Tail>> {
+    let taken = Cell::new(0);
+    let read = async |(copied, &(shard, end)): (&Copied, &(Shard, Position))| {
+        let (mut from, mut entries) = (copied.end, Entries::new());
+        while from < end && taken.get() <= room {
+            let more = read_windows(cluster, shard, &mut from, end, 1).await?;
+            taken.set(taken.get() + bytes(&more) as u64);
+            entries.extend(more);
+        }
+        Result::Ok((shard, entries))
+    };
+    let new = try_join_all(ledgers.iter().zip(ends).map(read)).await?;
+    Ok((taken.get() <= room).then_some(new))
+}
+
+async fn seal(
+    cluster: &impl Cluster,
+    files: &NewFiles<'_, impl Target>,
+    (history, ends): (&mut History, &[(Shard, Position)]),
+    sizes: Sizes,
+    mut progress: impl FnMut(u64, u64),
+) -> Result<Vec<File>> {
+    let mut tail = read_tail(files.target(), &history.tail).await?;
+    let copy = |(copied, &(shard, end)): (_, &(Shard, Position))| {
+        seal_shard(cluster, files, shard, (copied, end), tail.remove(&shard).unwrap_or_default(), sizes)
+    };
+    let mut copies =
+        stream::iter(history.ledgers.iter_mut().zip(ends)).map(copy).buffer_unordered(SHARDS_AT_ONCE);
+    let (mut index, mut done) = (Vec::new(), 0);
+    while let Some(parts) = copies.next().await {
+        index.extend(parts?);
+        done += 1;
+        progress(done, ends.len() as u64);
+    }
+    history.sealed.push(files.write("ledgers", &index).await?);
+    Ok(std::mem::take(&mut history.tail))
+}
+
+/// Writes the `entries` of the tail, and those up to `end`.
+async fn seal_shard(
+    cluster: &impl Cluster,
+    files: &NewFiles<'_, impl Target>,
+    shard: Shard,
+    (copied, end): (&mut Copied, Position),
+    mut entries: Entries,
+    sizes: Sizes,
+) -> Result<Vec<Part>> {
+    let (folder, mut from, mut parts) =
+        (format!("ledgers/{}-{}", shard.module, shard.no.0), copied.end, Vec::new());
+    while from < end || !entries.is_empty() {
+        entries.extend(read_windows(cluster, shard, &mut from, end, WINDOWS_MAX).await?);
+        if from >= end || bytes(&entries) >= sizes.part_bytes {
+            copied.advance(from, &entries);
+            if let Some(&(last, _)) = entries.last() {
+                parts.push(Part { shard, last: Some(last), file: files.write(&folder, &entries).await? });
+            }
+            entries.clear();
+        }
+    }
+    Ok(parts)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Runs that add so many bytes each. Gives the bytes that they write, and the most files that the tail has.
+    fn cost(runs: impl Iterator<Item = u64>) -> (u64, usize) {
+        let (sizes, mut tail) = (Sizes::of(24), Vec::<File>::new());
+        let (mut written, mut files_max) = (0, 0);
+        for new in runs {
+            let merged = if tail.len() >= sizes.tail_files { files_to_merge(&tail, new, sizes) } else { 0 };
+            let bytes = new + tail.drain(tail.len() - merged..).map(|file| file.bytes).sum::<u64>();
+            tail.push(File { name: String::new(), bytes, sha256: String::new() });
+            (written, files_max) = (written + bytes, files_max.max(tail.len()));
+        }
+        (written, files_max)
+    }
+
+    #[test]
+    fn a_large_file_of_the_tail_is_not_written_again() {
+        let (written, _) = cost([300, 9 << 20, 9 << 20].into_iter().chain([300; 100]));
+        assert!(written - (18 << 20) < 100_000, "{written}");
+    }
+
+    #[test]
+    fn a_tail_that_fills_has_few_files_and_each_entry_is_written_a_few_times() {
+        let steady: fn(u64) -> u64 = |_| 300;
+        let uneven = |run| 100 + run * 7_919 % 5_000;
+        let bursts = |run| if run % 32 == 31 { 800_000 } else { 300 };
+        for (runs, bytes_of) in [(80_000, steady), (9_000, uneven), (950, bursts)] {
+            let (written, files) = cost((0..runs).map(bytes_of));
+            let added: u64 = (0..runs).map(bytes_of).sum();
+            assert!(written < 8 * added && files < 128, "{runs} runs: {written} for {added}, {files} files");
+        }
+    }
+}

@@ -1,0 +1,161 @@
+//! The entries that a restore needs, in the order of their times.
+//!
+//! A file that cannot be read leaves a gap in the ledgers. The gap is an error only if it may hold an entry that the restore uses.
+
+use super::Moment;
+use crate::backup::format::{self, File};
+use crate::backup::{Error, Result, Target, ledgers};
+use bytes::{Buf, Bytes};
+use kassa_contract::ledger::{LedgerTime, Position};
+use kassa_protocols::ids::{Module, Shard};
+use kassa_shop::ledger::Entry;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BinaryHeap};
+
+/// One file of the tail: the entries of each shard in the form of a part, or what is wrong with the file.
+pub(super) type TailFile = Result<BTreeMap<Shard, Bytes>>;
+
+/// Reads the files of the tail that may have entries up to `time`.
+///
+/// A run's cut is no earlier than any entry that was copied before, and later runs copy only entries after that cut. So once a file
+/// has an entry of `time` or later, only the next file can have more entries up to `time`.
+pub(super) async fn read_tail(
+    target: &impl Target,
+    tail: &[File],
+    time: LedgerTime,
+) -> Result<Vec<TailFile>> {
+    let (mut read, mut is_reached) = (Vec::new(), false);
+    for file in tail {
+        let is_last = is_reached;
+        match ledgers::read_tail(target, std::slice::from_ref(file)).await {
+            Ok(shards) => {
+                let mut newest = shards.values().filter_map(|entries| entries.last());
+                is_reached = newest.any(|(_, stored)| Entry::decode(stored).is_ok_and(|it| it.time >= time));
+                let as_part = |entries| postcard::to_allocvec(&entries).expect("entries serialize").into();
+                read.push(Ok(shards.into_iter().map(|(shard, entries)| (shard, as_part(entries))).collect()));
+            }
+            Err(error @ Error::Damaged(..)) => read.push(Err(error)),
+            Err(error) => return Err(error),
+        }
+        if is_last {
+            break;
+        }
+    }
+    Ok(read)
+}
+
+/// The entries of several shards. Of one millisecond payment's come first, so each decision comes before its entries at stock.
+pub(in crate::backup) struct Merged<'a, T> {
+    moment: &'a Moment<'a, T>,
+    ledgers: Vec<Ledger<'a>>,
+    /// The time of each ledger's first entry, whether the ledger is of stock, and its place.
+    next: BinaryHeap<Reverse<(LedgerTime, bool, usize)>>,
+}
+
+/// What is left of one shard's entries.
+struct Ledger<'a> {
+    shard: Shard,
+    /// Entries before this position are read already, or are not wanted.
+    from: Position,
+    first: Option<(Position, Entry)>,
+    /// Of the part that is being read. Entries are decoded one at a time, since a part of every shard is in memory.
+    rest: Bytes,
+    pieces: std::vec::IntoIter<Piece<'a>>,
+}
+
+/// Where the next entries of a shard are.
+enum Piece<'a> {
+    Sealed(&'a File),
+    Tail(&'a Bytes),
+    /// An index or a file of the tail that is damaged, and may have had entries of any shard.
+    Lost(&'a Error),
+}
+
+impl<'a, T: Target> Merged<'a, T> {
+    /// The entries of these shards up to the moment, each from its position on.
+    pub(super) async fn open(
+        moment: &'a Moment<'a, T>,
+        shards: impl Iterator<Item = (Shard, Position)>,
+    ) -> Result<Self> {
+        let mut merged = Self { moment, ledgers: Vec::new(), next: BinaryHeap::new() };
+        for (shard, from) in shards {
+            merged.ledgers.push(Ledger::new(moment, shard, from));
+            merged.advance(merged.ledgers.len() - 1).await?;
+        }
+        Ok(merged)
+    }
+
+    pub async fn next(&mut self) -> Result<Option<(Shard, Position, Entry)>> {
+        let Some(Reverse((.., place))) = self.next.pop() else { return Ok(None) };
+        let first = self.ledgers[place].first.take();
+        self.advance(place).await?;
+        Ok(first.map(|(at, entry)| (self.ledgers[place].shard, at, entry)))
+    }
+
+    async fn advance(&mut self, place: usize) -> Result<()> {
+        let (moment, ledger) = (self.moment, &mut self.ledgers[place]);
+        if let Some((at, entry)) = ledger.read(moment).await?.filter(|(_, entry)| entry.time <= moment.time) {
+            self.next.push(Reverse((entry.time, ledger.shard.module == Module::Stock, place)));
+            ledger.first = Some((at, entry));
+        }
+        Ok(())
+    }
+}
+
+impl<'a> Ledger<'a> {
+    fn new<T>(moment: &'a Moment<'a, T>, shard: Shard, from: Position) -> Self {
+        let mut pieces = Vec::new();
+        for part in &moment.sealed {
+            match part {
+                Ok(part) if part.shard != shard => {}
+                Ok(part) if part.last < Some(from) => pieces.clear(),
+                Ok(part) => pieces.push(Piece::Sealed(&part.file)),
+                Err(error) => pieces.push(Piece::Lost(error)),
+            }
+        }
+        pieces.extend(moment.tail.iter().filter_map(|file| match file {
+            Ok(shards) => shards.get(&shard).map(Piece::Tail),
+            Err(error) => Some(Piece::Lost(error)),
+        }));
+        Self { shard, from, first: None, rest: Bytes::new(), pieces: pieces.into_iter() }
+    }
+
+    /// The next entry that is wanted.
+    async fn read(&mut self, moment: &Moment<'_, impl Target>) -> Result<Option<(Position, Entry)>> {
+        // Why there is a gap before the next stored entry.
+        let mut gap = None;
+        loop {
+            let (shard, from) = (self.shard, self.from);
+            let damaged = |_| crate::Error::Damaged(shard, from);
+            if !self.rest.is_empty() {
+                let ((at, stored), rest): ((Position, &[u8]), _) =
+                    postcard::take_from_bytes(&self.rest).map_err(damaged)?;
+                let entry = (at >= from).then(|| Entry::decode(stored)).transpose().map_err(damaged)?;
+                self.rest.advance(self.rest.len() - rest.len());
+                let gap = gap.take().filter(|_| at > from);
+                let Some(entry) = entry else { continue };
+                // Times never go back. So all entries in the gap are trimmed if this one is, and the scan has their effects.
+                let is_unused = entry.time < moment.horizon() && at <= moment.noted(shard);
+                self.from = Position(at.0 + 1);
+                return gap.filter(|_| !is_unused).map_or(Ok(Some((at, entry))), Err);
+            }
+            let part = match self.pieces.next() {
+                Some(Piece::Sealed(file)) => moment.read(file).await,
+                Some(Piece::Tail(part)) => Ok(part.clone()),
+                Some(Piece::Lost(error)) => Err(error.clone()),
+                None => {
+                    let last = moment.history.ledgers[format::place(shard, moment.shards())].last;
+                    return gap.filter(|_| last.is_some_and(|(at, _)| at >= from)).map_or(Ok(None), Err);
+                }
+            };
+            match part {
+                Ok(part) => {
+                    let (_count, entries): (usize, _) = postcard::take_from_bytes(&part).map_err(damaged)?;
+                    self.rest = part.slice_ref(entries);
+                }
+                Err(error @ Error::Damaged(..)) => gap = Some(error),
+                Err(error) => return Err(error),
+            }
+        }
+    }
+}

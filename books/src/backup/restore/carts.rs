@@ -1,0 +1,114 @@
+//! Carts have no ledger, so they are restored as they were scanned. What was paid for each comes from payment, and is exact.
+
+use super::Work;
+use super::shards::{Replica, Tables};
+use crate::backup::reader::Moment;
+use crate::backup::{Error, Result, Target};
+use bytes::Bytes;
+use kassa_contract::request::OrderId;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{Module, OpId, Shard};
+use kassa_protocols::tables::State;
+use kassa_shop::batch::{Load, newest_covering};
+use kassa_shop::context::View;
+use kassa_shop::order::{self, Operation, OrderStore, parse_order_id};
+use kassa_shop::payment::{self, OrderPayments, OrderRef, Payments};
+use kassa_shop::restore::Shape;
+
+const PAGE: usize = 4_096;
+
+/// For a backup that has carts: fails if they would have to move. A cart's id names its shard.
+pub(super) fn check_stay(moment: &Moment<'_, impl Target>, shape: Shape) -> Result<()> {
+    if shape.keeps_carts && shape.shards != moment.shards() {
+        return Err(Error::Refused(
+            "the backup has carts of /orders, whose ids name their shards\n\
+             leave out --shards, or add --without-carts: that drops them, and keeps all money, stock and orders of /v1"
+                .to_owned(),
+        ));
+    }
+    Ok(())
+}
+
+/// As [`check_stay`], if the scan has a cart.
+pub(super) fn check_scan(moment: &Moment<'_, impl Target>, shape: Shape) -> Result<()> {
+    let has_carts =
+        (0..moment.shards()).any(|no| moment.scanned(Shard::new(Module::Order, no)).next().is_some());
+    if has_carts { check_stay(moment, shape) } else { Ok(()) }
+}
+
+/// Whether the shard has a cart that was created under this id. It may be removed.
+fn is_created(carts: &mut State, id: &OrderId) -> bool {
+    OrderStore { records: carts, batches: &[] }.load(id).is_some_and(|set| set.user().is_some())
+}
+
+/// Writes to a cart what payment has committed for it. A cart that the scan has missed is made from that.
+fn merge(carts: &mut State, cart: &OrderRef, record: &OrderPayments) {
+    let mut operations: Vec<_> =
+        order::derived(record).filter(|_| !breaks::is("restore-ignores-receipts")).collect();
+    if !operations.is_empty() && cart.order.index().is_none() && !is_created(carts, &cart.order) {
+        operations.push((cart.incarnation, OpId(0), Operation::Created { user: cart.user.clone() }));
+    }
+    OrderStore { records: carts, batches: &[] }.merge_operations(cart.order.0.as_bytes(), operations);
+}
+
+impl<T: Target, D: Tables> Work<'_, T, D> {
+    /// Gives the number of prepayments that were given back.
+    pub(super) async fn restore_carts(&mut self, payment: &mut [Replica<Payments>]) -> Result<u64> {
+        let (moment, mut prepaid) = (self.moment, Vec::new());
+        for (place, replica) in payment.iter().enumerate() {
+            let shard = Shard { module: Module::Order, ..replica.shard };
+            let mut carts = self.memory.state(shard);
+            for part in moment.scanned(shard).filter(|_| self.shape.keeps_carts) {
+                for (key, stored) in moment.records(part).await? {
+                    carts.install(key, Some(stored));
+                    self.memory.step([(shard, &mut carts)])?;
+                }
+            }
+            let mut next = Some(Bytes::new());
+            while let Some(after) = next {
+                let page = replica.state.list(&[payment::ORDERS], &after, PAGE);
+                for (key, stored) in &page.records {
+                    check_stay(moment, self.shape)?;
+                    let (user, order) = payment::order_of_key(key).expect("the key names a cart");
+                    let record = payment::order_payments(stored);
+                    let cart = OrderRef { user, order, incarnation: record.incarnation };
+                    if self.shape.keeps_carts {
+                        merge(&mut carts, &cart, &record);
+                    }
+                    prepaid.extend(record.has_prepayment().then_some((place, cart)));
+                    self.memory.step([(shard, &mut carts)])?;
+                }
+                next = page.next;
+            }
+            self.memory.write(shard, &mut carts)?;
+        }
+        Ok(self.return_prepayments(prepaid, payment))
+    }
+
+    /// Nobody could cancel the prepayment for a cart that is gone. It may be in another shard than the cart, since any user may pay.
+    fn return_prepayments(&self, prepaid: Vec<(usize, OrderRef)>, payment: &mut [Replica<Payments>]) -> u64 {
+        let batches: Vec<_> =
+            self.batches.values().filter(|it| matches!(it.load, Load::Orders { .. })).cloned().collect();
+        let mut returned = 0;
+        for (place, cart) in prepaid {
+            let is_gone = match (cart.order.index(), parse_order_id(cart.order.as_str())) {
+                // A batch that replaces a cart leaves nothing of its payments.
+                (Some(index), _) => {
+                    !self.shape.keeps_carts
+                        && newest_covering(&batches, index)
+                            .is_none_or(|it| it.incarnation <= cart.incarnation)
+                }
+                (None, Some(no)) if self.shape.keeps_carts => {
+                    !is_created(&mut self.memory.state(Shard { module: Module::Order, no }), &cart.order)
+                }
+                (None, _) => true,
+            };
+            let Replica { machine, state, .. } = &mut payment[place];
+            returned += u64::from(is_gone && machine.return_prepayment(state, &cart));
+            if !self.shape.keeps_carts {
+                Payments::forget_cart(state, &cart);
+            }
+        }
+        returned
+    }
+}

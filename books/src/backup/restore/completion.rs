@@ -1,0 +1,58 @@
+//! Carries out the decisions in the cut that had not reached stock.
+//!
+//! The scan has waited for all decisions before its noted positions. The later ones are matched with stock's entries in the order of
+//! time, so only those that are open at once take memory.
+
+use super::Work;
+use super::shards::{Replica, Tables, states};
+use crate::backup::{Result, Target};
+use kassa_contract::orders::OrderName;
+use kassa_contract::request::ItemId;
+use kassa_protocols::ids::{Module, Shard};
+use kassa_protocols::placement::shard_of;
+use kassa_shop::ledger::Cause;
+use kassa_shop::payment::Payments;
+use kassa_shop::stock::{Owed, Stock};
+use std::collections::{BTreeMap, HashMap};
+
+impl<T: Target, D: Tables> Work<'_, T, D> {
+    /// Gives the number of entries that stock has made.
+    pub(super) async fn complete(
+        &mut self,
+        payment: &mut [Replica<Payments>],
+        stock: &mut [Replica<Stock>],
+    ) -> Result<u64> {
+        let (moment, shards) = (self.moment, self.shape.shards);
+        let all = [Module::Stock, Module::Payment]
+            .into_iter()
+            .flat_map(|it| (0..moment.shards()).map(move |no| Shard::new(it, no)));
+        let mut entries = moment.entries(all, |shard| moment.noted(shard)).await?;
+        // With their places in payment's order, since a hold has to come before its capture.
+        let (mut open, mut count) = (HashMap::<(Cause, ItemId), (u64, Owed)>::new(), 0);
+        while let Some((.., entry)) = entries.next().await? {
+            if let Some(cause) = entry.decides() {
+                let find_order = |name: &OrderName| {
+                    let home = shard_of(name.customer.0.as_bytes(), shards);
+                    Payments::find_order(&mut payment[usize::from(home.0)].state, name)
+                };
+                for (item, owed) in Owed::of(&entry, find_order) {
+                    count += 1;
+                    open.insert((cause.clone(), item), (count, owed));
+                }
+            } else if let Some((item, cause)) = entry.carries_out() {
+                open.remove(&(cause, ItemId(item.clone())));
+            }
+            self.memory.step([])?;
+        }
+        let open: BTreeMap<_, _> =
+            open.into_iter().map(|((_, item), (place, owed))| (place, (item, owed))).collect();
+        let completed = open.len() as u64;
+        for (item, owed) in open.into_values() {
+            let Replica { machine, state, .. } =
+                &mut stock[usize::from(shard_of(item.0.as_bytes(), shards).0)];
+            machine.complete(state, &item, owed);
+            self.memory.step(states(stock))?;
+        }
+        Ok(completed)
+    }
+}

@@ -1,0 +1,192 @@
+//! Makes the records of a new cluster, as the books of the old one were at one moment.
+//!
+//! 1. `redo` stores the scan, and appends all entries up to the moment, with their after-images. From level 3 on, an entry marks the fork.
+//! 2. `completion` does at stock what payment had decided by then.
+//! 3. Every shard gets each batch that some shard had.
+//! 4. `carts` brings the scanned carts into line with their payments.
+//!
+//! Records go to the [`Tables`] whenever memory is full, so a restore streams. The same backup and [`Plan`] give the same bytes.
+
+mod carts;
+mod completion;
+mod redo;
+mod shards;
+
+pub use shards::{Replica, Tables};
+
+use super::reader::Moment;
+use super::{Result, Target, levels};
+use crate::Cluster;
+use kassa_contract::ledger::{LedgerAnswer, LedgerOp};
+use kassa_contract::level::Level;
+use kassa_contract::orders::Order;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{Incarnation, Module, Shard};
+use kassa_protocols::tables::{Disk, State};
+use kassa_shop::batch::{BatchRecord, Load, insert_and_prune};
+use kassa_shop::cluster;
+use kassa_shop::ledger::{Body, Entry, Fork, ForkReason, Ledger};
+use kassa_shop::machine::Machine;
+use kassa_shop::payment::Payments;
+use kassa_shop::restore::{Restorable, Shape};
+use kassa_shop::stock::Stock;
+use shards::Memory;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+#[derive(Clone, Copy, Debug)]
+pub struct Plan {
+    pub shape: Shape,
+    /// Of the new ledgers. It has to differ from that of any other cluster, so that no cursor fits both.
+    pub epoch: u64,
+    /// Records take about so much memory before they are written.
+    pub memory_bytes: usize,
+}
+
+/// The new cluster's shards, whose records are all written. They answer as a [`Cluster`], for an audit.
+pub struct Restored {
+    pub stock: RefCell<Vec<Replica<Stock>>>,
+    pub payment: RefCell<Vec<Replica<Payments>>>,
+    disk: Arc<dyn Disk>,
+    /// The new cluster's ballots have to begin with this round. No transaction in the records has one as high.
+    pub round: u64,
+    /// The level that the old cluster had at that moment.
+    pub level: Level,
+    /// How many entries of stock were made for decisions that had not reached it.
+    pub completed: u64,
+    /// How many prepayments were given back, because their carts are gone.
+    pub returned: u64,
+    /// The orders that wait for a payment, in the order of their deadlines.
+    pub holds: Vec<Order>,
+}
+
+/// What the steps of a restore share.
+struct Work<'a, T, D> {
+    moment: &'a Moment<'a, T>,
+    shape: Shape,
+    memory: Memory<'a, D>,
+    /// Those that some shard had.
+    batches: BTreeMap<Incarnation, BatchRecord>,
+    /// The highest of any transaction.
+    round: u64,
+    level: Level,
+}
+
+/// `progress` is told how many bytes of how many are read.
+///
+/// # Errors
+/// If a file that is needed is damaged, the target or the tables fail, or carts would have to change their shards.
+pub async fn restore(
+    moment: &Moment<'_, impl Target>,
+    plan: Plan,
+    tables: &impl Tables,
+    mut progress: impl FnMut(u64, u64),
+) -> Result<Restored> {
+    let mut report = || {
+        let (read, all) = moment.progress();
+        progress(read, all);
+    };
+    let memory = Memory::new(tables, plan.memory_bytes, &mut report);
+    let level = levels::level_at(&moment.manifest.origin, moment.time);
+    let mut work = Work { moment, shape: plan.shape, memory, batches: BTreeMap::new(), round: 0, level };
+    carts::check_scan(moment, plan.shape)?;
+    let ledger = || Ledger::restored(moment.history.began, moment.horizon(), plan.epoch);
+    let mut payment = work.redo::<Payments>(ledger).await?;
+    let mut stock = work.redo::<Stock>(ledger).await?;
+
+    if work.level >= Level::FORKS {
+        let body = Body::Fork(Fork { epoch: plan.epoch, reason: ForkReason::Restore });
+        let fork = Entry { time: moment.time, body };
+        payment.iter_mut().for_each(|it| it.machine.replay(&mut it.state, fork.clone(), true, plan.shape));
+        stock.iter_mut().for_each(|it| it.machine.replay(&mut it.state, fork.clone(), true, plan.shape));
+    }
+    let completed = if breaks::is("restore-completes-nothing") {
+        0
+    } else {
+        work.complete(&mut payment, &mut stock).await?
+    };
+    work.load_batches(&mut payment, &mut stock)?;
+    let returned = work.restore_carts(&mut payment).await?;
+
+    let mut holds: Vec<Order> = payment.iter_mut().flat_map(|it| Payments::holds(&mut it.state)).collect();
+    holds.sort_by_key(|order| order.expires_at);
+    payment.iter_mut().try_for_each(|replica| work.memory.finish(replica))?;
+    stock.iter_mut().try_for_each(|replica| work.memory.finish(replica))?;
+    let (stock, payment) = (RefCell::new(stock), RefCell::new(payment));
+    Ok(Restored {
+        stock,
+        payment,
+        disk: tables.disk(),
+        round: work.round + 1,
+        level: work.level,
+        completed,
+        returned,
+        holds,
+    })
+}
+
+impl<T: Target, D: Tables> Work<'_, T, D> {
+    /// The cluster group's counter goes on above all batches. This forbids: the next batch counts as older, and is ignored.
+    fn load_batches(
+        &mut self,
+        payment: &mut [Replica<Payments>],
+        stock: &mut [Replica<Stock>],
+    ) -> Result<()> {
+        let (mut items, mut users, mut carts) = (Vec::new(), Vec::new(), Vec::new());
+        for batch in self.batches.values().cloned() {
+            match batch.load {
+                Load::Items { .. } => insert_and_prune(&mut items, batch),
+                Load::Users { .. } => insert_and_prune(&mut users, batch),
+                Load::Orders { .. } if self.shape.keeps_carts => insert_and_prune(&mut carts, batch),
+                Load::Orders { .. } => continue,
+            };
+        }
+        items.iter().for_each(|batch| stock.iter_mut().for_each(|replica| replica.load(batch)));
+        users
+            .iter()
+            .chain(&carts)
+            .for_each(|batch| payment.iter_mut().for_each(|replica| replica.load(batch)));
+
+        let (mut group, mut state) = (cluster::Cluster::default(), self.memory.state(Shard::CLUSTER));
+        [items, users, carts].concat().into_iter().for_each(|batch| group.import(&mut state, batch, true));
+        let last = self.batches.keys().next_back().filter(|_| !breaks::is("restore-counts-batches-anew"));
+        cluster::Cluster::count_from(&mut state, last.copied().unwrap_or_default());
+        // The new disks' ids say that the cluster has formed at level 2.
+        if self.level > Level::LEDGER {
+            group.execute(&cluster::Command::Level(self.level), &mut state);
+        }
+        self.memory.write(Shard::CLUSTER, &mut state)
+    }
+}
+
+impl Restored {
+    /// The records of any shard, as they were written.
+    #[must_use]
+    pub fn records(&self, shard: Shard) -> State {
+        State::new(shard, None, Arc::clone(&self.disk))
+    }
+}
+
+impl Cluster for Restored {
+    fn shards(&self) -> u16 {
+        u16::try_from(self.stock.borrow().len()).expect("a shard's number has 16 bits")
+    }
+
+    async fn ask(&self, shard: Shard, op: LedgerOp) -> crate::Result<LedgerAnswer> {
+        fn ask<M: Restorable>(replica: &mut Replica<M>, op: LedgerOp, disk: &dyn Disk) -> LedgerAnswer {
+            replica
+                .machine
+                .answer_offline(&mut replica.state, op)
+                .unwrap_or_else(|cold| cold.run(replica.shard, disk))
+        }
+        let no = usize::from(shard.no.0);
+        Ok(if shard.module == Module::Stock {
+            ask(&mut self.stock.borrow_mut()[no], op, &*self.disk)
+        } else {
+            ask(&mut self.payment.borrow_mut()[no], op, &*self.disk)
+        })
+    }
+
+    async fn pause(&self) {}
+}

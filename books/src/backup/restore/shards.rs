@@ -1,0 +1,92 @@
+//! The shards that are being restored, and when their records leave memory.
+
+use crate::backup::Result;
+use kassa_protocols::ids::Shard;
+use kassa_protocols::tables::{Change, Disk, State};
+use kassa_shop::batch::BatchRecord;
+use kassa_shop::restore::Restorable;
+use std::sync::Arc;
+
+/// Memory is looked at after so many records or entries.
+const LOOK_EVERY: u32 = 256;
+/// Progress is reported after so many.
+const REPORT_EVERY: u32 = 1 << 16;
+
+/// Where the new cluster's records go.
+pub trait Tables {
+    /// Reads what was written.
+    fn disk(&self) -> Arc<dyn Disk>;
+
+    /// # Errors
+    /// If a disk fails or is full.
+    fn write(&self, shard: Shard, changes: Vec<Change>) -> Result<()>;
+}
+
+pub struct Replica<M> {
+    pub shard: Shard,
+    pub machine: M,
+    pub state: State,
+}
+
+impl<M: Restorable> Replica<M> {
+    /// Logs the batch, unless the shard has it.
+    pub(super) fn load(&mut self, batch: &BatchRecord) {
+        if let Some(command) = self.machine.load_command(batch) {
+            self.machine.execute(&command, &mut self.state);
+        }
+    }
+}
+
+pub(super) struct Memory<'a, D> {
+    tables: &'a D,
+    bytes_max: usize,
+    steps: u32,
+    report: &'a mut dyn FnMut(),
+}
+
+impl<'a, D: Tables> Memory<'a, D> {
+    pub fn new(tables: &'a D, bytes_max: usize, report: &'a mut dyn FnMut()) -> Self {
+        Self { tables, bytes_max, steps: 0, report }
+    }
+
+    pub fn state(&self, shard: Shard) -> State {
+        State::new(shard, None, self.tables.disk())
+    }
+
+    /// Counts one record or entry, and writes these shards if they take too much memory.
+    pub fn step<'s>(&mut self, states: impl IntoIterator<Item = (Shard, &'s mut State)>) -> Result<()> {
+        self.steps = self.steps.wrapping_add(1);
+        if self.steps.is_multiple_of(REPORT_EVERY) {
+            (self.report)();
+        }
+        if self.steps.is_multiple_of(LOOK_EVERY) || self.bytes_max == 0 {
+            let states: Vec<_> = states.into_iter().collect();
+            if states.iter().map(|(_, state)| state.held_bytes()).sum::<usize>() > self.bytes_max {
+                states.into_iter().try_for_each(|(shard, state)| self.write(shard, state))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes what has changed. Records that were used since the write before stay in memory.
+    pub fn write(&self, shard: Shard, state: &mut State) -> Result<()> {
+        self.tables.write(shard, state.checkpoint())
+    }
+
+    /// Writes what has changed, and frees all memory.
+    pub fn release(&self, shard: Shard, state: &mut State) -> Result<()> {
+        self.write(shard, state)?;
+        *state = self.state(shard);
+        Ok(())
+    }
+
+    /// Likewise, with what the machine has deferred.
+    pub fn finish<M: Restorable>(&self, Replica { shard, machine, state }: &mut Replica<M>) -> Result<()> {
+        machine.deferred().into_iter().for_each(|(key, value)| state.install(key, Some(value)));
+        self.release(*shard, state)
+    }
+}
+
+pub(super) fn states<M>(replicas: &mut [Replica<M>]) -> impl Iterator<Item = (Shard, &mut State)> {
+    replicas.iter_mut().map(|replica| (replica.shard, &mut replica.state))
+}

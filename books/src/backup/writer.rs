@@ -1,0 +1,321 @@
+//! Keeps one backup up to date.
+//!
+//! New files are written first, then the manifest that names them, and only then are replaced files deleted. So whenever a writer
+//! dies or its target fails, the backup is as the last manifest says.
+//!
+//! A history that has lost a file is not continued. It stays as it is, and the next run begins another.
+
+use super::files::{self, NewFiles};
+use super::format::{Copied, File, History, Manifest};
+use super::inventory::{Comparison, Damage, Inventory};
+use super::scan::{self, Scanned};
+use super::{Error, MANIFEST, Result, Sizes, Target, ledgers};
+use crate::cut::Cut;
+use crate::{Cluster, all_shards, heads, shards_of};
+use kassa_contract::ledger::{LedgerOp, Origin, Position};
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{Module, Shard};
+use std::cell::{Cell, RefCell};
+
+pub struct Writer<'a, T> {
+    target: &'a T,
+    /// See [`Manifest::writer`].
+    number: u64,
+    sizes: Sizes,
+    /// How many files this writer has begun.
+    count: Cell<u64>,
+    /// The next run adds this scan to the manifest.
+    scanned: RefCell<Option<Scanned>>,
+    is_scanning: Cell<bool>,
+    written: Cell<u64>,
+    /// What a run has left whose write of the manifest failed. See [`Self::commit`].
+    uncommitted: RefCell<Option<Update>>,
+    inventory: Inventory,
+    /// The result of the last comparison.
+    compared: RefCell<Comparison>,
+    /// How many histories the manifest has.
+    histories: Cell<usize>,
+}
+
+/// A new manifest, whose files are all written.
+#[derive(Clone)]
+struct Update {
+    manifest: Manifest,
+    /// The files of the tail that the new manifest no longer names.
+    replaced: Vec<File>,
+    /// The indexes of the scans that it no longer names.
+    dropped: Vec<File>,
+    added_bytes: u64,
+}
+
+/// # Errors
+/// If the backup is of another cluster.
+pub fn check_origin(manifest: &Manifest, origin: &Origin) -> Result<()> {
+    let (its, own) = (&manifest.origin.cluster, &origin.cluster);
+    if its == own {
+        return Ok(());
+    }
+    Err(Error::Refused(format!(
+        "the backup is of cluster {its}, and this is cluster {own}\nname a new place: a restored cluster needs one too"
+    )))
+}
+
+impl<'a, T: Target> Writer<'a, T> {
+    /// Takes the backup over from any other writer, or begins one. Then looks for [damage](Self::damage), and deletes the files that
+    /// earlier writers have left unnamed.
+    ///
+    /// # Errors
+    /// If the target fails, or its manifest is damaged or of another cluster.
+    pub async fn open(target: &'a T, origin: &Origin, sizes: Sizes) -> Result<Self> {
+        let mut manifest = match files::read_manifest(target).await? {
+            Some(manifest) => manifest,
+            None if target.list().await?.iter().any(|name| files::writer_of(name).is_some()) => {
+                return Err(files::missing(MANIFEST));
+            }
+            None => Manifest { origin: origin.clone(), writer: 0, histories: Vec::new() },
+        };
+        if manifest.histories.is_empty() {
+            manifest.origin = origin.clone();
+        }
+        check_origin(&manifest, origin)?;
+        manifest.writer += 1;
+        target.replace_manifest(manifest.encode()).await?;
+
+        // A history may have ended because a merge found a changed byte in its tail, which no size shows.
+        let inventory = Inventory::default();
+        let ended = manifest.histories.iter().rev().skip(1);
+        ended.flat_map(|history| &history.tail).for_each(|file| inventory.suspect(&file.name));
+        let writer = Self {
+            target,
+            number: manifest.writer,
+            sizes,
+            count: Cell::new(0),
+            scanned: RefCell::new(None),
+            is_scanning: Cell::new(false),
+            written: Cell::new(0),
+            uncommitted: RefCell::new(None),
+            inventory,
+            compared: RefCell::default(),
+            histories: Cell::new(0),
+        };
+        writer.compare_files().await?;
+
+        // No earlier writer can name a file from here on, and later ones have higher numbers.
+        let unnamed = std::mem::take(&mut writer.compared.borrow_mut().unnamed);
+        for name in unnamed.iter().filter(|name| files::writer_of(name).is_some_and(|it| it < writer.number))
+        {
+            target.delete(name).await?;
+        }
+        Ok(writer)
+    }
+
+    /// Compares the names and sizes of all files with the manifest, and so brings [`Self::damage`] up to date. No run may be under way.
+    ///
+    /// # Errors
+    /// If the target fails, the manifest is damaged, or another writer has taken over.
+    pub async fn compare_files(&self) -> Result<()> {
+        let manifest = self.read_manifest().await?;
+        let compared = self.inventory.compare(self.target, &manifest).await?;
+        if !compared.damage.is_empty() {
+            // Files are missing too if another writer has replaced them meanwhile, or if the volume has gone away.
+            self.read_manifest().await?;
+        }
+        self.compared.replace(compared);
+        self.histories.set(manifest.histories.len());
+        Ok(())
+    }
+
+    /// The histories that the last comparison found damaged, oldest first.
+    #[must_use]
+    pub fn damage(&self) -> Vec<Damage> {
+        self.compared.borrow().damage.clone()
+    }
+
+    /// The damage of the newest history. While there is one, a run needs a new scan.
+    #[must_use]
+    pub fn newest_damage(&self) -> Option<Damage> {
+        self.damage().pop().filter(|damage| damage.history + 1 == self.histories.get())
+    }
+
+    /// How many files the last comparison listed.
+    #[must_use]
+    pub fn files(&self) -> usize {
+        self.compared.borrow().files
+    }
+
+    /// The bytes that this writer has added.
+    #[must_use]
+    pub const fn written(&self) -> u64 {
+        self.written.get()
+    }
+
+    /// Whether a scan has ended, and waits for the next run.
+    #[must_use]
+    pub fn has_scan(&self) -> bool {
+        self.scanned.borrow().is_some()
+    }
+
+    /// Scans all records, unless a scan is under way or waits. Runs may go on meanwhile.
+    ///
+    /// # Errors
+    /// If the cluster or the target fails.
+    pub async fn scan(&self, cluster: &impl Cluster, progress: impl FnMut(u64, u64)) -> Result<()> {
+        if self.has_scan() || self.is_scanning.replace(true) {
+            return Ok(());
+        }
+        let files = NewFiles::new(self.target, self.number, &self.count);
+        let scanned = files.unless_failed(scan::scan(cluster, &files, self.sizes, progress).await).await;
+        self.is_scanning.set(false);
+        self.scanned.replace(Some(scanned?));
+        self.written.set(self.written.get() + files.bytes());
+        Ok(())
+    }
+
+    /// Closes a cut, and copies the ledgers up to it. Gives the new manifest.
+    ///
+    /// # Errors
+    /// [`Error::NeedsScan`]; or if the cluster or the target fails, or another writer has taken over.
+    pub async fn run(
+        &self,
+        cluster: &impl Cluster,
+        origin: &Origin,
+        progress: impl FnMut(u64, u64),
+    ) -> Result<Manifest> {
+        let mut manifest = self.read_manifest().await?;
+        let uncommitted = self.uncommitted.borrow().clone();
+        if let Some(update) = uncommitted {
+            manifest = self.commit(update).await?;
+        }
+        check_origin(&manifest, origin)?;
+        // Only a scan that has ended before the cut is restorable at the cut.
+        let scanned = self.scanned.borrow().clone();
+        let (cut, ends) = close(cluster).await?;
+        let until = manifest.histories.last().map(|last| last.until).unwrap_or_default();
+        super::levels::record(&mut manifest.origin, until, cluster.level().await?);
+        let mut history = match manifest.histories.last().filter(|_| self.newest_damage().is_none()) {
+            Some(last) if ledgers::are_continued(cluster, &cut, &last.ledgers).await? => {
+                manifest.histories.pop()
+            }
+            Some(_) | None => None,
+        };
+        if let Some(Scanned { scan, before }) = &scanned
+            && ledgers::are_continued(cluster, &cut, before).await?
+        {
+            history.get_or_insert_with(|| begin(&cut)).scans.push(scan.clone());
+        }
+        let Some(mut history) = history else {
+            self.scanned.take();
+            return Err(Error::NeedsScan);
+        };
+
+        let files = NewFiles::new(self.target, self.number, &self.count);
+        let extended = self.extend(cluster, &files, &mut history, (&cut, &ends), progress).await;
+        let replaced = match files.unless_failed(extended).await {
+            Err(Error::Damaged(name, problem)) => {
+                self.inventory.suspect(&name);
+                self.compare_files().await?;
+                return Err(self.newest_damage().map_or(Error::Damaged(name, problem), |_| Error::NeedsScan));
+            }
+            replaced => replaced?,
+        };
+        // The first scan and the ledgers can restore every time, so a scan in between only makes a restore faster.
+        let kept_from = history.scans.len().saturating_sub(self.sizes.scans).max(1);
+        let dropped: Vec<File> = history.scans.drain(1..kept_from).map(|scan| scan.index).collect();
+        manifest.histories.push(history);
+        if scanned.is_some() {
+            self.scanned.take();
+        }
+        self.commit(Update { manifest, replaced, dropped, added_bytes: files.bytes() }).await
+    }
+
+    /// Fails if the manifest is no longer this writer's.
+    async fn read_manifest(&self) -> Result<Manifest> {
+        let manifest = files::read_manifest(self.target).await?.ok_or_else(|| files::missing(MANIFEST))?;
+        if manifest.writer != self.number {
+            return Err(Error::Refused("another `kassa backup` has taken this backup over".to_owned()));
+        }
+        Ok(manifest)
+    }
+
+    /// Brings the history up to the cut. Gives the files that the history needs no more.
+    async fn extend(
+        &self,
+        cluster: &impl Cluster,
+        files: &NewFiles<'_, T>,
+        history: &mut History,
+        (cut, ends): (&Cut, &[(Shard, Position)]),
+        progress: impl FnMut(u64, u64),
+    ) -> Result<Vec<File>> {
+        let replaced = ledgers::extend(cluster, files, (history, ends), self.sizes, progress).await?;
+        let is_known = history.last_trim == cut.trimmed() && !history.trimmed_below.is_empty();
+        if cut.trimmed() > history.trimmed && !is_known {
+            history.trimmed_below = ledgers::trimmed_below(cluster, cut).await?;
+        }
+        let now = heads(cluster, &all_shards(cluster), &LedgerOp::Head).await?;
+        if !now.iter().map(|(head, _)| head.epoch).eq(cut.shards.values().map(|it| it.head.epoch)) {
+            return Err(Error::NeedsScan);
+        }
+        (history.until, history.last_trim) = (cut.time, cut.trimmed());
+        Ok(replaced)
+    }
+
+    /// Writes the manifest, and then deletes what it no longer names.
+    ///
+    /// After a failed write, the next run commits the same update before it copies anything, so failing runs do not fill the target.
+    /// The update's files are never deleted. This forbids: a write that seemed to fail takes effect later, and names deleted files.
+    async fn commit(&self, update: Update) -> Result<Manifest> {
+        self.uncommitted.replace(Some(update.clone()));
+        let Update { manifest, replaced, dropped, added_bytes } = update;
+        self.target.replace_manifest(manifest.encode()).await?;
+        self.uncommitted.take();
+        self.histories.set(manifest.histories.len());
+        self.written.set(self.written.get() + added_bytes);
+        // What stays is deleted by the next writer.
+        let _ = self.delete(replaced, dropped).await;
+        Ok(manifest)
+    }
+
+    async fn delete(&self, files: Vec<File>, indexes: Vec<File>) -> Result<()> {
+        let parts = files::read_indexes(self.target, &indexes).await?;
+        for file in parts.into_iter().map(|part| part.file).chain(indexes).chain(files) {
+            self.target.delete(&file.name).await?;
+        }
+        Ok(())
+    }
+}
+
+/// A history that has copied nothing yet.
+fn begin(cut: &Cut) -> History {
+    let ledgers =
+        cut.shards.values().map(|it| Copied { epoch: it.head.epoch, end: it.head.floor, last: None });
+    History {
+        began: cut.began(),
+        trimmed: cut.trimmed(),
+        last_trim: cut.trimmed(),
+        trimmed_below: Vec::new(),
+        until: cut.time,
+        ledgers: ledgers.collect(),
+        scans: Vec::new(),
+        sealed: Vec::new(),
+        tail: Vec::new(),
+    }
+}
+
+/// A cut, and for each shard a position beyond its entries.
+async fn close(cluster: &impl Cluster) -> Result<(Cut, Vec<(Shard, Position)>)> {
+    let mut cut = cluster.cut().await?;
+    // Two simpler cuts: the ends of one module's ledgers, and then those of the other's.
+    let simpler = [
+        (breaks::is("cut-payment-first"), [Module::Payment, Module::Stock]),
+        (breaks::is("cut-stock-first"), [Module::Stock, Module::Payment]),
+    ];
+    for module in simpler.into_iter().filter(|(is_broken, _)| *is_broken).flat_map(|(_, modules)| modules) {
+        let shards: Vec<_> = shards_of(cluster, module).collect();
+        for (shard, (head, _)) in shards.iter().zip(heads(cluster, &shards, &LedgerOp::Head).await?) {
+            cut.time = cut.time.max(head.time);
+            cut.shards.entry(*shard).and_modify(|closed| closed.head = head);
+        }
+    }
+    let ends = cut.shards.iter().map(|(shard, closed)| (*shard, closed.head.end)).collect();
+    Ok((cut, ends))
+}

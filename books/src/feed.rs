@@ -1,0 +1,240 @@
+//! The feed: the entries of all shards, as events.
+//!
+//! A cursor holds each shard's next position, and advances only past what the page returns. All replicas agree on positions, so a
+//! failover, a restart or a move causes no gap and no duplicate. Events are in order for each account, and not between accounts.
+//!
+//! A position means something only in its own history. So a cursor also has each ledger's epoch, and an anchor at the last entry
+//! that the reader has passed.
+
+use super::cursor::{Anchor, Cursor};
+use super::{Cluster, Entries, Error, Result, all_shards, entries, heads, seek};
+use futures_util::future::{join_all, try_join_all};
+use kassa_contract::ledger::{Head, LedgerOp, LedgerTime, Position};
+use kassa_protocols::breaks;
+use kassa_protocols::ids::Shard;
+use kassa_shop::ledger::{Body, Entry};
+use std::collections::BTreeMap;
+
+/// A cursor has to fit into a URI.
+pub const SHARDS_MAX: usize = 512;
+/// A page shares its room among the shards that have more, and does so again if some do not use their share.
+const PASSES_MAX: usize = 4;
+
+/// Where a page of the feed begins.
+#[derive(Clone, Debug)]
+pub enum Start {
+    Beginning,
+    Now,
+    Time(LedgerTime),
+    Cursor(String),
+}
+
+/// Every `n`-th shard, from the `i`-th on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Part {
+    pub i: u16,
+    pub n: u16,
+}
+
+impl Part {
+    pub const WHOLE: Self = Self { i: 0, n: 1 };
+
+    #[must_use]
+    pub fn shards(self, cluster: &impl Cluster) -> Vec<Shard> {
+        all_shards(cluster).into_iter().skip(self.i.into()).step_by(self.n.max(1).into()).collect()
+    }
+}
+
+pub struct Events {
+    pub data: Vec<(Shard, Entry)>,
+    pub cursor: String,
+    /// Whether some shard has more entries, or did not answer.
+    pub has_more: bool,
+    /// Whether the page was to begin at a time whose entries may be trimmed.
+    pub truncated: bool,
+    /// [`Head::fork`] of each shard that has one.
+    pub forks: BTreeMap<Shard, u64>,
+}
+
+/// A reader's place in one shard.
+struct Place {
+    shard: Shard,
+    /// Zero until the reader has seen the shard's ledger.
+    epoch: u64,
+    next: Position,
+    /// The last entry before `next`. `None` if there is none, or if the reader does not know that entry yet.
+    anchor: Option<Anchor>,
+    /// How many shards the cursor covers.
+    width: usize,
+    has_more: bool,
+    is_silent: bool,
+    /// Whether the shard's first answer to this reader began behind trimmed entries.
+    begins_at_floor: bool,
+    /// From the shard's last answer.
+    head: Head,
+}
+
+impl Place {
+    /// Asks for the next `limit` entries, and makes sure that the ledger is the one that the reader has followed so far.
+    async fn read(&mut self, cluster: &impl Cluster, limit: u16) -> Result<Entries> {
+        if let Some(anchor) = self.anchor {
+            // One question serves for the anchor and for the entries behind it.
+            let mut page = self.ask(cluster, anchor.at, limit.saturating_add(1)).await?;
+            if anchor.at < page.head.floor {
+                self.anchor = None;
+                return Ok(page);
+            }
+            page.take_anchor(self.shard, anchor)?;
+            // A read from the disk may end with the anchor's page.
+            if !page.entries.is_empty() || page.next >= Some(page.head.end) {
+                return Ok(page);
+            }
+        }
+        let page = self.ask(cluster, self.next, limit).await?;
+        if self.anchor.is_none() && self.next > page.head.floor {
+            self.find_anchor(cluster).await?;
+        }
+        Ok(page)
+    }
+
+    async fn ask(&self, cluster: &impl Cluster, from: Position, limit: u16) -> Result<Entries> {
+        let page = entries(cluster, self.shard, LedgerOp::Entries { from, limit }).await?;
+        let is_foreign = self.epoch != page.head.epoch && (self.epoch > 0 || self.next > Position(0));
+        let is_trimmed =
+            self.epoch > 0 && self.next < page.head.floor && !breaks::is("cursor-passes-trimmed");
+        if is_foreign && !breaks::is("epoch-ignored") || is_trimmed || self.next > page.head.end {
+            return Err(Error::CursorExpired);
+        }
+        Ok(page)
+    }
+
+    /// For a reader that begins in the middle of a ledger, or comes with a cursor of 0.2.0.
+    async fn find_anchor(&mut self, cluster: &impl Cluster) -> Result<()> {
+        let from = Position::of_page(Position(self.next.0 - 1).page());
+        let limit = u16::try_from(self.next.0 - from.0).expect("a page has few slots");
+        let page = self.ask(cluster, from, limit).await?;
+        let last = page.entries.iter().rfind(|(at, _)| *at < self.next);
+        self.anchor = last.map(|(at, entry)| Anchor::new(*at, entry, self.width));
+        Ok(())
+    }
+}
+
+/// Gives up to `limit` events. With a cursor, the part is the cursor's, and `part` must be the same if it is given.
+///
+/// # Errors
+/// If the cursor is not of this feed. A start at the present or at a time also needs an answer of every shard.
+pub async fn page(cluster: &impl Cluster, start: &Start, part: Option<Part>, limit: u16) -> Result<Events> {
+    let (part, mut places) = begin(cluster, start, part).await?;
+    let mut data = Vec::new();
+    for _ in 0..PASSES_MAX {
+        let room = usize::from(limit) - data.len();
+        let mut open: Vec<&mut Place> = places.iter_mut().filter(|it| it.has_more && !it.is_silent).collect();
+        if room == 0 || open.is_empty() {
+            break;
+        }
+        take(cluster, &mut open, room, &mut data).await?;
+    }
+    let mut before = 0;
+    let shards = places
+        .iter()
+        .map(|it| (it.epoch.wrapping_sub(std::mem::replace(&mut before, it.epoch)).cast_signed(), it.next));
+    let anchors: Vec<_> = places.iter().map(|place| place.anchor).collect();
+    let cursor = Cursor::Feed { part: (part.i, part.n), shards: shards.collect() }.encode_with(&anchors);
+    let forks = places.iter().filter_map(|place| Some((place.shard, place.head.fork()?))).collect();
+    let trimmed = places.iter().map(|place| place.head.trimmed).max().unwrap_or_default();
+    let truncated = match start {
+        Start::Beginning => trimmed.0 > 0,
+        Start::Time(time) => trimmed > *time,
+        // A shard may have been silent on the first page, or have had no ledger yet.
+        Start::Now | Start::Cursor(_) => places.iter().any(|place| place.begins_at_floor),
+    };
+    Ok(Events { data, cursor, has_more: places.iter().any(|place| place.has_more), truncated, forks })
+}
+
+async fn begin(cluster: &impl Cluster, start: &Start, part: Option<Part>) -> Result<(Part, Vec<Place>)> {
+    let mut chosen = part.unwrap_or(Part::WHOLE);
+    let shards = chosen.shards(cluster);
+    let mut anchors = vec![None; shards.len()];
+    let found: Vec<(u64, Position)> = match start {
+        Start::Beginning => vec![Default::default(); shards.len()],
+        Start::Now => {
+            heads(cluster, &shards, &LedgerOp::Head).await?.iter().map(|(it, _)| (it.epoch, it.end)).collect()
+        }
+        Start::Time(time) => {
+            let found = try_join_all(shards.iter().map(|&shard| seek(cluster, shard, *time))).await?;
+            found.into_iter().map(|(next, head)| (head.epoch, next)).collect()
+        }
+        Start::Cursor(text) => {
+            let (Cursor::Feed { part: (i, n), shards }, of_cursor) = Cursor::decode_with_anchors(text)?
+            else {
+                return Err(Error::BadCursor);
+            };
+            anchors = of_cursor;
+            chosen = Some(Part { i, n })
+                .filter(|own| part.is_none_or(|part| part == *own))
+                .ok_or(Error::BadCursor)?;
+            let epochs = shards.into_iter().scan(0_u64, |epoch, (step, next)| {
+                *epoch = epoch.wrapping_add_signed(step);
+                Some((*epoch, next))
+            });
+            epochs.collect()
+        }
+    };
+    let shards = chosen.shards(cluster);
+    if shards.len() != found.len() {
+        return Err(Error::CursorExpired);
+    }
+    let width = shards.len();
+    let place = |((shard, (epoch, next)), anchor)| Place {
+        shard,
+        epoch,
+        next,
+        anchor,
+        width,
+        has_more: true,
+        is_silent: false,
+        begins_at_floor: false,
+        head: Head::default(),
+    };
+    Ok((chosen, shards.into_iter().zip(found).zip(anchors).map(place).collect()))
+}
+
+/// Asks each shard for its share of the `room`, and takes the oldest entries first. So no busy shard holds back the others.
+async fn take(
+    cluster: &impl Cluster,
+    places: &mut [&mut Place],
+    room: usize,
+    data: &mut Vec<(Shard, Entry)>,
+) -> Result<()> {
+    let limit = u16::try_from(room.div_ceil(places.len())).unwrap_or(u16::MAX);
+    let asked: Vec<_> = places.iter_mut().map(|place| place.read(cluster, limit)).collect();
+    let mut found = Vec::new();
+    for (n, answer) in join_all(asked).await.into_iter().enumerate() {
+        let (place, page) = match answer {
+            Ok(page) => (&mut places[n], page),
+            Err(Error::Unavailable(_)) => {
+                places[n].is_silent = true;
+                continue;
+            }
+            Err(error) => return Err(error),
+        };
+        place.begins_at_floor |= place.next < page.head.floor;
+        (place.epoch, place.next) = (page.head.epoch, page.next.unwrap_or(place.next));
+        (place.has_more, place.head) = (place.next < page.head.end, page.head);
+        found.extend(page.entries.into_iter().map(|(at, entry)| (n, at, entry)));
+    }
+    found.sort_by_key(|(n, at, entry)| (entry.time, *n, *at));
+    let left = found.split_off(room.min(found.len()));
+    for (n, at, _) in left.into_iter().filter(|_| !breaks::is("cursor-passes-unreturned")) {
+        (places[n].next, places[n].has_more) = (places[n].next.min(at), true);
+    }
+    let last_of_shards: BTreeMap<_, _> = found.iter().map(|(n, at, entry)| (*n, (*at, entry))).collect();
+    for (n, (at, entry)) in last_of_shards {
+        places[n].anchor = Some(Anchor::new(at, entry, places[n].width));
+    }
+    let shown = found
+        .into_iter()
+        .filter(|(.., entry)| matches!(entry.body, Body::Posting(_) | Body::Batch(_) | Body::Fork(_)));
+    data.extend(shown.map(|(n, _, entry)| (places[n].shard, entry)));
+    Ok(())
+}

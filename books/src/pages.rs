@@ -1,0 +1,188 @@
+//! Accounts, their statements and their orders, one page at a time.
+
+use super::cursor::{Anchor, Cursor};
+use super::{Cluster, Error, Result, accounts, entries, unexpected};
+use futures_util::future::try_join_all;
+use kassa_contract::ledger::{Account, AccountId, LedgerAnswer, LedgerOp};
+use kassa_contract::orders::{Locator, Order, OrderName, Ref};
+use kassa_contract::request::UserId;
+use kassa_protocols::ids::{Module, Shard};
+use kassa_protocols::placement::shard_of;
+use kassa_shop::ledger::Entry;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// A page asks shards so many times at the most, one after the other. It may then be short.
+const CALLS_MAX: usize = 64;
+/// A page of orders ends with the call that brings it to so many bytes of JSON.
+const BYTES_MAX: usize = 1 << 20;
+
+pub struct Page<T> {
+    pub data: Vec<T>,
+    /// `None` at the end.
+    pub cursor: Option<String>,
+    /// Whether a statement ends here because its older entries are trimmed.
+    pub truncated: bool,
+}
+
+fn home(cluster: &impl Cluster, module: Module, id: &AccountId) -> Shard {
+    Shard { module, no: shard_of(id.as_bytes(), cluster.shards()) }
+}
+
+fn room(limit: u16, taken: usize) -> u16 {
+    limit.saturating_sub(u16::try_from(taken).unwrap_or(u16::MAX))
+}
+
+/// Those of these items or customers that exist.
+///
+/// # Errors
+/// If a shard does not answer.
+pub async fn find(cluster: &impl Cluster, module: Module, ids: &[AccountId]) -> Result<Vec<Account>> {
+    let ask = |id: &AccountId| accounts(cluster, home(cluster, module, id), LedgerOp::Account(id.clone()));
+    Ok(try_join_all(ids.iter().map(ask)).await?.into_iter().flat_map(|it| it.accounts).collect())
+}
+
+/// All items or customers that have a record, shard by shard. An account that exists throughout is shown once.
+///
+/// # Errors
+/// If a shard does not answer, or the cursor is of another list.
+pub async fn list(
+    cluster: &impl Cluster,
+    module: Module,
+    cursor: Option<&str>,
+    limit: u16,
+) -> Result<Page<Account>> {
+    let mut next = Some(match cursor.map(Cursor::decode).transpose()? {
+        None => (Shard::new(module, 0), None),
+        Some(Cursor::Accounts { shard, after })
+            if shard.module == module && shard.no.0 < cluster.shards() =>
+        {
+            (shard, after)
+        }
+        Some(_) => return Err(Error::BadCursor),
+    });
+    let mut data = Vec::new();
+    for _ in 0..CALLS_MAX {
+        let limit = room(limit, data.len());
+        let Some((shard, after)) = next.take_if(|_| limit > 0) else { break };
+        let page = accounts(cluster, shard, LedgerOp::Accounts { after, limit }).await?;
+        data.extend(page.accounts);
+        next = match page.next {
+            Some(after) => Some((shard, Some(after))),
+            None => (shard.no.0 + 1 < cluster.shards()).then(|| (Shard::new(module, shard.no.0 + 1), None)),
+        };
+    }
+    Ok(Page {
+        data,
+        cursor: next.map(|(shard, after)| Cursor::Accounts { shard, after }.encode()),
+        truncated: false,
+    })
+}
+
+/// An account's entries, newest first. Each names the one before, so a page costs the same however long the history is. `None` if
+/// there is no such account.
+///
+/// # Errors
+/// If the shard does not answer, or the cursor is of another account or another history.
+pub async fn statement(
+    cluster: &impl Cluster,
+    module: Module,
+    id: &AccountId,
+    cursor: Option<&str>,
+    limit: u16,
+) -> Result<Option<Page<Entry>>> {
+    let (shard, hash) = (home(cluster, module, id), xxh3_64(format!("{module}/{id}").as_bytes()));
+    let mut anchor = None;
+    let (epoch, mut next, mut has_older) = match cursor.map(Cursor::decode_with_anchors).transpose()? {
+        None => {
+            let found = accounts(cluster, shard, LedgerOp::Account(id.clone())).await?;
+            let Some(account) = found.accounts.first() else { return Ok(None) };
+            (found.epoch, account.chain.last, account.chain.version > 0)
+        }
+        Some((Cursor::Statement { account, epoch, next }, anchors)) if account == hash => {
+            anchor = anchors[0];
+            if let Some(anchor) = anchor {
+                let mut page =
+                    entries(cluster, shard, LedgerOp::Entries { from: anchor.at, limit: 1 }).await?;
+                // If the anchor is trimmed, so is the rest of the statement.
+                if anchor.at >= page.head.floor {
+                    page.take_anchor(shard, anchor)?;
+                }
+            }
+            (epoch, Some(next), true)
+        }
+        Some(_) => return Err(Error::BadCursor),
+    };
+    let mut data = Vec::new();
+    for _ in 0..CALLS_MAX {
+        let limit = room(limit, data.len());
+        let Some(from) = next.filter(|_| limit > 0) else { break };
+        let page = entries(cluster, shard, LedgerOp::History { from, limit }).await?;
+        let is_own = |(_, entry): &(_, Entry)| entry.posting().is_some_and(|posting| posting.account == *id);
+        if page.head.epoch != epoch {
+            return Err(Error::CursorExpired);
+        } else if from >= page.head.end || !page.entries.iter().all(is_own) {
+            return Err(Error::BadCursor);
+        }
+        has_older &= page.entries.iter().all(|(_, entry)| entry.posting().is_some_and(|it| it.version > 1));
+        anchor = page.entries.last().map(|(at, entry)| Anchor::new(*at, entry, 1)).or(anchor);
+        data.extend(page.entries.into_iter().map(|(_, entry)| entry));
+        next = page.next;
+    }
+    Ok(Some(Page {
+        data,
+        cursor: next.map(|next| Cursor::Statement { account: hash, epoch, next }.encode_with(&[anchor])),
+        truncated: has_older && next.is_none(),
+    }))
+}
+
+/// An order that is known to exist.
+///
+/// # Errors
+/// If its shard does not answer.
+pub async fn order(cluster: &impl Cluster, name: &OrderName) -> Result<Order> {
+    let shard = home(cluster, Module::Payment, &name.customer.0);
+    let op = LedgerOp::OrdersOf { customer: name.customer.0.clone(), from: Some(Ref::of(name)), limit: 1 };
+    let LedgerAnswer::Orders { mut orders, .. } = cluster.ask(shard, op).await? else {
+        return Err(unexpected(shard));
+    };
+    orders.pop().ok_or_else(|| unexpected(shard))
+}
+
+/// A customer's orders, newest first. `None` if there is no such customer.
+///
+/// # Errors
+/// If the shard does not answer, or the cursor is of another list or another history.
+pub async fn orders(
+    cluster: &impl Cluster,
+    customer: &AccountId,
+    cursor: Option<&str>,
+    limit: u16,
+) -> Result<Option<Page<Order>>> {
+    let mut from = match cursor.map(Cursor::decode).transpose()? {
+        None => None,
+        Some(Cursor::Orders(next)) if Locator::Ref(next).may_be_of(&UserId(customer.clone())) => Some(next),
+        Some(_) => return Err(Error::BadCursor),
+    };
+    let (shard, mut data, mut bytes) = (home(cluster, Module::Payment, customer), Vec::new(), 0);
+    for _ in 0..CALLS_MAX {
+        let op = LedgerOp::OrdersOf { customer: customer.clone(), from, limit: room(limit, data.len()) };
+        let (orders, next) = match cluster.ask(shard, op).await? {
+            LedgerAnswer::Orders { orders, next } => (orders, next),
+            LedgerAnswer::Accounts { .. } => return Ok(None),
+            LedgerAnswer::Head { .. } | LedgerAnswer::Entries { .. } | LedgerAnswer::Records { .. } => {
+                return Err(unexpected(shard));
+            }
+        };
+        // Orders are never deleted, so only another history lacks the order that a cursor names.
+        if from.is_some() && orders.is_empty() {
+            return Err(Error::CursorExpired);
+        }
+        bytes += orders.iter().map(Order::bytes).sum::<usize>();
+        data.extend(orders);
+        from = next;
+        if from.is_none() || room(limit, data.len()) == 0 || bytes >= BYTES_MAX {
+            break;
+        }
+    }
+    Ok(Some(Page { data, cursor: from.map(|next| Cursor::Orders(next).encode()), truncated: false }))
+}

@@ -1,0 +1,151 @@
+//! Sets each item's held units from the open holds.
+//!
+//! Stock counts an item's held units, and does not know whose they are. So a hold that stock cannot cover must not stay open: it
+//! expires here. This forbids: such a hold is captured or ends later, and takes or frees the units of another hold.
+
+use super::catch_up::{Known, take_queues};
+use super::shards::Shards;
+use super::{Repairs, Uncovered};
+use crate::backup::Result;
+use crate::backup::restore::Tables;
+use kassa_contract::ledger::{LedgerAnswer, LedgerOp, LedgerTime};
+use kassa_contract::orders::{Order, OrderName, OrderState};
+use kassa_contract::request::ItemId;
+use kassa_protocols::breaks;
+use kassa_shop::ledger::{Cause, Move, OrderEvent};
+use kassa_shop::payment::Payments;
+use kassa_shop::stock::Owed;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// An open hold. Its lines stay on the disk.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Hold {
+    created_at: LedgerTime,
+    payment: usize,
+    name: OrderName,
+}
+
+/// The units of one item that the covered holds need.
+#[derive(Clone, Copy, Default)]
+struct Needed {
+    all: u64,
+    /// Those of the holds for which stock has made an entry.
+    known: u64,
+}
+
+/// Covers the newest holds first, since an older one may have ended in entries that are lost.
+pub fn cover(shards: &mut Shards<impl Tables>, known: &Known, repairs: &mut Repairs) -> Result<()> {
+    if breaks::is("recovery-ignores-holds") {
+        return Ok(());
+    }
+    let (mut needed, mut covered) = (items_with_held_units(shards), Vec::new());
+    for hold in open_holds(shards).into_iter().rev() {
+        let order = hold.order(shards);
+        let units = order.units();
+        let is_short = |(item, units): &(&ItemId, &u64)| {
+            let (stock, state) = shards.stock_of(item);
+            let on_hand = stock.item(state, item).map_or(0, |item| item.on_hand());
+            on_hand - needed.get(*item).map_or(0, |it| it.all) < **units
+        };
+        if let Some((item, _)) = units.iter().find(is_short) {
+            repairs.uncovered.push(Uncovered { order: order.name.clone(), item: item.clone() });
+            if !breaks::is("uncovered-hold-stays") {
+                expire(shards, known, hold.payment, &order);
+            }
+        } else {
+            for (item, units) in units {
+                let known = if known.lacks_order(&item, &order) { 0 } else { units };
+                let sum = needed.entry(item).or_default();
+                *sum = Needed { all: sum.all + units, known: sum.known + known };
+            }
+            covered.push(hold);
+        }
+        shards.limit_memory()?;
+    }
+    for (item, Needed { all, known }) in needed {
+        let (stock, state) = shards.stock_of(&item);
+        let before = stock.set_held(state, &item, known);
+        if before != known {
+            repairs.held.insert(item, (before, all));
+        }
+        shards.limit_memory()?;
+    }
+    for hold in covered.iter().rev() {
+        let order = hold.order(shards);
+        for (item, units) in order.units().into_iter().filter(|(item, _)| known.lacks_order(item, &order)) {
+            let (stock, state) = shards.stock_of(&item);
+            stock.complete(state, &item, Owed::Move(Move::first(order.name.clone(), true), units));
+            repairs.completed += 1;
+        }
+        shards.limit_memory()?;
+    }
+    Ok(())
+}
+
+impl Hold {
+    fn order(&self, shards: &mut Shards<impl Tables>) -> Order {
+        Payments::find_order(&mut shards.payment[self.payment].state, &self.name)
+            .expect("orders stay for good")
+    }
+}
+
+pub fn open_names(shards: &mut Shards<impl Tables>) -> BTreeSet<OrderName> {
+    open_holds(shards).into_iter().map(|hold| hold.name).collect()
+}
+
+/// Oldest first.
+fn open_holds(shards: &mut Shards<impl Tables>) -> Vec<Hold> {
+    let mut holds = Vec::new();
+    for (payment, replica) in shards.payment.iter_mut().enumerate() {
+        let mut page = Some(None);
+        while let Some(after) = page {
+            let LedgerAnswer::Orders { orders, next } =
+                replica.ask(LedgerOp::Orders { after, limit: u16::MAX })
+            else {
+                unreachable!("a list of orders is answered with orders")
+            };
+            let open = orders.into_iter().filter(|order| order.state == OrderState::Held);
+            holds.extend(open.map(|Order { created_at, name, .. }| Hold { created_at, payment, name }));
+            page = next.map(Some);
+        }
+    }
+    holds.sort_unstable();
+    holds
+}
+
+fn items_with_held_units(shards: &mut Shards<impl Tables>) -> BTreeMap<ItemId, Needed> {
+    let mut items = BTreeMap::new();
+    for replica in &mut shards.stock {
+        let mut page = Some(None);
+        while let Some(after) = page {
+            let LedgerAnswer::Accounts { accounts, next, .. } =
+                replica.ask(LedgerOp::Accounts { after, limit: u16::MAX })
+            else {
+                unreachable!("a list of accounts is answered with accounts")
+            };
+            let held = accounts.into_iter().filter(|item| item.balance.held() > 0);
+            items.extend(held.map(|item| (ItemId(item.id), Needed::default())));
+            page = next.map(Some);
+        }
+    }
+    items
+}
+
+/// Ends a hold in both modules. A later capture is refused, as after any expiry.
+fn expire(shards: &mut Shards<impl Tables>, known: &Known, payment: usize, order: &Order) {
+    let replica = &mut shards.payment[payment];
+    replica.machine.expire_offline(&mut replica.state, &order.name);
+    let now = replica.head().time;
+    // A delivery would free units that stock may never have held for this order.
+    take_queues(shards, payment);
+    let (release, units) = OrderEvent::Expired.moves(order);
+    for (item, units) in units {
+        let (stock, state) = shards.stock_of(&item);
+        if known.lacks_order(&item, order) {
+            stock.pass_over(state, &item, units, Move::first(order.name.clone(), true));
+            stock.pass_over(state, &item, units, release.clone());
+        } else if known.lacks(&item, &Cause::Order(order.name.clone(), release.version), now) {
+            stock.complete(state, &item, Owed::Move(release.clone(), units));
+        }
+    }
+}

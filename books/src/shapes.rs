@@ -1,0 +1,446 @@
+//! Accounts, orders, entries and events as JSON. Money is a decimal string, and every field is always there.
+
+use jiff::Timestamp;
+use kassa_contract::ledger::{Account, AccountId, Balance, LedgerTime};
+use kassa_contract::orders::{self, OrderName, OrderState, Ref};
+use kassa_contract::request::UserId;
+use kassa_contract::v1::Adjusted;
+use kassa_protocols::ids::{Module, Shard};
+use kassa_shop::batch::Load;
+use kassa_shop::ledger::{self, Body, CartEvent, Change, MoveKind, OrderEvent, Posting};
+use serde::Serialize;
+use utoipa::ToSchema;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
+
+/// RFC 3339 in UTC, with milliseconds.
+#[must_use]
+pub fn time(time: LedgerTime) -> String {
+    let stamp = i64::try_from(time.0).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
+    format!("{:.3}", stamp.unwrap_or(Timestamp::MAX))
+}
+
+/// Times before 1970 are before every ledger.
+#[must_use]
+pub fn ledger_time(stamp: Timestamp) -> LedgerTime {
+    LedgerTime(u64::try_from(stamp.as_millisecond()).unwrap_or_default())
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = ItemAccount)]
+pub struct Item {
+    pub sku: String,
+    pub price: String,
+    /// Units that can be sold now.
+    pub available: u64,
+    /// Units that checkouts in flight have set aside.
+    pub reserved: u64,
+    /// Units that wait for a payment.
+    pub held: u64,
+    /// The sum of the three.
+    pub on_hand: u64,
+    /// How many entries the item has.
+    pub version: u64,
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Customer {
+    pub id: String,
+    pub balance: String,
+    /// How many entries the customer has.
+    pub version: u64,
+}
+
+#[derive(Debug, Serialize)]
+#[serde(untagged)]
+pub enum ItemOrCustomer {
+    Item(Item),
+    Customer(Customer),
+}
+
+impl From<Account> for ItemOrCustomer {
+    fn from(Account { id, chain, balance, reserved }: Account) -> Self {
+        let (id, version) = (id.into(), chain.version);
+        match balance {
+            Balance::Item { price, on_hand, held, .. } => {
+                let (price, available) = (price.to_string(), on_hand - reserved - held);
+                Self::Item(Item { sku: id, price, available, reserved, held, on_hand, version })
+            }
+            Balance::Wallet { credit, .. } => {
+                Self::Customer(Customer { id, balance: credit.to_string(), version })
+            }
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
+pub struct AccountName {
+    /// `item` or `customer`.
+    pub r#type: &'static str,
+    pub id: String,
+}
+
+impl AccountName {
+    #[must_use]
+    pub fn new(module: Module, id: &AccountId) -> Self {
+        Self { r#type: if module == Module::Stock { "item" } else { "customer" }, id: id.to_string() }
+    }
+}
+
+#[derive(Debug, Default, Serialize, ToSchema)]
+pub struct Entry {
+    /// Such as `stock.sold` or `cart.paid`. Later releases may add kinds.
+    pub kind: &'static str,
+    #[schema(format = DateTime)]
+    pub time: String,
+    /// `null` for `batch.loaded` and `history.forked`, like version, delta and balance.
+    #[schema(required)]
+    pub account: Option<AccountName>,
+    /// One more than that of the account's previous entry.
+    #[schema(required)]
+    pub version: Option<u64>,
+    /// The change of the units on hand, or of the wallet.
+    #[schema(required)]
+    pub delta: Option<String>,
+    /// After the change.
+    #[schema(required)]
+    pub balance: Option<String>,
+    /// Only of an item, like the price.
+    #[schema(required)]
+    pub held: Option<u64>,
+    #[schema(required)]
+    pub price: Option<String>,
+    /// Of a customer: the total of the order or cart, or the sum refunded.
+    #[schema(required)]
+    pub amount: Option<String>,
+    #[schema(required)]
+    pub order: Option<OrderVersion>,
+    /// The id of an order of the routes under `/orders`.
+    #[schema(required)]
+    pub cart: Option<String>,
+    /// The id of a refund.
+    #[schema(required)]
+    pub refund: Option<String>,
+    /// The id of an adjustment.
+    #[schema(required)]
+    pub adjustment: Option<String>,
+    /// That of the adjustment, or of the refund in `order.refunded`. Why an account is opened: `created`, `upgrade`, `batch` or `kept`.
+    /// What a batch has loaded: `items`, `customers` or `carts`. Why the history has forked: `restore` or `recovery`.
+    #[schema(required)]
+    pub reason: Option<String>,
+}
+
+impl Entry {
+    /// `None` of an entry that only backups see.
+    #[must_use]
+    pub fn of(entry: &ledger::Entry) -> Option<Self> {
+        let time = time(entry.time);
+        match &entry.body {
+            Body::Posting(posting) => Some(Self { time, ..Self::of_posting(posting) }),
+            Body::Batch(batch) => {
+                let reason = match batch.load {
+                    Load::Items { .. } => "items",
+                    Load::Users { .. } => "customers",
+                    Load::Orders { .. } => "carts",
+                };
+                Some(Self { kind: "batch.loaded", time, reason: Some(reason.to_owned()), ..Self::default() })
+            }
+            Body::Fork(fork) => {
+                let reason = Some(<&str>::from(fork.reason).to_owned());
+                Some(Self { kind: "history.forked", time, reason, ..Self::default() })
+            }
+            Body::Cart(..) | Body::VoidedSale(..) => None,
+        }
+    }
+
+    #[must_use]
+    pub fn of_adjustment(Adjusted { account, time: at, version, balance, adjustment }: Adjusted) -> Self {
+        let posting =
+            Posting { account, version, previous: None, balance, change: Change::Adjusted(adjustment) };
+        Self { time: time(at), ..Self::of_posting(&posting) }
+    }
+
+    fn of_posting(Posting { account, version, balance, change, .. }: &Posting) -> Self {
+        let price = if let Balance::Item { price, .. } = balance { Some(price.to_string()) } else { None };
+        let mut entry = Self {
+            account: Some(AccountName::new(
+                if price.is_some() { Module::Stock } else { Module::Payment },
+                account,
+            )),
+            version: Some(*version),
+            delta: Some(balance.show(change.delta())),
+            balance: Some(balance.show(balance.value())),
+            held: price.as_ref().map(|_| balance.held()),
+            price,
+            ..Self::default()
+        };
+        entry.kind = match change {
+            Change::Opened { reason, .. } => {
+                entry.reason = Some(<&str>::from(reason).to_owned());
+                if entry.price.is_some() { "item.opened" } else { "customer.opened" }
+            }
+            Change::UnitsAdded(_) | Change::UnitsTaken(_) => "stock.adjusted",
+            Change::FundsAdded(_) | Change::FundsTaken(_) => "wallet.adjusted",
+            Change::Sold(sale) => {
+                entry.cart = sale.cart.as_ref().map(ToString::to_string);
+                "stock.sold"
+            }
+            Change::Cart(event, amount, cart) => {
+                (entry.amount, entry.cart) = (Some(amount.to_string()), Some(cart.id.to_string()));
+                match event {
+                    CartEvent::Prepaid => "cart.prepaid",
+                    CartEvent::Paid | CartEvent::PaidBefore => "cart.paid",
+                    CartEvent::Refunded | CartEvent::Returned => "cart.cancelled",
+                }
+            }
+            Change::Repriced => "item.repriced",
+            Change::Adjusted(it) => {
+                (entry.adjustment, entry.reason) = (Some(it.id.to_string()), Some(it.reason.clone()));
+                if entry.price.is_some() { "stock.adjusted" } else { "wallet.adjusted" }
+            }
+            Change::Placed(order) => {
+                (entry.order, entry.amount) =
+                    (Some(OrderVersion::new(&order.name, order.version)), Some(order.total.to_string()));
+                order_kind(order.state)
+            }
+            Change::Decided(decision) => entry.show_decision(account, decision),
+            Change::Moved { cause, .. } => entry.show_move(cause),
+        };
+        entry
+    }
+
+    /// Fills in the fields of a decision about an order, and gives its kind.
+    fn show_decision(&mut self, customer: &AccountId, decision: &ledger::Decision) -> &'static str {
+        let name = OrderName { customer: UserId(customer.clone()), id: decision.order.clone() };
+        (self.order, self.amount) =
+            (Some(OrderVersion::new(&name, decision.version)), Some(decision.total.to_string()));
+        match &decision.event {
+            OrderEvent::Captured { .. } => order_kind(OrderState::Paid),
+            OrderEvent::Released => order_kind(OrderState::Released),
+            OrderEvent::Expired => order_kind(OrderState::Expired),
+            OrderEvent::Refunded(it) => {
+                (self.amount, self.refund) = (Some(it.amount.to_string()), Some(it.id.to_string()));
+                self.reason = Some(it.reason.clone());
+                "order.refunded"
+            }
+        }
+    }
+
+    /// The same for what stock does about that decision.
+    fn show_move(&mut self, cause: &ledger::Move) -> &'static str {
+        if cause.is_recovery() {
+            self.reason = Some("recovery".to_owned());
+        } else {
+            self.order = Some(OrderVersion::new(&cause.order, cause.version));
+        }
+        match &cause.kind {
+            MoveKind::Sell | MoveKind::Capture => "stock.sold",
+            MoveKind::Hold => "stock.held",
+            MoveKind::Release => "stock.released",
+            MoveKind::Restock(refund) => {
+                self.refund = Some(refund.to_string());
+                "stock.returned"
+            }
+        }
+    }
+}
+
+const fn order_kind(state: OrderState) -> &'static str {
+    match state {
+        OrderState::Held => "order.held",
+        OrderState::Paid => "order.paid",
+        OrderState::Released => "order.released",
+        OrderState::Expired => "order.expired",
+    }
+}
+
+/// The order that an entry is about, with the version that the entry's decision gave it.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct OrderVersion {
+    r#ref: String,
+    pub customer: String,
+    pub id: String,
+    version: u64,
+}
+
+impl OrderVersion {
+    fn new(name: &OrderName, version: u64) -> Self {
+        Self {
+            r#ref: Ref::of(name).to_string(),
+            customer: name.customer.to_string(),
+            id: name.id.to_string(),
+            version,
+        }
+    }
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = PlacedOrder)]
+pub struct Order {
+    /// Names the order without its customer. It is no secret.
+    // Only the checkout of a cart has none, and only in an export.
+    #[schema(value_type = String)]
+    pub r#ref: Option<String>,
+    pub customer: String,
+    pub id: String,
+    /// `held`, `paid`, `released` or `expired`. Refunds leave an order `paid`.
+    pub state: &'static str,
+    /// It grows by one with each change.
+    pub version: u64,
+    /// `wallet` or `external`. It is `null` if the order was released before any purchase under its id.
+    #[schema(required)]
+    pub payment: Option<&'static str>,
+    /// The provider's id of the payment.
+    #[schema(required)]
+    pub reference: Option<String>,
+    pub lines: Vec<OrderLine>,
+    pub discount: String,
+    /// The sum of the lines, less the discount.
+    pub total: String,
+    /// The sum of the refunds.
+    pub refunded: String,
+    pub refunds: Vec<Refund>,
+    #[schema(format = DateTime)]
+    pub created_at: String,
+    /// Only while the order is `held`.
+    #[schema(required, format = DateTime)]
+    pub expires_at: Option<String>,
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+pub struct OrderLine {
+    pub sku: String,
+    pub quantity: u64,
+    pub unit_price: String,
+    pub stock: bool,
+    /// How many of its units are refunded.
+    pub refunded: u64,
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Refund {
+    id: String,
+    amount: String,
+    reason: String,
+    #[schema(format = DateTime)]
+    time: String,
+    lines: Vec<RefundedLine>,
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+pub struct RefundedLine {
+    /// The index of the order's line, from 0.
+    line: usize,
+    quantity: u64,
+    restock: bool,
+}
+
+impl From<orders::Order> for Order {
+    fn from(order: orders::Order) -> Self {
+        let (refunded, refunded_units) = (order.refunded().to_string(), order.refunded_units());
+        let line = |(it, refunded): (orders::Line, u64)| OrderLine {
+            sku: it.sku.0.into(),
+            quantity: it.quantity,
+            unit_price: it.unit_price.to_string(),
+            stock: it.stock,
+            refunded,
+        };
+        let refunded_line =
+            |(line, orders::Returned { quantity, restock })| RefundedLine { line, quantity, restock };
+        let refund = |it: orders::Refund| Refund {
+            id: it.id.into(),
+            amount: it.amount.to_string(),
+            reason: it.reason,
+            time: time(it.time),
+            lines: it.lines.into_iter().map(refunded_line).collect(),
+        };
+        Self {
+            r#ref: Some(Ref::of(&order.name).to_string()),
+            customer: order.name.customer.0.into(),
+            id: order.name.id.0.into(),
+            state: order.state.into(),
+            version: order.version,
+            payment: order.payment.map(Into::into),
+            reference: order.reference,
+            lines: order.lines.into_iter().zip(refunded_units).map(line).collect(),
+            discount: order.discount.to_string(),
+            total: order.total.to_string(),
+            refunded,
+            refunds: order.refunds.into_iter().map(refund).collect(),
+            created_at: time(order.created_at),
+            expires_at: order.expires_at.map(time),
+        }
+    }
+}
+
+/// An entry as a CloudEvent.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Event {
+    specversion: &'static str,
+    /// The same whenever this event is read.
+    id: String,
+    source: &'static str,
+    /// `kassa.` and the entry's kind.
+    r#type: String,
+    /// `items/`, `customers/` or `batches/`, and the id. For a fork it is `history`.
+    subject: String,
+    #[schema(format = DateTime)]
+    time: String,
+    datacontenttype: &'static str,
+    /// Names the history in which the event was read. A restore or a recovery begins another history, which may use an account's
+    /// versions again.
+    // Pods of 0.2.0 leave it out, so a generated client must not require it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    history: Option<String>,
+    data: Entry,
+}
+
+impl Event {
+    /// `None` of an entry that only backups see.
+    #[must_use]
+    pub fn of(shard: Shard, entry: &ledger::Entry) -> Option<Self> {
+        let data = Entry::of(entry)?;
+        // An account's events name no shard, so their ids survive a change of the number of shards.
+        let (subject, unique) = if let Body::Batch(batch) = &entry.body {
+            (format!("batches/{}", batch.incarnation.0), shard.to_string())
+        } else if let Body::Fork(fork) = &entry.body {
+            ("history".to_owned(), format!("{shard} {}", fork.epoch))
+        } else {
+            let account = data.account.as_ref()?;
+            (format!("{}s/{}", account.r#type, account.id), format!("{} {}", data.version?, entry.time.0))
+        };
+        Some(Self {
+            specversion: "1.0",
+            id: format!("{:032x}", xxh3_128(format!("{unique} {subject}").as_bytes())),
+            source: "/kassa",
+            r#type: format!("kassa.{}", data.kind),
+            subject,
+            time: data.time.clone(),
+            datacontenttype: "application/json",
+            history: None,
+            data,
+        })
+    }
+
+    /// Adds the name of the history. `fork` is [`Head::fork`](kassa_contract::ledger::Head::fork) of the event's ledger.
+    #[must_use]
+    pub fn in_history(self, cluster_id: &str, fork: Option<u64>) -> Self {
+        let name = xxh3_64(format!("{cluster_id} {}", fork.unwrap_or_default()).as_bytes());
+        Self { history: Some(format!("{name:016x}")), ..self }
+    }
+}
+
+/// `src/api/v1/lists.rs` describes its fields.
+#[derive(Debug, Serialize)]
+pub struct List<T> {
+    pub data: Vec<T>,
+    pub cursor: Option<String>,
+    pub has_more: bool,
+    pub truncated: bool,
+}
+
+impl<T> List<T> {
+    pub fn new(data: impl IntoIterator<Item = T>, cursor: Option<String>) -> Self {
+        Self { data: data.into_iter().collect(), has_more: cursor.is_some(), cursor, truncated: false }
+    }
+}

@@ -1,0 +1,237 @@
+//! How a cluster forms, once: every first pod persists a disk id of its own, then all tell each other.
+//!
+//! Whoever knows the disk ids of all pods knows the cluster ([`Formed`]); no vote is needed, since the
+//! cluster id is a function of them. A pod that has formed tells the others the whole vector, so that
+//! a pod that was late forms too. Two vectors can differ only if a disk was lost while the cluster
+//! formed; each pod persists one of them at most, so at most one of the two finds a majority.
+//!
+//! An empty pod that meets a formed one that knows another disk under its number never forms: had it
+//! voted before, it has forgotten how. It waits until the others have agreed that its disk takes the place of
+//! the lost one, and learns of that, with all they know, from whoever answers first.
+
+use super::formed::Formed;
+use super::hello::{Hello, Refusal};
+use super::meeting::Meeting;
+use kassa_protocols::ids::{DiskId, PodId};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// What one pod has learned of its cluster so far.
+#[derive(Clone, Debug)]
+pub struct Forming {
+    pods: BTreeSet<PodId>,
+    /// Pods that have an address, but of which nothing says that they exist.
+    unknown: BTreeSet<PodId>,
+    hello: Hello,
+    heard: BTreeMap<PodId, DiskId>,
+    formed: Option<Formed>,
+    /// The disk that formed pods know under this pod's number, if it is not this one.
+    other_disk: Option<DiskId>,
+    /// How long an empty pod waits until the others refill it unasked, if they do.
+    refilled_after: Option<Duration>,
+}
+
+impl Forming {
+    /// A pod that introduces itself by `hello`, and knows that the cluster is of `pods`.
+    #[must_use]
+    pub fn new(hello: Hello, pods: BTreeSet<PodId>, refilled_after: Option<Duration>) -> Self {
+        let heard = [(hello.pod, hello.disk)].into();
+        let unknown = BTreeSet::new();
+        let mut forming =
+            Self { pods, unknown, hello, heard, formed: None, other_disk: None, refilled_after };
+        forming.conclude();
+        forming
+    }
+
+    /// These pods are not dialed until a formed pod names them. Most of them will never exist.
+    #[must_use]
+    pub fn sparing(self, unknown: BTreeSet<PodId>) -> Self {
+        Self { unknown, ..self }
+    }
+
+    fn conclude(&mut self) {
+        if self.other_disk.is_none() && self.heard.keys().eq(&self.pods) {
+            self.formed = Some(Formed::new(self.heard.clone()));
+        }
+    }
+}
+
+impl Meeting for Forming {
+    type Found = Formed;
+
+    fn hello(&self) -> &Hello {
+        &self.hello
+    }
+    fn asks(&self, pod: PodId) -> bool {
+        !self.unknown.contains(&pod)
+    }
+    fn learn(&mut self, theirs: &Hello) -> Result<(), Refusal> {
+        self.hello.check(theirs)?;
+        let Some(formed) = &theirs.formed else {
+            if !self.pods.contains(&theirs.pod) {
+                // It waits as well.
+                return Ok(());
+            }
+            self.heard.insert(theirs.pod, theirs.disk);
+            self.conclude();
+            return Ok(());
+        };
+        let same_pods = formed.disks.keys().eq(&self.pods);
+        if !same_pods || !formed.is_consistent() || formed.disk_of(theirs.pod) != Some(theirs.disk) {
+            return Err(Refusal::UnknownPod { theirs: theirs.pod });
+        }
+        self.unknown.retain(|pod| formed.disk_of(*pod).is_none());
+        let (pod, disk) = (self.hello.pod, self.hello.disk);
+        // One that comes to a running cluster waits until it is let in.
+        let Some(known) = formed.disk_of(pod) else { return Ok(()) };
+        if known != disk {
+            self.other_disk = Some(known);
+            return Err(Refusal::OtherDisk { pod, theirs: disk, ours: known });
+        }
+        if formed.times_replaced(pod) > 0 {
+            self.other_disk = None;
+        }
+        if self.other_disk.is_none() {
+            self.formed = Some(formed.clone());
+        }
+        Ok(())
+    }
+
+    fn found(&self) -> Option<Formed> {
+        self.formed.clone()
+    }
+
+    fn waits_for(&self) -> String {
+        let Hello { pod, disk, .. } = self.hello;
+        if !self.pods.contains(&pod) && self.other_disk.is_none() {
+            let more = pod.0 + 1;
+            return format!("{pod} is not wanted yet: `kassa scale {more}` lets it in");
+        }
+        let Some(known) = self.other_disk else {
+            let missing = self.pods.iter().filter(|pod| !self.heard.contains_key(pod));
+            let missing: Vec<String> = missing.map(PodId::to_string).collect();
+            return format!("the cluster has not formed yet: waiting for {}", missing.join(", "));
+        };
+        let refilled = match self.refilled_after {
+            Some(after) => format!(
+                "the others refill this pod once it has waited for {} s, if they hold a complete majority; `kassa \
+                 replace --pod {}` has them do it at once; if the known disk is not lost, stop this pod and put its \
+                 directory back",
+                after.as_secs(),
+                pod.0
+            ),
+            None => format!(
+                "type `kassa replace --pod {}` if that disk is lost, or put its directory back",
+                pod.0
+            ),
+        };
+        format!(
+            "the disk of this pod ({disk}) is not the one that the cluster knows for {pod} ({known}): it waits to be \
+             replaced; {refilled}"
+        )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::hello::Terms;
+    use expect_test::expect;
+    use kassa_protocols::ids::Replacement;
+    use kassa_protocols::timeline::Timelines;
+
+    fn hello(pod: u8, disk: u128) -> Hello {
+        Hello {
+            pod: PodId(pod),
+            disk: DiskId(disk),
+            boot: u64::from(pod),
+            dial: 0,
+            terms: Terms::default(),
+            formed: None,
+            timelines: Timelines::default(),
+            takes_part: false,
+        }
+    }
+
+    fn forming(pod: u8, disk: u128) -> Forming {
+        Forming::new(hello(pod, disk), (0..3).map(PodId).collect(), None)
+    }
+
+    #[test]
+    fn all_who_hear_all_agree() {
+        let disks = [10, 11, 12];
+        let formed = [0_u8, 1, 2].map(|me| {
+            let mut forming = forming(me, disks[usize::from(me)]);
+            for pod in (0..3).filter(|&pod| pod != me) {
+                assert_eq!(forming.found(), None);
+                forming.learn(&hello(pod, disks[usize::from(pod)])).unwrap();
+            }
+            forming.found().unwrap()
+        });
+        assert_eq!(formed[0], formed[1]);
+        assert_eq!(formed[1], formed[2]);
+    }
+
+    #[test]
+    fn a_late_pod_takes_the_vector_of_a_formed_one() {
+        let vector = Formed::new([(0, 10), (1, 11), (2, 12)].map(|(p, d)| (PodId(p), DiskId(d))).into());
+        let mut late = forming(2, 12);
+        late.learn(&Hello { formed: Some(vector.clone()), ..hello(0, 10) }).unwrap();
+        assert_eq!(late.found(), Some(vector));
+    }
+
+    #[test]
+    fn a_wiped_pod_never_forms() {
+        let vector = Formed::new([(0, 10), (1, 11), (2, 12)].map(|(p, d)| (PodId(p), DiskId(d))).into());
+        let mut wiped = forming(2, 99);
+        wiped.learn(&Hello { formed: Some(vector), ..hello(0, 10) }).unwrap_err();
+        wiped.learn(&hello(0, 10)).unwrap();
+        wiped.learn(&hello(1, 11)).unwrap();
+        assert_eq!(wiped.found(), None);
+        expect!["the disk of this pod (00000000000000000000000000000063) is not the one that the cluster knows for p2 (0000000000000000000000000000000c): it waits to be replaced; type `kassa replace --pod 2` if that disk is lost, or put its directory back"]
+            .assert_eq(&wiped.waits_for());
+        wiped.refilled_after = Some(Duration::from_secs(60));
+        expect!["the disk of this pod (00000000000000000000000000000063) is not the one that the cluster knows for p2 (0000000000000000000000000000000c): it waits to be replaced; the others refill this pod once it has waited for 60 s, if they hold a complete majority; `kassa replace --pod 2` has them do it at once; if the known disk is not lost, stop this pod and put its directory back"]
+            .assert_eq(&wiped.waits_for());
+    }
+
+    #[test]
+    fn a_wiped_pod_joins_once_its_disk_is_the_known_one() {
+        let mut vector = Formed::new([(0, 10), (1, 11), (2, 12)].map(|(p, d)| (PodId(p), DiskId(d))).into());
+        let mut wiped = forming(2, 99);
+        wiped.learn(&Hello { formed: Some(vector.clone()), ..hello(0, 10) }).unwrap_err();
+        // Another was let in before it.
+        vector.replaced.insert(PodId(2), Replacement { disk: DiskId(98), count: 1 });
+        wiped.learn(&Hello { formed: Some(vector.clone()), ..hello(0, 10) }).unwrap_err();
+        vector.replaced.insert(PodId(2), Replacement { disk: DiskId(99), count: 2 });
+        wiped.learn(&Hello { formed: Some(vector.clone()), ..hello(0, 10) }).unwrap();
+        assert_eq!(wiped.found(), Some(vector));
+    }
+
+    #[test]
+    fn a_pod_that_only_a_pattern_names_is_dialed_once_the_cluster_has_it() {
+        let mut vector = Formed::new([(0, 10), (1, 11), (2, 12)].map(|(p, d)| (PodId(p), DiskId(d))).into());
+        vector.replaced.insert(PodId(6), Replacement { disk: DiskId(16), count: 1 });
+        let mut newcomer = forming(7, 17).sparing((6..64).map(PodId).collect());
+        let asked = |forming: &Forming| [0, 5, 6, 8].map(|pod| forming.asks(PodId(pod)));
+        assert_eq!(asked(&newcomer), [true, true, false, false]);
+        newcomer.learn(&Hello { formed: Some(vector), ..hello(0, 10) }).unwrap();
+        assert_eq!(asked(&newcomer), [true, true, true, false]);
+    }
+
+    #[test]
+    fn a_single_pod_is_a_cluster_by_itself() {
+        let alone = Forming::new(hello(0, 10), [PodId(0)].into(), None);
+        assert!(alone.found().is_some());
+    }
+
+    #[test]
+    fn what_is_missing_is_named() {
+        let mut first = forming(0, 10);
+        first.learn(&hello(2, 12)).unwrap();
+        expect!["the cluster has not formed yet: waiting for p1"].assert_eq(&first.waits_for());
+        // One that is to come later does not count.
+        first.learn(&hello(7, 17)).unwrap();
+        assert!(first.found().is_none());
+    }
+}

@@ -1,0 +1,195 @@
+//! The first words on a connection, for the dialer and for the accepter: TLS, where it is set, then the hello.
+
+use super::frame::{self, FrameError};
+use super::hello::{HELLO_BYTES_MAX, Hello, Refusal, Reply, shortened};
+use super::tls::{self, Sealer, Tls};
+use bytes::BytesMut;
+use kassa_protocols::ids::PodId;
+use kassa_protocols::timeline::Timelines;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use std::io;
+use std::mem::discriminant;
+use std::net::IpAddr;
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+/// How long one address may take to accept a connection. Where a pod was before it moved, nobody answers at
+/// all; no two places on earth are as far apart as this.
+const CONNECT_MAX: Duration = Duration::from_millis(500);
+
+/// Why there is no link, or no longer.
+#[derive(Debug, thiserror::Error)]
+pub enum LinkError {
+    #[error("{0}")]
+    Io(io::Error),
+    #[error("{}", tls::explain(.0))]
+    Tls(rustls::Error),
+    #[error("{0}")]
+    Frame(#[from] FrameError),
+    /// With what it knows of all disks.
+    #[error("it is refused: {0}")]
+    Refused(Refusal, Box<Timelines>),
+    #[error("it refuses this pod: {0}")]
+    RefusedByPeer(String),
+    #[error("it has just started, and does not take part yet")]
+    Starts,
+    #[error("it closed the connection")]
+    Closed,
+    #[error("it was silent for {} ms", .0.as_millis())]
+    Silent(Duration),
+    #[error("it took nothing for {} ms", .0.as_millis())]
+    Stalled(Duration),
+    #[error("over {0} bytes wait to be sent")]
+    Overflow(usize),
+    #[error("this pod has no room for its frames")]
+    InboxFull,
+    #[error("a later link of the same pod took its place")]
+    Superseded,
+    #[error("its own link to this pod broke")]
+    OtherHalfBroke,
+    #[error("its disk was replaced")]
+    Replaced,
+    #[error("it was started again")]
+    Restarted,
+}
+
+impl From<io::Error> for LinkError {
+    fn from(error: io::Error) -> Self {
+        match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
+            Some(inner) => Self::Tls(inner.clone()),
+            None => Self::Io(error),
+        }
+    }
+}
+
+impl LinkError {
+    /// The kind of the error, without the numbers in it: those are a stranger's to vary.
+    pub fn kind(&self) -> String {
+        let frame = if let Self::Frame(error) = self { Some(discriminant(error)) } else { None };
+        let tls = if let Self::Tls(error) = self { Some(discriminant(error)) } else { None };
+        format!("{:?} {frame:?} {tls:?}", discriminant(self))
+    }
+}
+
+/// Something to read from and to write to: a connection with TLS or without.
+pub trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
+
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> Duplex for T {}
+
+/// A connection on which the peer has welcomed this pod.
+#[derive(Debug)]
+pub struct Dialed {
+    pub stream: TcpStream,
+    /// Encrypts what is written to the stream, with TLS.
+    pub sealer: Option<Sealer>,
+    pub theirs: Hello,
+}
+
+/// Connects to `address`, whose name is looked up anew each time; but first to where the peer was `seen`, if
+/// it was: a name server may say for half a minute longer that there is no such name.
+///
+/// # Errors
+/// That of the address that failed last.
+pub async fn connect(address: &str, seen: Option<IpAddr>) -> io::Result<TcpStream> {
+    let port = address.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
+    // A listener on `[::]` sees IPv4 peers at addresses such as `::ffff:10.0.0.1`, which not every system can dial.
+    if let Some(seen) = seen.map(|seen| seen.to_canonical()).zip(port)
+        && let Ok(stream) = kassa_net::connect_to_any(vec![seen.into()], CONNECT_MAX).await
+    {
+        return Ok(stream);
+    }
+    kassa_net::connect(address, CONNECT_MAX).await
+}
+
+/// Introduces this pod by `hello` to whom `stream` was dialed, which should be `peer`; gives what it said of
+/// itself, checked.
+///
+/// # Errors
+/// If either side refuses the other, or the connection breaks.
+pub async fn introduce(
+    mut stream: TcpStream,
+    peer: PodId,
+    hello: &Hello,
+    tls: Option<&Tls>,
+) -> Result<Dialed, LinkError> {
+    stream.set_nodelay(true)?;
+    let Some(tls) = tls else {
+        let theirs = exchange(&mut stream, peer, hello).await?;
+        return Ok(Dialed { stream, sealer: None, theirs });
+    };
+    let mut stream = tls.connect(stream).await?;
+    let theirs = exchange(&mut stream, peer, hello).await?;
+    let (stream, session) = stream.into_inner();
+    Ok(Dialed { stream, sealer: Some(Sealer::new(session)), theirs })
+}
+
+async fn exchange(stream: &mut dyn Duplex, peer: PodId, hello: &Hello) -> Result<Hello, LinkError> {
+    write(stream, hello).await?;
+    // Nothing but the reply comes on a dialed connection, so the buffer can be dropped.
+    let theirs = match read(stream, &mut BytesMut::new()).await? {
+        Reply::Welcome(theirs) => theirs,
+        Reply::Refused(why) => return Err(LinkError::RefusedByPeer(shortened(&why))),
+    };
+    if theirs.pod != peer {
+        let why = Refusal::WrongPod { theirs: theirs.pod, expected: peer };
+        return Err(LinkError::Refused(why, Box::default()));
+    }
+    match hello.check(&theirs) {
+        Ok(()) => Ok(theirs),
+        Err(why) => Err(LinkError::Refused(why, Box::new(theirs.timelines))),
+    }
+}
+
+/// Hears who dialed: with TLS its certificate first, then its hello. What came behind that is in the buffer.
+///
+/// # Errors
+/// If it shows no certificate of the cluster, or says nothing that makes sense `within` that time.
+pub async fn hear(
+    stream: TcpStream,
+    tls: Option<&Tls>,
+    within: Duration,
+) -> Result<(Box<dyn Duplex>, BytesMut, Hello), LinkError> {
+    stream.set_nodelay(true)?;
+    let silent = |_| LinkError::Silent(within);
+    let mut stream: Box<dyn Duplex> = match tls {
+        Some(tls) => Box::new(timeout(within, tls.accept(stream)).await.map_err(silent)??),
+        None => Box::new(stream),
+    };
+    let mut buffer = BytesMut::new();
+    let heard = timeout(within, read(&mut *stream, &mut buffer)).await.map_err(silent)?;
+    if let Err(error @ LinkError::Frame(_)) = &heard {
+        // Told in a frame of this version, which a kassa of any version can name.
+        let _ = answer(&mut *stream, &Reply::Refused(error.to_string()), within).await;
+        let _ = timeout(within, stream.shutdown()).await;
+    }
+    Ok((stream, buffer, heard?))
+}
+
+/// Answers a hello.
+///
+/// # Errors
+/// If the connection does not take it within `within`.
+pub async fn answer(stream: &mut dyn Duplex, reply: &Reply, within: Duration) -> Result<(), LinkError> {
+    timeout(within, write(stream, reply)).await.unwrap_or(Err(LinkError::Silent(within)))
+}
+
+async fn write<T: Serialize>(stream: &mut dyn Duplex, value: &T) -> Result<(), LinkError> {
+    let mut bytes = Vec::new();
+    frame::encode(value, &mut bytes)?;
+    stream.write_all(&bytes).await?;
+    Ok(stream.flush().await?)
+}
+
+async fn read<T: DeserializeOwned>(stream: &mut dyn Duplex, buffer: &mut BytesMut) -> Result<T, LinkError> {
+    loop {
+        if let Some(payload) = frame::split(buffer, HELLO_BYTES_MAX)? {
+            return Ok(frame::decode(&payload)?);
+        }
+        if stream.read_buf(buffer).await? == 0 {
+            return Err(LinkError::Closed);
+        }
+    }
+}

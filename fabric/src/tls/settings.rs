@@ -1,0 +1,259 @@
+//! What the certificate files mean to rustls, and what may be wrong with them.
+
+use super::{Files, NAME};
+use rustls::client::{Resumption, WebPkiServerVerifier, danger::ServerCertVerifier, verify_server_name};
+use rustls::crypto::{CryptoProvider, ring};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::server::{NoServerSessionStorage, ParsedCertificate, WebPkiClientVerifier};
+use rustls::version::TLS13;
+use rustls::{CertificateError, ClientConfig, Error, RootCertStore, ServerConfig};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::{Duration, UNIX_EPOCH};
+
+/// The latest time that a certificate can name: the end of the year 9999, in seconds since 1970.
+const END_OF_TIME_S: u64 = 253_402_300_799;
+
+/// What is wrong with which file.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{path}: {why}")]
+pub struct TlsError {
+    path: PathBuf,
+    why: String,
+}
+
+impl TlsError {
+    fn new(path: &Path, why: impl ToString) -> Self {
+        Self { path: path.to_owned(), why: why.to_string() }
+    }
+
+    pub(super) fn expired(path: &Path) -> Self {
+        Self::new(path, "it has expired")
+    }
+
+    pub(super) fn not_yet_valid(path: &Path, from_s: u64) -> Self {
+        let from = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_secs(from_s.min(END_OF_TIME_S)));
+        Self::new(path, format!("it is not valid before {from}, and counts from then on"))
+    }
+}
+
+/// What the three files hold.
+#[derive(PartialEq, Eq)]
+pub struct Contents {
+    ca: Vec<u8>,
+    cert: Vec<u8>,
+    key: Vec<u8>,
+}
+
+impl Contents {
+    pub fn new(ca: &str, cert: &str, key: &str) -> Self {
+        Self { ca: ca.into(), cert: cert.into(), key: key.into() }
+    }
+
+    /// Reads them as of one moment: Kubernetes replaces all at once, and a key goes with its certificate only.
+    pub fn read(files: &Files) -> Result<Self, TlsError> {
+        let mut contents = Self::read_once(files)?;
+        loop {
+            let again = Self::read_once(files)?;
+            if again == contents {
+                return Ok(contents);
+            }
+            contents = again;
+        }
+    }
+
+    fn read_once(files: &Files) -> Result<Self, TlsError> {
+        let read = |path: &Path| std::fs::read(path).map_err(|error| TlsError::new(path, error));
+        Ok(Self { ca: read(&files.ca)?, cert: read(&files.cert)?, key: read(&files.key)? })
+    }
+}
+
+/// How links are encrypted and peers are judged, on both ends.
+pub struct Settings {
+    pub client: Arc<ClientConfig>,
+    pub server: Arc<ServerConfig>,
+    pub validity: Validity,
+}
+
+/// When peers accept a certificate, in seconds since 1970.
+///
+/// The dates of intermediate CAs count. Those of the CAs in `ca.crt` do not: rustls trusts them for as long as they are listed.
+#[derive(Clone, Copy, Debug)]
+pub struct Validity {
+    /// A second in which the certificate is accepted: the first one, if that was yet to come when the files were read.
+    pub accepted_at_s: u64,
+    /// The last one.
+    pub expires_at_s: u64,
+}
+
+impl Validity {
+    /// Asks the verifier that peers use, so that no rule about chains is written a second time here.
+    fn find(verify: impl Fn(u64) -> Result<(), Error>, chain_len: usize, now_s: u64) -> Result<Self, Error> {
+        // An error about a date names one certificate's limit, and another certificate may have a closer one.
+        let mut accepted_at_s = now_s;
+        for _ in 0..chain_len {
+            accepted_at_s = match verify(accepted_at_s) {
+                Err(Error::InvalidCertificate(
+                    CertificateError::ExpiredContext { not_after: limit, .. }
+                    | CertificateError::NotValidYetContext { not_before: limit, .. },
+                )) => limit.as_secs(),
+                Ok(()) | Err(_) => break,
+            };
+        }
+        verify(accepted_at_s)?;
+        // Errors would not do for the end: a file may offer several chains, and the one that lasts longest counts.
+        let (mut expires_at_s, mut refused_at_s) = (accepted_at_s, END_OF_TIME_S + 1);
+        while expires_at_s + 1 < refused_at_s {
+            let middle = expires_at_s.midpoint(refused_at_s);
+            if verify(middle).is_ok() {
+                expires_at_s = middle;
+            } else {
+                refused_at_s = middle;
+            }
+        }
+        Ok(Self { accepted_at_s, expires_at_s })
+    }
+}
+
+impl Settings {
+    /// # Errors
+    /// If the peers could not accept what `contents` hold, other than for the date.
+    pub fn new(contents: &Contents, files: &Files, now_s: u64) -> Result<Self, TlsError> {
+        let chain = certificates(&contents.cert, &files.cert)?;
+        let key = PrivateKeyDer::from_pem_slice(&contents.key)
+            .map_err(|_| TlsError::new(&files.key, "it holds no private key in PEM format"))?;
+        let mut roots = RootCertStore::empty();
+        for ca in certificates(&contents.ca, &files.ca)? {
+            roots.add(ca).map_err(|error| TlsError::new(&files.ca, error))?;
+        }
+        let provider = Arc::new(provider());
+        let roots = Arc::new(roots);
+        let in_ca = |error: &dyn std::error::Error| TlsError::new(&files.ca, error);
+        let servers = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone())
+            .build()
+            .map_err(|error| in_ca(&error))?;
+        // A stranger need not be told whose certificate it lacks.
+        let clients = WebPkiClientVerifier::builder_with_provider(roots, provider.clone())
+            .clear_root_hint_subjects()
+            .build()
+            .map_err(|error| in_ca(&error))?;
+
+        // As the peers will, but for the date.
+        let verify = |at_s| {
+            let at = UnixTime::since_unix_epoch(Duration::from_secs(at_s));
+            servers.verify_server_cert(&chain[0], &chain[1..], &name(), &[], at)?;
+            clients.verify_client_cert(&chain[0], &chain[1..], at).map(drop)
+        };
+        let validity = Validity::find(verify, chain.len(), now_s)
+            .map_err(|error| TlsError::new(&files.cert, explain_own(&error, &files.ca)))?;
+
+        let in_key = |error: Error| {
+            if matches!(error, Error::InconsistentKeys(_)) {
+                TlsError::new(&files.key, format!("it is not the key of {}", files.cert.display()))
+            } else {
+                TlsError::new(&files.key, error)
+            }
+        };
+        let mut client = ClientConfig::builder_with_provider(provider.clone())
+            .with_protocol_versions(&[&TLS13])
+            .expect("the provider has a suite for TLS 1.3")
+            .with_webpki_verifier(servers)
+            .with_client_auth_cert(chain.clone(), key.clone_key())
+            .map_err(in_key)?;
+        client.resumption = Resumption::disabled();
+        let mut server = ServerConfig::builder_with_provider(provider)
+            .with_protocol_versions(&[&TLS13])
+            .expect("the provider has a suite for TLS 1.3")
+            .with_client_cert_verifier(clients)
+            .with_single_cert(chain, key)
+            .map_err(in_key)?;
+        server.session_storage = Arc::new(NoServerSessionStorage {});
+        // Nothing but an alert ever comes back on a link.
+        server.send_tls13_tickets = 0;
+        Ok(Self { client: Arc::new(client), server: Arc::new(server), validity })
+    }
+}
+
+/// Both ends are kassa, so that one suite and one way to agree on keys suffice: those that cost the least.
+#[must_use]
+#[expect(
+    deprecated,
+    reason = "its list of groups lacks those that withstand quantum computers, and is replaced here"
+)]
+pub fn provider() -> CryptoProvider {
+    CryptoProvider {
+        cipher_suites: vec![ring::cipher_suite::TLS13_AES_128_GCM_SHA256],
+        kx_groups: vec![ring::kx_group::X25519],
+        ..ring::default_provider()
+    }
+}
+
+fn name() -> ServerName<'static> {
+    ServerName::try_from(NAME).expect("it is a DNS name")
+}
+
+/// At least one certificate.
+fn certificates(pem: &[u8], path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
+    let found = found.map_err(|error| TlsError::new(path, format!("it is not in PEM format: {error:?}")))?;
+    if found.is_empty() {
+        Err(TlsError::new(path, "it holds no certificate in PEM format"))
+    } else {
+        Ok(found)
+    }
+}
+
+/// Why peers would refuse this pod's own certificate.
+fn explain_own(error: &Error, ca: &Path) -> String {
+    let Error::InvalidCertificate(why) = error else { return error.to_string() };
+    if is_of_other_ca(why) {
+        format!("no CA in {} has signed it", ca.display())
+    } else if is_other_name(why) {
+        format!("it is not for the name {NAME}, which every pod's certificate must have")
+    } else if matches!(why, CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. })
+    {
+        "it must be for server and client authentication: each pod is both".to_owned()
+    } else if matches!(
+        why,
+        CertificateError::ExpiredContext { .. } | CertificateError::NotValidYetContext { .. }
+    ) {
+        "it is never valid at the same time as its intermediate CAs".to_owned()
+    } else if kassa_net::trust::is_of_a_ca(why) {
+        "it says CA:TRUE, and a pod needs a certificate that a CA has signed: `kassa certs ensure DIR` makes both".to_owned()
+    } else {
+        error.to_string()
+    }
+}
+
+/// All CAs that kassa makes have one name, so that only the signature tells them apart.
+fn is_of_other_ca(why: &CertificateError) -> bool {
+    matches!(why, CertificateError::UnknownIssuer | CertificateError::BadSignature)
+}
+
+fn is_other_name(why: &CertificateError) -> bool {
+    matches!(why, CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. })
+}
+
+/// Why there is no link, in the words of whoever runs the pods.
+#[expect(clippy::wildcard_enum_match_arm, reason = "the rest says of itself what it is")]
+pub fn explain(error: &Error) -> String {
+    match error {
+        Error::InvalidMessage(_) => "it does not speak TLS: set [tls] on all pods, or on none".to_owned(),
+        Error::NoCertificatesPresented => "it shows no certificate".to_owned(),
+        Error::AlertReceived(alert) => format!("it refuses this pod's certificate ({alert:?})"),
+        Error::InvalidCertificate(why) if is_of_other_ca(why) => {
+            "its certificate is of no CA that this pod trusts".to_owned()
+        }
+        Error::InvalidCertificate(why) if is_other_name(why) => {
+            format!("its certificate is not for the name {NAME}")
+        }
+        error => error.to_string(),
+    }
+}
+
+/// That a client's certificate is for the name of pods: rustls looks at no name, and the CA may sign for others too.
+pub fn check_name(chain: Option<&[CertificateDer<'_>]>) -> Result<(), Error> {
+    let certificate = chain.and_then(<[_]>::first).ok_or(Error::NoCertificatesPresented)?;
+    verify_server_name(&ParsedCertificate::try_from(certificate)?, &name())
+}

@@ -1,0 +1,370 @@
+//! Finds the header, and from it the separator, the program that wrote the file, and the columns.
+
+use super::encoding::Decoder;
+use super::fault::{Fault, quote};
+use super::number::CURRENCIES;
+use super::options::{Field, HandleIds, Options};
+use super::records::{Record, Records, trim};
+use kassa_client::csv;
+use std::io::{Read, Seek};
+
+const SEPARATORS: [u8; 4] = *b",;\t|";
+/// Titles and notes may stand above the header.
+const ROWS_SEARCHED: usize = 100;
+/// How many of a file's column names a message lists.
+const NAMES_SHOWN_MAX: usize = 12;
+/// Shopify's old and new name for the column that the variants of a product share.
+const HANDLE: &[&str] = &["Handle", "URL handle"];
+/// The columns of `kassa export` before `id_check`, which is the last one. The exports of 0.2.0 have only these.
+const EXPORTED_ITEMS: &[&str] = csv::ITEMS.split_at(csv::ITEMS.len() - 1).0;
+const EXPORTED_CUSTOMERS: &[&str] = csv::CUSTOMERS.split_at(csv::CUSTOMERS.len() - 1).0;
+
+/// What a file's rows are.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Kind {
+    Items,
+    Customers,
+}
+
+impl Kind {
+    pub(super) const fn noun(self) -> &'static str {
+        match self {
+            Self::Items => "item",
+            Self::Customers => "customer",
+        }
+    }
+
+    /// The id, the amount, and the count if there is one.
+    const fn fields(self) -> &'static [Field] {
+        match self {
+            Self::Items => &[Field::Sku, Field::Price, Field::Stock],
+            Self::Customers => &[Field::Customer, Field::Balance],
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Format {
+    Plain,
+    Kassa,
+    Shopify,
+    WooCommerce,
+}
+
+struct Layout {
+    format: Format,
+    kind: Kind,
+    /// A header is of this layout only if it has all of these columns.
+    marks: &'static [&'static str],
+    /// The column of each of [`Kind::fields`].
+    names: &'static [&'static str],
+}
+
+/// Of those that find equally many columns, the first is taken.
+const LAYOUTS: [Layout; 9] = {
+    use Format::{Kassa, Plain, Shopify, WooCommerce};
+    use Kind::{Customers, Items};
+    [
+        Layout { format: Kassa, kind: Items, marks: EXPORTED_ITEMS, names: &["sku", "price", "on_hand"] },
+        Layout { format: Kassa, kind: Customers, marks: EXPORTED_CUSTOMERS, names: &["customer", "balance"] },
+        Layout {
+            format: Shopify,
+            kind: Items,
+            marks: &["Variant SKU"],
+            names: &["Variant SKU", "Variant Price", "Variant Inventory Qty"],
+        },
+        Layout {
+            format: Shopify,
+            kind: Items,
+            marks: &["URL handle"],
+            names: &["SKU", "Price", "Inventory quantity"],
+        },
+        Layout {
+            format: WooCommerce,
+            kind: Items,
+            marks: &["Regular price"],
+            names: &["SKU", "Regular price", "Stock"],
+        },
+        Layout { format: Plain, kind: Items, marks: &[], names: &["sku", "price", "stock"] },
+        Layout { format: Plain, kind: Items, marks: &["on_hand"], names: &["sku", "price", "on_hand"] },
+        Layout { format: Plain, kind: Customers, marks: &[], names: &["customer", "balance"] },
+        // Shopify does not require a column of SKUs.
+        Layout {
+            format: Shopify,
+            kind: Items,
+            marks: &["Handle", "Variant Price"],
+            names: &["Variant SKU", "Variant Price", "Variant Inventory Qty"],
+        },
+    ]
+};
+
+#[derive(Clone, Debug)]
+pub struct Column {
+    pub index: usize,
+    pub name: String,
+}
+
+impl Column {
+    pub fn is_empty(&self, record: &Record) -> bool {
+        trim(record.cell(self.index)).is_empty()
+    }
+
+    /// `why` ends a sentence that begins with the cell's text.
+    pub fn fault(&self, record: &Record, why: &str) -> Fault {
+        let cell = quote(record.cell(self.index).trim_matches(' '));
+        Fault::in_cell(record.row, &self.name, format!("{cell} {why}"))
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct Header {
+    pub row: u64,
+    pub separator: u8,
+    pub columns: Vec<Column>,
+    pub format: Format,
+    pub kind: Kind,
+    /// The handle's column, if all ids are made from handles.
+    pub id: Column,
+    /// The price, or the balance.
+    pub amount: Option<Column>,
+    pub stock: Option<Column>,
+    /// WooCommerce's column that tells parents from products.
+    pub product_type: Option<usize>,
+    /// Shopify's name for a product.
+    pub handle: Option<Column>,
+    pub id_check: Option<Column>,
+    /// The version that an item had when `kassa export` wrote its count.
+    pub version: Option<Column>,
+    /// The header is exactly as `kassa export` of 0.2.0 wrote it, so each id is as the cluster has it, also with spaces around it.
+    pub is_untouched_export: bool,
+    /// The file has columns that are not read.
+    has_others: bool,
+}
+
+impl Header {
+    /// The header is the first row that has the most known columns, under any separator.
+    pub fn find(source: &mut (impl Read + Seek), decoder: Decoder, options: &Options) -> Result<Self, Fault> {
+        let mut best: Option<Candidate> = None;
+        for separator in SEPARATORS {
+            let records = Records::new(decoder.decode(source)?, separator).take(ROWS_SEARCHED);
+            // A fault may come from the wrong separator. With the right one, the rows' reader meets it again.
+            for record in records.map_while(Result::ok).filter(|record| !record.is_empty_from(0)) {
+                let candidate = Candidate::new(record, separator, options);
+                if best.as_ref().is_none_or(|best| candidate.rank() > best.rank()) {
+                    best = Some(candidate);
+                }
+            }
+        }
+        best.ok_or_else(|| Fault::in_file("the file is empty, or begins with a quote that is not closed"))?
+            .into_header()
+    }
+
+    /// The first column that has one of these names.
+    pub fn column(&self, names: &[&str]) -> Option<Column> {
+        find_column(&self.columns, names)
+    }
+
+    /// The columns from which no field is taken.
+    pub fn unread_columns(&self) -> impl Iterator<Item = Column> {
+        let read =
+            [Some(&self.id), self.amount.as_ref(), self.stock.as_ref()].map(|it| it.map(|it| it.index));
+        self.columns.iter().filter(move |column| !read.contains(&Some(column.index))).cloned()
+    }
+
+    /// Removes the apostrophe by which an export keeps a spreadsheet from taking text for a formula or a number.
+    pub fn unescape<'c>(&self, cell: &'c str) -> &'c str {
+        let is_formula = |rest: &&str| rest.starts_with(['=', '+', '-', '@']);
+        let is_number = |rest: &&str| rest.starts_with(|c: char| c.is_ascii_digit());
+        let rest = cell.strip_prefix('\'');
+        match self.format {
+            Format::Plain => cell,
+            Format::Kassa => csv::unescape(cell),
+            Format::Shopify => rest.filter(|rest| is_formula(rest) || is_number(rest)).unwrap_or(cell),
+            Format::WooCommerce => rest.filter(is_formula).unwrap_or(cell),
+        }
+    }
+
+    /// Says how the file is read, so that a column that was overlooked does not go unnoticed.
+    pub fn describe(&self) -> String {
+        let origin = match self.format {
+            Format::Plain => "",
+            Format::Kassa => " of a kassa export",
+            Format::Shopify => " of a Shopify export",
+            Format::WooCommerce => " of a WooCommerce export",
+        };
+        let columns = [Some(&self.id), self.amount.as_ref(), self.stock.as_ref()];
+        let fields = self.kind.fields().iter().zip(columns).map(|(field, column)| match column {
+            Some(column) => format!("{field} from {}", quote(&column.name)),
+            None if self.has_others => format!("no {field} (name its column with --column {field}=NAME)"),
+            None => format!("no {field}"),
+        });
+        format!("reading {}s{origin}: {}", self.kind.noun(), fields.collect::<Vec<_>>().join(", "))
+    }
+}
+
+/// A row that may be the header.
+struct Candidate<'a> {
+    record: Record,
+    separator: u8,
+    keys: Vec<String>,
+    options: &'a Options,
+    layout: &'static Layout,
+}
+
+impl<'a> Candidate<'a> {
+    fn new(record: Record, separator: u8, options: &'a Options) -> Self {
+        let keys = record.cells.iter().map(|cell| key(cell)).collect();
+        let plain = LAYOUTS.iter().find(|layout| layout.marks.is_empty()).expect("a plain layout");
+        let mut candidate = Self { record, separator, keys, options, layout: plain };
+        let fitting = LAYOUTS.iter().rev().filter(|layout| candidate.fits(layout));
+        candidate.layout = fitting.max_by_key(|layout| candidate.known_columns(layout)).unwrap_or(plain);
+        candidate
+    }
+
+    /// Where no row has a known column, the widest is named in the message.
+    fn rank(&self) -> (usize, usize) {
+        (self.known_columns(self.layout), self.keys.iter().filter(|key| !key.is_empty()).count())
+    }
+
+    fn fits(&self, layout: &Layout) -> bool {
+        let has = |name: &str| !self.indexes(name).is_empty();
+        self.options.columns.iter().all(|(field, _)| layout.kind.fields().contains(field))
+            && layout.marks.iter().all(|name| has(name))
+            // In a table of somebody's own, a regular price may stand beside the price.
+            && !(layout.format == Format::WooCommerce && has("price"))
+    }
+
+    /// Each field, with the name that its column must have.
+    fn wanted(&self, layout: &Layout) -> Vec<(Field, &'a str)> {
+        let named = |(&field, &name)| (field, self.options.column(field).unwrap_or(name));
+        layout.kind.fields().iter().zip(layout.names).map(named).collect()
+    }
+
+    fn known_columns(&self, layout: &Layout) -> usize {
+        self.wanted(layout).iter().filter(|(_, name)| !self.indexes(name).is_empty()).count()
+    }
+
+    fn indexes(&self, name: &str) -> Vec<usize> {
+        let wanted = key(name);
+        (0..self.keys.len()).filter(|&index| self.keys[index] == wanted).collect()
+    }
+
+    fn into_header(self) -> Result<Header, Fault> {
+        let Layout { format, kind, marks, .. } = *self.layout;
+        if self.options.columns.iter().any(|(field, _)| !kind.fields().contains(field)) {
+            return Err(Fault::in_file(
+                "--column names fields of both items and customers, but a file has one kind",
+            ));
+        }
+        let has = |name: &&str| !self.indexes(name).is_empty();
+        let has_both =
+            ["sku", "customer", "balance"].iter().all(has) && ["price", "stock", "on_hand"].iter().any(has);
+        if has_both && self.options.columns.is_empty() {
+            let advice = "choose with --column sku=sku or --column customer=customer";
+            return Err(self.fault(format!("the header fits items and customers; {advice}")));
+        }
+        let name = |(index, cell): (usize, &String)| Column { index, name: trim(cell).to_owned() };
+        let columns: Vec<Column> = self.record.cells.iter().enumerate().map(name).collect();
+        let handle = find_column(&columns, HANDLE).filter(|_| kind == Kind::Items);
+        let (id, amount, stock) = self.field_columns(handle.as_ref())?;
+        // Somebody may have deleted or renamed columns of an export. But a table of their own may have an "ID check" or a "version"
+        // that means something else.
+        let id_check = find_column(&columns, &[csv::ID_CHECK])
+            .filter(|column| format == Format::Kassa || column.name.eq_ignore_ascii_case(csv::ID_CHECK));
+        let version = find_column(&columns, &["version"]).filter(|_| id_check.is_some() || has(&"on_hand"));
+        Ok(Header {
+            row: self.record.row,
+            separator: self.separator,
+            columns,
+            format,
+            kind,
+            id,
+            amount,
+            stock,
+            product_type: self.indexes("Type").first().copied(),
+            handle,
+            id_check,
+            version,
+            is_untouched_export: format == Format::Kassa
+                && self.separator == b','
+                && self.record.cells == marks,
+            has_others: self.rank().1 > self.rank().0,
+        })
+    }
+
+    /// The columns of the id, the amount and the count.
+    fn field_columns(
+        &self,
+        handle: Option<&Column>,
+    ) -> Result<(Column, Option<Column>, Option<Column>), Fault> {
+        let wanted = self.wanted(self.layout);
+        let missing = |at: usize| self.missing(wanted[at].0, wanted[at].1);
+        let column = |at: usize| wanted.get(at).map_or(Ok(None), |&(field, name)| self.column(field, name));
+        let id = match (self.options.ids_from_handles, handle, column(0)?) {
+            (Some(_), None, _) => {
+                return Err(
+                    self.fault("--ids-from-handles needs items with a column \"Handle\" or \"URL handle\"")
+                );
+            }
+            (Some(HandleIds::All), Some(handle), _) | (Some(HandleIds::Missing), Some(handle), None) => {
+                handle.clone()
+            }
+            (Some(HandleIds::Missing) | None, _, Some(id)) => id,
+            (None, Some(_), None) => return Err(missing(0).or_advise("give --ids-from-handles all")),
+            (None, None, None) => return Err(missing(0)),
+        };
+        let (amount, stock) = (column(1)?, column(2)?);
+        if self.layout.kind == Kind::Items && amount.is_none() {
+            let Some(stock) = &stock else { return Err(missing(1)) };
+            // A file with a "unit price" is more likely a list of prices than a stocktake.
+            if self.options.column(Field::Stock).is_none()
+                && self.keys.iter().any(|key| key.contains("price"))
+            {
+                let flag = format!("--column stock={}", quote(&stock.name));
+                return Err(missing(1).or_advise(&format!("give {flag} to import only the counts")));
+            }
+        }
+        Ok((id, amount, stock))
+    }
+
+    /// A column that `--column` names must exist.
+    fn column(&self, field: Field, name: &str) -> Result<Option<Column>, Fault> {
+        match self.indexes(name)[..] {
+            [index] => Ok(Some(Column { index, name: trim(self.record.cell(index)).to_owned() })),
+            [] if self.options.column(field).is_none() => Ok(None),
+            [] => Err(self.missing(field, name)),
+            _ => Err(self
+                .fault(format!("several columns are called {}; rename all but the right one", quote(name)))),
+        }
+    }
+
+    fn missing(&self, field: Field, name: &str) -> Fault {
+        let cells = self.record.cells.iter().map(|cell| trim(cell)).filter(|cell| !cell.is_empty());
+        let mut names: Vec<String> = cells.take(NAMES_SHOWN_MAX + 1).map(quote).collect();
+        if let Some(last) = names.get_mut(NAMES_SHOWN_MAX) {
+            "…".clone_into(last);
+        }
+        let advice = if self.known_columns(self.layout) == 0 && self.options.columns.is_empty() {
+            "a header has sku and price, or customer; add one, or name the columns as in --column sku=NAME"
+                .to_owned()
+        } else {
+            format!("name the right one with --column {field}=NAME")
+        };
+        self.fault(format!("there is no column {} among {}; {advice}", quote(name), names.join(", ")))
+    }
+
+    fn fault(&self, text: impl Into<String>) -> Fault {
+        Fault::in_row(self.record.row, text)
+    }
+}
+
+fn find_column(columns: &[Column], names: &[&str]) -> Option<Column> {
+    columns.iter().find(|column| names.iter().any(|name| key(name) == key(&column.name))).cloned()
+}
+
+/// A column's name without what people vary: letter case, spaces and their stand-ins, and a currency sign.
+pub fn key(name: &str) -> String {
+    let counts = |c: &char| !(c.is_whitespace() || "_-()[]".contains(*c) || CURRENCIES.contains(c));
+    let key: String = trim(name).chars().filter(counts).flat_map(char::to_lowercase).collect();
+    if key.is_empty() { trim(name).to_owned() } else { key }
+}

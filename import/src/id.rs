@@ -1,0 +1,187 @@
+//! Reads the id of each row, and makes sure that it is the id that the file means.
+
+use super::fault::{Fault, quote};
+use super::header::{Column, Format, Header};
+use super::notes::Note;
+use super::options::{HandleIds, Options};
+use super::records::{Record, trim};
+use super::spelling;
+use kassa_client::csv;
+use kassa_contract::v1::check_id;
+use std::collections::HashMap;
+use xxhash_rust::xxh3::xxh3_128;
+
+/// Shopify's option for a product that has no variants.
+const NO_OPTION: &str = "Default Title";
+/// How many lost zeros are tried when a message suggests the original id.
+const LEADING_ZEROS_MAX: usize = 20;
+
+/// Bytes, unlike a `u128`, need no padding in a map.
+type IdHash = [u8; 16];
+
+/// For each id that is in several rows, the second of these rows.
+#[derive(Default)]
+pub struct Repeats(HashMap<IdHash, u64>);
+
+pub struct IdReader<'a> {
+    header: &'a Header,
+    options: &'a Options,
+    is_encoding_guessed: bool,
+    option_columns: Vec<Column>,
+    first_rows: HashMap<IdHash, u64>,
+    pub repeats: Repeats,
+    /// The repeats that an earlier pass over the file has found.
+    known_repeats: Option<&'a Repeats>,
+}
+
+impl<'a> IdReader<'a> {
+    pub fn new(
+        header: &'a Header,
+        options: &'a Options,
+        is_encoding_guessed: bool,
+        known_repeats: Option<&'a Repeats>,
+    ) -> Self {
+        let option_names = ["Option1 Value", "Option2 Value", "Option3 Value"];
+        Self {
+            header,
+            options,
+            is_encoding_guessed,
+            option_columns: option_names.iter().filter_map(|name| header.column(&[name])).collect(),
+            first_rows: HashMap::new(),
+            repeats: Repeats::default(),
+            known_repeats,
+        }
+    }
+
+    pub fn read(&mut self, record: &Record, notes: &mut Vec<Note>) -> Result<String, Fault> {
+        let Header { id: column, handle, id_check, .. } = self.header;
+        let handle =
+            handle.as_ref().filter(|_| self.options.ids_from_handles.is_some() && !self.has_own_id(record));
+        let check = id_check.as_ref().map(|column| trim(record.cell(column.index)));
+        let id = match (handle, check) {
+            (Some(handle), _) => {
+                notes.push(Note::HandleId);
+                self.make_from_handle(record, handle)?
+            }
+            (None, Some(check)) if !check.is_empty() => self.read_checked(record, check)?,
+            (None, _) => {
+                notes.extend(check.map(|_| Note::Unchecked));
+                self.read_unchecked(record, notes)?
+            }
+        };
+        self.check_unique(&id, record.row).map_err(|why| match handle {
+            Some(handle) => made_id_fault(record, handle, &id, &why),
+            None => column.fault(record, &format!("{why}{}", self.handle_advice(HandleIds::All))),
+        })?;
+        notes.extend((id.trim() != id).then_some(Note::Padded));
+        Ok(id)
+    }
+
+    /// Whether the row's id is in a cell of its own, as opposed to being made from the handle.
+    pub fn has_own_id(&self, record: &Record) -> bool {
+        let Header { id, handle, .. } = self.header;
+        let is_handle = self.options.ids_from_handles.is_some()
+            && handle.as_ref().is_some_and(|handle| handle.index == id.index);
+        !is_handle && !id.is_empty(record)
+    }
+
+    /// Takes the reading of the cell that matches its check. Such an id needs none of the guesses about mistakes.
+    fn read_checked(&self, record: &Record, check: &str) -> Result<String, Fault> {
+        let cell = record.cell(self.header.id.index);
+        let is_right = |id: &str| csv::id_check(id).eq_ignore_ascii_case(check) && check_id(id).is_ok();
+        // Some spreadsheets remove the export's apostrophe, and others keep it.
+        let readings = [csv::unescape(cell), cell, csv::unescape(trim(cell)), trim(cell)];
+        let restored = std::iter::once_with(|| spelling::restore(readings[2]));
+        if let Some(id) = readings.into_iter().map(str::to_owned).chain(restored).find(|id| is_right(id)) {
+            return Ok(id);
+        }
+        let mut padded = (1..=LEADING_ZEROS_MAX).map(|zeros| "0".repeat(zeros) + trim(cell));
+        let why = match padded.find(|id| is_right(id)) {
+            Some(id) => format!(
+                "does not match its id_check, which is that of {}; format the column as text and put the zeros back",
+                quote(&id)
+            ),
+            None => "does not match its id_check, so a spreadsheet may have changed it; take the id from the export \
+                     again, or empty the id_check if you have typed a new id"
+                .to_owned(),
+        };
+        Err(self.header.id.fault(record, &why))
+    }
+
+    fn read_unchecked(&self, record: &Record, notes: &mut Vec<Note>) -> Result<String, Fault> {
+        let (header, column) = (self.header, &self.header.id);
+        let cell = record.cell(column.index);
+        let is_verbatim = self.options.verbatim_ids || header.is_untouched_export;
+        let id = if is_verbatim {
+            header.unescape(cell).to_owned()
+        } else {
+            spelling::restore(header.unescape(trim(cell)))
+        };
+        if id.is_empty() {
+            let advice = self.handle_advice(HandleIds::Missing);
+            let text = format!("the {} has no id; fill it in, or delete the row{advice}", header.kind.noun());
+            return Err(Fault::in_cell(record.row, &column.name, text));
+        }
+        self.check_plausible(&id, column, is_verbatim).map_err(|why| column.fault(record, &why))?;
+        notes.extend((self.is_encoding_guessed && !id.is_ascii()).then_some(Note::Windows1252));
+        Ok(id)
+    }
+
+    /// Joins the handle and the values of the options, as in `mug:Blue:XL`.
+    fn make_from_handle(&self, record: &Record, handle: &Column) -> Result<String, Fault> {
+        if handle.is_empty(record) {
+            let text = "the item has no handle to make its id from; fill it in, or delete the row";
+            return Err(Fault::in_cell(record.row, &handle.name, text.to_owned()));
+        }
+        let part = |column: &Column| spelling::restore(self.header.unescape(trim(record.cell(column.index))));
+        let values =
+            self.option_columns.iter().map(part).filter(|value| !value.is_empty() && value != NO_OPTION);
+        let id = std::iter::once(part(handle)).chain(values).collect::<Vec<_>>().join(":");
+        self.check_plausible(&id, handle, self.options.verbatim_ids)
+            .map_err(|why| made_id_fault(record, handle, &id, &why))?;
+        Ok(id)
+    }
+
+    /// The error ends a sentence that begins with the id.
+    fn check_plausible(&self, id: &str, column: &Column, is_verbatim: bool) -> Result<(), String> {
+        if self.is_encoding_guessed && !spelling::is_western(id) {
+            return Err("may be misread, since the file is not Unicode; \
+                        save it as UTF-8, or name its encoding as in --encoding windows-1252"
+                .to_owned());
+        }
+        check_id(id)?;
+        let repeats_header = (id == column.name).then_some("repeats the header; delete the row");
+        let hidden = if is_verbatim { None } else { spelling::hidden_character(id) };
+        let suspicion = spelling::stray_cell(id).or(repeats_header).or(hidden);
+        match suspicion.filter(|_| !self.options.verbatim_ids) {
+            Some(why) => Err(format!("{why}, or give --verbatim-ids if the id is right")),
+            None => Ok(()),
+        }
+    }
+
+    /// Once the repeats are known, the first row of such an id is a fault too, since nothing tells which row is right.
+    fn check_unique(&mut self, id: &str, row: u64) -> Result<(), String> {
+        let hash = xxh3_128(id.as_bytes()).to_le_bytes();
+        let first = *self.first_rows.entry(hash).or_insert(row);
+        let other = if first == row {
+            self.known_repeats.and_then(|repeats| repeats.0.get(&hash)).copied()
+        } else {
+            self.repeats.0.entry(hash).or_insert(row);
+            Some(first)
+        };
+        other.map_or(Ok(()), |other| Err(format!("is also in row {other}; keep one of the rows")))
+    }
+
+    /// Shopify allows a variant without a SKU, and the same SKU on several variants.
+    fn handle_advice(&self, rows: HandleIds) -> String {
+        if self.header.format == Format::Shopify && self.header.handle.is_some() {
+            format!(", or make ids from handle and options with --ids-from-handles {rows}")
+        } else {
+            String::new()
+        }
+    }
+}
+
+fn made_id_fault(record: &Record, handle: &Column, id: &str, why: &str) -> Fault {
+    Fault::in_cell(record.row, &handle.name, format!("the id {} {why}", quote(id)))
+}

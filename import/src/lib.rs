@@ -1,0 +1,155 @@
+//! `kassa import`: items or customers from a CSV file into a running cluster.
+//!
+//! The file is read twice: once to check all of it, and once to send it. Only a hash of each id stays in memory. If bad rows are to
+//! be skipped, a pass in between lists them, since some faults show only at the end of the file.
+//!
+//! # Layout
+//! `source` opens the file, `encoding` turns its bytes into text, and `records` splits the text into cells. `header` finds the
+//! columns. `rows` reads each row, with `id`, `spelling` and `number` for its cells, and `shop` for the further columns of Shopify and
+//! WooCommerce. `fault` and `notes` collect what the user is told. `file` puts these steps together, and needs no cluster.
+//! `send` hands each `batch` of rows to `items` or `customers`, which write them through `client`.
+
+mod batch;
+mod client;
+mod customers;
+mod encoding;
+mod fault;
+mod file;
+mod header;
+mod id;
+mod items;
+mod notes;
+mod number;
+mod options;
+mod records;
+mod rows;
+mod send;
+mod shop;
+mod source;
+mod spelling;
+
+pub use fault::{Fault, Faults};
+pub use file::read;
+pub use header::Kind;
+pub use options::Options;
+pub use rows::Row;
+
+use clap::Args;
+use fault::counted;
+use file::{Checked, Rejection};
+use kassa_contract::exit::say;
+use kassa_contract::fail::{self, Exit};
+use kassa_contract::print;
+use kassa_contract::v1::check_id;
+use kassa_lab::{crowd, place};
+use kassa_protocols::breaks;
+use serde_json::json;
+use source::Source;
+use std::path::PathBuf;
+
+#[derive(Args, Clone, Debug)]
+#[command(after_help = "\
+Example:
+  kassa import products.csv --dry-run --print
+  kassa import products.csv --id opening-stock
+  kassa import wallets.csv --id old-shop --column customer=Email --column balance=Credit
+
+Items have the columns sku, and price or stock or both. Customers have customer and optionally balance. The exports of
+Shopify, WooCommerce and kassa are read as they are. If any row is wrong, nothing is imported, unless --skip-bad-rows is given.
+After an interruption, the same command finishes the work and doubles nothing. With tokens, KASSA_TOKEN needs the right `shop`.")]
+pub struct ImportArgs {
+    /// The CSV file
+    file: PathBuf,
+    /// The name of this import. Each count and balance takes effect once under one name
+    #[arg(long, value_name = "NAME", required_unless_present = "dry_run", value_parser = parse_name)]
+    id: Option<String>,
+    /// Only check the file. This needs no cluster
+    #[arg(long)]
+    dry_run: bool,
+    /// With --dry-run: print each row as it was understood, as JSON Lines
+    #[arg(long, requires = "dry_run")]
+    print: bool,
+    #[command(flatten)]
+    options: Options,
+    /// Where the cluster is; may be given several times [default: the one in ./kassa-data, else port 8000]
+    #[arg(long, value_name = "URL")]
+    url: Vec<String>,
+    /// Or the data directory of its `kassa up`
+    #[arg(long, value_name = "DIR", conflicts_with = "url")]
+    data: Option<PathBuf>,
+}
+
+/// The name of an import is the id of its adjustments.
+fn parse_name(name: &str) -> Result<String, String> {
+    check_id(name).map(|()| name.to_owned()).map_err(|why| format!("it {why}"))
+}
+
+/// Ends with [`Exit::Wrong`] if the file has a fault, or if a row or its count was not imported.
+///
+/// # Errors
+/// If the file cannot be opened, or the cluster does not take the rows.
+pub fn run(args: &ImportArgs) -> anyhow::Result<Exit> {
+    let path = args.file.display();
+    let source =
+        Source::open(&args.file).map_err(|error| fail::usage(format!("{path} cannot be read: {error}")))?;
+    let mut file = match Checked::new(source, &args.options, |fault| say(&format!("skipped {fault}"))) {
+        Ok(file) => file,
+        Err(Rejection { faults, has_good_rows }) => {
+            faults.first().iter().for_each(|fault| say(&fault.to_string()));
+            let shown = faults.first().len() as u64;
+            let rest =
+                if faults.count() > shown { format!(", of which {shown} are shown") } else { String::new() };
+            let advice = if has_good_rows { "; --skip-bad-rows imports the other rows" } else { "" };
+            say(&format!(
+                "nothing was imported: {path} has {}{rest}{advice}",
+                counted(faults.count(), "fault")
+            ));
+            return Ok(Exit::Wrong);
+        }
+    };
+    file.notes.iter().for_each(|note| say(note));
+    match &args.id {
+        Some(name) if !args.dry_run => import(args, name, &mut file),
+        _ => dry_run(args, &mut file),
+    }
+}
+
+fn dry_run(args: &ImportArgs, file: &mut Checked<Source>) -> anyhow::Result<Exit> {
+    let kind = file.kind();
+    let (bad_rows, exit) = match file.bad_rows {
+        0 => ("no fault".to_owned(), Exit::Done),
+        count => (counted(count, "bad row"), Exit::Wrong),
+    };
+    let summary =
+        format!("the file has {} and {bad_rows}; nothing was imported", counted(file.count, kind.noun()));
+    if !args.print {
+        print::line(&summary);
+        return Ok(exit);
+    }
+    for row in file.rows()?.take_while(|_| !print::is_closed()) {
+        let Row { id, amount, stock, .. } = row?;
+        let (id, amount, stock) = (json!(id), json!(amount.map(|it| it.to_string())), json!(stock));
+        print::line(&match kind {
+            Kind::Items => format!(r#"{{"sku":{id},"price":{amount},"stock":{stock}}}"#),
+            Kind::Customers => format!(r#"{{"customer":{id},"balance":{amount}}}"#),
+        });
+    }
+    say(&summary);
+    Ok(exit)
+}
+
+fn import(args: &ImportArgs, name: &str, file: &mut Checked<Source>) -> anyhow::Result<Exit> {
+    let name = if breaks::is("import-id-of-file") {
+        xxhash_rust::xxh3::xxh3_64(&std::fs::read(&args.file)?).to_string()
+    } else {
+        name.to_owned()
+    };
+    let targets = place::shop(&args.url, args.data.as_deref())?;
+    let (import, count) = (batch::Import { kind: file.kind(), name }, file.count);
+    let tally = kassa_client::runtime()?.block_on(async {
+        crowd::reach(&targets).await?;
+        import.send(&targets, file.rows()?, count).await
+    })?;
+    print::line(&tally.summary(import.kind, file.bad_rows));
+    Ok(if tally.is_complete() && file.bad_rows == 0 { Exit::Done } else { Exit::Wrong })
+}

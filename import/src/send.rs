@@ -1,0 +1,122 @@
+//! Writes checked rows to the cluster, in several bulk requests at once.
+
+use super::batch::{Import, Outcome};
+use super::client::Client;
+use super::fault::{Fault, counted};
+use super::header::Kind;
+use super::rows::Row;
+use super::{customers, items};
+use kassa_client::progress;
+use kassa_contract::exit::say;
+use kassa_contract::fail;
+use kassa_contract::v1::ROWS_MAX;
+use kassa_lab::http::Target;
+use tokio::task::JoinSet;
+
+/// Enough to keep the pods busy while each request waits for its sync.
+const REQUESTS_IN_FLIGHT: usize = 8;
+
+#[derive(Debug, Default)]
+pub struct Tally {
+    /// Items that are as the file says, by this run or an earlier one, and customers that this run opened.
+    written: u64,
+    /// Those of the written accounts that did not exist before this run.
+    new: u64,
+    /// Customers that needed nothing.
+    existing: u64,
+    /// Items that have changed since the export. They took the row's price, but not its count.
+    counts_left_out: u64,
+    refused: u64,
+}
+
+impl Tally {
+    /// `bad_rows` were skipped, and never sent.
+    pub fn summary(&self, kind: Kind, bad_rows: u64) -> String {
+        let part = |count: u64, noun, fate| (count > 0).then(|| format!("{} {fate}", counted(count, noun)));
+        let mut parts = vec![format!("imported {} ({} new)", counted(self.written, kind.noun()), self.new)];
+        parts.extend((self.existing > 0).then(|| format!("{} existed already", self.existing)));
+        parts.extend(part(self.counts_left_out, "item", "without the count"));
+        parts.extend(part(self.refused, "row", "not imported"));
+        parts.extend(part(bad_rows, "bad row", "skipped"));
+        parts.join("; ")
+    }
+
+    /// Whether each row that was sent is imported whole.
+    pub const fn is_complete(&self) -> bool {
+        self.counts_left_out + self.refused == 0
+    }
+
+    const fn rows(&self) -> u64 {
+        self.written + self.existing + self.counts_left_out + self.refused
+    }
+
+    fn add(&mut self, outcome: &Outcome) {
+        self.written += outcome.written as u64;
+        self.new += outcome.new as u64;
+        self.existing += outcome.existing as u64;
+        self.counts_left_out += outcome.counts_left_out.len() as u64;
+        self.refused += outcome.refused.len() as u64;
+    }
+}
+
+impl Import {
+    /// Names each row that is not imported, and goes on.
+    pub async fn send(
+        &self,
+        targets: &[Target],
+        rows: impl Iterator<Item = Result<Row, Fault>>,
+        count: u64,
+    ) -> anyhow::Result<Tally> {
+        let mut tally = Tally::default();
+        match self.send_all(targets, rows, count, &mut tally).await {
+            Ok(()) => {
+                if tally.counts_left_out > 0 {
+                    say("the counts that are left out could undo sales; if they are right, run again with --force-counts");
+                }
+                Ok(tally)
+            }
+            Err(error) => Err(fail::impossible(format!(
+                "{error}\nthe import stopped after {} of {}; the same command finishes it and doubles nothing",
+                tally.rows(),
+                counted(count, "row")
+            ))
+            .into()),
+        }
+    }
+
+    async fn send_all(
+        &self,
+        targets: &[Target],
+        mut rows: impl Iterator<Item = Result<Row, Fault>>,
+        count: u64,
+        tally: &mut Tally,
+    ) -> anyhow::Result<()> {
+        let mut idle: Vec<Client> =
+            (0..REQUESTS_IN_FLIGHT).map(|number| Client::new(targets, number)).collect();
+        let mut in_flight = JoinSet::new();
+        let mut progress = progress::show("importing");
+        loop {
+            while let Some(mut client) = idle.pop() {
+                let batch: Vec<Row> = rows.by_ref().take(ROWS_MAX).collect::<Result<_, _>>()?;
+                if batch.is_empty() {
+                    break;
+                }
+                let import = self.clone();
+                in_flight.spawn(async move {
+                    let outcome = match import.kind {
+                        Kind::Items => items::write(&import, &mut client, &batch).await,
+                        Kind::Customers => customers::open(&import, &mut client, &batch).await,
+                    };
+                    (client, outcome)
+                });
+            }
+            let Some(joined) = in_flight.join_next().await else { return Ok(()) };
+            let (client, outcome) = joined?;
+            let outcome = outcome?;
+            idle.push(client);
+            outcome.refused.iter().chain(&outcome.counts_left_out).for_each(|fault| say(&fault.to_string()));
+            tally.add(&outcome);
+            progress(tally.rows(), count);
+        }
+    }
+}

@@ -1,0 +1,195 @@
+//! A reader that rebuilds every account from the feed, and compares the result with what clients were told.
+
+use super::findings::{Book, Wrong};
+use super::shop::Shop;
+use super::v1::effects::{self, Effect};
+use kassa_contract::money::Money;
+use kassa_contract::money::parse_signed;
+use kassa_contract::request::{Answer, Op, Outcome};
+use kassa_contract::v1::{Recount, V1Answer};
+use serde::Deserialize;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+/// The fields of an event that a mirror needs.
+#[derive(Debug, Deserialize)]
+pub struct Event {
+    id: String,
+    subject: String,
+    data: Entry,
+}
+
+#[derive(Debug, Deserialize)]
+struct Entry {
+    kind: String,
+    version: Option<u64>,
+    delta: Option<String>,
+    balance: Option<String>,
+    cart: Option<String>,
+    order: Option<OrderVersion>,
+}
+
+#[derive(Debug, Deserialize)]
+struct OrderVersion {
+    id: String,
+    version: u64,
+}
+
+/// What happened to one account. Units and money are both counted in 10^-18.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Summary {
+    balance: i128,
+    /// How often units or funds were added or taken by themselves, and the sum of that.
+    adjusted: (u64, i128),
+    carts_paid: BTreeSet<String>,
+    /// How many events each order of a customer has.
+    orders: BTreeMap<String, u64>,
+}
+
+/// Accounts by the subject of their events.
+pub type Summaries = BTreeMap<String, Summary>;
+
+#[derive(Debug, Default)]
+pub struct Mirror {
+    accounts: BTreeMap<String, (u64, Summary)>,
+    ids: HashSet<String>,
+    wrong: Vec<Wrong>,
+}
+
+fn units(count: u64) -> i128 {
+    Money::whole(1).to_units() * i128::from(count)
+}
+
+fn wrong(subject: &str, what: &str) -> Wrong {
+    let book = if subject.starts_with("items/") { Book::StockHeld } else { Book::PaymentHeld };
+    Wrong { book, text: format!("the feed of {subject} {what}") }
+}
+
+impl Mirror {
+    #[must_use]
+    pub fn events(&self) -> u64 {
+        self.ids.len() as u64
+    }
+
+    /// Takes the feed's next event.
+    pub fn apply(&mut self, Event { id, subject, data }: Event) {
+        if !self.ids.insert(id) {
+            return self.wrong.push(wrong(&subject, &format!("repeats an event: {data:?}")));
+        }
+        let Some(version) = data.version else { return };
+        let [delta, balance] =
+            [&data.delta, &data.balance].map(|text| text.as_deref().and_then(parse_signed));
+        let (before, account) = self.accounts.entry(subject.clone()).or_default();
+        if version != *before + 1 || delta.is_none() || balance != delta.map(|delta| account.balance + delta)
+        {
+            self.wrong.push(wrong(&subject, &format!("does not continue version {before}: {data:?}")));
+        }
+        (*before, account.balance) = (version, balance.unwrap_or_default());
+        if data.kind.ends_with(".adjusted") {
+            account.adjust(delta.unwrap_or_default());
+        }
+        account.carts_paid.extend(data.cart.filter(|_| data.kind == "cart.paid"));
+        if let Some(OrderVersion { id, version }) = data.order.filter(|_| data.kind.starts_with("order."))
+            && account.orders.insert(id.clone(), version).unwrap_or(0) + 1 != version
+        {
+            self.wrong.push(wrong(&subject, &format!("does not continue order {id} with version {version}")));
+        }
+    }
+
+    /// What is wrong with the feed, once it is read to its end. Unless the ledger `is_whole`, it began after the first requests, so
+    /// only the balances of its accounts are compared.
+    #[must_use]
+    pub fn compare(&self, told: &Summaries, is_whole: bool) -> Vec<Wrong> {
+        let differs = |(subject, told): (&String, &Summary)| {
+            let fed = self.accounts.get(subject).map(|(_, summary)| summary);
+            let agrees =
+                if is_whole { fed == Some(told) } else { fed.is_none_or(|fed| fed.balance == told.balance) };
+            (!agrees).then(|| {
+                wrong(subject, &format!("is not what clients were told\n  feed: {fed:?}\n  told: {told:?}"))
+            })
+        };
+        self.wrong.iter().cloned().chain(told.iter().filter_map(differs)).collect()
+    }
+}
+
+impl Summary {
+    const fn adjust(&mut self, delta: i128) {
+        self.adjusted = (self.adjusted.0 + 1, self.adjusted.1 + delta);
+    }
+}
+
+/// What the clients of a shop that was read back were told. It leaves out the accounts of batches, which the next batch resets.
+#[must_use]
+pub fn told(shop: &Shop) -> Summaries {
+    let mut accounts = Summaries::new();
+    for record in &shop.history {
+        let Some(Outcome::Done(answer)) = &record.outcome else { continue };
+        let user = record.target.user.map(|user| &shop.users[user]).filter(|user| user.index().is_none());
+        let item = record.target.item.map(|item| &shop.items[item].id).filter(|item| item.index().is_none());
+        let subject = match (&record.op, user, item) {
+            (Op::FindItem(_) | Op::AddStock { .. } | Op::SubtractStock { .. }, _, Some(item)) => {
+                format!("items/{item}")
+            }
+            (_, Some(user), _) => format!("customers/{user}"),
+            _ => continue,
+        };
+        let account = accounts.entry(subject).or_default();
+        match (&record.op, answer) {
+            (_, Answer::Item { stock, .. }) if record.last => account.balance = units(*stock),
+            (_, Answer::User { credit, .. }) if record.last => account.balance = credit.to_units(),
+            (_, Answer::V1(answer)) if record.last => {
+                if let V1Answer::Order(order) = &**answer {
+                    account.orders.insert(order.name.id.to_string(), order.version);
+                }
+            }
+            (_, Answer::CheckedOut { order, .. }) => _ = account.carts_paid.insert(order.to_string()),
+            _ if record.repeats.is_some() => {}
+            (Op::AddStock { units: count, .. }, _) => account.adjust(units(*count)),
+            (Op::SubtractStock { units: count, .. }, _) => account.adjust(-units(*count)),
+            (Op::AddFunds { amount, .. }, _) => account.adjust(amount.to_units()),
+            (Op::Pay { amount, .. }, _) => account.adjust(-amount.to_units()),
+            _ => {}
+        }
+    }
+    for timed in effects::all(shop) {
+        let (target, unit) = (timed.record.target, units(1));
+        let delta = match timed.effect {
+            Effect::AdjustWallet(delta, _) => delta,
+            Effect::AdjustStock(Recount::By(delta), _) => unit * i128::from(delta),
+            Effect::AdjustStock(_, Some(entry)) => unit * entry.adjustment.delta,
+            _ => continue,
+        };
+        let item = target.item.map(|item| format!("items/{}", shop.items[item].id));
+        let subject = item.or(target.user.map(|user| format!("customers/{}", shop.users[user])));
+        accounts.entry(subject.unwrap_or_default()).or_default().adjust(delta);
+    }
+    accounts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// What is wrong with a feed of adjustments of one item, if clients added 5 units and took 2.
+    fn judge(events: &[(u64, &str, &str)]) -> Vec<String> {
+        let mut mirror = Mirror::default();
+        for &(version, delta, balance) in events {
+            let (kind, delta, balance) =
+                ("stock.adjusted".to_owned(), Some(delta.to_owned()), Some(balance.to_owned()));
+            let data = Entry { kind, version: Some(version), delta, balance, cart: None, order: None };
+            mirror.apply(Event { id: version.to_string(), subject: "items/a".to_owned(), data });
+        }
+        let told = Summary { balance: units(3), adjusted: (2, units(3)), ..Summary::default() };
+        let wrong = mirror.compare(&[("items/a".to_owned(), told)].into(), true);
+        wrong.iter().map(|it| it.text.split([':', '\n']).next().unwrap().to_owned()).collect()
+    }
+
+    #[test]
+    fn a_gap_a_duplicate_and_a_missing_end_are_found() {
+        let (added, taken) = ((1, "5", "5"), (2, "-2", "3"));
+        let untold = "the feed of items/a is not what clients were told";
+        assert_eq!(judge(&[added, taken]), [""; 0]);
+        assert_eq!(judge(&[added]), [untold]);
+        assert_eq!(judge(&[taken]), ["the feed of items/a does not continue version 0", untold]);
+        assert_eq!(judge(&[added, added, taken]), ["the feed of items/a repeats an event"]);
+    }
+}

@@ -1,0 +1,106 @@
+//! What an answer of `/v1` must be, whatever the state of its account.
+
+use super::order_of;
+use crate::shop::{Record, Shop};
+use kassa_contract::ledger::Balance;
+use kassa_contract::money::Money;
+use kassa_contract::orders::{Fingerprint, Order, Purchase, Ref};
+use kassa_contract::request::{Outcome, Refusal};
+use kassa_contract::v1::{Declined, V1Answer, V1Op};
+
+/// Checks a request that was answered or refused.
+///
+/// # Errors
+/// What is wrong with it.
+pub fn check(shop: &Shop, record: &Record, op: &V1Op) -> Result<(), &'static str> {
+    let fits = match (op, record.v1_answer()) {
+        (V1Op::PutItem(row), Some(V1Answer::Account(it))) => {
+            it.id == row.sku.0 && matches!(it.balance, Balance::Item { price, .. } if price == row.price)
+        }
+        (V1Op::PutCustomer(user, _), Some(V1Answer::Account(it))) => it.id == user.0,
+        (V1Op::Purchase(purchase), Some(V1Answer::Order(order))) => is_made_of(shop, purchase, order),
+        (_, Some(V1Answer::Order(order))) => order_of(op) == Some(Ref::of(&order.name)),
+        (_, Some(V1Answer::Adjusted(it))) => {
+            adjustment(op).is_some_and(|(name, _)| name == (&it.account, &it.adjustment.id))
+        }
+        (_, Some(V1Answer::Account(_) | V1Answer::LargeOrder(_))) => false,
+        // The histories judge these refusals.
+        (_, None) => {
+            matches!(record.outcome, Some(Outcome::Refused(Refusal::V1(_) | Refusal::InsufficientCredit)))
+        }
+    };
+    if fits { check_adjustment(shop, record, op) } else { Err("the answer does not fit the question") }
+}
+
+fn is_made_of(shop: &Shop, purchase: &Purchase, order: &Order) -> bool {
+    let has_lines = purchase.lines.len() == order.lines.len()
+        && purchase.lines.iter().zip(&order.lines).all(|(asked, line)| {
+            let item = shop.item_named(&asked.sku).map(|no| &shop.items[no]);
+            let price = asked.unit_price.or(item.filter(|it| !it.is_repriced).map(|it| it.price));
+            (&asked.sku, asked.quantity, asked.stock) == (&line.sku, line.quantity, line.stock)
+                && price.is_none_or(|price| price == line.unit_price)
+        });
+    has_lines
+        && order.name == purchase.name
+        && order.subtotal().and_then(|sum| sum.checked_sub(purchase.discount)) == Some(order.total)
+}
+
+type Name<'a> = (&'a smol_str::SmolStr, &'a smol_str::SmolStr);
+
+/// The account and the id of the adjustment that an operation is about. A write also has a body.
+fn adjustment(op: &V1Op) -> Option<(Name<'_>, Option<Fingerprint>)> {
+    Some(match op {
+        V1Op::AdjustStock(item, it) => ((&item.0, &it.id), Some(Fingerprint::of(it))),
+        V1Op::PutItem(row) => {
+            row.adjustment.as_ref().map(|it| ((&row.sku.0, &it.id), Some(Fingerprint::of(it))))?
+        }
+        V1Op::AdjustWallet(user, it) | V1Op::PutCustomer(user, Some(it)) => {
+            ((&user.0, &it.id), Some(Fingerprint::of(it)))
+        }
+        V1Op::FindStockAdjustment(item, id) => ((&item.0, id), None),
+        V1Op::FindWalletAdjustment(user, id) => ((&user.0, id), None),
+        _ => return None,
+    })
+}
+
+/// An id belongs to the first adjustment that was made under it, for good.
+fn check_adjustment(shop: &Shop, record: &Record, op: &V1Op) -> Result<(), &'static str> {
+    let Some((name, body)) = adjustment(op) else { return Ok(()) };
+    let made: Vec<(&Record, Fingerprint)> = (shop.history.iter().filter(|other| other.v1_answer().is_some()))
+        .filter_map(|other| {
+            adjustment(other.v1()?).filter(|(it, _)| *it == name)?.1.map(|body| (other, body))
+        })
+        .collect();
+    let may_be_there = made.iter().any(|(other, _)| Some(other.call_us) <= record.ret_us);
+    let has_other_body = made.iter().any(|(_, other)| body.is_some_and(|body| body != *other));
+    let (is_true, otherwise) = match (record.v1_answer(), record.declined()) {
+        (Some(told), _) => {
+            let is_entry = |answer: &V1Answer| matches!(answer, V1Answer::Adjusted(_));
+            let mut entries =
+                made.iter().filter_map(|(other, _)| other.v1_answer()).filter(|it| is_entry(it));
+            let is_same = !is_entry(told) || entries.all(|entry| entry == told);
+            (
+                may_be_there && !has_other_body && is_same,
+                "two adjustments have one id, or nobody made this one",
+            )
+        }
+        (None, Some(Declined::IdReused)) => {
+            (may_be_there && has_other_body, "an id that is free or fits is refused")
+        }
+        (None, _) => {
+            (made.iter().all(|(other, _)| other.ret_us >= Some(record.call_us)), "an adjustment is forgotten")
+        }
+    };
+    if is_true { Ok(()) } else { Err(otherwise) }
+}
+
+impl Shop {
+    /// The most that a purchase can cost.
+    pub(crate) fn most_cost(&self, purchase: &Purchase) -> Money {
+        let costs = purchase.lines.iter().filter_map(|line| {
+            let price = line.unit_price.or(self.item_named(&line.sku).map(|no| self.items[no].price));
+            price?.checked_mul(line.quantity)
+        });
+        costs.fold(Money::ZERO, Money::saturating_add).checked_sub(purchase.discount).unwrap_or_default()
+    }
+}

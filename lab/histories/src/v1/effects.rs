@@ -1,0 +1,93 @@
+//! What the answered writes of `/v1` have done, each once.
+
+use super::order_of;
+use crate::shop::{Record, Shop};
+use kassa_contract::money::Money;
+use kassa_contract::orders::{Fingerprint, Order, OrderState, Purchase, Ref, RefundRequest, Terms};
+use kassa_contract::v1::{Adjusted, Declined, Recount, V1Answer, V1Op};
+use std::collections::BTreeMap;
+
+#[derive(Clone, Copy, Debug)]
+pub enum Effect<'a> {
+    /// The order tells the prices.
+    Place(&'a Purchase, &'a Order),
+    /// A hold becomes paid, released or expired. A capture may have a reference.
+    EndHold(&'a Purchase, OrderState, Option<&'a String>),
+    /// An order is released before its purchase.
+    Tombstone(Ref),
+    Refund(&'a RefundRequest, &'a Order),
+    /// The row of a bulk request is not told its entry.
+    AdjustWallet(i128, Option<&'a Adjusted>),
+    AdjustStock(Recount, Option<&'a Adjusted>),
+    Reprice(Money),
+}
+
+/// An effect came after the first call that asked for it, and before the first answer that told of it.
+#[derive(Clone, Copy, Debug)]
+pub struct Timed<'a> {
+    pub effect: Effect<'a>,
+    pub record: &'a Record,
+    pub call_us: u64,
+    pub ret_us: Option<u64>,
+}
+
+#[must_use]
+pub fn all(shop: &Shop) -> Vec<Timed<'_>> {
+    let mut holds = BTreeMap::new();
+    for (record, purchase) in shop.placed().filter(|(_, it)| matches!(it.terms, Terms::Hold { .. })) {
+        holds.entry(Ref::of(&purchase.name)).or_insert((record.call_us, purchase));
+    }
+    let mut effects: BTreeMap<[u8; 16], Timed<'_>> = BTreeMap::new();
+    for record in shop.history.iter().filter(|record| record.repeats.is_none()) {
+        let hold = record.v1().and_then(order_of).and_then(|order| holds.get(&order).copied());
+        for (identity, effect) in of_record(record, hold.map(|(_, purchase)| purchase)) {
+            // Nobody asks for an expiry.
+            let is_expiry = matches!(effect, Effect::EndHold(_, OrderState::Expired, _));
+            let call_us = hold.filter(|_| is_expiry).map_or(record.call_us, |(placed_us, _)| placed_us);
+            let known =
+                effects.entry(identity.0).or_insert(Timed { effect, record, call_us, ret_us: record.ret_us });
+            known.ret_us = known.ret_us.min(record.ret_us);
+        }
+    }
+    effects.into_values().collect()
+}
+
+/// The effects that one request was told of, each with what makes it the same as that of another request.
+fn of_record<'a>(record: &'a Record, hold: Option<&'a Purchase>) -> Vec<(Fingerprint, Effect<'a>)> {
+    let Some(op) = record.v1() else { return Vec::new() };
+    let end = |state, reference| {
+        let identity = Fingerprint::of(&("end", order_of(op), state, reference));
+        hold.map(|hold| (identity, Effect::EndHold(hold, state, reference))).into_iter().collect()
+    };
+    let Some(answer) = record.v1_answer() else {
+        let has_expired = record.declined() == Some(&Declined::OrderIs(OrderState::Expired));
+        return if has_expired { end(OrderState::Expired, None) } else { Vec::new() };
+    };
+    let entry = if let V1Answer::Adjusted(entry) = answer { Some(entry) } else { None };
+    let one = |identity, effect| vec![(identity, effect)];
+    match (op, answer) {
+        (V1Op::Purchase(it), V1Answer::Order(order)) => one(Fingerprint::of(op), Effect::Place(it, order)),
+        (V1Op::Capture(_, reference), _) => end(OrderState::Paid, reference.as_ref()),
+        (V1Op::Release(at), V1Answer::Order(Order { payment: None, .. })) => {
+            one(Fingerprint::of(&("tombstone", at.to_ref())), Effect::Tombstone(at.to_ref()))
+        }
+        (V1Op::Release(_), _) => end(OrderState::Released, None),
+        (V1Op::Refund(at, it), V1Answer::Order(order)) => {
+            one(Fingerprint::of(&("refund", at.to_ref(), it)), Effect::Refund(it, order))
+        }
+        (V1Op::AdjustWallet(user, it) | V1Op::PutCustomer(user, Some(it)), _) => {
+            one(Fingerprint::of(&("wallet", user, it)), Effect::AdjustWallet(it.delta, entry))
+        }
+        (V1Op::AdjustStock(item, it), _) => {
+            one(Fingerprint::of(&("stock", item, it)), Effect::AdjustStock(it.units, entry))
+        }
+        (V1Op::PutItem(row), _) => {
+            let adjusted = row
+                .adjustment
+                .iter()
+                .map(|it| (Fingerprint::of(&("stock", &row.sku, it)), Effect::AdjustStock(it.units, None)));
+            adjusted.chain([(Fingerprint::of(&("price", record.key)), Effect::Reprice(row.price))]).collect()
+        }
+        _ => Vec::new(),
+    }
+}

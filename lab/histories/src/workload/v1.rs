@@ -1,0 +1,216 @@
+//! What the clients want of `/v1`, on the accounts that the old routes use too.
+//!
+//! Ids are drawn from few, and earlier requests are sent again. So repeats and reused ids meet the first request under way.
+
+use super::{Workload, some_of};
+use crate::shop::{ItemInfo, Record};
+use crate::v1::effects::{self, Effect};
+use crate::v1::order_of;
+use kassa_contract::money::Money;
+use kassa_contract::orders::{
+    LineName, Locator, OrderName, Purchase, PurchaseLine, Ref, RefundRequest, Returned, Terms,
+};
+use kassa_contract::request::{ItemId, Op, UserId};
+use kassa_contract::v1::{ItemRow, Recount, StockAdjustment, V1Op, WalletAdjustment};
+use rand::{Rng, RngExt};
+use smol_str::{SmolStr, format_smolstr};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Captures, releases and refunds fall on so many of the newest purchases.
+const PURCHASES_IN_PLAY: usize = 4;
+/// Of the shop's own items, in the workload's unit.
+const PRICE_MAX: u64 = 9;
+/// Short holds expire in the race for them, and the long one outlasts a run.
+const HOLD_SECONDS: [u32; 4] = [1, 1, 2, 3_600];
+
+impl Workload {
+    /// The cluster has a ledger, so from now on clients also use `/v1`, if the plan says so.
+    pub fn open_v1(&mut self, rng: &mut impl Rng) {
+        if self.plan.uses_v1 && !self.is_closing && !std::mem::replace(&mut self.is_v1_open, true) {
+            let row =
+                ItemRow { sku: ItemId(own_id(rng)), price: self.unit, if_version: None, adjustment: None };
+            self.errands
+                .extend([V1Op::PutItem(row), V1Op::PutCustomer(UserId(own_id(rng)), None)].map(Op::from));
+        }
+    }
+
+    /// Learns of an item or a customer under the shop's own id.
+    pub(super) fn learn_v1(&mut self, record: usize, op: &V1Op, rng: &mut impl Rng) {
+        match op {
+            V1Op::PutItem(ItemRow { sku, .. }) if self.shop.item_named(sku).is_none() => {
+                self.shop.items.push(ItemInfo {
+                    id: sku.clone(),
+                    price: self.units(PRICE_MAX),
+                    is_repriced: true,
+                });
+                self.errands.push_back(Op::AddStock { item: sku.clone(), units: self.plan.plenty });
+            }
+            V1Op::PutCustomer(user, _) if self.shop.user_named(user).is_none() => {
+                self.shop.users.push(user.clone());
+                let amount = self.some_credit(rng);
+                self.errands.push_back(Op::AddFunds { user: user.clone(), amount });
+            }
+            _ => return,
+        }
+        self.shop.history[record].target = self.shop.target(&self.shop.history[record].op);
+    }
+
+    /// Has each hold released of which no capture or release has told the end. `false` if there is none.
+    pub fn end_holds(&mut self) -> bool {
+        self.left = 0;
+        self.filling.fill(None);
+        let holds = self.shop.placed().filter(|(_, it)| matches!(it.terms, Terms::Hold { .. }));
+        let mut open: BTreeSet<&OrderName> = holds.map(|(_, purchase)| &purchase.name).collect();
+        for timed in effects::all(&self.shop) {
+            if let Effect::EndHold(purchase, ..) = timed.effect {
+                open.remove(&purchase.name);
+            }
+        }
+        self.errands =
+            open.into_iter().map(|name| V1Op::Release(Locator::Name(name.clone())).into()).collect();
+        !self.errands.is_empty()
+    }
+
+    pub(super) fn of_v1(&self, rng: &mut impl Rng) -> Option<V1Op> {
+        Some(match rng.random_range(0..100) {
+            0..30 => V1Op::Purchase(Arc::new(self.purchase(rng)?)),
+            30..42 => V1Op::Capture(self.in_play(rng)?.0, rng.random_bool(0.8).then(|| "ch_1".to_owned())),
+            42..50 => V1Op::Release(self.in_play(rng)?.0),
+            50..66 => self.refund(rng)?,
+            66..70 => V1Op::FindOrder(self.in_play(rng)?.0),
+            70..82 => self.about_stock(rng)?,
+            82..88 => self.about_wallet(rng)?,
+            _ => {
+                let recent =
+                    self.shop.history.iter().rev().filter_map(Record::v1).filter(|op| !is_opening(op));
+                recent.clone().nth(rng.random_range(0..8))?.clone()
+            }
+        })
+    }
+
+    fn units(&self, times: u64) -> Money {
+        self.unit.checked_mul(times).expect("a small amount")
+    }
+
+    fn purchase(&self, rng: &mut impl Rng) -> Option<Purchase> {
+        let new = OrderName {
+            customer: self.shop.users[self.made_user(rng)?].clone(),
+            id: format!("order-{}", self.shop.history.len()).into(),
+        };
+        let name =
+            self.in_play(rng).filter(|_| rng.random_ratio(1, 12)).map_or(new, |(_, it)| it.name.clone());
+        let mut lines = Vec::new();
+        for _ in 0..rng.random_range(1..4) {
+            let sku = self.item_id(self.own_or_made_item(rng)?);
+            let unit_price = rng.random_ratio(1, 4).then(|| self.units(3));
+            lines.push(PurchaseLine { sku, quantity: rng.random_range(1..4), unit_price, stock: true });
+        }
+        if rng.random_ratio(1, 5) {
+            lines.push(PurchaseLine {
+                sku: "postage".into(),
+                quantity: 1,
+                unit_price: Some(self.unit),
+                stock: false,
+            });
+        }
+        let terms = match rng.random_range(0..10) {
+            0..3 => Terms::Wallet,
+            3..5 => Terms::External { reference: Some("ch_1".to_owned()) },
+            _ => Terms::Hold { seconds: HOLD_SECONDS[rng.random_range(0..HOLD_SECONDS.len())] },
+        };
+        Some(Purchase {
+            name,
+            lines,
+            discount: self.units(rng.random_range(0..2)),
+            expected_total: None,
+            terms,
+        })
+    }
+
+    fn own_or_made_item(&self, rng: &mut impl Rng) -> Option<usize> {
+        some_of(rng, self.shop.items.len(), |item| self.shop.items[item].id.index().is_none())
+    }
+
+    /// One of the newest purchases, which may be under way or refused, by its name or its ref.
+    fn in_play(&self, rng: &mut impl Rng) -> Option<(Locator, &Purchase)> {
+        let asked = self.shop.history.iter().rev().filter_map(Record::v1);
+        let mut purchases =
+            asked.filter_map(|op| if let V1Op::Purchase(it) = op { Some(&**it) } else { None });
+        let purchase = purchases.nth(rng.random_range(0..PURCHASES_IN_PLAY))?;
+        let name = purchase.name.clone();
+        Some((
+            if rng.random_ratio(1, 4) { Locator::Ref(Ref::of(&name)) } else { Locator::Name(name) },
+            purchase,
+        ))
+    }
+
+    /// Every order has a line 0, also one that another purchase has made under the same id.
+    fn refund(&self, rng: &mut impl Rng) -> Option<V1Op> {
+        let (order, _) = self.in_play(rng)?;
+        let returned = Returned { quantity: rng.random_range(1..3), restock: rng.random_ratio(3, 4) };
+        let lines = Vec::from_iter(rng.random_ratio(3, 4).then_some((LineName::Index(0), returned)));
+        let amount = (lines.is_empty() || rng.random_ratio(1, 4)).then(|| self.price(rng.random_range(0..3)));
+        Some(V1Op::Refund(
+            order,
+            RefundRequest { id: few_ids(3, rng), lines, amount, reason: "returned".to_owned() },
+        ))
+    }
+
+    fn about_stock(&self, rng: &mut impl Rng) -> Option<V1Op> {
+        let ItemInfo { id: sku, price, is_repriced } = self.shop.items[self.own_or_made_item(rng)?].clone();
+        let plenty = self.plan.plenty;
+        let units = Recount::By(rng.random_range(0..=plenty).cast_signed() - (plenty / 3).cast_signed());
+        let it =
+            StockAdjustment { id: few_ids(12, rng), units, reason: "found".to_owned(), if_version: None };
+        Some(match rng.random_range(0..10) {
+            0..3 => V1Op::AdjustStock(sku, it),
+            3..6 => V1Op::AdjustStock(
+                sku,
+                StockAdjustment { units: Recount::To(rng.random_range(0..=plenty)), ..it },
+            ),
+            6 => V1Op::FindStockAdjustment(sku, it.id),
+            _ => {
+                let price = if is_repriced { self.units(rng.random_range(1..=PRICE_MAX)) } else { price };
+                V1Op::PutItem(ItemRow {
+                    sku,
+                    price,
+                    if_version: None,
+                    adjustment: rng.random_bool(0.5).then_some(it),
+                })
+            }
+        })
+    }
+
+    fn about_wallet(&self, rng: &mut impl Rng) -> Option<V1Op> {
+        let user = self.shop.users[self.made_user(rng)?].clone();
+        let delta = self.some_credit(rng).to_units() * if rng.random_ratio(1, 3) { -1 } else { 1 };
+        let it = WalletAdjustment { id: few_ids(8, rng), delta, reason: "goodwill".to_owned() };
+        Some(match rng.random_range(0..6) {
+            0..3 => V1Op::AdjustWallet(user, it),
+            3 => V1Op::FindWalletAdjustment(user, it.id),
+            _ => V1Op::PutCustomer(user, rng.random_bool(0.5).then_some(it)),
+        })
+    }
+
+    /// The last reads of all orders that were asked for.
+    pub(super) fn order_reads(&self) -> impl Iterator<Item = Op> + use<> {
+        let orders: BTreeSet<Ref> =
+            self.shop.history.iter().filter_map(Record::v1).filter_map(order_of).collect();
+        orders.into_iter().map(|order| V1Op::FindOrder(Locator::Ref(order)).into())
+    }
+}
+
+/// Whether an operation may be the one that makes its account known. A second one beside it would be in no history.
+const fn is_opening(op: &V1Op) -> bool {
+    matches!(op, V1Op::PutItem(ItemRow { adjustment: None, .. }) | V1Op::PutCustomer(_, None))
+}
+
+/// Several shops may share a cluster.
+fn own_id(rng: &mut impl Rng) -> SmolStr {
+    format_smolstr!("own-{:016x}", rng.random::<u64>())
+}
+
+fn few_ids(count: u8, rng: &mut impl Rng) -> SmolStr {
+    format_smolstr!("id-{}", rng.random_range(0..count))
+}

@@ -1,0 +1,197 @@
+//! A CA and what it signs, as files.
+
+use kassa_contract::fail::{self, Failure};
+use kassa_fabric::tls::{self, Files, Tls};
+use kassa_supervisor::files::BEING_WRITTEN;
+use rcgen::{
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer,
+    KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, date_time_ymd,
+};
+use std::fs::{File, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::Path;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+const DAY_S: u64 = 24 * 60 * 60;
+/// Certificates are valid from a little before they are made: the clocks of other pods may be behind.
+const CLOCKS_DIFFER: Duration = Duration::from_secs(60 * 60);
+const READABLE: u32 = 0o644;
+const SECRET: u32 = 0o600;
+
+/// Makes a CA: `ca.crt` and `ca.key` in `dir`.
+///
+/// # Errors
+/// If there is one, or a file cannot be written.
+pub fn authority(dir: &Path, days: u16) -> Result<(), Failure> {
+    keep_what_is_there(dir, &["ca.crt", "ca.key"], "a CA is never replaced: choose another directory")?;
+    let key = new_key()?;
+    let certificate = valid(authority_params(), days).self_signed(&key).map_err(cannot)?;
+    write(dir, "ca.key", &key.serialize_pem(), SECRET)?;
+    write(dir, "ca.crt", &certificate.pem(), READABLE)
+}
+
+/// All CAs that kassa makes are told apart by their keys alone, so that the key is all it takes to sign.
+fn authority_params() -> CertificateParams {
+    let mut params = CertificateParams::default();
+    params.distinguished_name = DistinguishedName::new();
+    params.distinguished_name.push(DnType::CommonName, "kassa CA");
+    params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+    params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+    params
+}
+
+/// Has the CA in `ca` sign a certificate for pods: `tls.crt` and `tls.key` in `out`, and `ca.crt` if it has none.
+///
+/// # Errors
+/// If there is one and it is not to be replaced, if pods that trust the CAs of `out` would refuse it, or if a file
+/// cannot be read or written.
+pub fn leaf(ca: &Path, out: &Path, days: u16, replace: bool) -> Result<(), Failure> {
+    if !replace {
+        keep_what_is_there(out, &["tls.crt", "tls.key"], "--replace replaces the certificate and its key")?;
+    }
+    let ca_key = KeyPair::from_pem(&read(ca, "ca.key")?)
+        .map_err(|error| fail::usage(format!("{}: {error}", ca.join("ca.key").display())))?;
+    let params = CertificateParams::new(vec![tls::NAME.to_owned()]).map_err(cannot)?;
+    let mut params = valid(params, days);
+    params.distinguished_name = DistinguishedName::new();
+    params.distinguished_name.push(DnType::CommonName, tls::NAME);
+    params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+    params.extended_key_usages =
+        vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+    let key = new_key()?;
+    let certificate = params.signed_by(&key, &Issuer::new(authority_params(), ca_key)).map_err(cannot)?;
+
+    let has_ca = out.join("ca.crt").exists();
+    let trusted = read(if has_ca { out } else { ca }, "ca.crt")?;
+    let (certificate, key) = (certificate.pem(), key.serialize_pem());
+    tls::check(&trusted, &certificate, &key, &Files::named_in(out))
+        .map_err(|error| fail::usage(format!("nothing was changed: the new {error}")))?;
+    if !has_ca {
+        write(out, "ca.crt", &trusted, READABLE)?;
+    }
+    write(out, "tls.key", &key, SECRET)?;
+    write(out, "tls.crt", &certificate, READABLE)
+}
+
+/// For how many days more the certificate in `dir` is valid, if there is one.
+///
+/// # Errors
+/// If pods could not use it.
+pub fn days_left(dir: &Path) -> Result<Option<u64>, Failure> {
+    let files = Files::named_in(dir);
+    if !files.cert.exists() || !files.key.exists() {
+        return Ok(None);
+    }
+    let tls = Tls::open(files).map_err(|error| fail::usage(error.to_string()))?;
+    Ok(Some(tls.status().expires_at_s.saturating_sub(since_1970().as_secs()) / DAY_S))
+}
+
+fn valid(mut params: CertificateParams, days: u16) -> CertificateParams {
+    let now = date_time_ymd(1970, 1, 1) + since_1970();
+    params.not_before = now - CLOCKS_DIFFER;
+    params.not_after = now + Duration::from_hours(24 * u64::from(days));
+    params
+}
+
+/// Of the kind that costs the least at each handshake.
+fn new_key() -> Result<KeyPair, Failure> {
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(cannot)
+}
+
+fn since_1970() -> Duration {
+    SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
+}
+
+fn cannot(error: rcgen::Error) -> Failure {
+    fail::impossible(format!("the certificate cannot be made: {error}"))
+}
+
+fn keep_what_is_there(dir: &Path, names: &[&str], advice: &str) -> Result<(), Failure> {
+    match names.iter().find(|name| dir.join(name).exists()) {
+        Some(name) => Err(fail::usage(format!("{} is there already\n{advice}", dir.join(name).display()))),
+        None => Ok(()),
+    }
+}
+
+fn read(dir: &Path, name: &str) -> Result<String, Failure> {
+    let file = dir.join(name);
+    std::fs::read_to_string(&file).map_err(|error| {
+        fail::usage(format!(
+            "{}: {error}\n`kassa certs init {}` makes a CA",
+            file.display(),
+            kassa_contract::shell::path(dir)
+        ))
+    })
+}
+
+/// Writes a file so that it is the old one or the new one, and a secret never anybody else's to read.
+fn write(dir: &Path, name: &str, text: &str, mode: u32) -> Result<(), Failure> {
+    let (file, beside) = (dir.join(name), dir.join(format!("{name}{BEING_WRITTEN}")));
+    let written = || -> io::Result<()> {
+        std::fs::create_dir_all(dir)?;
+        match std::fs::remove_file(&beside) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            Ok(()) | Err(_) => {}
+        }
+        let mut new: File = OpenOptions::new().write(true).create_new(true).mode(mode).open(&beside)?;
+        new.write_all(text.as_bytes())?;
+        new.sync_all()?;
+        std::fs::rename(&beside, &file)
+    };
+    written().map_err(|error| fail::impossible(format!("{} cannot be written: {error}", file.display())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::os::unix::fs::PermissionsExt;
+
+    fn mode(file: &Path) -> u32 {
+        std::fs::metadata(file).unwrap().permissions().mode() & 0o777
+    }
+
+    #[test]
+    fn secrets_are_the_owners_alone_and_nothing_is_overwritten() {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        assert!(leaf(dir, dir, 10, false).unwrap_err().to_string().contains("makes a CA"));
+        authority(dir, 100).unwrap();
+        leaf(dir, dir, 10, false).unwrap();
+        assert_eq!(
+            [mode(&dir.join("ca.key")), mode(&dir.join("tls.key")), mode(&dir.join("tls.crt"))],
+            [SECRET, SECRET, READABLE]
+        );
+        assert!(matches!(days_left(dir).unwrap(), Some(9 | 10)));
+        let before = std::fs::read(dir.join("tls.crt")).unwrap();
+        assert!(authority(dir, 100).unwrap_err().to_string().contains("ca.crt is there already"));
+        assert!(leaf(dir, dir, 10, false).unwrap_err().to_string().contains("--replace"));
+        assert_eq!(std::fs::read(dir.join("tls.crt")).unwrap(), before);
+        leaf(dir, dir, 50, true).unwrap();
+        assert!(matches!(days_left(dir).unwrap(), Some(49 | 50)));
+    }
+
+    /// As the help of `kassa certs` describes it; pods that have not followed yet are always accepted.
+    #[test]
+    fn a_ca_is_replaced_in_three_steps_and_in_no_other_order() {
+        let (old, next) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let (old, next) = (old.path(), next.path());
+        let text = |dir: &Path, name: &str| std::fs::read_to_string(dir.join(name)).unwrap();
+        let accepts = |ca: &str, cert: &str, key: &str| tls::check(ca, cert, key, &Files::named_in(old));
+        authority(old, 100).unwrap();
+        leaf(old, old, 10, false).unwrap();
+        authority(next, 100).unwrap();
+        let too_early = leaf(next, old, 10, true).unwrap_err().to_string();
+        assert!(
+            too_early.starts_with("nothing was changed: the new ") && too_early.contains("no CA in"),
+            "{too_early}"
+        );
+
+        let before = text(old, "ca.crt");
+        std::fs::write(old.join("ca.crt"), before.clone() + &text(next, "ca.crt")).unwrap();
+        accepts(&before, &text(old, "tls.crt"), &text(old, "tls.key")).unwrap();
+        leaf(next, old, 10, true).unwrap();
+        accepts(&text(next, "ca.crt"), &text(old, "tls.crt"), &text(old, "tls.key")).unwrap();
+        accepts(&before, &text(old, "tls.crt"), &text(old, "tls.key")).unwrap_err();
+    }
+}

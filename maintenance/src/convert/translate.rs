@@ -1,0 +1,245 @@
+//! Today's records, from the typed state of a shard of e732328.
+//!
+//! No bytes are copied: both releases give their records the same version, and encode money and ballots differently.
+
+use kassa_contract::money::Money;
+use kassa_contract::request::Answer;
+use kassa_e732328::ids as old_ids;
+use kassa_e732328::modules as old;
+use kassa_e732328::shard::{Orders, Replayed};
+use kassa_protocols::ids::{Ballot, Incarnation, Module, OpId, PodId, Shard, ShardNo, TxnId};
+use kassa_protocols::tables::State;
+use kassa_protocols::time::ShardTime;
+use kassa_shop::batch::{BatchRecord, Load};
+use kassa_shop::cluster::Cluster;
+use kassa_shop::keys;
+use kassa_shop::machine::{Machine, save};
+use kassa_shop::order::{Edit, EditKind, Operation, OrderStore};
+use kassa_shop::payment::{self, History, KeyAnswer, KeyEntry, OrderRef, Payment, Payments, User};
+use kassa_shop::receipt::{Receipt, ReceiptLine};
+use kassa_shop::stock::{self, Item, Stock, item_key};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// For each order that has any, the edits that came too late for a charge. Payment remembers those today.
+pub type VoidEdits = BTreeMap<old::request::OrderId, Vec<OpId>>;
+
+/// A shard without records, in memory alone.
+pub fn empty(shard: Shard) -> State {
+    State::new(shard, None, Arc::new(()))
+}
+
+/// The batches and their keys. Which disks were replaced does not matter to a cluster on new ones.
+pub fn cluster(old: &Replayed<old::cluster::Cluster>) -> State {
+    let (mut state, mut cluster) = (with_keys(Module::Cluster, old), Cluster::default());
+    for old_batch in old.batches() {
+        cluster.import(&mut state, batch(&old_batch), old.is_loaded(&old_batch));
+    }
+    state
+}
+
+/// The items. All reservations are settled, so neither they nor the watermarks are needed.
+pub fn stock(old: &Replayed<old::stock::Stock>) -> State {
+    let (mut state, mut stock) = (with_keys(Module::Stock, old), Stock::default());
+    for old_batch in old.batches() {
+        stock.execute(&stock::Command::Load(batch(&old_batch)), &mut state);
+    }
+    for (id, old::stock::Item { incarnation, price, available, reserved }) in old.items() {
+        let item = Item { reserved, ..Item::new(Incarnation(incarnation.0), money(price), available) };
+        save(&mut state, &item_key(&id.as_str().into()), &item);
+    }
+    state
+}
+
+/// The users and their payments. Stock has sold the units of all charges, so none is unfinished.
+pub fn payment(old: &Replayed<old::payment::Payments>, void_edits: &VoidEdits) -> State {
+    let (mut state, mut payments) = (with_keys(Module::Payment, old), Payments::default());
+    for old_batch in old.batches() {
+        payments.execute(&payment::Command::Load(batch(&old_batch)), &mut state);
+    }
+    for (id, user) in old.users() {
+        let user = User::new(Incarnation(user.incarnation.0), money(user.credit));
+        Payments::import_user(&mut state, &id.as_str().into(), &user);
+    }
+    for (user, order, record) in old.payments() {
+        let is_charged = record.payments.iter().any(|paid| paid.receipt.is_some());
+        let history = History {
+            payments: record.payments.iter().map(paid).collect(),
+            closed: record.closed,
+            keys: record.keys.iter().map(key_entry).collect(),
+            has_more_keys: record.repeated,
+            void_edits: void_edits.get(&order).filter(|_| is_charged).cloned().unwrap_or_default(),
+        };
+        let incarnation = Incarnation(record.incarnation.0);
+        let order = OrderRef { user: user.as_str().into(), order: order.as_str().into(), incarnation };
+        Payments::import_order(&mut state, &order, history);
+    }
+    state
+}
+
+/// The orders. What one of the `batches` has replaced is left out.
+pub fn orders(old: &mut Orders, batches: &[old::batch::BatchRecord]) -> (State, VoidEdits) {
+    let (mut state, mut void_edits) = (empty(Shard::new(Module::Order, 0)), VoidEdits::new());
+    for id in old.ids().collect::<Vec<_>>() {
+        let set = old.load(batches, &id).expect("the order has a record");
+        let mut operations = cart(&set);
+        for (key, operation) in set.operations() {
+            let operation = match operation {
+                old::order::Operation::Created { user } => Operation::Created { user: user.as_str().into() },
+                old::order::Operation::Receipt(charged) => Operation::Receipt(receipt(&charged)),
+                old::order::Operation::Refunded { txn: refunded } => {
+                    Operation::Refunded { txn: txn(refunded) }
+                }
+                old::order::Operation::Closed => Operation::Closed,
+                old::order::Operation::Void => {
+                    void_edits.entry(id.clone()).or_default().push(OpId(key.0));
+                    continue;
+                }
+                // Payment has the receipts that cover edits.
+                old::order::Operation::Edit(_) | old::order::Operation::Covered => continue,
+            };
+            operations.push((OpId(key.0), operation));
+        }
+        let life = Incarnation(set.incarnation.0);
+        let operations = operations.into_iter().map(|(key, operation)| (life, key, operation));
+        OrderStore { records: &mut state, batches: &[] }.merge_operations(id.as_str().as_bytes(), operations);
+    }
+    (state, void_edits)
+}
+
+/// Edits that fold to the same cart as the open edits of `set`, and have their ids.
+///
+/// An old removal names the additions that it takes from. Today's takes from the newest ones, which gives another cart where two
+/// replicas removed the same units. So each addition keeps only the units that are left of it, and each removal keeps only its id.
+fn cart(set: &old::order::OrderSet) -> Vec<(OpId, Operation)> {
+    let Some(cart) = old::order::fold(set).filter(|_| set.edits().next().is_some()) else {
+        return Vec::new();
+    };
+    let left: BTreeMap<old_ids::OpId, u64> =
+        cart.chunks.iter().map(|chunk| (chunk.id, chunk.units)).collect();
+    let left = |id: old_ids::OpId| left.get(&id).copied().unwrap_or_default();
+    let edits = set.edits().map(|(id, edit)| {
+        let change = match &edit.change {
+            old::order::EditKind::Added { position, item, price, .. } => {
+                let (position, item) = (*position, item.as_str().into());
+                EditKind::Added { position, item, units: left(*id), price: money(*price) }
+            }
+            old::order::EditKind::Removed { item, .. } => {
+                EditKind::Removed { item: item.as_str().into(), units: 0, before: 0 }
+            }
+        };
+        (*id, change)
+    });
+    // The lines of a batch or of a refunded receipt are no edits. Each that has lost units gets a removal of its own.
+    let lines = old::order::base(set).into_iter().filter(|line| left(line.id) < line.units).map(|line| {
+        let (item, units) = (line.item.as_str().into(), line.units - left(line.id));
+        (line.id, EditKind::Removed { item, units, before: line.position + 1 })
+    });
+    let generation = cart.generation.map(txn);
+    edits
+        .chain(lines)
+        .map(|(id, change)| (OpId(id.0), Operation::Edit(Edit { generation, change })))
+        .collect()
+}
+
+/// A shard with the old one's time and idempotency keys.
+fn with_keys<M: old::machine::Machine>(module: Module, old: &Replayed<M>) -> State {
+    let mut state = empty(Shard::new(module, 0));
+    state.time = time(old.time);
+    for key in old.keys() {
+        let life = Incarnation(key.incarnation.0);
+        keys::remember_since(&mut state, time(key.time), OpId(key.id.0), life, &answer(&key.answer));
+    }
+    state
+}
+
+/// Keys expired in buckets of ten minutes, and do in longer ones today. Stretching time keeps each key in its bucket.
+fn time(old: kassa_e732328::time::ShardTime) -> ShardTime {
+    let stretched = u128::from(old.0) * u128::from(keys::KEPT.0) / u128::from(old::keys::KEPT.0);
+    ShardTime(stretched.try_into().expect("a shard is younger than 500,000 years"))
+}
+
+/// A ballot had an epoch before its round. One number keeps the order of both.
+pub fn round(old: old_ids::Ballot) -> u64 {
+    let round = u32::try_from(old.round).expect("a shard has had fewer than 2^32 leaders");
+    u64::from(old.epoch) << 32 | u64::from(round)
+}
+
+fn txn(old: old_ids::TxnId) -> TxnId {
+    TxnId {
+        shard: ShardNo(old.shard.0),
+        ballot: Ballot::new(round(old.ballot), PodId(old.ballot.pod)),
+        n: old.n,
+    }
+}
+
+fn money(old: old::money::Money) -> Money {
+    Money::from_units(old.units()).expect("no amount is negative")
+}
+
+fn receipt(old: &old::receipt::Receipt) -> Receipt {
+    let line = |line: &old::receipt::ReceiptLine| ReceiptLine {
+        item: line.item.as_str().into(),
+        incarnation: Incarnation(line.incarnation.0),
+        units: line.units,
+        price: money(line.price),
+        stock_shard: ShardNo(line.stock_shard.0),
+    };
+    let mut covered: Vec<OpId> = old.covered.iter().map(|id| OpId(id.0)).collect();
+    covered.sort_unstable();
+    let (generation, lines) = (old.generation.map(txn), old.lines.iter().map(line).collect());
+    Receipt { txn: txn(old.txn), generation, lines, total: money(old.total), covered }
+}
+
+fn paid(old: &old::payment::Payment) -> Payment {
+    Payment {
+        amount: money(old.amount),
+        user_incarnation: Incarnation(old.user_incarnation.0),
+        refunded: old.refunded,
+        receipt: old.receipt.as_ref().map(receipt),
+    }
+}
+
+fn key_entry(old: &old::payment::KeyEntry) -> KeyEntry {
+    let answer = match old.answer {
+        old::payment::KeyAnswer::CheckedOut(total) => KeyAnswer::CheckedOut(money(total)),
+        old::payment::KeyAnswer::Credit(credit) => KeyAnswer::Credit(money(credit)),
+        old::payment::KeyAnswer::Removed => KeyAnswer::Removed,
+    };
+    let user_incarnation = Incarnation(old.user_incarnation.0);
+    KeyEntry { key: OpId(old.key.0), time: time(old.time), user_incarnation, answer }
+}
+
+pub fn batch(old: &old::batch::BatchRecord) -> BatchRecord {
+    let load = match old.load {
+        old::batch::Load::Orders { n, n_items, n_users, item_price } => {
+            Load::Orders { n, n_items, n_users, item_price: money(item_price) }
+        }
+        old::batch::Load::Items { n, stock, price } => Load::Items { n, stock, price: money(price) },
+        old::batch::Load::Users { n, credit } => Load::Users { n, credit: money(credit) },
+    };
+    BatchRecord { incarnation: Incarnation(old.incarnation.0), key: OpId(old.key.0), seed: old.seed, load }
+}
+
+/// An answer that is stored under an idempotency key.
+pub fn answer(old: &old::request::Answer) -> Answer {
+    use old::request::Answer as Old;
+    match old {
+        Old::CheckedOut { order, total_cost } => {
+            Answer::CheckedOut { order: order.as_str().into(), total_cost: money(*total_cost) }
+        }
+        Old::Stock { item, stock } => Answer::Stock { item: item.as_str().into(), stock: *stock },
+        Old::Funds { user, credit } => Answer::Funds { user: user.as_str().into(), credit: money(*credit) },
+        Old::Credit { user, credit } => Answer::Credit { user: user.as_str().into(), credit: money(*credit) },
+        Old::Loaded { n } => Answer::Loaded(*n),
+        Old::OrderCreated { .. }
+        | Old::OrderRemoved { .. }
+        | Old::Order(_)
+        | Old::ItemCreated { .. }
+        | Old::Item { .. }
+        | Old::UserCreated { .. }
+        | Old::User { .. }
+        | Old::PaymentStatus { .. }
+        | Old::Replaced(_) => unreachable!("e732328 stores no such answer under a key"),
+    }
+}

@@ -1,0 +1,113 @@
+//! Deletes the temporary copies of a shop when a signal ends the command.
+//!
+//! The commands that make such copies compute for minutes, on several threads, and a directory cannot be deleted reliably while those
+//! write to it. So the process becomes `kassa clean-up` by `exec`, which ends all threads at once. It keeps its id, so whoever waits
+//! for the command also waits for the deletion.
+
+use super::{remove, workspace};
+use anyhow::Context;
+use clap::Args;
+use futures_util::future::select_all;
+use kassa_contract::exit::say;
+use kassa_storage::{COPY_PREFIX, copies_in_use};
+use std::ffi::OsString;
+use std::io;
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use tokio::signal::unix::{SignalKind, signal};
+
+#[derive(Args, Clone, Debug)]
+pub struct CleanUpArgs {
+    /// A directory in which a command builds its result
+    #[arg(long)]
+    workspace: Vec<PathBuf>,
+    /// A private copy of a store
+    #[arg(long)]
+    copy: Vec<PathBuf>,
+    /// The exit code
+    #[arg(long)]
+    exit: u8,
+}
+
+/// From now on INT, TERM and HUP end the process by way of [`clean_up_and_exit`], with the code that a shell gives to that signal.
+///
+/// # Errors
+/// If the system has no thread or file descriptor for that.
+pub fn listen() -> anyhow::Result<()> {
+    let runtime = kassa_client::runtime()?;
+    let listen = |kind| signal(kind).map(|signal| (kind, signal));
+    let signals: io::Result<Vec<_>> = runtime.block_on(async { kinds().map(listen).collect() });
+    let signals = signals.context("cannot listen for signals")?;
+    let wait = move || {
+        let each = signals.into_iter().map(|(kind, mut signal)| {
+            Box::pin(async move {
+                signal.recv().await;
+                kind.as_raw_value()
+            })
+        });
+        let (number, ..) = runtime.block_on(select_all(each));
+        say("interrupted");
+        clean_up_and_exit(u8::try_from(128 + number).unwrap_or(u8::MAX));
+    };
+    std::thread::Builder::new().name("signals".to_owned()).spawn(wait).context("cannot start a thread")?;
+    Ok(())
+}
+
+fn kinds() -> impl Iterator<Item = SignalKind> {
+    // Under `nohup` a command has to outlast HUP. Only Linux tells which signals a process ignores.
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let ignored =
+        status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    let hang_up = ignored.filter(|mask| mask & 1 == 0).map(|_| SignalKind::hangup());
+    [SignalKind::interrupt(), SignalKind::terminate()].into_iter().chain(hang_up)
+}
+
+/// Ends the process as a crash would, but for deleting its workspaces and its copies of stores.
+pub fn clean_up_and_exit(exit: u8) -> ! {
+    // While these are held, no thread makes another directory.
+    let (workspaces, copies) = (workspace::in_use(), copies_in_use());
+    if workspaces.is_empty() && copies.is_empty() {
+        std::process::exit(exit.into());
+    }
+    let flag = |name: &str, path: &PathBuf| OsString::from_iter([name.as_ref(), path.as_os_str()]);
+    let flags = workspaces.iter().map(|dir| flag("--workspace=", dir));
+    let flags = flags.chain(copies.iter().map(|dir| flag("--copy=", dir)));
+    if let Ok(program) = std::env::current_exe() {
+        // This returns only if the program's file is gone.
+        let _ = Command::new(program).args(["clean-up", "--exit", &exit.to_string()]).args(flags).exec();
+    }
+    for dir in copies.iter() {
+        report(dir, remove(dir));
+    }
+    for dir in workspaces.iter() {
+        report(dir, workspace::clear(dir));
+    }
+    std::process::exit(exit.into())
+}
+
+/// `kassa clean-up`.
+pub fn clean_up(args: &CleanUpArgs) -> ! {
+    // From here on, a second signal does not stop the deletion. A handler stays when its listener is dropped.
+    if let Ok(runtime) = kassa_client::runtime() {
+        runtime.block_on(async { kinds().for_each(|kind| drop(signal(kind))) });
+    }
+    let is_copy =
+        |dir: &&PathBuf| dir.file_name().is_some_and(|name| name.to_string_lossy().starts_with(COPY_PREFIX));
+    for dir in args.copy.iter().filter(is_copy) {
+        report(dir, remove(dir));
+    }
+    for dir in &args.workspace {
+        // `exec` has released the lock, and another command may have taken the workspace since.
+        report(dir, workspace::lock(dir).and_then(|_lock| workspace::clear(dir)));
+    }
+    std::process::exit(args.exit.into())
+}
+
+fn report(dir: &Path, deleted: io::Result<()>) {
+    if let Err(error) = deleted
+        && error.kind() != io::ErrorKind::NotFound
+    {
+        say(&format!("{} cannot be deleted, and may hold a copy of the shop: {error}", dir.display()));
+    }
+}

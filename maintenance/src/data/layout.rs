@@ -1,0 +1,285 @@
+//! The data directory of a local cluster: whose it is, and what is fixed in it.
+//!
+//! `cluster.toml` marks the directory as made by kassa and keeps what a restart must find again: how many
+//! pods there are, and how many of them hold each module. The lock is on the directory itself, so that it goes
+//! with the process that held it.
+
+use crate::data::{self, LAYOUT as MARKER, is_number, is_pod_name, stopped};
+use anyhow::Context;
+use clap::Args;
+use kassa_contract::{fail, shell};
+use kassa_server::config::Config;
+use kassa_storage::litter;
+use kassa_supervisor::files::{BEING_WRITTEN, write_whole};
+use rustix::fs::{FlockOperation, flock};
+use serde::{Deserialize, Serialize};
+use std::cell::LazyCell;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+
+/// How the marker begins.
+const MADE_BY: &str = "# Made by `kassa up`";
+/// What there may be besides it and the pods.
+const OWN: [&str; 7] = [data::RESTORED, "cluster.new", "nginx", "tls", "urls", "urls.new", "torture.html"];
+/// A cluster from before a conversion is kept under this name in the data directory, or beside it with this ending.
+pub const KEPT: &str = "e732328";
+/// As many as survive the loss of one.
+pub const PODS_DEFAULT: u16 = 3;
+/// Pods of one machine; beyond this the machine, not the cluster, is what one learns about.
+pub const PODS_MAX: u16 = 16;
+
+/// How large a cluster is, where that is said.
+#[derive(Args, Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Size {
+    /// How many pods; fixed once a data directory holds a cluster [default: 3]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..=i64::from(PODS_MAX)))]
+    pub pods: Option<u16>,
+    /// So many of the pods hold payment and orders at first: `kassa scale` changes that [default: all]
+    #[arg(long, value_name = "PODS")]
+    pub payment_pods: Option<u16>,
+    /// So many of the pods hold stock at first, likewise [default: all]
+    #[arg(long, value_name = "PODS")]
+    pub stock_pods: Option<u16>,
+}
+
+impl Size {
+    #[must_use]
+    pub fn pods(&self) -> u16 {
+        self.pods.unwrap_or(PODS_DEFAULT)
+    }
+
+    /// The size that `config` forms a cluster with.
+    #[must_use]
+    pub fn of_config(config: &Config) -> Self {
+        let count = |pods: usize| u16::try_from(pods).ok();
+        let unless_all = |pods: usize| count(pods).filter(|_| pods < config.pods);
+        Self {
+            pods: count(config.pods),
+            payment_pods: unless_all(config.payment_pods),
+            stock_pods: unless_all(config.stock_pods),
+        }
+    }
+
+    /// The text of the marker of a cluster that forms with this size.
+    ///
+    /// # Errors
+    /// None: numbers have a form.
+    pub fn marker(self) -> anyhow::Result<String> {
+        let size = toml::to_string(&Self { pods: Some(self.pods()), ..self })
+            .context("cannot write down the size")?;
+        Ok(format!("{MADE_BY}; what is fixed for this cluster.\n{size}"))
+    }
+
+    /// The size that the cluster in `data` formed with; this one, if there is none.
+    ///
+    /// # Errors
+    /// If this one is neither that size nor the one that the cluster was scaled to, or the marker is damaged.
+    pub fn of_cluster_in(self, data: &Path) -> anyhow::Result<Self> {
+        let marker = data.join(MARKER);
+        let Ok(text) = std::fs::read_to_string(&marker) else { return Ok(self) };
+        let known: Self = toml::from_str(&text)
+            .map_err(|error| fail::usage(format!("{} is damaged: {}", marker.display(), error.message())))?;
+        let formed = [known.pods, known.payment_pods, known.stock_pods].map(|it| it.unwrap_or(known.pods()));
+        // Only the stores know of `kassa scale`, and only a size that differs needs them.
+        let scaled = LazyCell::new(|| -> anyhow::Result<[u16; 3]> {
+            let (data, _lock) = lock(data)?;
+            let plan = stopped::newest_plan(&data::pods_in(&data)?);
+            Ok(plan.map_or(formed, |plan| [plan.pods, plan.payment_pods, plan.stock_pods].map(u16::from)))
+        });
+        let wanted = [("", self.pods), ("payment on ", self.payment_pods), ("stock on ", self.stock_pods)];
+        for (at, (what, wanted)) in wanted.into_iter().enumerate() {
+            let Some(wanted) = wanted.filter(|wanted| *wanted != formed[at]) else { continue };
+            let has = scaled.as_ref().map_err(|error| fail::impossible(format!("{error:#}")))?[at];
+            if wanted != has {
+                return Err(fail::usage(format!(
+                    "{what}{wanted} pods: the cluster in {} has {what}{has}\nleave that out and change it with `kassa scale`, start anew with --fresh, or choose another --data",
+                    data.display()
+                ))
+                .into());
+            }
+        }
+        Ok(known)
+    }
+}
+
+/// Locks a directory that is there, and gives its full path.
+///
+/// # Errors
+/// Where it is in use, or cannot be read.
+pub fn lock(path: &Path) -> anyhow::Result<(PathBuf, File)> {
+    let shown = path.display();
+    let path = path.canonicalize().with_context(|| format!("cannot find the data directory {shown}"))?;
+    let lock = File::open(&path).with_context(|| format!("cannot open the data directory {shown}"))?;
+    flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|_| {
+        fail::impossible(format!(
+            "another `kassa up` is running on {shown}\nstop it first, or choose another directory with --data"
+        ))
+    })?;
+    Ok((path, lock))
+}
+
+/// Takes the directory for as long as the lock lives. Makes it where it is not there.
+///
+/// # Errors
+/// Where it is another's, is in use, or cannot be read or written.
+pub fn take(path: &Path) -> anyhow::Result<(PathBuf, File)> {
+    let shown = path.display();
+    check_is_text(path)?;
+    std::fs::create_dir_all(path).with_context(|| format!("cannot make the data directory {shown}"))?;
+    let (path, lock) = lock(path)?;
+    let marker = path.join(MARKER);
+    let entries = litter::entries(&path).with_context(|| format!("cannot read {shown}"))?;
+    // The first start may have been killed while it wrote the marker.
+    let is_empty = entries.iter().all(|entry| entry.file_name().to_string_lossy().ends_with(BEING_WRITTEN));
+    if !is_empty && !std::fs::read_to_string(&marker).is_ok_and(|text| text.starts_with(MADE_BY)) {
+        return Err(fail::usage(format!(
+            "{shown} was not made by kassa (it has no {MARKER} of kassa's) and is left as it is\nchoose an empty or new directory with --data"
+        ))
+        .into());
+    }
+    Ok((path, lock))
+}
+
+/// The full path goes into the pods' configuration, and TOML holds only UTF-8. The path need not exist yet.
+fn check_is_text(path: &Path) -> anyhow::Result<()> {
+    let absolute = std::path::absolute(path).with_context(|| format!("--data {}", shell::path(path)))?;
+    let resolve = |part: &Path| Some(part.canonicalize().ok()?.join(absolute.strip_prefix(part).ok()?));
+    let full = absolute.ancestors().find_map(resolve).unwrap_or_else(|| absolute.clone());
+    if full.to_str().is_none() {
+        return Err(fail::usage(format!(
+            "cannot use the data directory {}: its path is not UTF-8\nrename it, or choose another directory with --data",
+            shell::path(&full)
+        ))
+        .into());
+    }
+    Ok(())
+}
+
+/// Makes a directory that was taken that of a cluster of this `size`; empties it first if that is asked for.
+///
+/// # Errors
+/// Where it holds what is not kassa's, or cannot be written.
+pub fn begin(path: &Path, fresh: bool, size: Size) -> anyhow::Result<()> {
+    if fresh {
+        clear(path)?;
+    }
+    write_whole(&path.join(MARKER), &size.marker()?)
+}
+
+fn is_own(name: &str) -> bool {
+    let evidence = name.strip_prefix("evidence-").and_then(|rest| rest.strip_suffix(".txt"));
+    // `kassa torture` keeps the log of a pod that has left.
+    let pod = name.strip_prefix("pod-").map(|rest| rest.strip_suffix(".log").unwrap_or(rest));
+    OWN.contains(&name) || name.ends_with(BEING_WRITTEN) || pod.or(evidence).is_some_and(is_number)
+}
+
+/// Everything but the marker, which goes last by being written anew: a run that was cut short can be
+/// repeated. If anything is there that kassa does not make, all is left. Litter stays, and so does a cluster from before a conversion.
+fn clear(path: &Path) -> anyhow::Result<()> {
+    let mut entries = litter::entries(path).with_context(|| format!("cannot read {}", path.display()))?;
+    entries.retain(|entry| {
+        let name = entry.file_name();
+        name != MARKER && Path::new(&name).file_prefix().is_none_or(|prefix| prefix != KEPT)
+    });
+    if let Some(foreign) = entries.iter().find(|entry| !entry.file_name().to_str().is_some_and(is_own)) {
+        return Err(fail::usage(format!(
+            "--fresh would delete {}, which is not kassa's\nmove it away first, or choose another directory with --data",
+            foreign.path().display()
+        ))
+        .into());
+    }
+    for entry in entries {
+        let file = entry.path();
+        let is_pod = is_pod_name(&entry.file_name()) && entry.file_type().is_ok_and(|kind| kind.is_dir());
+        let removed = if is_pod { data::remove_pod(&file) } else { data::remove(&file) };
+        removed.with_context(|| format!("cannot empty the data directory: {}", file.display()))?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kassa_contract::fail::{Exit, exit_of};
+
+    fn open(path: &Path, fresh: bool, size: Size) -> anyhow::Result<(PathBuf, File)> {
+        let (path, lock) = take(path)?;
+        begin(&path, fresh, size)?;
+        Ok((path, lock))
+    }
+
+    fn pods(pods: u16) -> Size {
+        Size { pods: Some(pods), ..Size::default() }
+    }
+
+    #[test]
+    fn a_directory_continues_where_it_ended() {
+        let dir = tempfile::tempdir().expect("a directory");
+        assert_eq!(pods(2).of_cluster_in(dir.path()).expect("there is none"), pods(2));
+        drop(open(dir.path(), false, pods(2)).expect("empty is fine"));
+        assert_eq!(Size::default().of_cluster_in(dir.path()).expect("its own"), pods(2));
+    }
+
+    #[test]
+    fn a_marker_of_another_program_is_none() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let theirs = dir.path().join(MARKER);
+        std::fs::write(&theirs, "[nodes]\nname = \"db\"\n").expect("written");
+        for fresh in [false, true] {
+            let error = open(dir.path(), fresh, Size::default()).expect_err("another's");
+            assert_eq!(exit_of(&error), Exit::Usage);
+        }
+        assert!(theirs.is_file());
+    }
+
+    #[test]
+    fn two_at_once_are_refused() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let _first = open(dir.path(), false, Size::default()).expect("the first");
+        let error = open(dir.path(), true, Size::default()).expect_err("the second");
+        assert_eq!(exit_of(&error), Exit::Impossible);
+    }
+
+    #[test]
+    fn fresh_empties_only_what_kassa_made() {
+        let dir = tempfile::tempdir().expect("a directory");
+        let photo = dir.path().join("photo.jpg");
+        std::fs::write(&photo, "mine").expect("written");
+        for fresh in [false, true] {
+            let error = open(dir.path(), fresh, Size::default()).expect_err("another's");
+            assert_eq!(exit_of(&error), Exit::Usage);
+            assert!(photo.is_file());
+        }
+        std::fs::remove_file(&photo).expect("removed");
+        drop(open(dir.path(), false, pods(3)).expect("now empty"));
+        std::fs::create_dir_all(dir.path().join("pod-0/order")).expect("made");
+        std::fs::write(dir.path().join("pod-3.log"), "left").expect("written");
+        drop(open(dir.path(), true, pods(1)).expect("its own"));
+        assert!(!dir.path().join("pod-0").exists());
+        // What lies among its files is not lost with them.
+        std::fs::write(&photo, "mine").expect("written");
+        std::fs::create_dir(dir.path().join("pod-0")).expect("made");
+        let error = open(dir.path(), true, pods(1)).expect_err("a photo");
+        assert!(error.to_string().contains("photo.jpg"), "{error}");
+        assert!(photo.is_file() && dir.path().join("pod-0").is_dir());
+    }
+
+    #[test]
+    fn another_number_of_pods_is_refused() {
+        let dir = tempfile::tempdir().expect("a directory");
+        drop(open(dir.path(), false, pods(3)).expect("made"));
+        let error = |size: Size| {
+            let error = size.of_cluster_in(dir.path()).expect_err("fixed");
+            assert_eq!(exit_of(&error), Exit::Usage);
+            error.to_string()
+        };
+        assert!(error(pods(5)).contains("has 3"));
+        let stock = error(Size { stock_pods: Some(2), ..Size::default() });
+        assert!(
+            stock.contains("stock on 2 pods: the cluster in") && stock.contains("has stock on 3"),
+            "{stock}"
+        );
+        assert!(error(Size { payment_pods: Some(2), ..Size::default() }).contains("has payment on 3"));
+        Size { stock_pods: Some(3), ..Size::default() }.of_cluster_in(dir.path()).expect("as it is");
+    }
+}

@@ -1,0 +1,144 @@
+//! The directories of stopped pods, for the commands that read, make or delete them.
+//!
+//! A command deletes and overwrites only what kassa made, and what a command only reads may be read-only.
+//!
+//! # Layout
+//! This file finds pods and knows their files. [`release`] says which release wrote a directory, [`stopped`] reads one,
+//! [`new_pod`] writes one, and [`new_cluster`] all those of a restore. A [`workspace`] holds new directories until they are whole, and a
+//! [`volume`] takes one pod's. [`interrupt`] deletes what is unfinished when a signal comes.
+
+pub mod interrupt;
+pub mod layout;
+pub mod new_cluster;
+pub mod new_pod;
+pub mod stopped;
+pub mod volume;
+pub mod workspace;
+
+use kassa_contract::fail;
+use kassa_runtime::stores::NAMES;
+use kassa_storage::COPY_PREFIX;
+use kassa_storage::litter;
+use kassa_supervisor::files::BEING_WRITTEN;
+use std::ffi::OsStr;
+use std::io;
+use std::path::{Path, PathBuf};
+
+pub use kassa_server::release::LAYOUT;
+
+/// Where `kassa up` works while it converts the data directory that holds this one.
+pub const CONVERTING: &str = "kassa-converting";
+/// In a data directory that `kassa restore` made: the settings of its cluster.
+pub const RESTORED: &str = "restored.toml";
+pub const IDENTITY: &str = "identity";
+/// In a pod that `kassa convert` made: from which disks.
+pub const CONVERTED: &str = "converted";
+/// What a pod's directory holds besides its stores.
+const FILES: [&str; 9] =
+    [IDENTITY, "identity.new", "refused", CONVERTED, "pid", "pid.new", "kassa.toml", "kassa.new", "log"];
+
+/// The directory itself if it is a pod's, else the pods in it.
+///
+/// # Errors
+/// Where there is no pod.
+pub fn pods(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
+    if is_pod(dir) {
+        return Ok(vec![dir.to_owned()]);
+    }
+    let shown = dir.display();
+    if is_half_converted(dir) {
+        let word = kassa_contract::shell::path(dir);
+        let why = format!("the conversion of {shown} was interrupted\n`kassa up --data {word}` finishes it");
+        return Err(fail::impossible(why).into());
+    }
+    let pods = pods_in(dir).map_err(|error| fail::impossible(format!("{shown} cannot be read: {error}")))?;
+    if pods.is_empty() {
+        return Err(fail::impossible(format!(
+            "{shown} holds no pod\nname a directory such as kassa-data/pod-0"
+        ))
+        .into());
+    }
+    Ok(pods)
+}
+
+/// The pods of all `dirs`, each of which is a pod's or holds several.
+///
+/// # Errors
+/// As [`pods`].
+pub fn all_pods(dirs: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
+    Ok(dirs.iter().map(|dir| pods(dir)).collect::<anyhow::Result<Vec<_>>>()?.concat())
+}
+
+/// The pods in `dir`, in order of name.
+///
+/// # Errors
+/// If it cannot be listed.
+pub fn pods_in(dir: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut pods: Vec<PathBuf> =
+        litter::entries(dir)?.iter().map(|entry| entry.path()).filter(|path| is_pod(path)).collect();
+    pods.sort();
+    Ok(pods)
+}
+
+pub fn is_pod(dir: &Path) -> bool {
+    dir.join(IDENTITY).exists() || NAMES.iter().any(|name| dir.join(name).exists())
+}
+
+/// Whether `kassa up` was interrupted while it exchanged the old pods in `dir` for converted ones.
+pub fn is_half_converted(dir: &Path) -> bool {
+    dir.join(CONVERTING).exists() && !dir.join(LAYOUT).exists()
+}
+
+/// Whether the name is one that `kassa up` gives to the directory of a pod.
+pub fn is_pod_name(name: &OsStr) -> bool {
+    name.to_str().and_then(|name| name.strip_prefix("pod-")).is_some_and(is_number)
+}
+
+pub fn is_number(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|digit| digit.is_ascii_digit())
+}
+
+/// Whether kassa makes a file of this name in a pod's directory.
+fn is_own(name: &OsStr) -> bool {
+    let name = name.to_string_lossy();
+    let is_older_log = name.strip_prefix("log.").is_some_and(is_number);
+    let is_temporary = name.starts_with(COPY_PREFIX) || name.ends_with(BEING_WRITTEN);
+    FILES.contains(&&*name) || NAMES.contains(&&*name) || is_older_log || is_temporary
+}
+
+/// Whether a pod was started on `dir`, or made there.
+pub fn is_used(dir: &Path) -> bool {
+    litter::entries(dir).is_ok_and(|entries| entries.iter().any(|entry| is_own(&entry.file_name())))
+}
+
+/// Deletes a pod's files. The directory goes too, unless it holds the files of others or is a mount point.
+///
+/// # Errors
+/// If a file cannot be deleted.
+pub fn remove_pod(dir: &Path) -> io::Result<()> {
+    for entry in litter::entries(dir)?.iter().filter(|entry| is_own(&entry.file_name())) {
+        remove(&entry.path())?;
+    }
+    match std::fs::remove_dir(dir) {
+        Err(error)
+            if matches!(error.kind(), io::ErrorKind::DirectoryNotEmpty | io::ErrorKind::ResourceBusy) =>
+        {
+            Ok(())
+        }
+        Err(error) if error.kind() == io::ErrorKind::NotADirectory => std::fs::remove_file(dir),
+        removed => removed,
+    }
+}
+
+/// Deletes a file, a link, or a directory with all in it. There may be none.
+///
+/// # Errors
+/// If the file system refuses.
+pub fn remove(path: &Path) -> io::Result<()> {
+    match path.symlink_metadata() {
+        Ok(found) if found.is_dir() => std::fs::remove_dir_all(path),
+        Ok(_) => std::fs::remove_file(path),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        Err(error) => Err(error),
+    }
+}

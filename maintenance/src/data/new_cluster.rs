@@ -1,0 +1,186 @@
+//! The pods that a restore writes, as its [`Tables`].
+
+use super::new_pod::NewPod;
+use bytes::Bytes;
+use kassa_books::backup::restore::{Restored, Tables};
+use kassa_books::backup::{self, Error};
+use kassa_contract::exit::fail_stop;
+use kassa_contract::level::Level;
+use kassa_fabric::formed::Formed;
+use kassa_fabric::identity::Identity;
+use kassa_node::Node;
+use kassa_node::export::first_order_checkpoint;
+use kassa_protocols::ids::{Module, PodId, Shard};
+use kassa_protocols::tables::{Change, Disk, Scanned};
+use kassa_protocols::time::{ShardTime, Time};
+use kassa_runtime::stores::number;
+use kassa_server::config::Config;
+use kassa_server::serve::{memory, node_config, terms};
+use kassa_storage::ReadError;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use xxhash_rust::xxh3::xxh3_128_with_seed;
+
+pub struct NewCluster {
+    /// A pod of this cluster without data. It knows where each shard belongs.
+    blank: Node,
+    /// That of any pod, but for its number and its disk.
+    identity: Identity,
+    disks: Disks,
+}
+
+/// The stores of new pods. Each shard is written to all its pods, and read from one.
+pub struct Disks(Arc<Stores>);
+
+struct Stores {
+    placement: BTreeMap<Shard, Vec<PodId>>,
+    pods: BTreeMap<PodId, NewPod>,
+    /// Takes the shards that none of those pods holds, since a restore reads all shards back.
+    spare: Option<NewPod>,
+}
+
+fn formed(config: &Config, seed: u128) -> Formed {
+    let disk = |pod: PodId| (pod, Level::LEDGER.tag(xxh3_128_with_seed(&seed.to_be_bytes(), pod.0.into())));
+    Formed::new(config.first_pods().into_iter().map(disk).collect())
+}
+
+/// The id of the cluster that [`NewCluster::create`] makes.
+pub fn id(config: &Config, seed: u128) -> String {
+    formed(config, seed).cluster.to_string()
+}
+
+impl NewCluster {
+    /// Makes `pod-N` in `output` for each pod, or for `only` one. `seed` decides the ids of the disks.
+    ///
+    /// # Errors
+    /// Here and below: if a disk fails or is full.
+    pub fn create(
+        config: &Config,
+        seed: u128,
+        only: Option<PodId>,
+        [output, scratch]: [&Path; 2],
+    ) -> anyhow::Result<Self> {
+        let (formed, nothing): (_, Arc<dyn Disk>) = (formed(config, seed), Arc::new(()));
+        let blank =
+            Node::new(node_config(config, &formed, memory::limits(config)?.node), &nothing, Time::default());
+        let placement = blank.shards().placement();
+        let pods = formed.disks.keys().filter(|pod| only.is_none_or(|only| only == **pod));
+        let pods = pods.map(|&pod| Ok((pod, NewPod::create(output, pod)?))).collect::<anyhow::Result<_>>()?;
+        let needs_spare = only.filter(|only| placement.values().any(|holders| !holders.contains(only)));
+        let spare = needs_spare.map(|pod| NewPod::create(scratch, pod)).transpose()?;
+        let (pod, disk) = (config.pod, formed.disks[&config.pod]);
+        let identity =
+            Identity { pod, disk, fixed: terms::fixed(config), formed: Some(formed), level: Level::LEDGER };
+        Ok(Self { blank, identity, disks: Disks(Arc::new(Stores { placement, pods, spare })) })
+    }
+
+    /// Gives each shard its first checkpoint, and each pod its log and its identity.
+    pub fn finish(self, restored: Restored) -> anyhow::Result<()> {
+        for &shard in self.disks.0.placement.keys() {
+            let (key, checkpoint) = if shard.module == Module::Order {
+                first_order_checkpoint(
+                    self.disks.0.reader(shard).records(number(shard)).map(|record| read(shard, record)),
+                )
+            } else {
+                self.blank.shards().first_checkpoint(shard, ShardTime::default(), restored.round)
+            };
+            self.write(shard, vec![(key, Some(checkpoint))])?;
+        }
+        let level = restored.level;
+        drop(restored);
+        for (pod, new) in self.disks.into_pods() {
+            let disk = self.identity.formed.as_ref().map_or(self.identity.disk, |formed| formed.disks[&pod]);
+            new.finish(&Identity { pod, disk, level, ..self.identity.clone() })?;
+        }
+        Ok(())
+    }
+}
+
+impl Disks {
+    /// `pods` has all pods that the `placement` names.
+    #[must_use]
+    pub fn new(placement: BTreeMap<Shard, Vec<PodId>>, pods: BTreeMap<PodId, NewPod>) -> Self {
+        Self(Arc::new(Stores { placement, pods, spare: None }))
+    }
+
+    /// # Panics
+    /// If something still reads the stores.
+    #[must_use]
+    pub fn into_pods(self) -> BTreeMap<PodId, NewPod> {
+        Arc::into_inner(self.0).expect("nothing reads the disks any more").pods
+    }
+}
+
+impl Stores {
+    fn holders(&self, shard: Shard) -> Vec<&NewPod> {
+        let own: Vec<&NewPod> = self.placement[&shard].iter().filter_map(|pod| self.pods.get(pod)).collect();
+        if own.is_empty() { self.spare.iter().collect() } else { own }
+    }
+
+    fn reader(&self, shard: Shard) -> &kassa_storage::Store {
+        self.holders(shard)[0].store(shard)
+    }
+}
+
+/// A restore must not go on from guessed records.
+fn read<T>(shard: Shard, result: Result<T, ReadError>) -> T {
+    result.unwrap_or_else(|error| fail_stop(&format!("{shard}: {error}")))
+}
+
+impl Disk for Stores {
+    fn get(&self, shard: Shard, key: &[u8]) -> Option<Bytes> {
+        read(shard, self.reader(shard).get(number(shard), key))
+    }
+
+    fn scan(&self, shard: Shard, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<(Bytes, Bytes)> {
+        read(shard, self.reader(shard).scan(number(shard), prefix, after, limit))
+    }
+
+    fn scan_page(
+        &self,
+        shard: Shard,
+        prefix: &[u8],
+        after: &[u8],
+        limit: usize,
+        bytes_max: usize,
+    ) -> Scanned {
+        let (records, has_more) =
+            read(shard, self.reader(shard).scan_page(number(shard), prefix, after, limit, bytes_max));
+        let upto = records.last().filter(|_| has_more).map(|(key, _)| key.clone());
+        (records, upto)
+    }
+}
+
+impl Tables for NewCluster {
+    fn disk(&self) -> Arc<dyn Disk> {
+        self.disks.disk()
+    }
+
+    fn write(&self, shard: Shard, changes: Vec<Change>) -> backup::Result<()> {
+        self.disks.write(shard, changes)
+    }
+}
+
+impl Tables for Disks {
+    fn disk(&self) -> Arc<dyn Disk> {
+        self.0.clone()
+    }
+
+    fn write(&self, shard: Shard, changes: Vec<Change>) -> backup::Result<()> {
+        if changes.is_empty() {
+            return Ok(());
+        }
+        let changes = || changes.iter().map(|(key, value)| (&key[..], value.as_deref()));
+        std::thread::scope(|scope| {
+            let writers: Vec<_> = self
+                .0
+                .holders(shard)
+                .into_iter()
+                .map(|pod| scope.spawn(move || pod.change(shard, changes())))
+                .collect();
+            writers.into_iter().try_for_each(|writer| writer.join().expect("a panic has ended the process"))
+        })
+        .map_err(|failure| Error::Output(failure.to_string()))
+    }
+}

@@ -1,0 +1,75 @@
+//! A directory that is there already and gets one restored pod, such as a mounted volume.
+//!
+//! A mount point cannot be renamed, so the pod's stores are moved into it one by one. The identity comes last: without one, no pod
+//! starts on these stores, and the next restore deletes them.
+
+use super::workspace::{self, UNFINISHED, Workspace, rename};
+use super::{IDENTITY, is_used, remove};
+use anyhow::Context;
+use kassa_contract::fail;
+use kassa_fabric::identity::Identity;
+use kassa_protocols::ids::PodId;
+use kassa_runtime::failpoint;
+use kassa_runtime::stores::NAMES;
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+
+pub struct Volume {
+    dir: PathBuf,
+    is_restored: bool,
+    /// A pod takes the same lock.
+    _lock: File,
+}
+
+impl Volume {
+    /// For a pod of the cluster with this id.
+    ///
+    /// # Errors
+    /// If the directory is in use, or holds a pod of another cluster.
+    pub fn take(dir: &Path, cluster: &str) -> anyhow::Result<Self> {
+        let shown = dir.display();
+        let lock = fs::create_dir_all(dir)
+            .and_then(|()| File::open(dir))
+            .with_context(|| format!("{shown} cannot be made"))?;
+        lock.try_lock().map_err(|_| {
+            fail::impossible(format!("{shown} is in use by another process: stop that one first"))
+        })?;
+        let formed = Identity::read(dir).ok().flatten().and_then(|identity| identity.formed);
+        let is_restored = formed.is_some_and(|formed| formed.cluster.to_string() == cluster);
+        if dir.join(UNFINISHED).exists() && !dir.join(IDENTITY).exists() {
+            NAMES
+                .iter()
+                .try_for_each(|name| remove(&dir.join(name)))
+                .with_context(|| format!("{shown} cannot be emptied"))?;
+        }
+        if is_used(dir) && !is_restored {
+            return Err(fail::usage(format!(
+                "--into {shown}: it holds a pod already, and is left as it is\nname an empty directory"
+            ))
+            .into());
+        }
+        Ok(Self { dir: dir.to_owned(), is_restored, _lock: lock })
+    }
+
+    /// Whether an earlier run has done all.
+    pub const fn is_restored(&self) -> bool {
+        self.is_restored
+    }
+
+    pub fn workspace(&self) -> anyhow::Result<Workspace> {
+        Workspace::at(self.dir.join(UNFINISHED))
+    }
+
+    /// Moves the pod out of the workspace.
+    pub fn fill(self, workspace: &Workspace, pod: PodId) -> anyhow::Result<()> {
+        // A signal would delete the workspace, by which the next restore knows that these stores are unfinished.
+        let _uninterrupted = workspace::in_use();
+        let from = workspace.output().join(format!("pod-{}", pod.0));
+        for name in NAMES.into_iter().chain([IDENTITY]) {
+            let to = self.dir.join(name);
+            rename(&from.join(name), &to).with_context(|| format!("{} cannot be made", to.display()))?;
+            failpoint::hit("restore.moved");
+        }
+        Ok(())
+    }
+}

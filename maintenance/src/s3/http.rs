@@ -1,0 +1,119 @@
+//! What lies between `object_store` and the network. It adds self-signed certificates, and warns of a bucket's settings.
+
+use async_trait::async_trait;
+use hyper::{HeaderMap, Method};
+use kassa_contract::exit::say;
+use kassa_net::trust::{self, Trust};
+use object_store::client::{
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
+    ReqwestConnector,
+};
+use object_store::{ClientConfigKey, ClientOptions};
+use std::path::PathBuf;
+use std::sync::{Once, OnceLock};
+use std::time::Duration;
+
+/// For one request, with its body of some megabytes.
+pub const REQUEST_WAIT: Duration = Duration::from_secs(120);
+/// As the library's own client has it.
+const CONNECT_WAIT: Duration = Duration::from_secs(5);
+pub const CERTIFICATES: &str = "SSL_CERT_FILE";
+
+#[derive(Debug)]
+pub struct Connector;
+
+impl HttpConnector for Connector {
+    fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
+        let usual = ReqwestConnector::default().connect(options)?;
+        Ok(HttpClient::new(Service { usual, options: options.clone(), self_signed: OnceLock::new() }))
+    }
+}
+
+#[derive(Debug)]
+struct Service {
+    /// The library's client. It knows all `AWS_` variables and the machine's CAs, but takes no other verifier of certificates.
+    usual: HttpClient,
+    options: ClientOptions,
+    /// Takes over once it has reached a server whose certificate `usual` refuses.
+    self_signed: OnceLock<HttpClient>,
+}
+
+#[async_trait]
+impl HttpService for Service {
+    async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let is_upload = request.method() == Method::PUT;
+        let response = self.send(request).await.map_err(|error| {
+            // The library repeats every failed connect, and a certificate does not get better.
+            if trust::refusal(&error).is_some() {
+                HttpError::new(HttpErrorKind::Unknown, error)
+            } else {
+                error
+            }
+        })?;
+        if is_upload {
+            warn_of_settings(response.headers());
+        }
+        Ok(response)
+    }
+}
+
+impl Service {
+    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        if let Some(client) = self.self_signed.get() {
+            return client.execute(request).await;
+        }
+        let answer = self.usual.execute(request.clone()).await;
+        let is_refused = answer.as_ref().is_err_and(|error| trust::refusal(error).is_some());
+        let Some(file) = std::env::var_os(CERTIFICATES).filter(|file| is_refused && !file.is_empty()) else {
+            return answer;
+        };
+        let client = self
+            .trusting(file.into())
+            .map_err(|why| HttpError::new_boxed(HttpErrorKind::Unknown, why.into()))?;
+        let response = client.execute(request).await?;
+        self.self_signed.get_or_init(|| client);
+        Ok(response)
+    }
+
+    fn trusting(&self, file: PathBuf) -> Result<HttpClient, String> {
+        let unusable = |why: &dyn std::fmt::Display| {
+            format!("the server's certificate is refused, and {CERTIFICATES} {} {why}", file.display())
+        };
+        let pem = std::fs::read(&file).map_err(|why| unusable(&format_args!("cannot be read: {why}")))?;
+        let trust = Trust::only(&pem).ok_or_else(|| unusable(&"is no file of certificates in PEM format"))?;
+        let mut builder = reqwest::Client::builder()
+            .tls_backend_preconfigured(trust.and_public().client_config())
+            .user_agent(concat!("kassa/", env!("CARGO_PKG_VERSION")))
+            .https_only(true)
+            .http1_only()
+            .connect_timeout(CONNECT_WAIT)
+            .timeout(REQUEST_WAIT);
+        if let Some(url) = self.options.get_config_value(&ClientConfigKey::ProxyUrl) {
+            let excluded = self.options.get_config_value(&ClientConfigKey::ProxyExcludes).unwrap_or_default();
+            let proxy = reqwest::Proxy::all(url).map_err(|why| why.to_string())?;
+            builder = builder.proxy(proxy.no_proxy(reqwest::NoProxy::from_string(&excluded)));
+        }
+        builder.build().map(HttpClient::new).map_err(|why| why.to_string())
+    }
+}
+
+/// The answer to an upload tells whether the object will expire, and whether the bucket keeps versions.
+fn warn_of_settings(headers: &HeaderMap) {
+    static EXPIRY: Once = Once::new();
+    static VERSIONING: Once = Once::new();
+    let header = |name: &str| headers.get(name).and_then(|value| value.to_str().ok());
+    if let Some(rule) = header("x-amz-expiration").filter(|rule| rule.contains("expiry-date")) {
+        EXPIRY.call_once(|| {
+            say(&format!(
+                "warning: a lifecycle rule of the bucket will delete files of this backup ({rule})\n\
+                 a restore needs old files too, so exempt the backup's prefix from that rule"
+            ));
+        });
+    }
+    if header("x-amz-version-id").is_some_and(|version| version != "null") {
+        VERSIONING.call_once(|| {
+            say("warning: the bucket keeps versions, so it keeps the manifest of every run and every deleted file\n\
+                 let a lifecycle rule delete noncurrent versions, and no current ones");
+        });
+    }
+}

@@ -1,0 +1,339 @@
+//! A directory or a bucket as the [`Target`] of a backup, by way of `object_store`.
+
+use crate::s3::{self, Bucket};
+use bytes::Bytes;
+use futures_util::TryStreamExt;
+use kassa_books::backup::{Error, FILES, MANIFEST, Result, Target};
+use kassa_contract::exit::say;
+use kassa_contract::fail::{self, Failure};
+use kassa_runtime::failpoint;
+use object_store::local::LocalFileSystem;
+use object_store::{ObjectStore, ObjectStoreExt, PutMode, PutResult, UpdateVersion};
+use percent_encoding::percent_decode_str;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::fs::{self, File, TryLockError};
+use std::path::{Path, PathBuf};
+use std::{fmt, io};
+
+const LOCK: &str = "kassa-backup.lock";
+
+/// Where a backup is said to be.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Place {
+    Directory(PathBuf),
+    Bucket { name: String, prefix: String },
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Use {
+    Read,
+    Write,
+}
+
+pub struct Store {
+    place: Place,
+    backend: Backend,
+    /// Of the manifest, when it was last read or written. `None` if there was none.
+    version: RefCell<Option<UpdateVersion>>,
+    /// Whether the server takes an ETag in `If-Match` only in the other form than the one that it gives: without quotes, or with them.
+    toggles_quotes: Cell<bool>,
+}
+
+enum Backend {
+    /// A directory has no conditional write, so its writer locks it.
+    Directory {
+        files: LocalFileSystem,
+        _lock: Option<File>,
+    },
+    Bucket(Box<Bucket>),
+}
+
+impl Place {
+    /// # Errors
+    /// If the text is neither a path nor a URL of a known kind. The error does not quote a URL, which may hold a password.
+    pub fn parse(text: &str) -> std::result::Result<Self, Failure> {
+        let wrong = |why: &str| {
+            Err(fail::usage(format!("the backup's URL {why}\ngive a directory, or s3://BUCKET/PREFIX")))
+        };
+        let Some((scheme, rest)) = text.split_once("://") else {
+            return if text.is_empty() { wrong("is empty") } else { Ok(Self::Directory(text.into())) };
+        };
+        let (host, path) = rest.split_once('/').unwrap_or((rest, ""));
+        match &*scheme.to_ascii_lowercase() {
+            "file" if matches!(host, "" | "localhost") => {
+                Ok(Self::Directory(format!("/{}", percent_decode_str(path).decode_utf8_lossy()).into()))
+            }
+            "file" => wrong("needs three slashes, as in file:///mnt/backups"),
+            "s3" if host.contains([':', '@']) => wrong(
+                "has credentials or a port: put those into AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL",
+            ),
+            "s3" if host.is_empty() => wrong("names no bucket"),
+            "s3" => Ok(Self::Bucket { name: host.to_owned(), prefix: path.trim_matches('/').to_owned() }),
+            "http" | "https" => wrong(
+                "is the address of a server: a cluster's goes into --url, and that of S3 into AWS_ENDPOINT_URL",
+            ),
+            _ => wrong("is of an unknown kind"),
+        }
+    }
+
+    /// # Errors
+    /// If the directory cannot be made or is in use, or the settings for S3 are wrong.
+    pub fn open(self, purpose: Use) -> std::result::Result<Store, Failure> {
+        let backend = match &self {
+            Self::Bucket { name, prefix } => {
+                let bucket =
+                    Bucket::open(name, prefix).map_err(|why| fail::usage(format!("{self}: {why}")))?;
+                Backend::Bucket(Box::new(bucket))
+            }
+            Self::Directory(dir) => {
+                let failed = |why: &dyn fmt::Display| fail::impossible(format!("{self}: {why}"));
+                let lock = (purpose == Use::Write)
+                    .then(|| take_directory(dir))
+                    .transpose()
+                    .map_err(|why| failed(&why))?;
+                fs::read_dir(dir).map_err(|why| failed(&why))?;
+                let files = LocalFileSystem::new_with_prefix(dir).map_err(|why| failed(&why))?;
+                Backend::Directory { files: files.with_fsync(true), _lock: lock }
+            }
+        };
+        Ok(Store { place: self, backend, version: RefCell::new(None), toggles_quotes: Cell::new(false) })
+    }
+}
+
+/// Makes the directory, locks it, and deletes the files that an earlier writer was killed in the middle of.
+fn take_directory(dir: &Path) -> io::Result<File> {
+    if dir.is_file() {
+        return Err(io::Error::other("this is a file, and a backup needs a directory"));
+    }
+    fs::create_dir_all(dir)?;
+    // A network file system locks only a file that is open for writing.
+    let lock = File::options().create(true).append(true).open(dir.join(LOCK))?;
+    match lock.try_lock() {
+        Ok(()) => {}
+        Err(TryLockError::WouldBlock) => {
+            return Err(io::Error::other("another `kassa backup` writes there: stop that one first"));
+        }
+        Err(TryLockError::Error(why)) => {
+            say(&format!("{} cannot be locked, so let no other backup write there: {why}", dir.display()))
+        }
+    }
+    let mut folders = vec![dir.to_owned()];
+    while let Some(folder) = folders.pop() {
+        for entry in fs::read_dir(&folder)? {
+            let entry = entry?;
+            let name = entry.file_name().to_string_lossy().into_owned();
+            // `object_store` writes NAME#1, and then renames it.
+            let unfinished = name.split_once('#').filter(|(_, number)| number.parse::<u32>().is_ok());
+            if entry.file_type()?.is_dir() {
+                folders.extend((folder != dir || name == FILES).then(|| entry.path()));
+            } else if unfinished
+                .is_some_and(|(name, _)| name == MANIFEST || folder != dir && name.ends_with(".kassa"))
+            {
+                fs::remove_file(entry.path())?;
+            }
+        }
+    }
+    Ok(lock)
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Directory(dir) => dir.display().fmt(f),
+            Self::Bucket { name, prefix } => write!(f, "s3://{name}/{prefix}"),
+        }
+    }
+}
+
+impl fmt::Display for Store {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.place.fmt(f)
+    }
+}
+
+impl Store {
+    /// Names the backup, if the error is of the backup.
+    pub fn failure(&self, error: &Error) -> Failure {
+        fail::impossible(match error {
+            Error::Cluster(_) | Error::Output(_) | Error::NeedsScan => error.to_string(),
+            Error::Unavailable(_) | Error::Damaged(..) | Error::Refused(_) => format!("{self}: {error}"),
+        })
+    }
+
+    /// A volume that is unmounted leaves an empty directory, which would take files as well.
+    fn check_mounted(&self) -> Result<()> {
+        match &self.place {
+            Place::Directory(dir) if !dir.join(MANIFEST).exists() => {
+                Err(Error::Damaged(MANIFEST.to_owned(), "is missing".to_owned()))
+            }
+            Place::Directory(_) | Place::Bucket { .. } => Ok(()),
+        }
+    }
+
+    fn objects(&self) -> &dyn ObjectStore {
+        match &self.backend {
+            Backend::Directory { files, .. } => files,
+            Backend::Bucket(bucket) => &*bucket.objects,
+        }
+    }
+
+    async fn put(&self, name: &str, bytes: Bytes) -> Result<PutResult> {
+        let written = match &self.backend {
+            Backend::Directory { files, .. } => files.put(&name.into(), bytes.into()).await,
+            Backend::Bucket(bucket) => bucket.put(name, bytes, PutMode::Overwrite).await,
+        };
+        written.map_err(|error| self.unavailable(&error))
+    }
+
+    /// Fails if the manifest is not the one that this store last read or wrote.
+    async fn check_unchanged(&self) -> Result<()> {
+        // The answer to a HEAD would have no body to explain an error.
+        let found = match self.objects().get(&MANIFEST.into()).await {
+            Err(object_store::Error::NotFound { .. }) => None,
+            found => found.map_err(|error| self.unavailable(&error))?.meta.e_tag,
+        };
+        if found == self.version.borrow().as_ref().and_then(|it| it.e_tag.clone()) {
+            return Ok(());
+        }
+        // The writer finds out who it was when it reads the manifest again. It may have been a retry of this very write.
+        Err(Error::Unavailable(format!(
+            "{MANIFEST} has changed meanwhile: another `kassa backup` may write there"
+        )))
+    }
+
+    /// The nearest thing to a conditional write.
+    async fn replace_if_unchanged(&self, bytes: Bytes) -> Result<PutResult> {
+        self.check_unchanged().await?;
+        self.put(MANIFEST, bytes).await
+    }
+
+    /// Ceph and DigitalOcean Spaces refuse an ETag with its quotes, and R2 refuses one without. So a refusal proves a second writer
+    /// only if the manifest has changed.
+    async fn replace_in_bucket(&self, bucket: &Bucket, bytes: Bytes) -> Result<PutResult> {
+        use object_store::Error::{AlreadyExists, NotImplemented, Precondition};
+        let version = self.version.borrow().clone();
+        let put = |toggles: bool| {
+            let version = version.clone().map(|it| if toggles { toggle_quotes(it) } else { it });
+            bucket.put(MANIFEST, bytes.clone(), version.map_or(PutMode::Create, PutMode::Update))
+        };
+        let refusal = match put(self.toggles_quotes.get()).await {
+            // The user has set AWS_CONDITIONAL_PUT=disabled.
+            Err(NotImplemented { .. }) => return self.replace_if_unchanged(bytes.clone()).await,
+            Err(refusal @ (Precondition { .. } | AlreadyExists { .. })) => refusal,
+            written => return written.map_err(|error| self.unavailable(&error)),
+        };
+        self.check_unchanged().await?;
+        match put(!self.toggles_quotes.get()).await {
+            Ok(written) => {
+                self.toggles_quotes.update(|toggles| toggles ^ version.is_some());
+                Ok(written)
+            }
+            Err(error) if matches!(s3::errors::status(&error), Some(304 | 400 | 409 | 412 | 501)) => {
+                self.check_unchanged().await?;
+                Err(Error::Unavailable(format!(
+                    "the server refuses to write {MANIFEST}, though nobody has changed it: {}\n{}",
+                    s3::errors::what_failed(&refusal),
+                    s3::errors::WITHOUT_CONDITIONS
+                )))
+            }
+            Err(error) => Err(self.unavailable(&error)),
+        }
+    }
+
+    fn unavailable(&self, error: &object_store::Error) -> Error {
+        Error::Unavailable(match self.place {
+            Place::Directory(_) => error.to_string(),
+            Place::Bucket { .. } => s3::errors::describe(error),
+        })
+    }
+}
+
+fn toggle_quotes(version: UpdateVersion) -> UpdateVersion {
+    let toggle = |tag: String| if tag.contains('"') { tag.replace('"', "") } else { format!("\"{tag}\"") };
+    UpdateVersion { e_tag: version.e_tag.map(toggle), ..version }
+}
+
+impl Target for Store {
+    async fn read(&self, name: &str) -> Result<Option<Bytes>> {
+        let found = match self.objects().get(&name.into()).await {
+            Err(object_store::Error::NotFound { .. }) => None,
+            found => Some(found.map_err(|error| self.unavailable(&error))?),
+        };
+        if name == MANIFEST {
+            let version = found
+                .as_ref()
+                .map(|it| UpdateVersion { e_tag: it.meta.e_tag.clone(), version: it.meta.version.clone() });
+            self.version.replace(version);
+        }
+        let Some(found) = found else { return Ok(None) };
+        found.bytes().await.map(Some).map_err(|error| self.unavailable(&error))
+    }
+
+    async fn write(&self, name: &str, bytes: Bytes) -> Result<()> {
+        self.check_mounted()?;
+        self.put(name, bytes).await?;
+        self.check_mounted()?;
+        failpoint::hit("backup.file-written");
+        Ok(())
+    }
+
+    async fn replace_manifest(&self, bytes: Bytes) -> Result<()> {
+        failpoint::hit("backup.before-manifest");
+        let written = match &self.backend {
+            Backend::Directory { .. } => self.replace_if_unchanged(bytes).await?,
+            Backend::Bucket(bucket) => self.replace_in_bucket(bucket, bytes).await?,
+        };
+        self.version.replace(Some(written.into()));
+        failpoint::hit("backup.after-manifest");
+        Ok(())
+    }
+
+    async fn list(&self) -> Result<Vec<String>> {
+        Ok(self.sizes().await?.into_keys().collect())
+    }
+
+    async fn sizes(&self) -> Result<BTreeMap<String, u64>> {
+        let sizes = self.objects().list(Some(&FILES.into())).map_ok(|it| (it.location.to_string(), it.size));
+        sizes.try_collect().await.map_err(|error| self.unavailable(&error))
+    }
+
+    async fn delete(&self, name: &str) -> Result<()> {
+        match self.objects().delete(&name.into()).await {
+            Ok(()) | Err(object_store::Error::NotFound { .. }) => {}
+            Err(error) => return Err(self.unavailable(&error)),
+        }
+        failpoint::hit("backup.file-deleted");
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_place_is_a_path_or_a_url_and_no_error_quotes_a_password() {
+        let bucket = |prefix: &str| Place::Bucket { name: "shop".to_owned(), prefix: prefix.to_owned() };
+        for (text, place) in [
+            ("backups/a b", Place::Directory("backups/a b".into())),
+            ("file:///mnt/a%20b", Place::Directory("/mnt/a b".into())),
+            ("s3://shop", bucket("")),
+            ("S3://shop/kassa/daily/", bucket("kassa/daily")),
+        ] {
+            assert_eq!(Place::parse(text).unwrap(), place);
+        }
+        for text in [
+            "",
+            "s3://",
+            "s3://key:hidden@shop/a",
+            "s3://key:hid/den@shop",
+            "https://key:hidden@host",
+            "gs://shop",
+            "file://mnt",
+        ] {
+            let error = Place::parse(text).unwrap_err().to_string();
+            assert!(error.starts_with("the backup's URL") && !error.contains("hid"), "{error}");
+        }
+    }
+}

@@ -1,0 +1,307 @@
+//! Lost disks that are replaced though nobody types `kassa replace`.
+//!
+//! An empty pod waits until the cluster has agreed that its disk takes the place of the known one. Where
+//! `replace_lost_after` is set, the pod that leads the cluster group asks for that once the empty pod has waited
+//! for so long. Until then a person can stop the empty pod and give it its disk back: it may have been started
+//! with the wrong directory. Hence the rules, each of which only ever delays:
+//!
+//! - The pod must have waited all the time, and the known disk must have been connected with nobody.
+//! - A leader decides only when it has led for two seconds: it may have been cut off before, and has now heard whom
+//!   the others are connected with.
+//! - A majority of every shard must be connected and complete without the pod. Were it not, the known disk could
+//!   be the one that brings the shard back.
+//! - One disk at a time: the next waits until the one before is whole.
+//!
+//! Time decides only when it is asked. What becomes of it is decided in the cluster group's log, as for
+//! `kassa replace`.
+
+use super::DiskRegistry;
+use crate::health::Pace;
+use crate::io::Outbox;
+use crate::shards::Shards;
+use kassa_contract::status::WaitingStatus;
+use kassa_protocols::ids::{DiskId, PodId};
+use kassa_protocols::time::{Span, Time};
+use kassa_shop::cluster::Command;
+use kassa_shop::disks::Disks;
+use kassa_shop::plan::Plan;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// An empty pod that waits, as the links of this pod show it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Waiting {
+    pub disk: DiskId,
+    /// For how long it has been heard without a break.
+    pub waited: Span,
+}
+
+/// Right after a crash the dead pod's links may still seem to be up, and after a loss of power everywhere the
+/// others are yet to come. So only after this time does a leader decide, and say what keeps a pod from being refilled.
+const SETTLED_AFTER: Span = Span::from_millis(2_000);
+
+/// What the count rests on beside who waits.
+struct Facts<'a> {
+    /// Whether this pod leads the cluster group.
+    leads: bool,
+    /// This pod, and those that it or another one is connected with.
+    connected: BTreeSet<PodId>,
+    disks: &'a Disks,
+    plan: &'a Plan,
+}
+
+/// Who waits, and how long it counts.
+#[derive(Debug, Default)]
+pub struct LostDisks {
+    /// How long an empty pod has to wait, if it is ever to be refilled unasked.
+    after: Option<Span>,
+    leads_since: Option<Time>,
+    /// When each pod was last connected with the disk that the cluster knows.
+    connected_at: BTreeMap<PodId, Time>,
+    waiting: Vec<WaitingStatus>,
+}
+
+impl DiskRegistry {
+    pub fn waiting(&self) -> Vec<WaitingStatus> {
+        self.lost.waiting.clone()
+    }
+
+    /// Takes note of the empty pods that wait. If this pod leads the cluster group, it lets one of them in when it is time.
+    pub fn handle_waiting(
+        &mut self,
+        now: Time,
+        mut waiting: BTreeMap<PodId, Waiting>,
+        shards: &mut Shards,
+        pace: &Pace,
+        out: &Outbox,
+    ) {
+        // A pod that was just let in is still reported for a while.
+        waiting.retain(|&pod, it| self.of(pod) != Some(it.disk));
+        let plan = shards.plan();
+        // A pod that has nothing to lose need not wait.
+        let is_new = |pod| plan.is_wanted(pod) && !plan.holds(pod) && !out.is_up(pod);
+        let newcomer = waiting.iter().find(|(pod, _)| is_new(**pod)).map(|(&pod, it)| (pod, it.disk));
+        waiting.retain(|&pod, _| plan.holds(pod));
+        let linked = plan.pods().into_iter().filter(|&pod| out.is_up(pod));
+        let connected = linked.chain(pace.linked_to_others(now)).collect();
+        let facts = Facts { leads: shards.leads_cluster(), connected, disks: &shards.cluster().disks, plan };
+        if let Some((pod, new)) = self.lost.judge(now, &waiting, &facts).or(newcomer) {
+            shards.submit_to_cluster(Command::Replace {
+                pod,
+                old: self.of(pod).unwrap_or(DiskId::NONE),
+                new,
+            });
+        }
+    }
+}
+
+impl LostDisks {
+    pub fn new(after: Option<Span>) -> Self {
+        Self { after, ..Self::default() }
+    }
+
+    /// Takes note of who waits. Gives the pod whose disk is to be replaced now, if there is one.
+    fn judge(
+        &mut self,
+        now: Time,
+        waiting: &BTreeMap<PodId, Waiting>,
+        facts: &Facts<'_>,
+    ) -> Option<(PodId, DiskId)> {
+        self.leads_since = facts.leads.then(|| self.leads_since.unwrap_or(now));
+        self.connected_at.extend(facts.connected.iter().map(|&pod| (pod, now)));
+        self.waiting.clear();
+        let mut due = None;
+        for (&pod, it) in waiting {
+            let held_up = held_up(pod, facts);
+            let left = self.after.zip(self.leads_since).map(|(after, leads_since)| {
+                let apart = self.connected_at.get(&pod).map_or(it.waited, |at| now.since(*at));
+                let left = after.0.saturating_sub(it.waited.min(apart).0);
+                Span(left.max(SETTLED_AFTER.0.saturating_sub(now.since(leads_since).0)))
+            });
+            if due.is_none() && held_up.is_none() && left == Some(Span(0)) {
+                due = Some((pod, it.disk));
+            }
+            self.waiting.push(WaitingStatus {
+                pod: pod.0,
+                waited_s: it.waited.as_millis() / 1_000,
+                refilled_in_s: left.map(|left| left.as_millis().div_ceil(1_000)),
+                held_up: held_up.filter(|_| it.waited >= SETTLED_AFTER),
+            });
+        }
+        due
+    }
+}
+
+/// Why the disk of `pod` cannot be replaced now, for people.
+fn held_up(pod: PodId, facts: &Facts<'_>) -> Option<String> {
+    if facts.connected.contains(&pod) {
+        return Some("that one is connected: two pods were started with this number".to_owned());
+    }
+    let refilled = facts.disks.replaced().iter().find(|(other, disk)| **other != pod && !disk.whole);
+    if let Some((other, _)) = refilled {
+        return Some(format!("pod {} is refilled first", other.0));
+    }
+    let away = facts.plan.lacks(pod, |other| facts.connected.contains(&other))?;
+    let away: Vec<String> = away.iter().map(|pod| pod.0.to_string()).collect();
+    Some(match away.as_slice() {
+        [] => "there are too few replicas for a majority without it".to_owned(),
+        [one] => format!("no majority is left without it while pod {one} is away"),
+        [..] => format!("no majority is left without it while pods {} are away", away.join(" and ")),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use expect_test::{Expect, expect};
+    use kassa_protocols::ids::{Module, Shard};
+    use kassa_protocols::tables::State;
+    use kassa_shop::plan::Holding;
+    use std::sync::Arc;
+
+    const SECOND: Span = Span::from_millis(1_000);
+
+    /// What the leader of five pods sees, second by second.
+    struct Watch {
+        lost: LostDisks,
+        now: Time,
+        leads: bool,
+        connected: BTreeSet<PodId>,
+        disks: Disks,
+        plan: Plan,
+        waiting: BTreeMap<PodId, Waiting>,
+    }
+
+    /// Of shards that these pods hold.
+    fn plan(sets: Vec<Vec<PodId>>) -> Plan {
+        let mut plan = Plan::default();
+        let pods: Vec<PodId> = sets.iter().flatten().copied().collect();
+        let shards = (0..).map(|no| Shard::new(Module::Stock, no)).zip(sets.into_iter().map(Holding::first));
+        plan.begin(&pods, shards.collect());
+        plan
+    }
+
+    fn five() -> Watch {
+        let pods = |pods: &[u8]| pods.iter().copied().map(PodId).collect::<Vec<_>>();
+        let disks = Disks::default();
+        let plan = plan(vec![pods(&[0, 1, 2]), pods(&[2, 3, 4]), pods(&[0, 1, 2, 3, 4])]);
+        Watch {
+            lost: LostDisks::new(Some(Span(60 * SECOND.0))),
+            now: Time(1),
+            leads: true,
+            connected: pods(&[0, 1, 2, 3, 4]).into_iter().collect(),
+            disks,
+            plan,
+            waiting: BTreeMap::new(),
+        }
+    }
+
+    impl Watch {
+        /// Its disk is lost, and it starts again with another one.
+        fn lose(&mut self, pod: u8) {
+            self.connected.remove(&PodId(pod));
+            self.waiting.insert(PodId(pod), Waiting { disk: DiskId(100 + u128::from(pod)), waited: Span(0) });
+        }
+
+        fn next(&mut self) -> Option<PodId> {
+            self.now = self.now + SECOND;
+            for it in self.waiting.values_mut() {
+                it.waited = Span(it.waited.0 + SECOND.0);
+            }
+            let (leads, connected) = (self.leads, self.connected.clone());
+            let facts = Facts { leads, connected, disks: &self.disks, plan: &self.plan };
+            self.lost.judge(self.now, &self.waiting, &facts).map(|(pod, _)| pod)
+        }
+
+        /// How many seconds go by until somebody is refilled, and who it is.
+        fn refills(&mut self) -> Option<(u64, u8)> {
+            (1..200).find_map(|seconds| Some((seconds, self.next()?.0)))
+        }
+
+        fn with_disks(&mut self, act: impl FnOnce(&mut Disks, &Plan, &mut State)) {
+            let mut state = State::new(Shard::CLUSTER, None, Arc::new(()));
+            act(&mut self.disks, &self.plan, &mut state);
+        }
+
+        fn says(&self, expected: &Expect) {
+            let lines: Vec<String> = self.lost.waiting.iter().map(ToString::to_string).collect();
+            expected.assert_eq(&lines.join("\n"));
+        }
+    }
+
+    #[test]
+    fn a_pod_is_refilled_once_it_has_waited_for_so_long() {
+        let mut watch = five();
+        assert_eq!(watch.refills(), None);
+        watch.lose(3);
+        assert_eq!(watch.next(), None);
+        watch.says(&expect![[r#"pod 3 waits with an empty disk, and the cluster knows another disk of it: it is refilled in 59 s, and the known disk is void then; if that one is not lost, stop the pod before and give it its disk back"#]]);
+        assert_eq!(watch.refills(), Some((59, 3)));
+    }
+
+    #[test]
+    fn whatever_breaks_the_wait_has_it_begin_anew() {
+        let mut watch = five();
+        assert_eq!(watch.next(), None);
+        watch.lose(3);
+        let half = |watch: &mut Watch| (0..40).for_each(|_| assert_eq!(watch.next(), None));
+        half(&mut watch);
+        // The known disk is back for a moment.
+        watch.connected.insert(PodId(3));
+        assert_eq!(watch.next(), None);
+        watch.says(&expect![[r#"pod 3 waits with an empty disk, and the cluster knows another disk of it: it cannot be refilled yet, because that one is connected: two pods were started with this number"#]]);
+        watch.connected.remove(&PodId(3));
+        half(&mut watch);
+        // The empty pod starts again.
+        watch.lose(3);
+        assert_eq!(watch.refills(), Some((60, 3)));
+    }
+
+    #[test]
+    fn a_new_leader_counts_on_once_it_has_heard_from_the_others() {
+        let mut watch = five();
+        watch.leads = false;
+        assert_eq!(watch.next(), None);
+        watch.lose(3);
+        assert_eq!(watch.refills(), None);
+        watch.says(&expect![[r#"pod 3 waits with an empty disk, and the cluster knows another disk of it: if that one is lost, `kassa replace --pod 3` refills the pod"#]]);
+        watch.leads = true;
+        assert_eq!(watch.refills(), Some((3, 3)));
+    }
+
+    #[test]
+    fn a_second_disk_waits_until_the_first_is_whole() {
+        let mut watch = five();
+        assert_eq!(watch.next(), None);
+        watch.lose(4);
+        watch.lose(1);
+        assert_eq!(watch.refills(), Some((60, 1)));
+        watch.with_disks(|disks, plan, view| {
+            disks.replace(view, plan, PodId(1), DiskId(1), DiskId(101)).expect("lost");
+        });
+        watch.waiting.remove(&PodId(1));
+        watch.connected.insert(PodId(1));
+        assert_eq!(watch.refills(), None);
+        watch.says(&expect![[r#"pod 4 waits with an empty disk, and the cluster knows another disk of it: it cannot be refilled yet, because pod 1 is refilled first"#]]);
+        watch.with_disks(|disks, _, view| disks.whole(view, PodId(1), DiskId(101)));
+        assert_eq!(watch.refills(), Some((1, 4)));
+    }
+
+    #[test]
+    fn where_no_majority_is_left_nothing_is_replaced() {
+        let mut watch = five();
+        assert_eq!(watch.next(), None);
+        watch.lose(3);
+        watch.lose(4);
+        assert_eq!(watch.refills(), None);
+        watch.says(&expect![[r#"pod 3 waits with an empty disk, and the cluster knows another disk of it: it cannot be refilled yet, because no majority is left without it while pod 4 is away
+pod 4 waits with an empty disk, and the cluster knows another disk of it: it cannot be refilled yet, because no majority is left without it while pod 3 is away"#]]);
+        // The known disk of one of them was found.
+        watch.waiting.remove(&PodId(4));
+        watch.connected.insert(PodId(4));
+        assert_eq!(watch.refills(), Some((1, 3)));
+        // Of two replicas none can be lost.
+        watch.plan = plan(vec![vec![PodId(0), PodId(3)]]);
+        assert_eq!(watch.refills(), None);
+        watch.says(&expect![[r#"pod 3 waits with an empty disk, and the cluster knows another disk of it: it cannot be refilled yet, because there are too few replicas for a majority without it"#]]);
+    }
+}

@@ -1,0 +1,139 @@
+//! Which disk each pod has, as this pod knows it.
+//!
+//! The cluster group agrees on which disks were replaced (`modules::disks`). A pod that applies a replacement forgets what the lost
+//! disk had acknowledged, and has the runtime cut the links to that disk before anything else is taken in. The leaders of the
+//! pod's shards then have the lost disk go and the new one come (`placement`).
+//!
+//! A round that applies a replacement checkpoints the cluster group, so that nothing which rests on the replacement leaves before
+//! it is durable. A pod that learns that its own disk was replaced takes part in nothing any more, since its votes would count
+//! for another disk.
+
+mod lost;
+mod refill;
+
+pub use {lost::Waiting, refill::Refills};
+
+use crate::config::Config;
+use crate::io::Outbox;
+use kassa_contract::request::{NotReplaced, Op};
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{DiskId, PodId, Replacement, Shard};
+use kassa_protocols::tables::{Disk, State};
+use kassa_shop::cluster::Cluster;
+use kassa_shop::disks::Disks;
+use kassa_shop::plan::{Holding, Plan};
+use lost::LostDisks;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+type Replaced = BTreeMap<PodId, Replacement>;
+
+/// What to do about a disk that is to be replaced.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Replace {
+    Ask(Op),
+    /// The disk is replaced already, and is being refilled.
+    Done(Replacement),
+}
+
+pub struct DiskRegistry {
+    me: PodId,
+    /// The disks that the cluster formed with.
+    first: BTreeMap<PodId, DiskId>,
+    /// The replacement by which this pod's disk joined, unless it is the pod's first.
+    joined_as: Option<Replacement>,
+    replaced: Replaced,
+    /// Replacements that the runtime has not taken yet.
+    news: Vec<(PodId, Replacement)>,
+    lost: LostDisks,
+}
+
+impl DiskRegistry {
+    pub fn new(config: &Config, tables: &Arc<dyn Disk>) -> Self {
+        let mut stored = Disks::default();
+        stored.rebuild(&State::new(Shard::CLUSTER, None, Arc::clone(tables)));
+        let (me, replaced) = (config.me, config.replaced.clone());
+        let (joined_as, lost) =
+            (replaced.get(&me).copied(), LostDisks::new(config.timing.replace_lost_after));
+        let mut registry =
+            Self { me, first: config.disks.clone(), joined_as, replaced, news: Vec::new(), lost };
+        registry.follow(&stored);
+        registry.news.clear();
+        registry
+    }
+
+    pub const fn replaced(&self) -> &Replaced {
+        &self.replaced
+    }
+
+    pub fn take_news(&mut self) -> Vec<(PodId, Replacement)> {
+        std::mem::take(&mut self.news)
+    }
+
+    /// How many disks the pod has lost.
+    fn count(&self, pod: PodId) -> u32 {
+        self.replaced.get(&pod).map_or(0, |known| known.count)
+    }
+
+    /// The disk that the cluster knows of `pod`.
+    pub fn of(&self, pod: PodId) -> Option<DiskId> {
+        self.replaced.get(&pod).map(|known| known.disk).or_else(|| self.first.get(&pod).copied())
+    }
+
+    /// Whether this pod's own disk is no longer the one that the cluster knows.
+    pub fn is_replaced(&self) -> bool {
+        self.count(self.me) > self.joined_as.map_or(0, |own| own.count)
+    }
+
+    /// Takes note of what the cluster group has `agreed` on. Gives the pods that have a new disk.
+    pub fn follow(&mut self, agreed: &Disks) -> Vec<PodId> {
+        let agreed = agreed.replaced().iter().map(|(&pod, agreed)| (pod, agreed.replacement));
+        let news: Vec<_> = agreed.filter(|(pod, replacement)| replacement.count > self.count(*pod)).collect();
+        self.replaced.extend(news.iter().copied());
+        self.news.extend(&news);
+        news.into_iter().map(|(pod, _)| pod).collect()
+    }
+
+    /// All pods that there ever were, as far as this one knows.
+    fn pods(&self, plan: &Plan) -> BTreeSet<PodId> {
+        plan.known().chain(self.replaced.keys().copied()).chain([self.me]).collect()
+    }
+
+    /// The other pods that are needed, and those that are still connected, which have yet to hear that they are not.
+    pub fn peers(&self, plan: &Plan, out: &Outbox) -> Vec<PodId> {
+        let is_here = |pod| plan.is_wanted(pod) || plan.holds(pod) || out.is_up(pod);
+        self.pods(plan).into_iter().filter(|&pod| pod != self.me && is_here(pod)).collect()
+    }
+
+    /// The first of the pods that stay decide in the cluster group. All pods follow it, also those that have left: only so do they
+    /// hear that they may stop.
+    pub fn cluster_holding(&self, plan: &Plan) -> Holding {
+        let held = self.pods(plan).into_iter().map(|pod| (pod, self.count(pod))).collect();
+        Holding { wanted: plan.cluster_voters(), held, is_placed: true, plan: 0 }
+    }
+
+    /// The number of the replica that this pod is to have, if any. A new disk first reads in the log what the lost one held. So
+    /// nothing is its own before the cluster has `agreed` on the new disk.
+    pub fn own_replica(&self, agreed: &Disks, holding: &Holding) -> Option<u32> {
+        let known = agreed.replaced().get(&self.me).map_or(0, |disk| disk.replacement.count);
+        let is_own = known >= self.joined_as.map_or(0, |own| own.count) || breaks::is("lost-replica");
+        holding.held.get(&self.me).copied().filter(|_| is_own)
+    }
+
+    /// See [`crate::Node::replace`].
+    pub fn replace(
+        &self,
+        pod: PodId,
+        waiting: Option<DiskId>,
+        cluster: &Cluster,
+        out: &Outbox,
+    ) -> Result<Replace, NotReplaced> {
+        let old = self.of(pod).ok_or(NotReplaced::UnknownPod(pod))?;
+        match (waiting.filter(|waiting| *waiting != old), cluster.disks.replaced().get(&pod)) {
+            (None, Some(known)) if !known.whole => Ok(Replace::Done(known.replacement)),
+            (_, _) if out.is_up(pod) => Err(NotReplaced::IsUp(pod)),
+            (None, _) => Err(NotReplaced::NobodyWaits(pod)),
+            (Some(new), _) => Ok(Replace::Ask(Op::Replace { pod, old, new })),
+        }
+    }
+}

@@ -1,0 +1,142 @@
+//! A pod on a new disk begins a new replica of each of its shards. It tells all others how far it has come, so that operators can
+//! see it, until the cluster group has noted that the pod is whole.
+
+use super::DiskRegistry;
+use crate::io::message::{Message, Part};
+use crate::io::{Outbox, Routes};
+use crate::shards::Shards;
+use bytes::Bytes;
+use kassa_contract::status::{DiskStatus, Refill};
+use kassa_protocols::ids::{Module, PodId, Replacement, Shard};
+use kassa_protocols::time::{Span, Time};
+use kassa_protocols::{eventual, paxos};
+use kassa_shop::cluster::Command;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How often a pod that is being refilled reports its progress.
+const REPORT_EVERY: Span = Span::from_millis(200);
+
+#[derive(Default)]
+pub struct Refills {
+    me: PodId,
+    /// The replacement by which this pod's disk joined, unless it is the pod's first.
+    own: Option<Replacement>,
+    /// Records, log entries and edits of orders that have come to refill this pod, and their bytes.
+    records: u64,
+    bytes: u64,
+    report_at: Time,
+    /// The last reports of other pods.
+    others: BTreeMap<PodId, Refill>,
+}
+
+impl Refills {
+    pub fn new(disks: &DiskRegistry, now: Time) -> Self {
+        Self { me: disks.me, own: disks.joined_as, report_at: now, ..Self::default() }
+    }
+
+    /// Whether the cluster group has yet to note that this pod is whole.
+    pub fn is_refilling(&self, shards: &Shards) -> bool {
+        self.own.is_some() && shards.cluster().disks.replaced().get(&self.me).is_none_or(|disk| !disk.whole)
+    }
+
+    /// How far this pod has come, if its disk took the place of a lost one.
+    pub fn progress(&self, shards: &Shards) -> Option<Refill> {
+        self.own?;
+        // These shards count even if they move to another pod instead.
+        let degraded: BTreeSet<Shard> = shards.plan().degraded_by(self.me).collect();
+        let is_whole = |shard: &Shard| {
+            shards.group(*shard).filter(|_| !degraded.contains(shard)).is_some_and(|group| {
+                let replica = group.replica();
+                // An entry that makes the replica a member may never be chosen.
+                let is_certain = !replica.is_member() || replica.durable().members.contains(replica.member());
+                is_certain && !group.is_learning() && replica.lacks().is_some()
+            })
+        };
+        let all: BTreeSet<Shard> = shards.list().into_iter().chain(degraded.iter().copied()).collect();
+        let count = |module| {
+            let of_module = all.iter().filter(|shard| shard.module == module);
+            of_module.fold((0, 0), |(whole, all), shard| (whole + u16::from(is_whole(shard)), all + 1))
+        };
+        let [stock, payment, cluster] = [Module::Stock, Module::Payment, Module::Cluster].map(count);
+        Some(Refill { order: payment, stock, payment, cluster, records: self.records, bytes: self.bytes })
+    }
+
+    /// Counts what a message brings to a pod that is being refilled.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the other messages bring no data")]
+    pub fn count(&mut self, message: &Message, shards: &Shards) {
+        let change = |(key, value): &(Bytes, Option<Bytes>)| key.len() + value.as_ref().map_or(0, Bytes::len);
+        let (records, bytes) = match message {
+            _ if !self.is_refilling(shards) => return,
+            Message::Copy(Part { records, .. }) => (records.len(), records.iter().map(change).sum()),
+            Message::Paxos { message: paxos::Message::Chosen { entries, .. }, .. } => {
+                (entries.len(), entries.iter().map(paxos::Entry::weight_bytes).sum())
+            }
+            Message::Paxos { message: paxos::Message::Accept { entry, .. }, .. } => (1, entry.weight_bytes()),
+            Message::Order { message: eventual::Message::Contents { sets, .. }, .. } => {
+                (sets.len(), sets.iter().map(|(entity, set)| entity.len() + set.len()).sum())
+            }
+            Message::Order { message: eventual::Message::Update { sets, .. }, .. } => {
+                let items = sets.iter().flat_map(|(_, items)| items);
+                items.fold((0, 0), |(records, bytes), item| (records + 1, bytes + item.body.len()))
+            }
+            _ => return,
+        };
+        self.records += records as u64;
+        self.bytes += bytes as u64;
+    }
+
+    /// Another pod reports its progress, or has a new disk and none yet.
+    pub fn note(&mut self, pod: PodId, refill: Option<Refill>) {
+        self.others.remove(&pod);
+        self.others.extend(refill.map(|refill| (pod, refill)));
+    }
+
+    pub fn next_wakeup(&self, shards: &Shards) -> Time {
+        if self.is_refilling(shards) { self.report_at } else { Time::NEVER }
+    }
+
+    /// Reports this pod's progress, and in the end that it is whole.
+    pub fn tick(
+        &mut self,
+        now: Time,
+        shards: &Shards,
+        disks: &DiskRegistry,
+        routes: &Routes,
+        out: &mut Outbox,
+    ) {
+        if self.next_wakeup(shards) > now {
+            return;
+        }
+        self.report_at = now + REPORT_EVERY;
+        let Some((own, refill)) = self.own.zip(self.progress(shards)) else { return };
+        for pod in disks.peers(shards.plan(), out) {
+            if out.is_up(pod) {
+                out.send_before_sync(pod, Message::Refilling(Box::new(refill)));
+            }
+        }
+        // Until the pod has applied its own replacement, it does not know which shards it is to hold.
+        let is_applied =
+            shards.cluster().disks.replaced().get(&self.me).is_some_and(|it| it.replacement == own);
+        if let Some(leader) = routes.leader(Shard::CLUSTER).filter(|_| refill.is_whole() && is_applied) {
+            out.send_after_sync(leader, Message::report(Command::Whole { pod: self.me, disk: own.disk }));
+        }
+    }
+
+    /// The replaced disks. A pod that has left is not shown, since it has nothing to be refilled with.
+    pub fn status(&self, disks: &DiskRegistry, shards: &Shards) -> Vec<DiskStatus> {
+        let (agreed, plan) = (shards.cluster().disks.replaced(), shards.plan());
+        let status = |(&pod, known): (&PodId, &Replacement)| DiskStatus {
+            pod: pod.0,
+            disk: known.disk.to_string(),
+            replaced: known.count,
+            whole: agreed.get(&pod).is_some_and(|disk| disk.replacement == *known && disk.whole),
+            refill: if pod == self.me { self.progress(shards) } else { self.others.get(&pod).copied() },
+        };
+        disks
+            .replaced
+            .iter()
+            .filter(|(pod, _)| plan.is_wanted(**pod) || plan.holds(**pod))
+            .map(status)
+            .collect()
+    }
+}

@@ -1,0 +1,236 @@
+//! A refusal stays true.
+//!
+//! Refusals store nothing, so an earlier attempt of a request that wakes up late must not succeed behind
+//! one. A leader remembers in memory what it refused and counts its refusals; a call carries the count
+//! that its pod had last heard when the request came in. One stamped before its key's refusal, in an
+//! older ballot, or before what the leader has forgotten goes back, and its pod stamps it anew only while
+//! that client is still connected. One stamped before the oldest bucket of keys may have taken effect
+//! under a key that is forgotten: its outcome is unknown.
+//!
+//! A proxy makes several attempts of one request, and may have given up the one that arrives last. So while this leader
+//! remembers the refusal, it gives the same answer to all attempts of that request, however they are stamped. Edits of an
+//! order are judged anew: another replica may have taken one meanwhile.
+
+use crate::io::message::{CallId, Stamp};
+use kassa_contract::request::{Refusal, Request, RequestId};
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{Ballot, OpId, PodId};
+use kassa_protocols::time::{ShardTime, Span};
+use kassa_shop::keys;
+use std::collections::{HashMap, VecDeque};
+
+/// Refused keys that a leader remembers; an older attempt than the oldest of them is stamped anew.
+const REFUSED_MAX: usize = 16_384;
+/// A key is looked up when the request is applied, up to so much later by the shard's time. Until then it must not be forgotten.
+const APPLIED_WITHIN: Span = Span::from_millis(60_000);
+/// Refused requests under one key that it remembers: the last ones.
+const REPEATS_MAX: usize = 8;
+
+#[derive(Debug, Default)]
+pub struct Admission {
+    ballot: Ballot,
+    refusals: u64,
+    refused: HashMap<OpId, Refused>,
+    order: VecDeque<OpId>,
+    /// Attempts stamped before this count may have been refused and forgotten.
+    forgotten: u64,
+    /// Attempts admitted and not answered yet.
+    pending: HashMap<OpId, ((PodId, CallId), RequestId)>,
+}
+
+#[derive(Debug)]
+struct Refused {
+    /// The number of the last refusal.
+    count: u64,
+    refusal: Refusal,
+    /// The requests that were refused under this key.
+    requests: VecDeque<RequestId>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    Admitted,
+    /// This very attempt is under way: its answer will come.
+    Repeated,
+    /// Another attempt is under way: this one is to be asked again. Two at once could be judged apart, the
+    /// one refused and the other not.
+    Pending,
+    /// An attempt of the same request is refused: so is this one, if this pod still leads.
+    Refused(Refusal),
+    Stale,
+    Unknown,
+}
+
+impl Admission {
+    /// A new term.
+    pub fn lead(&mut self, ballot: Ballot) {
+        *self = Self { ballot, ..Self::default() };
+    }
+
+    pub const fn stamp(&self, time: ShardTime) -> Stamp {
+        Stamp { ballot: self.ballot, refusals: self.refusals, time }
+    }
+
+    /// Judges an attempt; one that is admitted is pending until [`Self::answered`].
+    pub fn judge(
+        &mut self,
+        stamp: Stamp,
+        request: &Request,
+        now: ShardTime,
+        requester: (PodId, CallId),
+    ) -> Verdict {
+        let key = request.key;
+        if let Some((pending, _)) = self.pending.get(&key) {
+            return if *pending == requester { Verdict::Repeated } else { Verdict::Pending };
+        }
+        let refused = self.refused.get(&key);
+        if let Some(refused) = refused.filter(|refused| refused.requests.contains(&request.id))
+            && !request.op.is_edit()
+            && !breaks::is("refusal-of-one-attempt")
+        {
+            return Verdict::Refused(refused.refusal.clone());
+        }
+        let unknown = stamp.ballot != self.ballot || stamp.refusals < self.forgotten;
+        let refused = refused.is_some_and(|refused| stamp.refusals < refused.count);
+        if (unknown || refused) && !breaks::is("stale-admitted") {
+            return Verdict::Stale;
+        }
+        if stamp.time < keys::kept_since(ShardTime(now.0.saturating_add(APPLIED_WITHIN.0))) {
+            return Verdict::Unknown;
+        }
+        self.pending.insert(key, (requester, request.id));
+        Verdict::Admitted
+    }
+
+    /// Attempts that are admitted and not answered yet.
+    pub fn pending(&self) -> usize {
+        self.pending.len()
+    }
+
+    /// The attempt under `key` is answered, or sent elsewhere.
+    pub fn answered(&mut self, key: OpId) {
+        self.pending.remove(&key);
+    }
+
+    /// A batch voids the keys of what it covers: attempts stamped before it go back, or a late copy of one
+    /// that took effect before the batch would take effect once more behind it.
+    pub const fn fence(&mut self) {
+        self.refusals += 1;
+        self.forgotten = self.refusals;
+    }
+
+    /// The attempt under `key` is refused.
+    pub fn refuse(&mut self, key: OpId, refusal: &Refusal) {
+        self.refusals += 1;
+        let refused = self.refused.entry(key).or_insert_with(|| {
+            self.order.push_back(key);
+            Refused { count: 0, refusal: refusal.clone(), requests: VecDeque::new() }
+        });
+        (refused.count, refused.refusal) = (self.refusals, refusal.clone());
+        refused.requests.extend(self.pending.remove(&key).map(|(_, request)| request));
+        if refused.requests.len() > REPEATS_MAX {
+            refused.requests.pop_front();
+        }
+        if self.order.len() > REFUSED_MAX
+            && let Some(oldest) = self.order.pop_front()
+            && let Some(refused) = self.refused.remove(&oldest)
+        {
+            self.forgotten = self.forgotten.max(refused.count);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kassa_contract::request::Op;
+    use kassa_protocols::ids::PodId;
+
+    const REQUESTER: (PodId, CallId) = (PodId(1), CallId(1));
+    const REFUSAL: Refusal = Refusal::InsufficientCredit;
+
+    fn request(key: u128, id: u64) -> Request {
+        Request { op: Op::CreateUser, key: OpId(key), id: RequestId(id) }
+    }
+
+    fn judge(admission: &mut Admission, stamp: Stamp, request: &Request, now: ShardTime) -> Verdict {
+        let verdict = admission.judge(stamp, request, now, REQUESTER);
+        admission.answered(request.key);
+        verdict
+    }
+
+    #[test]
+    fn two_attempts_are_never_under_way_at_once() {
+        let mut admission = Admission::default();
+        admission.lead(Ballot::new(1, PodId(0)));
+        let (stamp, time, request) = (admission.stamp(ShardTime(0)), ShardTime(0), request(1, 1));
+        assert_eq!(admission.judge(stamp, &request, time, REQUESTER), Verdict::Admitted);
+        assert_eq!(admission.judge(stamp, &request, time, REQUESTER), Verdict::Repeated);
+        assert_eq!(admission.judge(stamp, &request, time, (PodId(2), CallId(1))), Verdict::Pending);
+        admission.answered(OpId(1));
+        assert_eq!(admission.judge(stamp, &request, time, (PodId(2), CallId(1))), Verdict::Admitted);
+    }
+
+    #[test]
+    fn what_was_stamped_before_its_refusal_goes_back() {
+        let mut admission = Admission::default();
+        let ballot = Ballot::new(1, PodId(0));
+        admission.lead(ballot);
+        let time = ShardTime(0);
+        let before = admission.stamp(time);
+        assert_eq!(admission.judge(before, &request(1, 1), time, REQUESTER), Verdict::Admitted);
+        admission.refuse(OpId(1), &REFUSAL);
+        assert_eq!(judge(&mut admission, before, &request(1, 2), time), Verdict::Stale);
+        assert_eq!(judge(&mut admission, before, &request(2, 3), time), Verdict::Admitted);
+        let after = admission.stamp(time);
+        assert_eq!(judge(&mut admission, after, &request(1, 1), time), Verdict::Refused(REFUSAL));
+        assert_eq!(admission.judge(after, &request(1, 2), time, REQUESTER), Verdict::Admitted);
+        admission.refuse(OpId(1), &REFUSAL);
+        let after = admission.stamp(time);
+        for repeated in [1, 2] {
+            let request = request(1, repeated);
+            assert_eq!(judge(&mut admission, after, &request, time), Verdict::Refused(REFUSAL));
+        }
+    }
+
+    #[test]
+    fn another_ballot_or_a_forgotten_past_goes_back() {
+        let mut admission = Admission::default();
+        admission.lead(Ballot::new(2, PodId(0)));
+        let time = ShardTime(0);
+        let old = Stamp { ballot: Ballot::new(1, PodId(1)), ..admission.stamp(time) };
+        assert_eq!(judge(&mut admission, old, &request(1, 1), time), Verdict::Stale);
+        let before = admission.stamp(time);
+        for key in 0..=REFUSED_MAX as u128 {
+            admission.refuse(OpId(key), &REFUSAL);
+        }
+        assert_eq!(
+            judge(&mut admission, before, &request(u128::MAX, 1), time),
+            Verdict::Stale,
+            "it may have been forgotten"
+        );
+    }
+
+    #[test]
+    fn what_was_stamped_before_a_batch_goes_back() {
+        let mut admission = Admission::default();
+        admission.lead(Ballot::new(1, PodId(0)));
+        let (stamp, time) = (admission.stamp(ShardTime(0)), ShardTime(0));
+        admission.fence();
+        assert_eq!(judge(&mut admission, stamp, &request(1, 1), time), Verdict::Stale);
+    }
+
+    #[test]
+    fn what_is_older_than_the_kept_keys_has_an_unknown_outcome() {
+        let mut admission = Admission::default();
+        admission.lead(Ballot::new(1, PodId(0)));
+        let stamp = admission.stamp(ShardTime(0));
+        let (before, later) = (ShardTime(2 * keys::KEPT.0 - 1), ShardTime(3 * keys::KEPT.0));
+        assert_eq!(
+            judge(&mut admission, stamp, &request(1, 1), before),
+            Verdict::Unknown,
+            "it is applied later"
+        );
+        assert_eq!(judge(&mut admission, stamp, &request(1, 1), later), Verdict::Unknown);
+    }
+}

@@ -1,0 +1,82 @@
+//! Deleting what has arrived of a snapshot that never ended.
+//!
+//! A replica that has applied nothing writes the chunks of a snapshot as they come (see `placement`). They have to go before
+//! another snapshot begins, or the log's first entry is applied. They may be larger than memory, so each round deletes one page.
+//! Meanwhile the replica turns snapshots down and ignores entries, and its peers send them again.
+//!
+//! The shard is not cleared with one write, as one that has left the pod is. That would forget the replica's promise.
+
+use super::{Group, META, Snapshots};
+use bytes::Bytes;
+use kassa_protocols::breaks;
+use kassa_protocols::paxos::Message;
+use kassa_protocols::time::{Span, Time};
+use kassa_shop::machine::{Machine, Saved};
+
+/// Records that one step reads and deletes at the most: a millisecond or two of the event loop.
+const PAGE_RECORDS_MAX: usize = 512;
+/// The replica asks its peers for the shard again so long after the last page.
+const ASK_AFTER: Span = Span::from_millis(20);
+
+/// What the records of a replica that has applied nothing hold of a snapshot.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Chunks {
+    /// An earlier run of the pod may have left some.
+    Unknown,
+    /// All chunks so far of the snapshot that began last.
+    Arriving,
+    /// Some, of which those up to this key are deleted.
+    Discarding {
+        after: Bytes,
+    },
+    None,
+}
+
+impl<M: Machine, T> Group<M, T> {
+    pub(super) const fn is_discarding(&self) -> bool {
+        matches!(self.chunks, Chunks::Discarding { .. })
+    }
+
+    /// Deletes the next page of records, and says whether none is left. If some are, later rounds go on.
+    pub(super) fn discard_chunks(&mut self) -> bool {
+        let after = match &self.chunks {
+            Chunks::None => return true,
+            Chunks::Unknown | Chunks::Arriving => Bytes::new(),
+            Chunks::Discarding { after } => after.clone(),
+        };
+        let (page, after) = if breaks::is("chunks-discarded-at-once") {
+            self.state.page(&[], &after, usize::MAX, usize::MAX)
+        } else {
+            self.state.page(&[], &after, PAGE_RECORDS_MAX, self.discard_bytes_max)
+        };
+        for (key, _) in page.records.into_iter().filter(|(key, _)| key != META) {
+            self.state.install(key, None);
+        }
+        if page.at_end {
+            self.saved = Saved::load(&mut self.machine, &self.state);
+        }
+        self.chunks = if page.at_end { Chunks::None } else { Chunks::Discarding { after } };
+        page.at_end
+    }
+
+    pub(super) fn tick_discard(&mut self, now: Time) {
+        if self.is_discarding() {
+            self.discard_chunks();
+            self.replica.ask_after(now + ASK_AFTER);
+        }
+    }
+
+    /// Whether the message brings entries that cannot be applied yet. The log's first entry begins to make room for them.
+    ///
+    /// A replica that had accepted the first entry before the snapshot began may learn in other ways that it is chosen. Then the
+    /// chunks are deleted in one step.
+    pub(super) fn must_discard_before(&mut self, message: &Message) -> bool {
+        let (Message::Accept { index, .. } | Message::Chosen { from: index, .. }) = message else {
+            return false;
+        };
+        if *index == 1 && self.takes_chunks() && !breaks::is("log-upon-parts") {
+            self.discard_chunks();
+        }
+        self.is_discarding()
+    }
+}

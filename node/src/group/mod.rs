@@ -1,0 +1,378 @@
+//! One replicated shard: a log, a module's transition function, and the records that its commands change.
+//!
+//! Commands are logged, and run in log order on every replica; their outcome is known when they are applied.
+//! A waiter gets its outcome later, or is abandoned if the leader is deposed. [`Service`] serves calls with a group.
+//!
+//! A leader may be unable to commit for hours, as when a write needs all replicas and one is down. Its log then *stalls*, and
+//! the service withdraws the queued commands that their senders will repeat. So the queue holds about a second of input.
+
+mod admission;
+mod discard;
+mod entry;
+mod replicated;
+mod service;
+mod snapshot;
+mod tail;
+
+pub use replicated::{Coverage, Lag, Replicated, Snapshots};
+pub use service::{Requester, Service, Waiter};
+
+use crate::config::{Protocol, Setup};
+use crate::io::message::{Message, Record};
+use crate::io::{Counts, Effects};
+use discard::Chunks;
+use entry::one_entry;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{Ballot, Member, PodId, Shard};
+use kassa_protocols::members::Members;
+use kassa_protocols::paxos::{self, Replica};
+use kassa_protocols::tables::State;
+use kassa_protocols::time::{Span, Time};
+use kassa_shop::context::Context;
+use kassa_shop::keys::Expiry;
+use kassa_shop::machine::{Machine, Saved, decode, decode_each};
+use kassa_shop::plan::Holding;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use tail::Tail;
+
+/// A log has stalled if its leader could propose nothing for so long. Senders have repeated their commands by then.
+const STALLED_AFTER: Span = Span::from_millis(1_000);
+
+/// Where a shard's checkpoint stands, in its own record.
+pub const META: &[u8] = b"!";
+
+/// What a checkpoint stores beside the records, in the same batch.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Meta {
+    /// Log records of this shard up to this position are covered, but for what was retained there.
+    pub position: u64,
+    /// The number of the replica.
+    pub replica: u32,
+    pub durable: paxos::Durable,
+    pub expiry: Expiry,
+}
+
+/// What a group tells its service. `T` is who waits for an outcome.
+pub enum Output<M: Machine, T> {
+    Outcome(T, M::Outcome),
+    /// This pod has lost leadership, and will not learn the outcome.
+    Abandoned(T),
+    /// The command was taken back before it was proposed, and will never be applied.
+    Withdrawn(T),
+    Emitted(M::Event),
+    /// This pod may serve under this ballot.
+    Leading(Ballot),
+    /// This pod has lost leadership. All waiters were abandoned before.
+    Deposed,
+    /// The log has stalled: call [`Service::withdraw`]. Repeated while commands wait.
+    Stalled,
+}
+
+/// Who waits for a read-index round, and the query to answer then, if there is one.
+type Reading<M, T> = (Option<<M as Machine>::Query>, T);
+
+/// A replicated shard of module `M`.
+pub struct Group<M: Machine, T> {
+    shard: Shard,
+    /// Who should hold the shard, and who does.
+    holding: Holding,
+    replica: Box<Replica>,
+    state: State,
+    machine: M,
+    saved: Saved,
+    expiry: Expiry,
+    /// Commands for the next entry.
+    queued: Vec<(M::Command, T)>,
+    /// Since when commands have waited and none could be proposed, or when that was last reported.
+    blocked_since: Option<Time>,
+    /// For each proposed command, in order: the index of its entry, and who waits for it.
+    proposed: VecDeque<(u64, T)>,
+    /// What waits for the next read-index round, and by ticket for those under way.
+    reads: Vec<Reading<M, T>>,
+    reading: BTreeMap<u64, Vec<Reading<M, T>>>,
+    outputs: VecDeque<Output<M, T>>,
+    /// Peers that lack more than the log has.
+    snapshots_wanted: Vec<PodId>,
+    coverage: Coverage,
+    /// Of the whole shard, this group's and its service's.
+    out: Effects,
+    /// What the records hold of a snapshot, until the replica applies something.
+    chunks: Chunks,
+    /// Bytes of such records that one step deletes, about.
+    discard_bytes_max: usize,
+    /// For reads that do not go through the leader.
+    tail: Tail<M::Command>,
+}
+
+impl<M: Machine, T> Group<M, T> {
+    /// From the shard's checkpoint on disk. Without one it begins with the members with which the shard `formed`: the log has
+    /// all that changed since.
+    pub fn new(
+        Setup { config, tables, now }: Setup<'_>,
+        shard: Shard,
+        protocol: Protocol,
+        holding: Holding,
+        formed: Members,
+        mut machine: M,
+    ) -> Self {
+        let replica = holding.held.get(&config.me).copied().unwrap_or_default();
+        let meta: Option<Meta> = tables.get(shard, META).map(|stored| decode(&stored));
+        let expiry = meta.as_ref().map(|meta| meta.expiry.clone()).unwrap_or_default();
+        let coverage = Coverage::new(replica, meta.as_ref().map(|meta| meta.position));
+        let durable = meta.map(|meta| meta.durable).unwrap_or_default();
+        let write_quorum = match protocol {
+            Protocol::Paxos => 0,
+            Protocol::Quorum => config.write_quorum,
+        };
+        let usual = paxos::Timing::default();
+        let timing = paxos::Timing {
+            heartbeat: config.timing.heartbeat,
+            election_timeout: config.timing.election,
+            // nginx prefers a pod as soon as it answers. Until the leaders follow, each request takes a detour.
+            handover: if config.gathered { config.timing.election } else { usual.handover },
+            // Pods repeat their reports to the cluster group until they hear that these are chosen.
+            untold_max: if shard == Shard::CLUSTER { 0 } else { config.limits.untold_max },
+            paces_catch_up: config.gathered,
+            quiet_after: config.timing.quiet_after,
+            ..usual
+        };
+        let discard_bytes_max = config.limits.copy_part_bytes;
+        let config = paxos::Config {
+            shard,
+            me: Member { pod: config.me, disk: replica },
+            members: if replica > 0 { Members::default() } else { formed },
+            disks: holding.held.clone(),
+            write_quorum,
+            timing,
+            history_bytes_max: config.limits.history_bytes_max,
+        };
+        let state = State::new(shard, M::WATCHED, Arc::clone(tables));
+        // Where nothing was applied, there is at most the beginning of a snapshot, which is inconsistent.
+        let is_whole = durable.applied > 0 || breaks::is("half-copy-read");
+        // The cluster group's machine comes ready, since its plan says who holds the group.
+        let must_rebuild = is_whole && shard != Shard::CLUSTER;
+        let saved = if must_rebuild { Saved::load(&mut machine, &state) } else { Saved::default() };
+        let mut replica = Box::new(Replica::new(config, durable, now));
+        replica.teach(now, holding.held.keys().copied().collect());
+        Self {
+            shard,
+            holding,
+            replica,
+            state,
+            machine,
+            saved,
+            expiry,
+            queued: Vec::new(),
+            blocked_since: None,
+            proposed: VecDeque::new(),
+            reads: Vec::new(),
+            reading: BTreeMap::new(),
+            outputs: VecDeque::new(),
+            snapshots_wanted: Vec::new(),
+            coverage,
+            out: Effects::default(),
+            chunks: Chunks::Unknown,
+            discard_bytes_max,
+            tail: Tail::new(),
+        }
+    }
+
+    pub const fn machine(&self) -> &M {
+        &self.machine
+    }
+
+    /// Queues a command for the next entry. This pod must lead.
+    fn submit(&mut self, command: M::Command, waiter: T) {
+        self.queued.push((command, waiter));
+    }
+
+    /// Answers the query, if there is one, after the next read-index round. This pod must lead.
+    fn read(&mut self, query: Option<M::Query>, waiter: T) {
+        self.reads.push((query, waiter));
+    }
+
+    /// Takes back the commands of these waiters, as far as they are not proposed yet. They will never be applied.
+    ///
+    /// A proposed command is never taken back. This forbids: a coordinator releases the units of a charge that a follower has
+    /// accepted, and the charge is chosen later.
+    fn withdraw(&mut self, mut is_withdrawn: impl FnMut(&T) -> bool) {
+        let withdrawn: Vec<_> = self.queued.extract_if(.., |(_, waiter)| is_withdrawn(waiter)).collect();
+        withdrawn
+            .into_iter()
+            .rev()
+            .for_each(|(_, waiter)| self.outputs.push_front(Output::Withdrawn(waiter)));
+    }
+
+    /// Commands and reads that have no outcome yet.
+    pub fn waiting(&self) -> usize {
+        let reading: usize = self.reading.values().map(Vec::len).sum();
+        self.queued.len() + self.proposed.len() + self.reads.len() + reading
+    }
+
+    /// Gives the machine and its records as applied so far, for what a leader looks up before it submits.
+    pub fn look<R>(&mut self, look: impl FnOnce(&M, &mut State) -> R) -> R {
+        self.state.time = self.replica.time();
+        look(&self.machine, &mut self.state)
+    }
+
+    /// Whether a command that was submitted here is not applied yet.
+    pub fn has_unapplied(&self) -> bool {
+        !self.queued.is_empty() || !self.proposed.is_empty()
+    }
+
+    pub fn has_output(&self) -> bool {
+        !self.outputs.is_empty() || !self.snapshots_wanted.is_empty()
+    }
+
+    fn handle_event(&mut self, event: paxos::Event) {
+        match event {
+            paxos::Event::Leading { ballot } => self.outputs.push_back(Output::Leading(ballot)),
+            paxos::Event::Deposed => self.abandon_waiters(),
+            paxos::Event::Chosen { index, entry } => self.apply(index, &entry),
+            paxos::Event::Passed { ticket } => {
+                for (query, waiter) in self.reading.remove(&ticket).unwrap_or_default() {
+                    let outcome = query.map(|query| self.look(|machine, state| machine.query(state, &query)));
+                    self.outputs.push_back(Output::Outcome(waiter, outcome.unwrap_or_default()));
+                }
+            }
+            paxos::Event::SnapshotWanted { peer } => self.snapshots_wanted.push(peer),
+        }
+    }
+
+    fn apply(&mut self, index: u64, entry: &paxos::Entry) {
+        if index == 1 && !breaks::is("log-upon-parts") {
+            // The log has it all: a snapshot that was under way is not needed.
+            while !self.discard_chunks() {}
+        }
+        let paxos::Body::Commands(commands) = &entry.body else { return };
+        self.state.time = entry.time;
+        let mut emitted = Vec::new();
+        for command in decode_each(commands) {
+            let outcome = self.machine.apply(&mut Context::new(&mut self.state, &mut emitted), &command);
+            self.outputs.extend(emitted.drain(..).map(Output::Emitted));
+            if let Some((_, waiter)) = self.proposed.pop_front_if(|(at, _)| *at == index) {
+                self.outputs.push_back(Output::Outcome(waiter, outcome));
+            }
+        }
+    }
+
+    fn abandon_waiters(&mut self) {
+        let queued = self.queued.drain(..).map(|(_, waiter)| waiter);
+        let reads = self.reads.drain(..).map(|(_, waiter)| waiter);
+        let proposed = self.proposed.drain(..).map(|(_, waiter)| waiter);
+        let reading = std::mem::take(&mut self.reading).into_values().flatten().map(|(_, waiter)| waiter);
+        self.outputs.extend(queued.chain(reads).chain(proposed).chain(reading).map(Output::Abandoned));
+        self.outputs.push_back(Output::Deposed);
+    }
+}
+
+impl<M: Machine, T> Replicated for Group<M, T> {
+    fn shard(&self) -> Shard {
+        self.shard
+    }
+    fn holding(&self) -> &Holding {
+        &self.holding
+    }
+    fn replica(&self) -> &Replica {
+        &self.replica
+    }
+    fn replica_mut(&mut self) -> &mut Replica {
+        &mut self.replica
+    }
+    fn state(&self) -> &State {
+        &self.state
+    }
+    fn state_mut(&mut self) -> &mut State {
+        &mut self.state
+    }
+    fn coverage(&self) -> Coverage {
+        self.coverage
+    }
+    fn coverage_mut(&mut self) -> &mut Coverage {
+        &mut self.coverage
+    }
+    fn counts(&self) -> &Counts {
+        &self.out.counts
+    }
+    fn out(&mut self) -> &mut Effects {
+        &mut self.out
+    }
+    fn take_snapshots_wanted(&mut self) -> Vec<PodId> {
+        std::mem::take(&mut self.snapshots_wanted)
+    }
+
+    fn hold(&mut self, now: Time, holding: Holding) {
+        holding.held.iter().for_each(|(&pod, &replica)| self.replica.replaced(now, pod, replica));
+        self.replica.teach(now, holding.held.keys().copied().collect());
+        self.holding = holding;
+    }
+
+    fn drain(&mut self) {
+        if self.replica.out.is_empty() {
+            return;
+        }
+        let (shard, replica) = (self.shard, self.replica.member().disk);
+        // Drained and not taken: the replica fills the same buffers again.
+        let fx = &mut self.replica.out;
+        for record in fx.persist.drain(..) {
+            self.out.log(shard, Record::Paxos(record));
+        }
+        for (to, message) in fx.send_early.drain(..) {
+            self.out.send_before_sync(to, Message::Paxos { shard, replica, message });
+        }
+        for (to, message) in fx.send.drain(..) {
+            self.out.send_after_sync(to, Message::Paxos { shard, replica, message });
+        }
+        for event in std::mem::take(&mut fx.events) {
+            self.handle_event(event);
+        }
+    }
+
+    fn handle(&mut self, now: Time, from: PodId, message: paxos::Message) {
+        if let paxos::Message::CatchUp { ballot, .. } = message
+            && self.holding.wanted.contains(&from)
+        {
+            // A learner does not reject a lower ballot, so it would never become a member.
+            self.handle_promise(now, from, ballot);
+        }
+        if !self.must_discard_before(&message) {
+            self.replica.handle(now, from, message);
+            self.drain();
+        }
+    }
+
+    fn next_wakeup(&self) -> Time {
+        if self.is_discarding() { Time(0) } else { self.replica.next_wakeup() }
+    }
+
+    fn tick(&mut self, now: Time) {
+        self.tick_discard(now);
+        self.replica.tick(now);
+        self.drain();
+    }
+
+    fn flush(&mut self, now: Time) {
+        while !self.queued.is_empty() && self.replica.may_propose() {
+            let (count, commands) = one_entry(&self.queued);
+            let index = self.replica.propose(now, commands).expect("the replica may propose");
+            self.proposed.extend(self.queued.drain(..count).map(|(_, waiter)| (index, waiter)));
+            self.blocked_since = None;
+        }
+        if self.queued.is_empty() {
+            self.blocked_since = None;
+        } else if now.since(*self.blocked_since.get_or_insert(now)) >= STALLED_AFTER
+            && !breaks::is("stalled-queue-kept")
+        {
+            self.blocked_since = Some(now);
+            self.outputs.push_back(Output::Stalled);
+        }
+        if !self.reads.is_empty()
+            && let Some(ticket) = self.replica.barrier()
+        {
+            self.reading.entry(ticket).or_default().append(&mut self.reads);
+        }
+        self.drain();
+    }
+}

@@ -1,0 +1,157 @@
+//! What the pod does with every replicated shard, whichever module it belongs to.
+
+use crate::io::{Counts, Effects};
+use bytes::Bytes;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{Ballot, Member, PodId, Shard};
+use kassa_protocols::members::Members;
+use kassa_protocols::paxos::{self, Replica};
+use kassa_protocols::tables::{Change, Difference, State};
+use kassa_protocols::time::Time;
+use kassa_shop::plan::Holding;
+
+/// A replica that lacks no more than so many entries has them within a round trip.
+const LAG_MAX: u64 = 64;
+
+/// A group of any module.
+pub trait Replicated: Snapshots {
+    fn shard(&self) -> Shard;
+    /// Who should hold the shard, and who does.
+    fn holding(&self) -> &Holding;
+    fn replica(&self) -> &Replica;
+    /// Call [`Self::drain`] after a step that has effects.
+    fn replica_mut(&mut self) -> &mut Replica;
+    fn state(&self) -> &State;
+    fn state_mut(&mut self) -> &mut State;
+    fn coverage(&self) -> Coverage;
+    fn coverage_mut(&mut self) -> &mut Coverage;
+    fn counts(&self) -> &Counts;
+    fn out(&mut self) -> &mut Effects;
+    /// The peers that need a snapshot, since the last call.
+    fn take_snapshots_wanted(&mut self) -> Vec<PodId>;
+
+    /// Takes note of who should hold the shard, and who does.
+    fn hold(&mut self, now: Time, holding: Holding);
+    /// Takes the replica's effects, and applies what is chosen.
+    fn drain(&mut self);
+    fn handle(&mut self, now: Time, from: PodId, message: paxos::Message);
+    /// When [`Self::tick`] has something to do.
+    fn next_wakeup(&self) -> Time;
+    fn tick(&mut self, now: Time);
+    /// Ends a round: the commands that it submitted become one entry.
+    fn flush(&mut self, now: Time);
+
+    /// Whether this pod leads and may serve.
+    fn is_leading(&self) -> bool {
+        self.replica().is_leading()
+    }
+
+    /// Runs a step of the replica, and takes its effects.
+    fn step(&mut self, step: &dyn Fn(&mut Replica)) {
+        step(self.replica_mut());
+        self.drain();
+    }
+
+    /// A pod has promised a ballot, whose candidate may be gone. A leader below that ballot has to stand above it, or the pod
+    /// would ignore the leader for ever.
+    fn handle_promise(&mut self, now: Time, from: PodId, promised: Ballot) {
+        let ballot = self.replica().ballot();
+        if promised > ballot && self.is_leading() && !breaks::is("promise-unheeded") {
+            self.step(&|replica| replica.handle(now, from, paxos::Message::Reject { ballot, promised }));
+        }
+    }
+
+    /// The next step towards the members that the plan wants, if this pod leads. A newcomer must have caught up, and pass `is_ready`.
+    fn next_members(&self, now: Time, is_ready: &dyn Fn(Member) -> bool) -> Option<Members> {
+        let replica = Some(self.replica()).filter(|replica| replica.is_leading())?;
+        let keeps_up = |member: Member| replica.keeps_up(now, member.pod) || breaks::is("joins-behind");
+        let may_join = |member| keeps_up(member) && (is_ready(member) || breaks::is("joins-without-orders"));
+        let presence = |member: Member| replica.presence(now, member.pod);
+        replica.members().towards(&self.holding().members(), replica.member(), presence, may_join)
+    }
+
+    /// Whether this pod is to become a member, and is none yet.
+    fn is_learning(&self) -> bool {
+        !self.replica().is_member() && self.holding().wanted.contains(&self.replica().member().pod)
+    }
+
+    /// Whether this pod should not hold the shard, and has heard that it is no member any more.
+    fn has_left(&self) -> bool {
+        let (replica, me) = (self.replica(), self.replica().member());
+        !self.holding().wanted.contains(&me.pod)
+            && !replica.durable().members.contains(me)
+            && !replica.is_member()
+    }
+
+    /// What the replica lacks, unless it has caught up.
+    fn lag(&self) -> Option<Lag> {
+        match self.replica().lacks() {
+            _ if self.is_learning() => Some(Lag::Records),
+            None => Some(Lag::Unknown),
+            Some(entries) => (entries > LAG_MAX).then_some(Lag::Entries(entries)),
+        }
+    }
+}
+
+/// A group's records as a whole: see [`super::snapshot`].
+pub trait Snapshots {
+    /// Gives the state the records that only the machine has so far.
+    fn save_deferred(&mut self);
+
+    /// All records in key order, deferred ones included.
+    fn records(&self) -> Vec<(Bytes, Bytes)>;
+
+    /// Whether nothing was ever applied here. Then no reader relies on the records, and chunks are written as they come.
+    fn takes_chunks(&self) -> bool;
+
+    /// Writes a chunk of a snapshot. The `first` one discards what is left of an earlier snapshot. `false` if that takes more
+    /// rounds, so that the snapshot has to begin again later.
+    fn take_chunk(&mut self, first: bool, records: Vec<Change>) -> bool;
+
+    /// Installs a whole snapshot, and says whether it was ahead of this replica. The caller then checkpoints at once, which writes
+    /// records and position as one batch. `difference` is `None` if the chunks are written already.
+    fn install(&mut self, now: Time, difference: Option<Difference>, position: paxos::Durable) -> bool;
+
+    /// The shard's state as of now, behind the log record at `position`.
+    fn checkpoint(&mut self, position: u64) -> Vec<Change>;
+}
+
+/// What a replica has to get before it has caught up.
+#[derive(Debug, thiserror::Error)]
+pub enum Lag {
+    #[error("has not heard from its leader")]
+    Unknown,
+    #[error("lacks {0} entries")]
+    Entries(u64),
+    #[error("is being refilled")]
+    Records,
+    #[error("has not compared its orders with their owner's")]
+    Orders,
+}
+
+/// How much of the pod's log a shard's checkpoint covers.
+#[derive(Clone, Copy, Debug)]
+pub struct Coverage {
+    /// The log position of the checkpoint.
+    pub covered: u64,
+    /// The shard's oldest log record that the checkpoint does not cover.
+    pub oldest_needed: Option<u64>,
+}
+
+impl Coverage {
+    /// Of a replica without a checkpoint that is not the pod's first of the shard. The log may have records of earlier ones.
+    pub const NONE: u64 = u64::MAX;
+
+    pub fn new(replica: u32, checkpoint: Option<u64>) -> Self {
+        Self::at(checkpoint.unwrap_or(if replica > 0 { Self::NONE } else { 0 }))
+    }
+
+    pub const fn at(covered: u64) -> Self {
+        Self { covered, oldest_needed: None }
+    }
+
+    /// The shard has a log record at this position.
+    pub fn need(&mut self, position: u64) {
+        self.oldest_needed.get_or_insert(position);
+    }
+}

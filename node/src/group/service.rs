@@ -1,0 +1,342 @@
+//! Serves calls at the leader of a shard, the same way for every module.
+//!
+//! A write passes [`Admission`], is proposed, and is answered when it is applied. Its rule checks the idempotency key then, usually
+//! with [`kassa_shop::context::Context::once`]. A query is answered after a read-index round. A pod that does not lead, or loses
+//! leadership meanwhile, tells the requester to ask again.
+//!
+//! A module may also submit commands of its own, such as reservations. It gets their outcomes from [`Service::poll`].
+
+use super::admission::{Admission, Verdict};
+use super::{Group, Output, Replicated};
+use crate::io::message::{Call, CallId, Message, Response, Shown, Stamp};
+use crate::io::{DiskRead, Effects};
+use kassa_contract::ledger::LedgerTime;
+use kassa_contract::request::{Op, Outcome, Request};
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{Incarnation, OpId, PodId, Shard};
+use kassa_protocols::tables::State;
+use kassa_protocols::time::{Span, Time};
+use kassa_shop::batch::BatchRecord;
+use kassa_shop::machine::{Machine, Sharded};
+use kassa_shop::operations::Access;
+
+/// How long a leader sleeps before a deadline at the most, since the cluster clock may jump.
+const CLOCK_READ_EVERY_MS: u64 = 1_000;
+/// How long a leader sleeps at the most while the command of a deadline waits for its turn.
+const TURN_AWAITED: Span = Span::from_millis(100);
+
+/// A pod's call that waits for its response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Requester {
+    pub from: PodId,
+    pub id: CallId,
+    /// The request's id, for `kassa trace`.
+    pub trace: u64,
+    /// The idempotency key of a write that was admitted.
+    pub key: Option<OpId>,
+}
+
+impl Requester {
+    pub const fn of(from: PodId, call: &Call) -> Self {
+        Self { from, id: call.id, trace: call.trace, key: None }
+    }
+}
+
+/// Who waits for an outcome. `W` is the module's own kind of waiter.
+#[derive(Clone, Debug)]
+pub enum Waiter<W> {
+    Requester(Requester),
+    /// The outcome is known. It is sent once a read-index round confirms that this pod still leads.
+    Known(Requester, Box<Outcome>),
+    /// The command of the machine's deadline.
+    Deadline,
+    /// The `Clock` in front of an entry.
+    Clock,
+    Module(W),
+}
+
+pub struct Service<M: Machine, W> {
+    group: Group<M, Waiter<W>>,
+    admission: Admission,
+    /// When the command of the machine's deadline is to be submitted. The end of time while one is under way.
+    deadline_at: Option<Time>,
+    /// The newest batch that this leader has submitted without a call.
+    batch_followed: Incarnation,
+    /// The latest ledger time that this leader has proposed.
+    clock_proposed: LedgerTime,
+}
+
+impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
+    pub fn new(group: Group<M, Waiter<W>>) -> Self {
+        Self {
+            group,
+            admission: Admission::default(),
+            deadline_at: None,
+            batch_followed: Incarnation(0),
+            clock_proposed: LedgerTime(0),
+        }
+    }
+
+    pub const fn group(&self) -> &Group<M, Waiter<W>> {
+        &self.group
+    }
+    pub const fn group_mut(&mut self) -> &mut Group<M, Waiter<W>> {
+        &mut self.group
+    }
+    pub const fn machine(&self) -> &M {
+        &self.group.machine
+    }
+    pub const fn out(&mut self) -> &mut Effects {
+        &mut self.group.out
+    }
+    pub const fn is_leading(&self) -> bool {
+        self.group.replica.is_leading()
+    }
+    pub fn leader(&self) -> Option<PodId> {
+        self.group.replica.leader()
+    }
+    pub fn look<R>(&mut self, look: impl FnOnce(&M, &mut State) -> R) -> R {
+        self.group.look(look)
+    }
+    pub fn stamp_if_leading(&self) -> Option<Stamp> {
+        self.is_leading().then(|| self.admission.stamp(self.group.replica.time()))
+    }
+    /// Writes that are admitted and not answered yet.
+    pub fn admitted(&self) -> usize {
+        self.admission.pending()
+    }
+
+    /// Begins to serve a request. A query needs nothing more. The command of a write comes back, to be submitted.
+    pub fn accept(&mut self, requester: Requester, access: Access<M>) -> Option<(M::Command, Waiter<W>)> {
+        match access {
+            Access::Write(command) => return Some((command, Waiter::Requester(requester))),
+            Access::Query(query) | Access::Lookup(query) => {
+                self.read(Some(query), Waiter::Requester(requester))
+            }
+        };
+        None
+    }
+
+    /// Judges an attempt of a request. Gives the requester back if the request is to be carried out, and otherwise responds.
+    pub fn admit(&mut self, requester: Requester, stamp: Stamp, request: &Request) -> Option<Requester> {
+        if request.op.is_read() {
+            return Some(requester);
+        }
+        match self.admission.judge(stamp, request, self.group.replica.time(), (requester.from, requester.id))
+        {
+            Verdict::Admitted => return Some(Requester { key: Some(request.key), ..requester }),
+            Verdict::Repeated => {}
+            Verdict::Pending => self.ask_again(requester),
+            Verdict::Refused(refusal) => self.reply_after_read_index(requester, Outcome::Refused(refusal)),
+            Verdict::Stale => self.respond(requester, Response::Stale),
+            Verdict::Unknown => self.reply(requester, Outcome::Unknown),
+        }
+        None
+    }
+
+    /// Submits a command. If this pod does not lead, the waiter is abandoned at once: see [`Self::abandon`].
+    pub fn submit(&mut self, command: M::Command, waiter: Waiter<W>) -> Option<W> {
+        if !self.is_leading() {
+            return self.abandon(waiter);
+        }
+        self.group.submit(command, waiter);
+        None
+    }
+
+    /// Like [`Self::submit`], but waits for a read-index round, and then answers the query if there is one.
+    pub fn read(&mut self, query: Option<M::Query>, waiter: Waiter<W>) -> Option<W> {
+        if !self.is_leading() {
+            return self.abandon(waiter);
+        }
+        self.group.read(query, waiter);
+        None
+    }
+
+    /// This pod will not learn the outcome. A requester is told to ask again, and a waiter of the module is given back.
+    pub fn abandon(&mut self, waiter: Waiter<W>) -> Option<W> {
+        match waiter {
+            Waiter::Requester(requester) | Waiter::Known(requester, _) => self.ask_again(requester),
+            Waiter::Deadline => self.deadline_at = None,
+            Waiter::Clock => {}
+            Waiter::Module(waiter) => return Some(waiter),
+        }
+        None
+    }
+
+    /// Takes back what a stalled log has not proposed: all that the service waits for, and these waiters of the module.
+    pub fn withdraw(&mut self, is_withdrawn: impl Fn(&W) -> bool) {
+        self.group.withdraw(|waiter| !matches!(waiter, Waiter::Module(waiter) if !is_withdrawn(waiter)));
+    }
+
+    pub fn respond(&mut self, requester: Requester, response: Response) {
+        match (requester.key, &response) {
+            (Some(key), Response::Outcome(Outcome::Refused(refusal))) => self.admission.refuse(key, refusal),
+            (Some(key), _) => self.admission.answered(key),
+            (None, _) => {}
+        }
+        let stamp = self.admission.stamp(self.group.replica.time());
+        self.group.out.send_or_relay(requester.from, Message::Response { id: requester.id, stamp, response });
+    }
+
+    pub fn reply(&mut self, requester: Requester, outcome: Outcome) {
+        self.respond(requester, Response::Outcome(outcome));
+    }
+
+    /// Replies once a read-index round confirms that this pod still leads.
+    pub fn reply_after_read_index(&mut self, requester: Requester, outcome: Outcome) {
+        self.read(None, Waiter::Known(requester, Box::new(outcome)));
+    }
+
+    /// Tells the requester to repeat its call at the leader, which may be this pod.
+    pub fn ask_again(&mut self, requester: Requester) {
+        // All pods follow the cluster group, so its leader need not name itself.
+        let leader = self.leader().filter(|_| self.group.shard != Shard::CLUSTER || !self.is_leading());
+        self.respond(requester, Response::AskAgain(leader));
+    }
+
+    /// Answers requesters, and gives the next output that concerns the module.
+    pub fn poll(&mut self) -> Option<Output<M, W>> {
+        loop {
+            let output = match self.group.outputs.pop_front()? {
+                Output::Outcome(waiter, outcome) => self.finish(waiter, outcome),
+                Output::Abandoned(waiter) => self.abandon(waiter).map(Output::Abandoned),
+                Output::Withdrawn(waiter) => self.abandon(waiter).map(Output::Withdrawn),
+                Output::Emitted(event) => Some(Output::Emitted(event)),
+                Output::Leading(ballot) => {
+                    self.group.out.counts.elected(self.group.shard.module);
+                    self.admission.lead(ballot);
+                    (self.batch_followed, self.clock_proposed) = Default::default();
+                    Some(Output::Leading(ballot))
+                }
+                Output::Deposed => Some(Output::Deposed),
+                Output::Stalled => Some(Output::Stalled),
+            };
+            if output.is_some() {
+                return output;
+            }
+        }
+    }
+
+    fn finish(&mut self, waiter: Waiter<W>, outcome: M::Outcome) -> Option<Output<M, W>> {
+        match waiter {
+            Waiter::Requester(requester) => match M::cold_read(&outcome) {
+                Some(read) => {
+                    let call =
+                        (requester.from, requester.id, self.admission.stamp(self.group.replica.time()));
+                    self.group.out.read(DiskRead { shard: self.group.shard, read: read.clone(), call });
+                }
+                None => self.respond(requester, outcome.into()),
+            },
+            Waiter::Clock => {}
+            Waiter::Known(requester, outcome) => self.reply(requester, *outcome),
+            Waiter::Deadline => self.deadline_at = None,
+            Waiter::Module(waiter) => return Some(Output::Outcome(waiter, outcome)),
+        }
+        None
+    }
+
+    /// Whether the command of the machine's deadline is submitted, and not applied yet.
+    pub fn is_meeting_deadline(&self) -> bool {
+        self.deadline_at == Some(Time::NEVER)
+    }
+
+    /// The machine's deadline, if it has come by `time` and its command could be proposed at once.
+    pub fn due_since(&self, time: LedgerTime) -> Option<LedgerTime> {
+        let is_ready = self.is_leading() && self.group.replica.may_propose() && !self.is_meeting_deadline();
+        let (due, _) = is_ready.then(|| self.machine().next_deadline(time))??;
+        (due <= time).then_some(due)
+    }
+
+    /// Submits the command of the machine's deadline once that has come by `time`, which is of the cluster clock. Unless this shard
+    /// `has_turn`, the command waits.
+    pub fn tick(&mut self, now: Time, time: Option<LedgerTime>, has_turn: bool) {
+        if self.is_meeting_deadline() {
+            return;
+        }
+        let time = time.filter(|_| self.is_leading());
+        let deadline = time.and_then(|time| Some((time, self.machine().next_deadline(time)?)));
+        let Some((time, (due, command))) = deadline else { return self.deadline_at = None };
+        if time < due {
+            self.deadline_at = Some(now + Span::from_millis((due.0 - time.0).min(CLOCK_READ_EVERY_MS)));
+        } else if has_turn {
+            self.deadline_at = Some(Time::NEVER);
+            self.submit(command, Waiter::Deadline);
+        } else {
+            self.deadline_at = Some(now + TURN_AWAITED);
+        }
+    }
+
+    pub fn next_wakeup(&self) -> Time {
+        self.deadline_at.unwrap_or(Time::NEVER)
+    }
+}
+
+impl<M: Sharded<Outcome: Into<Response>>, W> Service<M, W> {
+    /// Ends a round. If the leader proposes commands, it first advances the ledger's time to `time`. An idle shard logs nothing.
+    ///
+    /// A ledger begins with that command, and never by the cluster's level. This forbids: replicas learn the level at different
+    /// places of the log, and number their entries differently.
+    pub fn flush(&mut self, now: Time, time: LedgerTime) {
+        if breaks::is("ledger-begins-by-level") && !self.machine().ledger().has_begun() {
+            self.group.machine.execute(&M::clock_command(time.min(LedgerTime(1))), &mut self.group.state);
+        }
+        if !self.group.queued.is_empty() && time > self.clock_proposed && self.group.replica.may_propose() {
+            self.clock_proposed = time;
+            self.group.queued.insert(0, (M::clock_command(time), Waiter::Clock));
+        }
+        self.group.flush(now);
+    }
+
+    /// Like [`Self::admit`]. A write of `/v1` needs its entries, so the first one begins the ledger, and is asked for again.
+    pub fn admit_with_ledger(
+        &mut self,
+        requester: Requester,
+        stamp: Stamp,
+        request: &Request,
+    ) -> Option<Requester> {
+        if matches!(&request.op, Op::V1(op) if !op.is_read()) && !self.machine().ledger().has_begun() {
+            self.submit(M::clock_command(LedgerTime(0)), Waiter::Clock);
+            self.ask_again(requester);
+            return None;
+        }
+        self.admit(requester, stamp, request)
+    }
+
+    /// This replica's answer in a quorum read.
+    pub fn show(&mut self, access: Access<M>) -> Option<Shown> {
+        let Access::Lookup(query) = access else { return None };
+        let state = self.group.read_state(&query);
+        let Response::Outcome(outcome) = self.look(|machine, view| machine.query(view, &query)).into() else {
+            return None;
+        };
+        Some(Shown { by: self.group.replica.member(), state, outcome })
+    }
+
+    /// Responds once this shard's log has the batch.
+    pub fn log_batch(&mut self, requester: Requester, batch: &BatchRecord) {
+        if let Some(command) = self.machine().load_command(batch) {
+            self.admission.fence();
+            self.submit(command, Waiter::Requester(requester));
+        } else {
+            self.read(None, Waiter::Requester(requester));
+        }
+    }
+
+    /// Logs a batch that the cluster group holds, in case the pod that began to spread it has died.
+    pub fn follow_batch(&mut self, batch: &BatchRecord, waiter: W) {
+        let is_news = self.is_leading() && self.batch_followed < batch.incarnation;
+        if let Some(command) = is_news.then(|| self.machine().load_command(batch)).flatten() {
+            self.batch_followed = batch.incarnation;
+            self.admission.fence();
+            self.submit(command, Waiter::Module(waiter));
+        }
+    }
+
+    /// The command of [`Self::follow_batch`] may have been withdrawn, so the next call submits it again.
+    pub const fn forget_followed_batch(&mut self) {
+        self.batch_followed = Incarnation(0);
+    }
+}
+
+#[cfg(test)]
+mod tests;

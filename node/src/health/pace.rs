@@ -1,0 +1,557 @@
+//! How fast the pods answer each other, and which of them cannot keep up.
+//!
+//! Every pod asks the others on a beat for a sign of life, a few at a time where they are many. The answer comes behind the
+//! fsync of the round that the question came into: what it takes is the wait of link and disk together, as for acknowledgements.
+//! With the question goes what the requester measured last, so that all pods judge by the same table. A pod's
+//! *wait* is the shortest that any other has for it. It *lags* if that is several times what the pods
+//! beside it need. So a machine that is busy as a whole has no laggards, and it is never a majority that
+//! lags: the median of the others is always one that does not.
+//!
+//! A laggard is alive, votes and acknowledges. It gives the shards that it leads to the next pod in
+//! their order of preference, and puts clients off to other pods, until it has kept up again for a while.
+//! A pod that is drained or is to stop says so with its questions, and gives away what it leads as well.
+//! Who lags or stops is only ever a reason to hand over, never to doubt what a pod says.
+
+use crate::io::Outbox;
+use crate::io::message::{Duty, Message};
+use kassa_protocols::ids::{Module, PodId};
+use kassa_protocols::time::{Span, Time};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+/// So many are asked on a beat: in a large cluster, pods would else do little but ask each other.
+const ASKED_MAX: usize = 8;
+/// The beat of a pod that rests. A longer one would count as a pause of its process: see `router::pauses`.
+const REST_BEAT: Span = Span::from_millis(80);
+/// How often such a pod asks each other one. It is a multiple of its beat.
+const REST_PING_EVERY: Span = Span::from_millis(960);
+/// So many waits go with a question.
+const TOLD_MAX: usize = 2 * ASKED_MAX;
+/// A wait is the median of so many answers, so that one slow fsync is none.
+const ANSWERS: usize = 6;
+/// What a pod measured is of no use after this: it is gone, or nothing is heard of it.
+const FRESH: Span = Span::from_millis(1_000);
+/// Nor after so many turns of asking all pods, which take longer where they are many.
+const FRESH_TURNS: u64 = 3;
+/// Below this nobody lags: a round with its fsync takes as long when a machine is busy.
+const WAIT_MIN: Span = Span::from_millis(8);
+/// A pod lags if it is waited for so many times as long as the others are ...
+const LAGS_TIMES: u64 = 4;
+/// ... and keeps up again if it is less than so many times. Not much less than the above: pods measure by clocks
+/// of their own, and where one goes at half the pace of the others, all but it look twice as fast.
+const WELL_TIMES: u64 = 3;
+/// While shards move, a pod that does most of the work is compared with some that have just come. So is the pod on which leaders
+/// gather with its followers. It lags if it is so many times as slow again.
+const UNEVEN_TIMES: u64 = 4;
+/// How long after a move that holds.
+const UNEVEN_FOR: Span = Span::from_millis(3_000);
+/// So few say nothing: of two pods that are slow to each other either may be the ill one.
+const OTHERS_MIN: usize = 2;
+/// For so long must a pod have been slow before it lags: longer than a stall of its disk, or than a busy machine
+/// lets one process wait.
+const LAGS_AFTER: Span = Span::from_millis(500);
+/// The same while shards move. A pod that takes in a shard is slow for a second or two, and then it is the next pod's turn.
+const LAGS_AFTER_IN_MOVES: Span = Span::from_millis(3_000);
+/// For so long must it have kept up before it no longer does: leaders move only now and then.
+const WELL_AFTER: Span = Span::from_millis(2_000);
+
+/// One pod's view of how fast all pods are.
+#[derive(Debug, Default)]
+pub struct Pace {
+    me: PodId,
+    beat: Span,
+    gathered: bool,
+    next_at: Time,
+    peers: BTreeMap<PodId, Peer>,
+    lagging: BTreeSet<PodId>,
+    /// What pods say of themselves, this one among them.
+    duties: BTreeMap<PodId, Duty>,
+    /// The other pods whose last word was that they stop. Unlike a duty, this outlasts the link.
+    said_stopping: BTreeSet<PodId>,
+    /// Whether a duty has changed since the last beat.
+    news: bool,
+    /// Pods whose measured speed disagrees with their mark as lagging, and since when.
+    changing: BTreeMap<PodId, Time>,
+    /// Until then some pods have much less to do than others.
+    uneven_until: Time,
+    /// The pods that hold payment or stock, and not both.
+    only_module: BTreeMap<PodId, Module>,
+}
+
+#[derive(Debug, Default)]
+struct Peer {
+    /// When the question left that it has not answered yet, and when it goes again: the answer is lost where
+    /// the link that it takes was not up yet, or broke, and the requester hears nothing of that.
+    asked: Option<Time>,
+    /// When the latest question left.
+    asked_at: Time,
+    again_at: Time,
+    answers: VecDeque<Span>,
+    /// Whether its answer is overdue, here or at another pod.
+    is_silent: bool,
+    /// What it said of its waits, and when.
+    told: Option<(Time, Vec<(PodId, Span)>)>,
+}
+
+impl Peer {
+    /// How long it is waited for: an answer that is overdue counts as one.
+    fn wait(&self, now: Time) -> Option<Span> {
+        let overdue = self.asked.map(|asked| now.since(asked));
+        median(self.answers.iter().copied()).max(overdue.filter(|wait| *wait > WAIT_MIN))
+    }
+}
+
+impl Pace {
+    pub fn new(me: PodId, pods: &[PodId], beat: Span, gathered: bool, now: Time) -> Self {
+        let peers = pods.iter().filter(|&&pod| pod != me).map(|&pod| (pod, Peer::default())).collect();
+        Self { me, beat, gathered, next_at: now, peers, uneven_until: now, ..Self::default() }
+    }
+
+    /// Whether the lowest pod that is fit leads all shards that it holds.
+    pub const fn is_gathered(&self) -> bool {
+        self.gathered
+    }
+
+    /// These are the other pods now; and whether shards move between them.
+    pub fn follow(&mut self, now: Time, peers: &[PodId], moves: bool) {
+        if moves {
+            self.uneven_until = now + UNEVEN_FOR;
+        }
+        self.peers.retain(|pod, _| peers.contains(pod));
+        for &pod in peers {
+            self.peers.entry(pod).or_default();
+        }
+    }
+
+    /// These pods hold each module now.
+    pub fn follow_modules(&mut self, pods: &BTreeMap<Module, Vec<PodId>>) {
+        let of = |module| pods.get(&module).map_or(&[][..], Vec::as_slice);
+        let only = |module, other| {
+            of(module).iter().filter(move |pod| !of(other).contains(pod)).map(move |&pod| (pod, module))
+        };
+        self.only_module =
+            only(Module::Payment, Module::Stock).chain(only(Module::Stock, Module::Payment)).collect();
+    }
+
+    /// Pods that share no module are not compared. This forbids: carts keep the pods of payment busy while those of stock are
+    /// idle, and so the pods of payment refuse their clients.
+    fn are_comparable(&self, one: PodId, other: PodId) -> bool {
+        let modules = self.only_module.get(&one).zip(self.only_module.get(&other));
+        one != other && modules.is_none_or(|(ones, others)| ones == others)
+    }
+
+    pub const fn next_wakeup(&self) -> Time {
+        self.next_at
+    }
+
+    /// The next beat is now.
+    pub const fn hurry(&mut self, now: Time) {
+        self.next_at = now;
+    }
+
+    /// Whether no pod is silent, lags or seems about to, no duty has just changed, and this pod is not to stop.
+    pub fn is_settled(&self) -> bool {
+        let all_answer = self.peers.values().all(|peer| !peer.is_silent);
+        all_answer && self.lagging.is_empty() && self.changing.is_empty() && !self.news && !self.is_stopping()
+    }
+
+    /// Marks the pods whose answers take half a beat longer than usual. Gives those that were not marked yet.
+    pub fn find_silent(&mut self, now: Time) -> Vec<PodId> {
+        let mut silent = Vec::new();
+        for (&pod, peer) in self.peers.iter_mut().filter(|(_, peer)| !peer.is_silent) {
+            let Some(asked) = peer.asked else { continue };
+            let usual = median(peer.answers.iter().copied()).unwrap_or_default();
+            peer.is_silent = now.since(asked) > Span(usual.0 + self.beat.0 / 2);
+            silent.extend(peer.is_silent.then_some(pod));
+        }
+        silent
+    }
+
+    /// Another pod has found this one silent. That holds until it answers here.
+    pub fn handle_silent(&mut self, now: Time, pod: PodId) {
+        if let Some(peer) = self.peers.get_mut(&pod).filter(|peer| !peer.is_silent) {
+            peer.is_silent = true;
+            self.next_at = now;
+        }
+    }
+
+    pub fn answers(&self, pod: PodId) -> bool {
+        self.peers.get(&pod).is_none_or(|peer| !peer.is_silent)
+    }
+
+    /// The pods that cannot keep up with the others.
+    pub const fn lagging(&self) -> &BTreeSet<PodId> {
+        &self.lagging
+    }
+
+    /// This pod's duty changes: the others hear of it at once, whether they owe an answer or not. A stop is final.
+    pub fn announce(&mut self, now: Time, duty: Duty) {
+        if !self.is_stopping() {
+            self.note_duty(now, self.me, duty);
+        }
+        for peer in self.peers.values_mut() {
+            peer.again_at = now;
+        }
+    }
+
+    /// As the pod says itself.
+    pub fn duty(&self, pod: PodId) -> Duty {
+        self.duties.get(&pod).copied().unwrap_or_default()
+    }
+
+    pub fn is_stopping(&self) -> bool {
+        self.stops(self.me)
+    }
+
+    pub fn stops(&self, pod: PodId) -> bool {
+        self.duty(pod) == Duty::Stopping
+    }
+
+    /// The other pods that are stopping, or have stopped in good order and are not back.
+    pub fn told_to_stop(&self, out: &Outbox) -> BTreeSet<PodId> {
+        self.said_stopping.iter().copied().filter(|&pod| self.stops(pod) || !out.is_up(pod)).collect()
+    }
+
+    fn note_duty(&mut self, now: Time, pod: PodId, duty: Duty) {
+        if self.duties.insert(pod, duty).unwrap_or_default() != duty {
+            self.news = true;
+            self.next_at = now;
+        }
+    }
+
+    /// The higher, the less a pod should lead.
+    pub fn unfitness(&self, pod: PodId) -> u8 {
+        match self.duty(pod) {
+            Duty::Full => u8::from(self.lagging.contains(&pod)),
+            Duty::Drained => 2,
+            Duty::Stopping => 3,
+        }
+    }
+
+    /// How long each of the others took to answer of late.
+    pub fn round_trips(&self) -> impl Iterator<Item = (PodId, Span)> {
+        self.peers.iter().filter_map(|(&pod, peer)| Some((pod, median(peer.answers.iter().copied())?)))
+    }
+
+    /// Those of `replicas`, the preferred leader first, to whom this pod gives away what it leads because it lags or
+    /// is to stop; nobody if it does neither, or they are no better off.
+    pub fn successors<'a>(&'a self, replicas: &'a [PodId]) -> impl Iterator<Item = PodId> + 'a {
+        let own = self.unfitness(self.me);
+        replicas.iter().copied().filter(move |&pod| self.unfitness(pod) < own)
+    }
+
+    /// Those of `replicas` that should rather lead than this pod, the best first; or this pod itself.
+    pub fn preferred(&self, replicas: &[PodId]) -> Vec<PodId> {
+        if !self.gathered {
+            return replicas.iter().copied().min_by_key(|&pod| self.unfitness(pod)).into_iter().collect();
+        }
+        // More than one, since the best may be down.
+        let rank = |pod: &PodId| (self.unfitness(*pod), *pod);
+        let mut better: Vec<PodId> =
+            replicas.iter().copied().filter(|pod| rank(pod) <= rank(&self.me)).collect();
+        better.sort_by_key(rank);
+        better
+    }
+
+    pub fn link(&mut self, now: Time, peer: PodId) {
+        if let Some(peer) = self.peers.get_mut(&peer) {
+            *peer = Peer::default();
+        }
+        // A pod that comes back says so if it is to stop again.
+        self.note_duty(now, peer, Duty::Full);
+    }
+
+    pub fn handle_ping(&mut self, now: Time, from: PodId, waits: Vec<(PodId, Span)>, duty: Duty) {
+        if let Some(peer) = self.peers.get_mut(&from) {
+            peer.told = Some((now, waits));
+            self.note_duty(now, from, duty);
+            if duty == Duty::Stopping {
+                self.said_stopping.insert(from);
+            } else {
+                self.said_stopping.remove(&from);
+            }
+        }
+    }
+
+    pub fn handle_pong(&mut self, now: Time, from: PodId, asked: Time) {
+        if let Some(peer) = self.peers.get_mut(&from)
+            && peer.asked.take_if(|at| *at == asked).is_some()
+        {
+            if peer.answers.len() == ANSWERS {
+                peer.answers.pop_front();
+            }
+            peer.answers.push_back(now.since(asked));
+            peer.is_silent = false;
+        }
+    }
+
+    /// On the beat: asks those that owe no answer, and judges. Whether somebody began or ceased to lag or to stop.
+    pub fn tick(&mut self, now: Time, rests: bool, out: &mut Outbox) -> bool {
+        if now < self.next_at {
+            return false;
+        }
+        self.next_at = now.next_beat(if rests { REST_BEAT } else { self.beat });
+        let is_due = |peer: &Peer| !rests || now >= peer.asked_at.next_beat(REST_PING_EVERY);
+        if rests && !self.peers.iter().any(|(pod, peer)| is_due(peer) && out.is_up(*pod)) {
+            return false;
+        }
+        let waits: Vec<(PodId, Span)> =
+            self.peers.iter().filter_map(|(&pod, peer)| Some((pod, peer.wait(now)?))).collect();
+        self.ask(now, &waits, is_due, out);
+        let changed = self.judge(now, waits);
+        std::mem::take(&mut self.news) || changed
+    }
+
+    /// Asks those whose turn it is. That a pod is to stop, all hear at once.
+    fn ask(&mut self, now: Time, waits: &[(PodId, Span)], is_due: impl Fn(&Peer) -> bool, out: &mut Outbox) {
+        let mut newest: Vec<(PodId, Span)> = waits.to_vec();
+        newest.sort_by_key(|(pod, _)| std::cmp::Reverse(self.peers[pod].asked_at));
+        newest.truncate(TOLD_MAX);
+        let (duty, stopping) = (self.duty(self.me), self.is_stopping());
+        let owes = |peer: &Peer| peer.asked.is_some() && peer.again_at > now;
+        let mut due: Vec<(&PodId, &mut Peer)> = self
+            .peers
+            .iter_mut()
+            .filter(|(pod, peer)| is_due(peer) && !owes(peer) && out.is_up(**pod))
+            .collect();
+        due.sort_by_key(|(_, peer)| peer.asked_at);
+        for (&pod, peer) in due.into_iter().take(if stopping { usize::MAX } else { ASKED_MAX }) {
+            let sent = *peer.asked.get_or_insert(now);
+            (peer.asked_at, peer.again_at) = (now, now + FRESH);
+            out.send_before_sync(pod, Message::Ping { sent, waits: newest.clone(), duty });
+        }
+    }
+
+    /// For how long it counts what a pod said.
+    fn fresh(&self) -> Span {
+        let turns = self.peers.len().div_ceil(ASKED_MAX) as u64;
+        FRESH.max(Span(FRESH_TURNS * turns * self.beat.0))
+    }
+
+    fn judge(&mut self, now: Time, mine: Vec<(PodId, Span)>) -> bool {
+        let waits = self.waits(now, mine);
+        let busiest = waits.keys().copied().min_by_key(|&pod| self.unfitness(pod)).filter(|_| self.gathered);
+        let moves = now < self.uneven_until;
+        let lags_after = if moves { LAGS_AFTER_IN_MOVES } else { LAGS_AFTER };
+        let mut changed = false;
+        for pod in self.peers.keys().copied().chain([self.me]).collect::<Vec<_>>() {
+            let others =
+                waits.iter().filter(|(other, _)| self.are_comparable(pod, **other)).map(|(_, wait)| *wait);
+            let others = if others.clone().count() < OTHERS_MIN { None } else { median(others) };
+            let is_uneven = moves || busiest == Some(pod);
+            let lags_times = if is_uneven { UNEVEN_TIMES * LAGS_TIMES } else { LAGS_TIMES };
+            let lags = self.lagging.contains(&pod);
+            let (contrary, after) = match (waits.get(&pod), others) {
+                (Some(wait), Some(others)) if lags => {
+                    (wait.0 < (WELL_TIMES * others.0).max(WAIT_MIN.0), WELL_AFTER)
+                }
+                (Some(wait), Some(others)) => (wait.0 > (lags_times * others.0).max(WAIT_MIN.0), lags_after),
+                // Nothing to compare it by: it may be all that there is.
+                (None, _) | (_, None) => (lags, Span(0)),
+            };
+            if !contrary {
+                self.changing.remove(&pod);
+            } else if now.since(*self.changing.entry(pod).or_insert(now)) >= after {
+                self.changing.remove(&pod);
+                changed = true;
+                if !self.lagging.remove(&pod) {
+                    self.lagging.insert(pod);
+                }
+            }
+        }
+        changed
+    }
+
+    /// What the others said lately of how long they wait for whom.
+    fn told(&self, now: Time) -> impl Iterator<Item = (PodId, Span)> {
+        let fresh = self.fresh();
+        let told = self.peers.values().filter_map(|peer| peer.told.as_ref());
+        told.filter(move |(at, _)| now.since(*at) < fresh).flat_map(|(_, waits)| waits.iter().copied())
+    }
+
+    /// Pods that some other pod has a link to, as it said lately.
+    pub fn linked_to_others(&self, now: Time) -> impl Iterator<Item = PodId> {
+        self.told(now).map(|(pod, _)| pod)
+    }
+
+    /// The shortest that any pod waits for each.
+    fn waits(&self, now: Time, mine: Vec<(PodId, Span)>) -> BTreeMap<PodId, Span> {
+        let mut shortest: BTreeMap<PodId, Span> = BTreeMap::new();
+        for (pod, wait) in self.told(now).chain(mine) {
+            let known = shortest.entry(pod).or_insert(wait);
+            *known = wait.min(*known);
+        }
+        // Of whoever is gone something may still be told; it is not one of those to compare with.
+        let fresh = self.fresh();
+        let gone = |pod: &PodId| {
+            let told = self.peers.get(pod).and_then(|peer| peer.told.as_ref());
+            told.is_none_or(|(at, _)| now.since(*at) >= fresh)
+        };
+        shortest.retain(|pod, _| *pod == self.me || !gone(pod));
+        shortest
+    }
+}
+
+/// The median; of two the greater.
+fn median(spans: impl Iterator<Item = Span>) -> Option<Span> {
+    let mut spans: Vec<Span> = spans.collect();
+    spans.sort_unstable();
+    spans.get(spans.len() / 2).copied()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BEAT: Span = Span::from_millis(50);
+    const FAST: Span = Span::from_millis(1);
+    const SLOW: Span = Span::from_millis(100);
+
+    /// Lets pod 0 of `pods` go through the beats of `span`, in which the wait of `o` for `x` is as given.
+    fn beats(pace: &mut Pace, pods: u8, now: &mut Time, span: Span, wait: impl Fn(u8, u8) -> Option<Span>) {
+        let end = *now + span;
+        while *now < end {
+            for x in 1..pods {
+                let peer = pace.peers.get_mut(&PodId(x)).unwrap();
+                peer.answers.clear();
+                peer.answers.extend(wait(0, x));
+                let waits = (0..pods).filter(|&o| o != x);
+                let waits = waits.filter_map(|o| Some((PodId(o), wait(x, o)?))).collect();
+                if wait(0, x).is_some() {
+                    peer.told = Some((*now, waits));
+                }
+            }
+            let mine = pace.peers.iter().filter_map(|(&pod, peer)| Some((pod, peer.wait(*now)?))).collect();
+            pace.judge(*now, mine);
+            *now = *now + BEAT;
+        }
+    }
+
+    fn lagging(pace: &Pace) -> Vec<u8> {
+        pace.lagging().iter().map(|pod| pod.0).collect()
+    }
+
+    fn of(pods: u8) -> (Pace, Time) {
+        let pods: Vec<PodId> = (0..pods).map(PodId).collect();
+        (Pace::new(PodId(0), &pods, BEAT, false, Time(1)), Time(1))
+    }
+
+    #[test]
+    fn one_slow_pod_lags_wherever_it_is_seen_from_until_it_has_kept_up_for_long() {
+        for slow in 0..3 {
+            let (mut pace, mut now) = of(3);
+            let ill = move |o: u8, x: u8| Some(if o == slow || x == slow { SLOW } else { FAST });
+            beats(&mut pace, 3, &mut now, Span::from_millis(450), ill);
+            assert_eq!(lagging(&pace), [0; 0], "not after a stall");
+            beats(&mut pace, 3, &mut now, Span::from_millis(500), ill);
+            assert_eq!(lagging(&pace), [slow]);
+            beats(&mut pace, 3, &mut now, Span::from_millis(1_500), |_, _| Some(FAST));
+            assert_eq!(lagging(&pace), [slow]);
+            beats(&mut pace, 3, &mut now, Span::from_millis(1_000), |_, _| Some(FAST));
+            assert_eq!(lagging(&pace), [0; 0]);
+        }
+    }
+
+    #[test]
+    fn while_shards_move_a_pod_lags_only_if_it_is_slow_for_longer_than_one_move() {
+        let (mut pace, mut now) = of(3);
+        let mut after_a_move = |slow: u8| {
+            pace.follow(now, &[PodId(1), PodId(2)], true);
+            let wait = move |o: u8, x: u8| Some(if o == slow || x == slow { SLOW } else { FAST });
+            beats(&mut pace, 3, &mut now, Span::from_millis(2_000), wait);
+            lagging(&pace)
+        };
+        for receiver in 0..3 {
+            assert_eq!(after_a_move(receiver), [0; 0]);
+        }
+        assert_eq!(after_a_move(2), [2]);
+    }
+
+    #[test]
+    fn a_majority_never_lags() {
+        let (mut pace, mut now) = of(3);
+        beats(&mut pace, 3, &mut now, Span::from_millis(5_000), |_, _| Some(SLOW));
+        assert_eq!(lagging(&pace), [0; 0]);
+        beats(&mut pace, 3, &mut now, Span::from_millis(5_000), |_, x| {
+            Some(if x == 0 { FAST } else { SLOW })
+        });
+        assert_eq!(lagging(&pace), [0; 0], "two slow ones of three");
+        let (mut pace, mut now) = of(5);
+        beats(&mut pace, 5, &mut now, Span::from_millis(5_000), |_, x| Some(if x < 2 { SLOW } else { FAST }));
+        assert_eq!(lagging(&pace), [0, 1], "two of five");
+    }
+
+    #[test]
+    fn a_pod_is_compared_only_with_those_that_share_a_module() {
+        let modules = [(Module::Payment, [0, 1, 2]), (Module::Stock, [3, 4, 5])];
+        let modules = modules.map(|(module, pods)| (module, pods.map(PodId).to_vec())).into();
+        for (slow, lags) in [(0..3, &[][..]), (1..2, &[1])] {
+            let (mut pace, mut now) = of(6);
+            pace.follow_modules(&modules);
+            let wait = |_, x| Some(if slow.contains(&x) { SLOW } else { FAST });
+            beats(&mut pace, 6, &mut now, Span::from_millis(5_000), wait);
+            assert_eq!(lagging(&pace), lags);
+        }
+    }
+
+    #[test]
+    fn one_slow_link_is_no_laggard() {
+        let (mut pace, mut now) = of(3);
+        let ill = |o: u8, x: u8| Some(if o + x == 1 { SLOW } else { FAST });
+        beats(&mut pace, 3, &mut now, Span::from_millis(5_000), ill);
+        assert_eq!(lagging(&pace), [0; 0]);
+    }
+
+    #[test]
+    fn a_pod_that_is_to_stop_gives_away_what_it_leads_to_those_that_are_not() {
+        let (mut pace, now) = of(3);
+        let successors = |pace: &Pace| -> Vec<u8> {
+            pace.successors(&[PodId(0), PodId(1), PodId(2)]).map(|pod| pod.0).collect()
+        };
+        assert_eq!(successors(&pace), [0; 0]);
+        pace.announce(now, Duty::Stopping);
+        assert_eq!(successors(&pace), [1, 2]);
+        pace.handle_ping(now, PodId(1), Vec::new(), Duty::Stopping);
+        assert_eq!(successors(&pace), [2]);
+        pace.handle_ping(now, PodId(2), Vec::new(), Duty::Stopping);
+        assert_eq!(successors(&pace), [0; 0], "where all stop there is nobody to wait for");
+        pace.link(now, PodId(1));
+        assert_eq!(successors(&pace), [1], "it is back");
+    }
+
+    #[test]
+    fn a_question_whose_answer_was_lost_is_asked_again() {
+        let (mut pace, mut now) = of(2);
+        let mut out = Outbox::new(PodId(0));
+        out.link(PodId(1), true);
+        let mut asks = |pace: &mut Pace, now: Time| {
+            pace.tick(now, false, &mut out);
+            let messages = out.drain().early.into_iter().flat_map(|(_, messages)| messages);
+            let sent = messages.map(|message| {
+                let Message::Ping { sent, .. } = message else { panic!("{message:?}") };
+                sent
+            });
+            sent.collect::<Vec<_>>()
+        };
+        assert_eq!(asks(&mut pace, now), [now]);
+        let first = now;
+        let mut again = Vec::new();
+        while now < first + Span::from_millis(1_900) {
+            now = now + BEAT;
+            again.extend(asks(&mut pace, now));
+        }
+        assert_eq!(again, [first], "once, and as the same question: how long it has waited counts");
+        pace.handle_pong(now, PodId(1), first);
+        assert_eq!(asks(&mut pace, now + BEAT).len(), 1);
+    }
+
+    #[test]
+    fn where_nobody_is_left_to_compare_with_nobody_lags() {
+        let (mut pace, mut now) = of(3);
+        let ill = |o: u8, x: u8| Some(if o == 0 || x == 0 { SLOW } else { FAST });
+        beats(&mut pace, 3, &mut now, Span::from_millis(1_000), ill);
+        assert_eq!(lagging(&pace), [0]);
+        let alone = |o: u8, x: u8| (o != 2 && x != 2).then_some(SLOW);
+        beats(&mut pace, 3, &mut now, Span::from_millis(2_000), alone);
+        assert_eq!(lagging(&pace), [0; 0]);
+    }
+}

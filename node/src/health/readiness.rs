@@ -1,0 +1,78 @@
+//! When a pod is ready after a start.
+//!
+//! A pod is *ready* once each of its replicas has caught up with its leader, as heard from that leader since
+//! the start. So a rolling restart that waits for each pod never stops a second replica
+//! of a shard while the first is behind. It stays ready from then on until it is to stop, or was away for so long
+//! that it needs a snapshot. A shard without a leader makes no pod unready: the others know no more, and a
+//! load balancer that left out all of them would serve nobody. Nor does a slow disk: such a pod refuses clients
+//! itself (`pace`), and nginx asks another one.
+//!
+//! While a pod applies what it has missed, its rounds take several times as long. So it refuses clients then, and takes
+//! no leadership that is offered. It also refuses clients until it has heard what it has missed.
+
+use crate::group::Lag;
+use crate::shards::Shards;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::Shard;
+use kassa_protocols::time::{Span, Time};
+use std::collections::BTreeSet;
+
+/// A pod that starts hears within this time how much it has missed. If it does not, it may be cut off, and serves what it can.
+const HEARS_WITHIN: Span = Span::from_millis(500);
+
+#[derive(Default)]
+pub struct Readiness {
+    /// Shards that have not caught up since the pod started, or last needed a snapshot.
+    behind: BTreeSet<Shard>,
+    /// Whether all shards have caught up once since the pod started.
+    has_caught_up: bool,
+    /// When the pod began to take part.
+    started: Time,
+}
+
+impl Readiness {
+    pub const fn start(&mut self, now: Time) {
+        self.started = now;
+    }
+
+    /// This pod has just started, or was away for longer than the logs of others reach. Each replica has to show that it has
+    /// caught up.
+    pub fn fall_behind(&mut self, shards: &Shards) {
+        if self.behind.is_empty() && !breaks::is("ready-while-behind") {
+            self.behind = shards.list().into_iter().collect();
+        }
+    }
+
+    /// This pod holds the shard no more.
+    pub fn forget(&mut self, shard: Shard) {
+        self.behind.remove(&shard);
+    }
+
+    /// Notes which replicas have caught up.
+    pub fn tick(&mut self, shards: &Shards) {
+        self.behind.retain(|&shard| shards.lag(shard).is_some());
+        self.has_caught_up |= self.behind.is_empty();
+    }
+
+    /// What the shards that are behind lack. The cluster group is left out: a new pod learns it, and serves meanwhile.
+    fn lags(&self, shards: &Shards) -> impl Iterator<Item = Lag> {
+        self.behind.iter().filter(|shard| **shard != Shard::CLUSTER).filter_map(|shard| shards.lag(*shard))
+    }
+
+    /// Whether this pod still applies what others have chosen before its start. They lead, so they can serve its clients.
+    pub fn applies_backlog(&self, shards: &Shards) -> bool {
+        !self.has_caught_up && self.lags(shards).any(|lag| matches!(lag, Lag::Entries(_)))
+    }
+
+    /// Whether this pod has just started, and has not heard yet how much it has missed.
+    pub fn may_have_backlog(&self, now: Time, shards: &Shards) -> bool {
+        now.since(self.started) < HEARS_WITHIN && self.lags(shards).any(|lag| matches!(lag, Lag::Unknown))
+    }
+
+    /// Why this pod is not ready, if it has to catch up.
+    pub fn why_behind(&self, shards: &Shards) -> Option<String> {
+        let (first, behind, all) = (*self.behind.first()?, self.behind.len(), shards.groups().count());
+        let lag = shards.lag(first).map_or_else(String::new, |lag| format!(", {first} {lag}"));
+        Some(format!("this pod is catching up: {behind} of {all} shards are behind{lag}"))
+    }
+}

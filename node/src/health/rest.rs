@@ -1,0 +1,118 @@
+//! Liveness for all shards together, so that idle shards can be quiet (`kassa_protocols::paxos`) and an idle pod can rest.
+//!
+//! A pod's shards may be quiet while the cluster is *calm*: every pod answers its pings, and no shard moves. A pod *rests* once
+//! all its shards are quiet and no client asks. It then pings its peers once a second instead of on every beat, and most of its
+//! rounds do not look at any shard.
+//!
+//! A request ends the rest of the pod that takes it. That pod pings all others at once, and tells them of any pod that does not
+//! answer. So a leader that has hung unnoticed costs the first request one election time-out, as it does in a busy cluster.
+
+use super::pace::Pace;
+use crate::Input;
+use crate::io::Outbox;
+use crate::io::message::Message;
+use crate::shards::Shards;
+use kassa_contract::level::Level;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::PodId;
+use kassa_protocols::time::{Span, Time};
+
+/// A pod that rests looks at its shards at least this often.
+const SLEEP_MAX: Span = Span::from_millis(1_000);
+
+pub struct Rest {
+    /// See [`crate::config::Timing::quiet_after`].
+    quiet_after: Span,
+    /// When a client last waited here.
+    asked_at: Time,
+    is_resting: bool,
+    /// While the pod rests, and has heard nothing but pings: when its shards next have something to do.
+    asleep_until: Option<Time>,
+}
+
+impl Rest {
+    pub const fn new(quiet_after: Span, now: Time) -> Self {
+        Self { quiet_after, asked_at: now, is_resting: false, asleep_until: None }
+    }
+
+    pub const fn is_resting(&self) -> bool {
+        self.is_resting
+    }
+
+    pub const fn asleep_until(&self) -> Option<Time> {
+        self.asleep_until
+    }
+
+    /// Whether a round at this time has nothing to do but pings.
+    pub fn is_asleep(&self, now: Time) -> bool {
+        self.asleep_until.is_some_and(|until| now < until)
+    }
+
+    /// Ends a round that has looked at the shards. `next_wakeup` is when they have something to do.
+    pub fn fall_asleep(&mut self, now: Time, shards: &Shards, next_wakeup: impl FnOnce() -> Time) {
+        let may_sleep = self.is_resting && shards.are_quiet();
+        self.asleep_until = may_sleep.then(|| next_wakeup().min(now + SLEEP_MAX));
+    }
+
+    /// The next round has to look at the shards, unless the input is one that an idle pod gets all the time.
+    pub fn note_input(&mut self, now: Time, input: &Input, pace: &mut Pace) {
+        let is_ping =
+            |message| matches!(message, &(Message::Ping { .. } | Message::Pong(_) | Message::Clock { .. }));
+        match input {
+            Input::WallClock(_) => return,
+            Input::Waiting(pods) if pods.is_empty() => return,
+            Input::Frame { messages, .. } if messages.iter().all(is_ping) => return,
+            Input::Request { .. } => self.note_client(now, pace),
+            Input::Link { .. } | Input::HandOver | Input::Drain(_) => self.end(now, pace),
+            Input::Waiting(_) | Input::Frame { .. } | Input::Gone { .. } => {}
+            Input::Raise { .. } | Input::Written(_) | Input::Read { .. } => {}
+        }
+        self.asleep_until = None;
+    }
+
+    /// A client waits here.
+    pub const fn note_client(&mut self, now: Time, pace: &mut Pace) {
+        self.asked_at = now;
+        self.end(now, pace);
+    }
+
+    /// Something has happened that the next beat of a resting pod would see too late.
+    const fn end(&mut self, now: Time, pace: &mut Pace) {
+        self.asleep_until = None;
+        if std::mem::replace(&mut self.is_resting, false) {
+            pace.hurry(now);
+        }
+    }
+
+    /// On each beat, before the pings: decides whether the shards may be quiet, and whether the pod rests.
+    pub fn judge(
+        &mut self,
+        now: Time,
+        pace: &mut Pace,
+        shards: &mut Shards,
+        out: &mut Outbox,
+        peers: impl FnOnce(&Shards, &Outbox) -> Vec<PodId>,
+    ) {
+        if shards.level() < Level::QUIET && !breaks::is("quiet-at-first-level") {
+            return;
+        }
+        let silent = pace.find_silent(now);
+        if self.is_asleep(now) && pace.is_settled() {
+            return;
+        }
+        let peers = peers(shards, out);
+        for silent in silent.into_iter().filter(|_| !breaks::is("silence-not-told")) {
+            for &peer in peers.iter().filter(|peer| **peer != silent) {
+                out.send_before_sync(peer, Message::Silent(silent));
+            }
+        }
+        let answers = |&pod: &PodId| out.is_up(pod) && (pace.answers(pod) || breaks::is("silence-ignored"));
+        let is_calm = peers.iter().all(answers) && !shards.plan().is_moving(|pod| out.is_up(pod));
+        shards.allow_quiet(now, is_calm, out);
+        self.asleep_until = None;
+        self.is_resting = is_calm
+            && pace.is_settled()
+            && now.since(self.asked_at) >= self.quiet_after
+            && shards.are_quiet();
+    }
+}

@@ -1,0 +1,164 @@
+//! What a round gathers: log records, frames, replies. Drained by `flush` into a `Round`.
+
+use super::disk_read::DiskRead;
+use super::effects::{Effect, Effects};
+use super::message::{Message, Record};
+use super::trace::{Stage, Trace};
+use crate::{ClientId, Reply, Round};
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{PodId, Shard};
+use kassa_protocols::time::Time;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::mem::take;
+
+type Records = Vec<(Shard, Record)>;
+
+/// Gathers the effects of one round.
+#[derive(Debug, Default)]
+pub struct Outbox {
+    me: PodId,
+    /// Peers whose outgoing link is up.
+    up: BTreeSet<PodId>,
+    /// Messages to this pod itself that rest on nothing undurable: handled in the same round.
+    local: VecDeque<Message>,
+    early: BTreeMap<PodId, Vec<Message>>,
+    late: BTreeMap<PodId, Vec<Message>>,
+    replies: Vec<(ClientId, Reply)>,
+    reads: Vec<DiskRead>,
+    /// Log records of this round, and those that its checkpoints retain.
+    records: Records,
+    retained: Records,
+    /// Whether a message may rest on the records, so that they need a sync.
+    needs_sync: bool,
+    trace: Trace,
+}
+
+/// With room for a busy round's messages, so that they are not copied while it grows.
+fn new_frame() -> Vec<Message> {
+    Vec::with_capacity(32)
+}
+
+impl Outbox {
+    pub fn new(me: PodId) -> Self {
+        Self { me, ..Self::default() }
+    }
+    pub const fn trace(&self) -> &Trace {
+        &self.trace
+    }
+    /// Later marks of the trace get this time.
+    pub const fn set_time(&mut self, now: Time) {
+        self.trace.now = now;
+    }
+    pub fn link(&mut self, peer: PodId, up: bool) {
+        if up {
+            self.up.insert(peer);
+        } else {
+            self.up.remove(&peer);
+        }
+    }
+    pub fn is_up(&self, peer: PodId) -> bool {
+        peer == self.me || self.up.contains(&peer)
+    }
+    /// Questions, answers and outcomes between services: what they say is chosen or committed already,
+    /// so they need not wait for this round's disk. Where the link is down, a pod that may reach the
+    /// other end passes it on.
+    pub fn send_or_relay(&mut self, to: PodId, message: Message) {
+        if to == self.me {
+            self.local.push_back(message);
+        } else if self.up.contains(&to) {
+            self.send_before_sync(to, message);
+        } else {
+            self.relay(to, message);
+        }
+    }
+    /// Sends by way of a third pod.
+    fn relay(&mut self, to: PodId, message: Message) {
+        let from = self.me;
+        if to == from {
+            self.local.push_back(message);
+        } else if let Some(&by) = self.up.iter().find(|&&peer| peer != to) {
+            self.send_before_sync(by, Message::Relay { to, from, message: Box::new(message) });
+        }
+    }
+    /// Sends a repeat both directly and by a relay, since a link may lose messages while it seems to be up.
+    pub fn resend(&mut self, to: PodId, message: Message) {
+        if to != self.me && self.up.contains(&to) {
+            self.relay(to, message.clone());
+        }
+        self.send_or_relay(to, message);
+    }
+    /// Whether `send_or_relay` would find a way.
+    pub fn can_reach(&self, to: PodId) -> bool {
+        self.is_up(to) || self.up.iter().any(|&peer| peer != to)
+    }
+    pub fn take_local(&mut self) -> Option<Message> {
+        self.local.pop_front()
+    }
+    /// May leave before this round is durable.
+    pub fn send_before_sync(&mut self, to: PodId, message: Message) {
+        self.early.entry(to).or_insert_with(new_frame).push(message);
+    }
+    /// Leaves once this round is durable; to this pod itself: comes back then.
+    pub fn send_after_sync(&mut self, to: PodId, message: Message) {
+        if to != self.me && breaks::is("sent-before-persist") {
+            return self.send_before_sync(to, message);
+        }
+        self.late.entry(to).or_insert_with(new_frame).push(message);
+    }
+    pub fn reply(&mut self, client: ClientId, reply: impl Into<Reply>) {
+        self.replies.push((client, reply.into()));
+    }
+    /// A request has come to a stage.
+    pub fn mark(&mut self, subject: u64, stage: Stage) {
+        self.trace.mark(subject, stage);
+    }
+    /// A log record that what leaves after this round may rest on.
+    pub fn log(&mut self, shard: Shard, record: Record) {
+        self.needs_sync = true;
+        self.records.push((shard, record));
+    }
+    /// What the checkpoint of a shard does not cover, logged again with it.
+    pub fn retain(&mut self, shard: Shard, record: Record) {
+        self.retained.push((shard, record));
+    }
+    /// What this round logged of a shard that is checkpointed now: the checkpoint covers it, and what it
+    /// does not cover is logged anew. Whatever waits for the round waits all the same.
+    pub fn forget_logs(&mut self, shard: Shard) {
+        self.records.retain(|(logged, _)| *logged != shard);
+    }
+    /// The records of this round, those that its checkpoints retain, and whether they need a sync.
+    pub fn take_logged(&mut self) -> (Records, Records, bool) {
+        (take(&mut self.records), take(&mut self.retained), take(&mut self.needs_sync))
+    }
+    /// Takes what a shard has gathered. All shards are asked several times a round, and most have nothing.
+    #[inline]
+    pub fn take(&mut self, effects: &mut Effects) {
+        if !effects.gathered.is_empty() {
+            self.route(effects);
+        }
+    }
+    fn route(&mut self, effects: &mut Effects) {
+        for effect in effects.gathered.drain(..) {
+            match effect {
+                Effect::SendOrRelay(to, message) => self.send_or_relay(to, message),
+                Effect::Resend(to, message) => self.resend(to, message),
+                Effect::SendBeforeSync(to, message) => self.send_before_sync(to, message),
+                Effect::SendAfterSync(to, message) => self.send_after_sync(to, message),
+                Effect::Mark(subject, stage) => self.mark(subject, stage),
+                Effect::Read(read) => self.reads.push(*read),
+                Effect::Log(shard, record) => self.log(shard, record),
+                Effect::Retain(shard, record) => self.retain(shard, record),
+            }
+        }
+    }
+    /// Everything but the commit.
+    pub fn drain(&mut self) -> Round {
+        Round {
+            early: take(&mut self.early).into_iter().collect(),
+            commit: None,
+            late: take(&mut self.late).into_iter().collect(),
+            replies: take(&mut self.replies),
+            reads: take(&mut self.reads),
+        }
+    }
+}

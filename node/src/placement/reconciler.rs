@@ -1,0 +1,194 @@
+//! How the pods that should hold a shard come to do so, and no others.
+//!
+//! The cluster group has a plan (`modules/plan`). A pod that should hold a shard and does not yet begins an empty replica, and
+//! *learns*: it is sent the shard's log, and a snapshot of the records that the log no longer has. The leader makes it a member once it has caught
+//! up, and has those go that should not hold the shard, one at a time (`kassa_protocols::members`). A pod that left keeps
+//! its replica until it has heard of that, and until a majority of the members has its edits of orders. Then it says so,
+//! and clears its tables. A new disk comes to its shards in the same way.
+
+use crate::disks::DiskRegistry;
+use crate::health::Pace;
+use crate::io::message::Message;
+use crate::io::{Outbox, Routes};
+use crate::shards::Shards;
+use crate::wal::{Wal, with_orders};
+use kassa_protocols::breaks;
+use kassa_protocols::ids::Shard;
+use kassa_protocols::time::{Span, Time};
+use kassa_shop::cluster::Command;
+use kassa_shop::plan::{Holding, Plan, Schedule};
+
+/// How often members are compared with the plan, at rest and while any shard moves. A move is a dozen steps on several pods.
+const EVERY: Span = Span::from_millis(50);
+const EVERY_MOVING: Span = Span::from_millis(10);
+/// How long a step of the plan that came to nothing is waited for.
+const PLAN_AGAIN: Span = Span::from_millis(1_000);
+/// How long a move is waited for before the next one begins: a pod that is away must not hold up all.
+const MOVE_ALONE: Span = Span::from_millis(4_000);
+
+pub struct Reconciler {
+    /// See [`crate::config::Limits::resize_aim`].
+    resize_aim: Span,
+    next_at: Time,
+    schedule: Schedule,
+    /// The version of the plan for which this pod last planned a move, and when.
+    planned: (u64, Time),
+    /// The version of the plan for which this pod last reported replicas that have come or gone, and when.
+    reported: (u64, Time),
+    /// The version of the plan that this pod's shards follow.
+    followed: u64,
+}
+
+/// The parts of a pod that change when replicas come and go.
+pub struct Replicas<'a> {
+    pub shards: &'a mut Shards,
+    pub disks: &'a DiskRegistry,
+    pub routes: &'a mut Routes,
+    pub wal: &'a mut Wal,
+    pub out: &'a mut Outbox,
+}
+
+impl Reconciler {
+    pub fn new(resize_aim: Span, now: Time) -> Self {
+        Self {
+            resize_aim,
+            next_at: now,
+            schedule: Schedule::default(),
+            planned: (0, now),
+            reported: (0, now),
+            followed: 0,
+        }
+    }
+
+    /// Takes note of the plan, and says whether it has changed.
+    pub fn follow(&mut self, now: Time, plan: &Plan) -> bool {
+        let is_new = std::mem::replace(&mut self.followed, plan.version) != plan.version;
+        if is_new {
+            self.schedule.follow(now, plan);
+        }
+        is_new
+    }
+
+    pub fn tick(&mut self, now: Time, pod: &mut Replicas, pace: &Pace) {
+        if now < self.next_at {
+            return;
+        }
+        self.next_at = now + if pod.shards.plan().is_moving(|_| true) { EVERY_MOVING } else { EVERY };
+        if let Some(command) = self.plan_move(now, pod.shards, pace, pod.out) {
+            pod.shards.submit_to_cluster(command);
+        }
+        pod.begin_missing(now);
+        pod.shards.change_members(now, pod.out);
+        self.report_moves(now, pod);
+        pod.shards.take_effects(pod.out);
+    }
+
+    /// The leader of the cluster group moves few shards at a time, so that customers notice little.
+    fn plan_move(&mut self, now: Time, shards: &Shards, pace: &Pace, out: &Outbox) -> Option<Command> {
+        let (plan, (version, at)) = (shards.plan(), self.planned);
+        let is_up = |pod| out.is_up(pod);
+        let has_waited = now.since(at) >= if plan.is_moving(is_up) { MOVE_ALONE } else { PLAN_AGAIN };
+        // The plan does not show a step that is not applied yet, and its shard would be placed twice.
+        let must_wait = shards.is_changing_cluster() || version == plan.version && !has_waited;
+        if !shards.leads_cluster() || must_wait || self.schedule.pauses(now, self.resize_aim) {
+            return None;
+        }
+        // What a stopping pod is given may go with its disk.
+        let stays = |pod| is_up(pod) && !pace.stops(pod);
+        let late = self.schedule.late(now, self.resize_aim);
+        let next = if has_waited {
+            plan.next_move(stays)
+        } else {
+            plan.next_paced_move(is_up, stays, &late, pace.is_gathered())
+        };
+        self.planned = (plan.version, if has_waited || next.is_some() { now } else { at });
+        next.map(|(shard, wanted)| Command::Place { shard, wanted })
+    }
+
+    /// Tells the cluster group which shards have the members that they should have, and which replicas here are no longer needed.
+    fn report_moves(&mut self, now: Time, pod: &mut Replicas) {
+        let (version, at) = self.reported;
+        let is_due = version != self.followed || now.since(at) >= EVERY;
+        let Some(leader) = pod.routes.leader(Shard::CLUSTER).filter(|_| is_due) else { return };
+        let moving = pod.shards.groups().filter(|group| !group.holding().is_placed && group.is_leading());
+        let placed = moving.filter_map(|group| {
+            let (shard, members) = (group.shard(), group.replica().durable().members);
+            group.holding().members().are(&members).then_some(Command::Placed { shard, members })
+        });
+        let left = pod.shards.left().map(|group| Command::Left {
+            shard: group.shard(),
+            member: group.replica().member(),
+            plan: group.holding().plan,
+        });
+        for command in placed.chain(left) {
+            self.reported = (self.followed, now);
+            pod.out.send_or_relay(leader, Message::report(command));
+        }
+    }
+}
+
+impl Replicas<'_> {
+    /// All shards of the plan, each with the number of the replica that this pod is to have.
+    fn wanted(&self) -> impl Iterator<Item = (Shard, &Holding, Option<u32>)> {
+        let own = |holding| self.disks.own_replica(&self.shards.cluster().disks, holding);
+        self.shards.plan().shards().iter().map(move |(&shard, holding)| (shard, holding, own(holding)))
+    }
+
+    fn copy_of_plan(&self) -> Vec<(Shard, Holding, Option<u32>)> {
+        self.wanted().map(|(shard, holding, own)| (shard, holding.clone(), own)).collect()
+    }
+
+    /// Opens the replicas that the tables have for this pod, before the log is read. Records of other replicas are cleared.
+    pub fn open(&mut self, now: Time) {
+        for (shard, holding, own) in self.copy_of_plan() {
+            self.routes.hold(shard, &holding);
+            let foreign: Vec<Shard> =
+                with_orders(shard).filter(|it| self.shards.has_foreign_records(*it, own)).collect();
+            if foreign.is_empty() && own.is_some() {
+                self.shards.open(now, shard, holding);
+            }
+            foreign.into_iter().for_each(|shard| self.wal.clear(shard, self.out));
+        }
+    }
+
+    /// Tells the replicas here of a new plan, and drops those that it no longer has. Gives their shards.
+    pub fn follow_plan(&mut self, now: Time) -> Vec<Shard> {
+        let mut dropped = Vec::new();
+        for (shard, holding, own) in self.copy_of_plan() {
+            self.routes.hold(shard, &holding);
+            let here = self.shards.group(shard).map(|group| group.replica().member().disk);
+            if here == own {
+                self.shards.hold(now, shard, holding);
+                continue;
+            }
+            // A restart has to know which shards are here before it reads the log.
+            if !breaks::is("plan-not-written") {
+                self.wal.checkpoint_now(Shard::CLUSTER);
+            }
+            if here.is_some() {
+                self.shards.remove(shard);
+                self.routes.leave(now, shard);
+                with_orders(shard).for_each(|shard| self.wal.clear(shard, self.out));
+                dropped.push(shard);
+            }
+        }
+        self.shards.hold(now, Shard::CLUSTER, self.disks.cluster_holding(self.shards.plan()));
+        self.begin_missing(now);
+        dropped
+    }
+
+    /// Begins the replicas that should be here and are not, once nothing is left of earlier ones.
+    fn begin_missing(&mut self, now: Time) {
+        let is_free = |shard| {
+            self.shards.group(shard).is_none() && !with_orders(shard).any(|it| self.wal.is_clearing(it))
+        };
+        let missing = self.wanted().filter(|(shard, _, own)| own.is_some() && is_free(*shard));
+        for (shard, holding) in
+            missing.map(|(shard, holding, _)| (shard, holding.clone())).collect::<Vec<_>>()
+        {
+            self.shards.begin(now, shard, holding, self.out);
+            // Without a checkpoint, a restart could take log records of an earlier replica for this one's.
+            self.wal.checkpoint_now(shard);
+        }
+    }
+}

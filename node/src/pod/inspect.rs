@@ -1,0 +1,215 @@
+//! What a pod shows of itself: to its runtime, to operators and to tests.
+
+use super::Node;
+use crate::Held;
+use crate::config::Commit;
+use crate::disks::Replace;
+use crate::health::handover;
+use crate::io::message::Duty;
+use crate::io::{Counts, Trace};
+use crate::shards::lookup::{Entity, Located};
+use kassa_contract::level::Level;
+use kassa_contract::request::NotReplaced;
+use kassa_contract::status::{PeerStatus, PlanStatus, Status};
+use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard};
+use kassa_protocols::time::{Span, Time};
+use kassa_protocols::timeline::Timelines;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What only monitoring asks for; `Status` has the rest.
+#[derive(Clone, Debug, Default)]
+pub struct Figures {
+    pub counts: Counts,
+    /// Shards of each module, held here or not.
+    pub shards: u16,
+    /// Units that are set aside by checkouts, in shards that this pod leads: how many checkouts, and since when the
+    /// oldest has done so, as far as this pod has led them.
+    pub reservations: u64,
+    pub oldest_reservation: Span,
+    /// Checkouts that wait for units that others have set aside.
+    pub waiting: u64,
+    /// By module: how many entries the replica here that is furthest behind lacks, as far as it has heard.
+    pub lag: BTreeMap<Module, u64>,
+    /// How long the log is that no checkpoint covers yet.
+    pub log_bytes: u64,
+    /// Whether this cluster can keep a ledger, at a level that has one.
+    pub may_keep_ledger: bool,
+    /// The size of the ledgers of all replicas here.
+    pub ledger_bytes: u64,
+    /// How far ledger time is ahead of the cluster clock.
+    pub ledger_lead: Span,
+    /// Whether this pod leads shards although it hears no majority of clocks that agree.
+    pub lacks_agreed_time: bool,
+    /// How long each other pod takes to answer.
+    pub round_trips: BTreeMap<PodId, Span>,
+    /// The other pods that are stopping, or have stopped in good order and are not back.
+    pub told_to_stop: BTreeSet<PodId>,
+}
+
+impl Node {
+    /// The highest level whose formats this pod may use.
+    ///
+    /// Code that proposes, sends or stores something of a level asks this first. Applying a command never does, since replicas
+    /// learn the level at different moments.
+    #[must_use]
+    pub fn level(&self) -> Level {
+        self.shards.level()
+    }
+
+    /// The other pods that are needed or connected.
+    #[must_use]
+    pub fn peers(&self) -> Vec<PodId> {
+        self.disks.peers(self.shards.plan(), &self.out)
+    }
+
+    #[must_use]
+    pub const fn replaced_disks(&self) -> &BTreeMap<PodId, Replacement> {
+        self.disks.replaced()
+    }
+
+    /// Whether another disk has taken the place of this pod's. The pod then takes part in nothing any more.
+    #[must_use]
+    pub fn is_replaced(&self) -> bool {
+        self.disks.is_replaced()
+    }
+
+    /// What to ask for so that `waiting`, the disk of an empty pod, takes the place of the disk of `pod`.
+    ///
+    /// # Errors
+    /// If there is nothing to replace, or nothing to replace it with.
+    pub fn replace(&self, pod: PodId, waiting: Option<DiskId>) -> Result<Replace, NotReplaced> {
+        self.disks.replace(pod, waiting, self.shards.cluster(), &self.out)
+    }
+
+    /// What this pod knows of all disks, its own among them.
+    #[must_use]
+    pub const fn timelines(&self) -> &Timelines {
+        self.rollback.known()
+    }
+
+    /// The pod whose disk has two histories, if this pod belongs to either. It must not go on then.
+    #[must_use]
+    pub const fn forked(&self) -> Option<PodId> {
+        self.rollback.forked()
+    }
+
+    /// Whether the stores of this pod are of one moment. They are not if they were copied one by one while the pod ran.
+    #[must_use]
+    pub const fn is_of_one_moment(&self) -> bool {
+        self.rollback.is_of_one_moment()
+    }
+
+    /// Whether this pod, which is to stop, has given away all shards that another pod can lead.
+    #[must_use]
+    pub fn has_handed_over(&self) -> bool {
+        handover::is_done(&self.pace, &self.shards, &self.out)
+    }
+
+    /// Whether other pods would answer clients much sooner.
+    #[must_use]
+    pub fn refuses_clients(&self, now: Time) -> bool {
+        self.pace.lagging().contains(&self.config.me)
+            || self.readiness.may_have_backlog(now, &self.shards)
+            || self.readiness.applies_backlog(&self.shards)
+    }
+
+    /// Whether all shards here are quiet, and no client asks.
+    #[must_use]
+    pub const fn is_resting(&self) -> bool {
+        self.rest.is_resting()
+    }
+
+    #[must_use]
+    pub const fn trace(&self) -> &Trace {
+        self.out.trace()
+    }
+
+    /// `None` of an id that no order can have.
+    pub fn locate(&mut self, entity: &Entity) -> Option<Located> {
+        let shard = self.router.shard_of(entity, &self.shards)?;
+        Some(self.shards.locate(entity, shard, self.router.routes()))
+    }
+
+    /// The digests of this pod's replicas, to be compared with other pods. Call it only between two rounds: during one, the disk may
+    /// lack what has left memory.
+    #[must_use]
+    pub fn held(&self) -> Vec<Held> {
+        self.shards.held()
+    }
+
+    /// The sizes of the collections in which work waits for other pods, by name. None may grow with the length of an outage.
+    #[must_use]
+    pub fn backlog(&self) -> Vec<(&'static str, usize)> {
+        let (requests, calls) = self.router.waiting();
+        [vec![("requests of clients", requests), ("calls", calls)], self.shards.backlog()].concat()
+    }
+
+    #[must_use]
+    pub fn status(&self) -> Status {
+        let (me, plan, is_up) = (self.config.me, self.shards.plan(), |pod| self.out.is_up(pod));
+        let left_to_move = self.shards.leads_cluster().then(|| plan.left_to_move(is_up));
+        let members = self.shards.group(Shard::CLUSTER).map(|group| group.replica().durable().members);
+        let deciding = members.unwrap_or_default().iter().map(|member| member.pod.0).collect();
+        Status {
+            pod: me.0,
+            aside: self.pace.lagging().contains(&me),
+            lagging: self.pace.lagging().iter().map(|pod| pod.0).collect(),
+            drained: self.pace.duty(me) == Duty::Drained,
+            not_ready: self.not_ready(),
+            peers: self.peers().into_iter().map(|pod| PeerStatus { pod: pod.0, up: is_up(pod) }).collect(),
+            requests: self.router.waiting().0 as u64,
+            reads_settled: self.router.reads_settled(),
+            disks: self.refills.status(&self.disks, &self.shards),
+            waiting: self.disks.waiting(),
+            plan: PlanStatus { left_to_move, deciding, shards: self.config.shards, ..plan.status() },
+            level: self.level(),
+            backup_ms: self.shards.cluster().backup.map(|time| time.0),
+            ..self.shards.status(self.router.routes())
+        }
+    }
+
+    /// Why no clients should be sent here, one reason a line.
+    fn not_ready(&self) -> Vec<String> {
+        let stopping = self.pace.is_stopping().then(|| "this pod is stopping".to_owned());
+        let unknown = self.peers().into_iter().find(|pod| pod.0 >= self.config.pods_max).map(|PodId(pod)| {
+            format!("pod {pod} belongs to the cluster, and this pod has no address of it: add it to `peers`")
+        });
+        let too_large = self.receiving.too_large().map(|shard| {
+            format!("a copy of {shard} for this pod takes more memory than it may: give it more, see `limits.memory_mb`")
+        });
+        let refill = self
+            .refills
+            .progress(&self.shards)
+            .filter(|it| self.refills.is_refilling(&self.shards) && !it.is_whole());
+        let refill = refill
+            .map(|it| it.shards())
+            .map(|(whole, all)| format!("this pod is being refilled: {whole} of {all} shards are whole"));
+        let behind = refill.or_else(|| self.readiness.why_behind(&self.shards));
+        [stopping, unknown, too_large, behind].into_iter().flatten().collect()
+    }
+
+    #[must_use]
+    pub fn figures(&self, now: Time) -> Figures {
+        let participants = || self.shards.stock().map(|stock| stock.participant());
+        let mut lag = BTreeMap::new();
+        for group in self.shards.groups() {
+            let most: &mut u64 = lag.entry(group.shard().module).or_default();
+            *most = group.replica().lacks().unwrap_or_default().max(*most);
+        }
+        Figures {
+            counts: self.shards.counts(),
+            shards: self.config.shards,
+            reservations: participants().map(|it| it.held().0 as u64).sum(),
+            oldest_reservation: now.since(participants().filter_map(|it| it.held().1).fold(now, Time::min)),
+            waiting: participants().map(|it| it.waiting() as u64).sum(),
+            lag,
+            round_trips: self.pace.round_trips().collect(),
+            told_to_stop: self.pace.told_to_stop(&self.out),
+            may_keep_ledger: self.config.commit == Commit::Reserve,
+            ledger_bytes: self.shards.ledger_bytes(),
+            ledger_lead: self.shards.ledger_lead(now),
+            lacks_agreed_time: self.shards.lacks_agreed_time(),
+            log_bytes: self.wal.bytes() as u64,
+        }
+    }
+}

@@ -1,0 +1,352 @@
+//! Puts the parts of a pod together: which input goes to which part, and in which order the parts run.
+
+pub mod inspect;
+mod start;
+
+use crate::config::Config;
+use crate::disks::{DiskRegistry, Refills};
+use crate::health::handover::prefer_leaders;
+use crate::health::{Pace, Readiness, Rest};
+use crate::io::Outbox;
+use crate::io::message::{Duty, Message};
+use crate::placement::{Receiving, Reconciler, Replicas, Sending};
+use crate::router::{Router, Surroundings};
+use crate::shards::Shards;
+use crate::wal::{RollbackCheck, Wal};
+use crate::{Input, Round};
+use kassa_contract::ledger::LedgerTime;
+use kassa_contract::level::Level;
+use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard, ShardNo};
+use kassa_protocols::time::Time;
+use kassa_protocols::{breaks, paxos};
+use kassa_shop::cluster::Command;
+use std::collections::BTreeMap;
+
+/// One pod.
+pub struct Node {
+    config: Config,
+    out: Outbox,
+    shards: Shards,
+    router: Router,
+    wal: Wal,
+    rollback: RollbackCheck,
+    pace: Pace,
+    rest: Rest,
+    readiness: Readiness,
+    disks: DiskRegistry,
+    refills: Refills,
+    reconciler: Reconciler,
+    sending: Sending,
+    receiving: Receiving,
+}
+
+impl Node {
+    /// Takes one input.
+    pub fn step(&mut self, now: Time, input: Input) {
+        if !self.wake(now) {
+            return;
+        }
+        self.rest.note_input(now, &input, &mut self.pace);
+        match input {
+            Input::Request { client, request, deadline } => {
+                self.route(now, |router, pod| router.handle_request(pod, client, request, deadline));
+            }
+            Input::Gone { client } => self.router.handle_gone(client),
+            Input::Frame { from, messages } => {
+                messages.into_iter().for_each(|it| self.handle_message(now, from, it))
+            }
+            Input::Link { peer, up } => self.handle_link(now, peer, up),
+            Input::Waiting(waiting) => {
+                self.disks.handle_waiting(now, waiting, &mut self.shards, &self.pace, &self.out)
+            }
+            Input::Raise { level, marked } => self.raise_level(level, &marked),
+            Input::Written(position) => self.wal.handle_written(position),
+            Input::WallClock(wall) => {
+                self.shards.handle_clock(now, self.config.me, Some(wall), LedgerTime(0))
+            }
+            Input::Read { to, response } => self.out.send_or_relay(to, *response),
+            Input::HandOver if breaks::is("stop-keeps-leading") => {}
+            Input::HandOver => self.pace.announce(now, Duty::Stopping),
+            Input::Drain(true) => self.pace.announce(now, Duty::Drained),
+            Input::Drain(false) => self.pace.announce(now, Duty::Full),
+        }
+        self.run_to_rest(now);
+    }
+
+    /// Lets time pass.
+    pub fn tick(&mut self, now: Time) {
+        if !self.wake(now) {
+            return;
+        }
+        if self.router.waiting().0 > 0 {
+            self.rest.note_client(now, &mut self.pace);
+        }
+        if now >= self.pace.next_wakeup() {
+            let peers = |shards: &Shards, out: &Outbox| self.disks.peers(shards.plan(), out);
+            self.rest.judge(now, &mut self.pace, &mut self.shards, &mut self.out, peers);
+        }
+        if self.pace.tick(now, self.rest.is_resting(), &mut self.out) {
+            prefer_leaders(&self.pace, &mut self.shards);
+        }
+        if self.rest.is_asleep(now) {
+            return;
+        }
+        self.shards.tick(now, self.router.routes(), &mut self.out);
+        self.sending.tick(now, &mut self.shards, &mut self.out);
+        self.readiness.tick(&self.shards);
+        self.place(|reconciler, replicas, pace| reconciler.tick(now, replicas, pace));
+        self.refills.tick(now, &self.shards, &self.disks, self.router.routes(), &mut self.out);
+        self.run_to_rest(now);
+        self.route(now, Router::tick);
+        self.run_to_rest(now);
+    }
+
+    /// When `tick` has something to do.
+    #[must_use]
+    pub fn next_wakeup(&self) -> Time {
+        let shards = self.rest.asleep_until().unwrap_or_else(|| shards_wakeup(&self.shards, &self.refills));
+        shards.min(self.pace.next_wakeup()).min(self.router.next_wakeup())
+    }
+
+    /// Ends the round, and gives what its inputs led to.
+    pub fn flush(&mut self, now: Time) -> Round {
+        let mut round = if self.rest.is_asleep(now) { self.out.drain() } else { self.flush_shards(now) };
+        self.rollback.tell(&mut round);
+        self.shards.tell_clock(now, &mut round);
+        round
+    }
+
+    fn flush_shards(&mut self, now: Time) -> Round {
+        self.shards.flush(now, &mut self.out);
+        self.run_to_rest(now);
+        if self.is_replaced() {
+            // Whatever this round holds would be said in the name of another disk.
+            return Round::default();
+        }
+        let commit = self.wal.commit(now, &mut self.shards, &mut self.rollback, &mut self.out);
+        self.rest.fall_asleep(now, &self.shards, || shards_wakeup(&self.shards, &self.refills));
+        Round { commit, ..self.out.drain() }
+    }
+
+    /// The disks that were replaced since the last call. Frames of the old ones count no more, so ask after every step.
+    pub fn take_replaced(&mut self) -> Vec<(PodId, Replacement)> {
+        self.disks.take_news()
+    }
+
+    /// Notes the time, and says whether this pod still takes part.
+    fn wake(&mut self, now: Time) -> bool {
+        self.router.runs(now);
+        self.out.set_time(now);
+        !self.is_replaced()
+    }
+
+    fn route(&mut self, now: Time, step: impl FnOnce(&mut Router, &mut Surroundings)) {
+        step(&mut self.router, &mut Surroundings { now, shards: &self.shards, out: &mut self.out });
+    }
+
+    fn place<R>(&mut self, step: impl FnOnce(&mut Reconciler, &mut Replicas, &Pace) -> R) -> R {
+        let Self { shards, disks, router, wal, out, reconciler, pace, .. } = self;
+        step(reconciler, &mut Replicas { shards, disks, routes: router.routes_mut(), wal, out }, pace)
+    }
+
+    /// Proposes `level`, if this pod leads the cluster group and the disk of every pod is among the `marked` ones.
+    ///
+    /// This forbids: the operator finds p0, p1 and p2 ready. Before they are marked, p3 joins with an old build. p3 stores
+    /// the new level's entry, and stops at every attempt to apply it. A pod that comes after this check cannot have an old
+    /// build, since marked pods shake hands with none.
+    fn raise_level(&mut self, level: Level, marked: &BTreeMap<PodId, DiskId>) {
+        let is_marked = |pod| marked.get(&pod).copied() == self.disks.of(pod);
+        let are_all_marked = self.peers().into_iter().chain([self.config.me]).all(is_marked);
+        if level > self.level() && (are_all_marked || breaks::is("level-ignores-newcomers")) {
+            self.shards.submit_to_cluster(Command::Level(level));
+        }
+    }
+
+    fn handle_link(&mut self, now: Time, peer: PodId, up: bool) {
+        self.out.link(peer, up);
+        if !up {
+            self.router.routes_mut().forget_hints_of(peer);
+        }
+        self.sending.forget(now, peer, &mut self.shards);
+        self.receiving.link(peer, up, &mut self.out);
+        self.pace.link(now, peer);
+        self.shards.link(now, peer, up, &mut self.out);
+        self.settle(now);
+        if up {
+            self.rollback.link(peer, &mut self.out);
+            // What was queued on the old link is lost, so all that the peer has not answered is sent again.
+            for no in (0..self.config.shards).map(ShardNo) {
+                if self.router.routes().leader(Shard { module: Module::Stock, no }) == Some(peer) {
+                    self.shards.stock_leader_changed(now, no, &mut self.out);
+                }
+            }
+            self.shards.inquire_of(now, peer, &mut self.out);
+            for shard in self.shards.list() {
+                self.shards.announce(shard, &[peer], &mut self.out);
+            }
+        }
+        self.route(now, |router, pod| router.repeat_calls_to(pod, peer));
+    }
+
+    fn handle_message(&mut self, now: Time, from: PodId, message: Message) {
+        use Message::*;
+        let touched = message.shard();
+        self.refills.count(&message, &self.shards);
+        let (me, shards, router, out) = (self.config.me, &mut self.shards, &mut self.router, &mut self.out);
+        match message {
+            Paxos { shard, replica, message } => self.handle_paxos(now, from, shard, replica, message),
+            Reserve { .. }
+            | ReserveFor { .. }
+            | Resolve { .. }
+            | Deliver { .. }
+            | Delivered { .. }
+            | Fate { .. }
+            | NotCoordinator { .. }
+            | Order { .. } => {
+                shards.handle_message(now, from, message, router.routes_mut(), out);
+            }
+            Vote { .. } | Resolved { .. } | Doubt { .. } | Decided(_) | Inquire { .. } | Outcomes { .. } => {
+                shards.handle_message(now, from, message, router.routes_mut(), out);
+            }
+            Call(call) => {
+                let id = call.id;
+                if shards.handle_call(now, from, *call, router.routes(), out) && from == me {
+                    router.edited(id);
+                }
+            }
+            Response { id, stamp, response } => {
+                self.route(now, |router, pod| router.handle_response(pod, from, id, stamp, response));
+            }
+            Read { id, op, .. } => shards.handle_read(from, id, &op, out),
+            ReadAnswer { id, shown } => {
+                self.route(now, |it, pod| it.handle_read_answer(pod, from, id, *shown))
+            }
+            Leads(shard) => router.routes_mut().hint(now, shard, from),
+            Copy(chunk) => {
+                if self.receiving.handle_chunk(now, (from, chunk), shards, &mut self.wal, out) {
+                    self.readiness.fall_behind(shards);
+                }
+            }
+            Copied { shard, copy, next } => {
+                self.sending.handle_ack(now, from, (shard, copy, next), shards, out)
+            }
+            Refilling(refill) => self.refills.note(from, Some(*refill)),
+            Relay { to, from: origin, message } if to == me => self.handle_message(now, origin, *message),
+            Relay { to, from: origin, .. } if from != origin || !out.is_up(to) => {}
+            Relay { to, .. } => out.send_before_sync(to, message),
+            Ping { sent, waits, duty } => {
+                self.pace.handle_ping(now, from, waits, duty);
+                out.send_after_sync(from, Pong(sent));
+            }
+            Pong(sent) => self.pace.handle_pong(now, from, sent),
+            // Without a link, the pod could never answer. Its shards are awake anyway.
+            Silent(pod) if !out.is_up(pod) => {}
+            Silent(pod) => self.pace.handle_silent(now, pod),
+            Timelines(theirs) => {
+                self.rollback.compare(from, &theirs);
+                self.rollback.learn(&theirs, |pod| self.disks.of(pod));
+                // This message is the first on its link. What the peer answered before the link was up is lost.
+                self.route(now, |router, pod| router.repeat_calls_to(pod, from));
+            }
+            Synced { run, position } => self.rollback.handle_synced(from, run, position),
+            Clock { wall, latest } => shards.handle_clock(now, from, wall, latest),
+            Operator(_) | Failed(_) => {}
+        }
+        if let Some(shard) = touched {
+            self.shards.touch(shard, &mut self.out);
+        }
+    }
+
+    /// `replica` is the number of the sender's replica.
+    fn handle_paxos(&mut self, now: Time, from: PodId, shard: Shard, replica: u32, message: paxos::Message) {
+        // A pod that would keep clients waiting takes no leadership from a fit leader. That leader sees only this shard's log.
+        // Other shards may be far behind, and the new owner of orders answers nothing before it has fetched all of them.
+        let would_hold_up =
+            || self.shards.lacks_orders(shard) || self.readiness.applies_backlog(&self.shards);
+        if matches!(message, paxos::Message::Offer(_)) && self.pace.unfitness(from) == 0 && would_hold_up() {
+            return;
+        }
+        if let Some(group) =
+            self.shards.group_mut(shard).filter(|it| it.replica().member_of(from).disk == replica)
+        {
+            group.handle(now, from, message);
+        }
+    }
+
+    /// Runs the shards, and this pod's messages to itself, until nothing is left to do.
+    fn run_to_rest(&mut self, now: Time) {
+        loop {
+            self.settle(now);
+            while let Some(message) = self.out.take_local() {
+                self.handle_message(now, self.config.me, message);
+            }
+            if !self.shards.is_touched() {
+                return;
+            }
+        }
+    }
+
+    /// Lets the shards that were touched act on their outcomes, and follows the leaders that have changed.
+    fn settle(&mut self, now: Time) {
+        while let Some(shard) = self.shards.poll(now, self.router.routes(), &mut self.out) {
+            let Some(group) = self.shards.group_mut(shard) else { continue };
+            self.router.routes_mut().observe(shard, group.replica().leader());
+            for peer in group.take_snapshots_wanted() {
+                self.sending.enqueue(now, shard, peer, &mut self.shards, &mut self.out);
+            }
+            if shard == Shard::CLUSTER {
+                self.follow_disks(now);
+                self.follow_plan(now);
+            }
+        }
+        let changed = self.router.routes_mut().take_changed();
+        if changed.is_empty() {
+            return;
+        }
+        let peers = self.peers();
+        for shard in &changed {
+            self.shards.announce(*shard, &peers, &mut self.out);
+            if shard.module == Module::Stock {
+                self.shards.stock_leader_changed(now, shard.no, &mut self.out);
+            }
+        }
+        self.route(now, |router, pod| router.follow_leaders(pod, &changed));
+    }
+
+    /// Acts on the disks that the cluster group has replaced.
+    fn follow_disks(&mut self, now: Time) {
+        let replaced = self.disks.follow(&self.shards.cluster().disks);
+        if replaced.is_empty() || self.is_replaced() {
+            return;
+        }
+        self.wal.checkpoint_now(Shard::CLUSTER);
+        self.pace.follow(now, &self.peers(), false);
+        for pod in replaced {
+            self.refills.note(pod, None);
+            self.rollback.forget(pod);
+            self.router.routes_mut().forget_hints_of(pod);
+        }
+        self.shards.hold(now, Shard::CLUSTER, self.disks.cluster_holding(self.shards.plan()));
+        self.shards.take_effects(&mut self.out);
+        self.shards.touch_all();
+    }
+
+    /// Acts on a new plan of who holds which shard.
+    fn follow_plan(&mut self, now: Time) {
+        if self.is_replaced() || !self.reconciler.follow(now, self.shards.plan()) {
+            return;
+        }
+        for shard in self.place(|_, replicas, _| replicas.follow_plan(now)) {
+            self.receiving.forget(shard);
+            self.readiness.forget(shard);
+        }
+        self.pace.follow(now, &self.peers(), self.shards.plan().is_moving(|pod| self.out.is_up(pod)));
+        self.pace.follow_modules(&self.shards.plan().pods_by_module());
+        prefer_leaders(&self.pace, &mut self.shards);
+        self.shards.touch_all();
+    }
+}
+
+fn shards_wakeup(shards: &Shards, refills: &Refills) -> Time {
+    shards.next_wakeup().min(refills.next_wakeup(shards))
+}

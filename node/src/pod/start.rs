@@ -1,0 +1,101 @@
+//! How a pod starts: from its checkpoints, then its log, and then what its peers know of its disk.
+
+use super::{
+    DiskRegistry, Node, Outbox, Pace, Readiness, Receiving, Reconciler, Refills, Rest, RollbackCheck, Router,
+    Sending, Shards, Wal,
+};
+use crate::config::{Config, Setup};
+use crate::wal::log::LogError;
+use kassa_protocols::breaks;
+use kassa_protocols::paxos::Replica;
+use kassa_protocols::tables::Disk;
+use kassa_protocols::time::Time;
+use kassa_protocols::timeline::Timelines;
+use std::sync::Arc;
+
+impl Node {
+    /// A pod as its checkpoints left it. Feed back its log with [`Self::recover`], then call [`Self::recovered`].
+    #[must_use]
+    pub fn new(config: Config, tables: &Arc<dyn Disk>, now: Time) -> Self {
+        let (me, router, disks) = (config.me, Router::new(&config, now), DiskRegistry::new(&config, tables));
+        let setup = Setup { config: &config, tables, now };
+        let mut node = Self {
+            out: Outbox::new(me),
+            shards: Shards::new(setup, router.routes(), |plan| disks.cluster_holding(plan)),
+            router,
+            wal: Wal::new(config.limits, tables),
+            rollback: RollbackCheck::new(me, disks.of(me), tables.as_ref()),
+            pace: Pace::new(me, &config.pods, config.timing.heartbeat, config.gathered, now),
+            rest: Rest::new(config.timing.quiet_after, now),
+            readiness: Readiness::default(),
+            refills: Refills::new(&disks, now),
+            disks,
+            reconciler: Reconciler::new(config.limits.resize_aim, now),
+            sending: Sending::new(config.seed, config.limits),
+            receiving: Receiving::new(config.limits.copies_bytes_max),
+            config,
+        };
+        node.place(|_, replicas, _| replicas.open(now));
+        node.pace.follow_modules(&node.shards.plan().pods_by_module());
+        node.readiness.start(now);
+        node.readiness.fall_behind(&node.shards);
+        node
+    }
+
+    /// Whether the tables are of the same moment as a log that ends with this record.
+    ///
+    /// # Errors
+    /// If the record is of another version or does not decode.
+    pub fn goes_with(&self, position: u64, packed: &[u8]) -> Result<bool, LogError> {
+        self.wal.goes_with(position, packed)
+    }
+
+    /// Takes back a record of the log, in order of position.
+    ///
+    /// # Errors
+    /// If the record is of another version or does not decode. The pod must not take part then.
+    pub fn recover(&mut self, position: u64, packed: &[u8]) -> Result<(), LogError> {
+        self.wal.recover(position, packed, &mut self.shards, &mut self.rollback)
+    }
+
+    /// The whole log is read.
+    pub fn recovered(&mut self, now: Time) {
+        self.wal.recovered(&self.shards, &mut self.rollback);
+        self.shards.recovered(now);
+        self.settle_all(now);
+    }
+
+    /// The peers have nothing against this disk, so a new run begins. `heard` is what they know of all disks. To be called once,
+    /// before the first round.
+    pub fn take_part(&mut self, now: Time, heard: &Timelines) {
+        // A pod may be paused before its first round.
+        if !breaks::is("standstill-before-first-round") {
+            self.router.runs(now);
+        }
+        self.readiness.start(now);
+        self.rollback.learn(heard, |pod| self.disks.of(pod));
+        self.rollback.begin_run(self.config.seed);
+    }
+
+    /// For a forced recovery: all that this pod has accepted counts as decided, since no pod is left that could say more.
+    pub fn force(&mut self, now: Time) {
+        self.shards.groups_mut().for_each(|group| group.step(&Replica::force));
+        self.settle_all(now);
+        self.shards.groups_mut().for_each(|group| group.save_deferred());
+    }
+
+    fn settle_all(&mut self, now: Time) {
+        self.shards.take_effects(&mut self.out);
+        self.shards.touch_all();
+        self.settle(now);
+    }
+
+    /// The shards of a stopped pod, for the methods in [`crate::export`].
+    #[must_use]
+    pub const fn shards(&self) -> &Shards {
+        &self.shards
+    }
+    pub const fn shards_mut(&mut self) -> &mut Shards {
+        &mut self.shards
+    }
+}

@@ -1,0 +1,227 @@
+//! Takes clients' requests to the leaders of their shards.
+//!
+//! `ingress` turns a request into calls, and their responses into its reply. This file finds the pod for each call, and repeats
+//! the call until it is answered.
+
+mod ingress;
+mod pauses;
+mod quorum_reads;
+
+use crate::ClientId;
+use crate::config::Config;
+use crate::io::message::{Call, CallId, Message, Response, Stamp};
+use crate::io::{Outbox, Routes, Stage};
+use crate::shards::Shards;
+use crate::shards::lookup::Entity;
+use ingress::{Action, Ingress, Map};
+use kassa_contract::request::{NotScaled, Outcome, Refusal, Request};
+use kassa_protocols::ids::{Module, PodId, Shard};
+use kassa_protocols::placement::shard_of;
+use kassa_protocols::time::{Span, Time};
+use kassa_shop::cluster::Command;
+use kassa_shop::operations::Typed;
+use rustc_hash::FxHashMap;
+
+/// How long a shard's last stamp is used for calls. Idempotency keys are kept far longer, so only a call that was long on its way
+/// has a stamp from before the oldest key.
+const STAMP_KEPT: Span = Span::from_millis(60_000);
+/// How many times longer an order's operation waits for a leader that can be reached.
+const PATIENCE_WITH_THE_SLOW: u64 = 3;
+/// How often waiting requests are checked.
+const CHECK_EVERY: Span = Span::from_millis(20);
+/// How long a call without a known leader waits before a replica is tried.
+const GUESS_AFTER: Span = Span::from_millis(100);
+
+pub struct Router {
+    config: Config,
+    routes: Routes,
+    ingress: Ingress,
+    /// The last stamp of each shard, and when it came.
+    stamps: FxHashMap<Shard, (Stamp, Time)>,
+    check_at: Time,
+    /// Reads that a quorum has settled.
+    reads_settled: u64,
+}
+
+/// What the router needs of the pod, for one step.
+pub struct Surroundings<'a> {
+    pub now: Time,
+    pub shards: &'a Shards,
+    pub out: &'a mut Outbox,
+}
+
+impl Router {
+    pub fn new(config: &Config, now: Time) -> Self {
+        let (routes, ingress) = (Routes::new(config), Ingress::new(config.seed, config.timing));
+        Self {
+            config: config.clone(),
+            routes,
+            ingress,
+            stamps: FxHashMap::default(),
+            check_at: now,
+            reads_settled: 0,
+        }
+    }
+
+    pub const fn routes(&self) -> &Routes {
+        &self.routes
+    }
+    pub const fn routes_mut(&mut self) -> &mut Routes {
+        &mut self.routes
+    }
+    /// How many requests of clients wait, and how many calls.
+    pub fn waiting(&self) -> (usize, usize) {
+        (self.ingress.len(), self.ingress.asked.len())
+    }
+    pub const fn reads_settled(&self) -> u64 {
+        self.reads_settled
+    }
+    /// The pod is not paused at this moment.
+    pub fn runs(&mut self, now: Time) {
+        self.ingress.pauses.runs(now);
+    }
+    pub fn handle_gone(&mut self, client: ClientId) {
+        self.ingress.gone(client);
+    }
+    /// This pod's own replica has taken the edit of a call.
+    pub fn edited(&mut self, id: CallId) {
+        self.ingress.edited(id);
+    }
+
+    pub fn handle_request(
+        &mut self,
+        pod: &mut Surroundings,
+        client: ClientId,
+        request: Request,
+        deadline: Time,
+    ) {
+        let (typed, known) = (Typed::of(&request.op, request.key, self.config.shards), self.config.pods_max);
+        if let Typed::Cluster(Command::Scale { scale, .. }) = typed
+            && scale.pods > known
+        {
+            let why = NotScaled::TooMany { pods: scale.pods, known };
+            return pod.out.reply(client, Outcome::Refused(Refusal::NotScaled(why)));
+        }
+        // A pod of an earlier release would not understand the call.
+        if request.op.level() > pod.shards.level() {
+            return pod.out.reply(client, Outcome::Unavailable);
+        }
+        if self.ingress.len() >= self.config.limits.requests_max {
+            return pod.out.reply(client, Outcome::Overloaded);
+        }
+        pod.out.mark(request.id.0, Stage::Received);
+        let now = pod.now;
+        self.advance(pod, |ingress, map| ingress.begin(now, client, (request, typed), deadline, map));
+    }
+
+    pub fn handle_response(
+        &mut self,
+        pod: &mut Surroundings,
+        from: PodId,
+        id: CallId,
+        stamp: Stamp,
+        response: Response,
+    ) {
+        let Some(&Call { shard, trace, .. }) = self.ingress.asked.get(&id).map(|asked| &asked.call) else {
+            return;
+        };
+        let (now, is_put_off) = (pod.now, matches!(response, Response::AskAgain(_) | Response::Stale));
+        pod.out.mark(trace, if is_put_off { Stage::PutOffBy(from) } else { Stage::AnsweredBy(from) });
+        self.stamps.insert(shard, (stamp, now));
+        if let Response::AskAgain(leader) = response {
+            self.routes.redirect(now, shard, from, leader);
+        }
+        self.advance(pod, |ingress, map| ingress.handle_response(now, id, response, map));
+    }
+
+    /// Runs a step of the ingress, and carries out what it asks for.
+    fn advance(&mut self, pod: &mut Surroundings, step: impl FnOnce(&mut Ingress, &Map) -> Vec<Action>) {
+        let order_batch = |index| pod.shards.cluster().order_batch(index).cloned();
+        let map = Map { shards: self.config.shards, order_batch: &order_batch };
+        for action in step(&mut self.ingress, &map) {
+            match action {
+                Action::Send(id) => self.send_call(pod, id),
+                Action::Reply(client, reply) => pod.out.reply(client, reply),
+            }
+        }
+    }
+
+    /// The shard in which an entity lives. `None` of an id that no order can have.
+    pub fn shard_of(&self, entity: &Entity, shards: &Shards) -> Option<Shard> {
+        let order_batch = |index| shards.cluster().order_batch(index).cloned();
+        let map = Map { shards: self.config.shards, order_batch: &order_batch };
+        Some(match entity {
+            Entity::Order(order) => map.order(order)?.ok()?.0,
+            Entity::User(user) => map.user(user.as_str()),
+            Entity::Item(item) => {
+                Shard { module: Module::Stock, no: shard_of(item.0.as_bytes(), map.shards) }
+            }
+        })
+    }
+
+    /// Repeats the calls that `peer` has not answered.
+    pub fn repeat_calls_to(&mut self, pod: &mut Surroundings, peer: PodId) {
+        let lost = self.ingress.due(pod.now, Span(u64::MAX), |_, to| to == Some(peer));
+        lost.into_iter().for_each(|id| self.send_call(pod, id));
+    }
+
+    /// Sends the calls of these shards to their new leaders.
+    pub fn follow_leaders(&mut self, pod: &mut Surroundings, changed: &[Shard]) {
+        let is_lost = |shard, to| changed.contains(&shard) && to != self.routes.leader(shard);
+        let lost = self.ingress.due(pod.now, Span(u64::MAX), is_lost);
+        lost.into_iter().for_each(|id| self.send_call(pod, id));
+    }
+
+    /// Ends the requests whose deadline has passed, and repeats calls that are overdue.
+    pub fn tick(&mut self, pod: &mut Surroundings) {
+        let now = pod.now;
+        if now < self.check_at {
+            return;
+        }
+        self.check_at = now + CHECK_EVERY;
+        self.routes.expire_hints(now, |peer| pod.out.is_up(peer));
+        self.advance(pod, |ingress, _| ingress.expire(now));
+        let has_leader = |shard| self.routes.leader(shard).is_some();
+        let has_found_leader = |shard, to: Option<PodId>| to.is_none() && has_leader(shard);
+        let mut due = self.ingress.due(now, self.config.timing.ask_again, has_found_leader);
+        due.retain(|&id| {
+            let (attempts, waited) = self.ingress.attempts(now, id);
+            attempts > 0 || waited >= GUESS_AFTER || self.ingress.shard_of(id).is_some_and(has_leader)
+        });
+        due.into_iter().for_each(|id| self.send_call(pod, id));
+    }
+
+    pub fn next_wakeup(&self) -> Time {
+        if self.ingress.len() == 0 { Time::NEVER } else { self.check_at }
+    }
+
+    /// Sends a call to the leader of its shard. Without a known leader the call waits, or goes to one replica after the other.
+    fn send_call(&mut self, pod: &mut Surroundings, id: CallId) {
+        let Some(shard) = self.ingress.shard_of(id) else { return };
+        let (now, me, timing) = (pod.now, self.config.me, self.config.timing);
+        if self.reads_by_quorum(now, id, shard, pod.out) {
+            return;
+        }
+        // Without a recent stamp, the call comes back as stale and brings one.
+        let last =
+            || self.stamps.get(&shard).filter(|(_, at)| now.since(*at) < STAMP_KEPT).map(|(stamp, _)| *stamp);
+        self.ingress.stamp(now, id, pod.shards.stamp(shard).or_else(last).unwrap_or_default());
+        let (attempts, waited) = self.ingress.attempts(now, id);
+        let guess = || self.routes.guess(shard, attempts, |peer| pod.out.is_up(peer));
+        let (mut to, is_here) = (self.routes.leader(shard), || pod.shards.group(shard).is_some());
+        // A leader that seems to be there is slow rather than out of reach.
+        let patience =
+            if to.is_some_and(|leader| pod.out.is_up(leader)) { PATIENCE_WITH_THE_SLOW } else { 1 };
+        if waited.0 >= patience * timing.anywhere_after.0 && self.ingress.relax(now, id) {
+            to = if is_here() { Some(me) } else { guess() };
+        }
+        // A replica here will hear of the next leader.
+        let to = to.or_else(|| guess().filter(|_| !is_here() || waited >= timing.ask_again));
+        let Some(to) = to.filter(|to| pod.out.can_reach(*to)) else { return };
+        let Some(call) = self.ingress.call(now, id) else { return };
+        self.ingress.sent(now, id, to, me);
+        pod.out.mark(call.trace, Stage::Sent(shard, to));
+        let message = Message::Call(Box::new(call));
+        if attempts > 1 { pod.out.resend(to, message) } else { pod.out.send_or_relay(to, message) }
+    }
+}

@@ -1,0 +1,78 @@
+//! The time with which this pod's leaders stamp ledger entries: a hybrid logical clock (Kulkarni and others, 2014).
+//!
+//! Its physical part is the [`cluster`] clock. Its logical part is the latest time that any ledger on this pod has applied, or that a
+//! peer has named. Each frame begins with the pod's wall clock and that latest time. So an effect is never stamped before its cause,
+//! whichever messages lay between them.
+//!
+//! That also begins a stock shard's ledger before it confirms a charge that has an entry. This forbids: stock confirms without an
+//! entry, and a restore sells the units again.
+
+mod cluster;
+
+pub use cluster::ClusterTime;
+
+use crate::Round;
+use crate::io::message::Message;
+use cluster::ClusterClock;
+use kassa_contract::ledger::LedgerTime;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::PodId;
+use kassa_protocols::time::Time;
+use kassa_shop::plan::Plan;
+
+pub struct Clock {
+    me: PodId,
+    cluster: ClusterClock,
+    latest: LedgerTime,
+    /// The version of the plan whose pods the cluster clock knows.
+    plan_version: Option<u64>,
+}
+
+impl Clock {
+    pub fn new(me: PodId) -> Self {
+        Self { me, cluster: ClusterClock::new(me), latest: LedgerTime(0), plan_version: None }
+    }
+
+    pub fn note_wall(&mut self, now: Time, pod: PodId, wall: LedgerTime) {
+        self.cluster.note_wall(now, pod, wall);
+    }
+
+    /// Some ledger has come to this time.
+    pub fn observe(&mut self, time: LedgerTime) {
+        self.latest = self.latest.max(time);
+    }
+
+    /// Whether some ledger has begun, which shows that the cluster is at level 2.
+    pub const fn has_ledger(&self) -> bool {
+        self.latest.0 > 0
+    }
+
+    /// Sets the cluster clock, once in each round. `commits_alone` says whether this pod is the only member of some shard.
+    pub fn tick(&mut self, now: Time, plan: &Plan, commits_alone: bool) {
+        if self.plan_version.replace(plan.version) != Some(plan.version) {
+            self.cluster.set_pods(plan.pods());
+        }
+        self.cluster.tick(now, self.has_ledger().then_some(self.latest), commits_alone);
+    }
+
+    /// `None` until this pod has heard another one, or has given up waiting for that.
+    pub const fn cluster_time(&self) -> Option<ClusterTime> {
+        self.cluster.time()
+    }
+
+    /// The time for the entries that are proposed now. Zero if there is none.
+    pub fn stamp(&self, now: Time) -> LedgerTime {
+        let latest = if breaks::is("cause-stamped-later") { LedgerTime(0) } else { self.latest };
+        self.cluster_time().map(|time| time.earliest(now)).unwrap_or_default().max(latest)
+    }
+
+    /// Puts this pod's times in front of each frame for another pod.
+    pub fn tell(&self, now: Time, round: &mut Round) {
+        let (wall, latest) = (self.cluster.own_wall(now), self.latest);
+        let frames = round.early.iter_mut().chain(&mut round.late);
+        for (_, messages) in frames.filter(|(to, _)| *to != self.me && (wall.is_some() || self.has_ledger()))
+        {
+            messages.insert(0, Message::Clock { wall, latest });
+        }
+    }
+}

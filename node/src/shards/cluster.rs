@@ -1,0 +1,75 @@
+//! The cluster group on this pod. Batches are logged here first, and the leaders of all shards follow.
+
+use crate::group::{Output, Requester, Service, Waiter};
+use crate::io::message::{Call, CallKind, Operation, Response};
+use kassa_contract::request::{NotForgotten, NotReplaced, Outcome, Refusal};
+use kassa_protocols::ids::PodId;
+use kassa_shop::cluster::{Cluster, Command};
+use kassa_shop::operations::Typed;
+
+pub enum Pending {
+    /// A call for the newest batch of orders that covers this index.
+    OrderBatch(Requester, u64),
+    /// The pod submits its command again later if it had no effect.
+    Unattended,
+}
+
+pub struct ClusterShard {
+    pub service: Service<Cluster, Pending>,
+}
+
+impl ClusterShard {
+    /// `shards` is the number of shards of each module.
+    pub fn handle_call(
+        &mut self,
+        requester: Requester,
+        call: Call,
+        shards: u16,
+        is_up: impl Fn(PodId) -> bool,
+    ) {
+        if !self.service.is_leading() {
+            return self.service.ask_again(requester);
+        }
+        if let CallKind::Cluster(command) = call.kind {
+            self.service.submit(command, Waiter::Requester(requester));
+        } else if let CallKind::OrderBatch(index) = call.kind {
+            self.service.read(None, Waiter::Module(Pending::OrderBatch(requester, index)));
+        } else if let CallKind::Op(Operation { request, .. }) = call.kind
+            && let Typed::Cluster(command) = Typed::of(&request.op, request.key, shards)
+            && let Some(requester) = self.service.admit(requester, call.stamp, &request)
+        {
+            match self.refusal(&command, is_up) {
+                Some(refusal) => self.service.reply(requester, Outcome::Refused(refusal)),
+                None => drop(self.service.submit(command, Waiter::Requester(requester))),
+            }
+        }
+    }
+
+    /// A pod that is up is not given up, and neither is its disk. Only the leader knows that, so no rule can check it.
+    fn refusal(&self, command: &Command, is_up: impl Fn(PodId) -> bool) -> Option<Refusal> {
+        let Cluster { disks, plan, .. } = self.service.machine();
+        if let Command::Replace { pod, new, .. } = *command {
+            let is_done = disks.replaced().get(&pod).is_some_and(|done| done.replacement.disk == new);
+            (is_up(pod) && !is_done).then_some(Refusal::NotReplaced(NotReplaced::IsUp(pod)))
+        } else if let Command::Forget { pod, .. } = *command {
+            (is_up(pod) && !plan.is_wanted(pod)).then_some(Refusal::NotForgotten(NotForgotten::IsUp(pod)))
+        } else {
+            None
+        }
+    }
+
+    pub fn poll(&mut self) {
+        while let Some(output) = self.service.poll() {
+            match output {
+                Output::Outcome(Pending::OrderBatch(requester, index), _) => {
+                    let batch = self.service.machine().order_batch(index).cloned();
+                    self.service.respond(requester, batch.map_or(Response::NoBatch, Response::Batch));
+                }
+                Output::Abandoned(Pending::OrderBatch(requester, _)) => self.service.ask_again(requester),
+                Output::Stalled => self.service.withdraw(|_| true),
+                Output::Outcome(..) | Output::Abandoned(_) | Output::Withdrawn(_) => {}
+                Output::Leading(_) | Output::Deposed => {}
+            }
+        }
+    }
+}

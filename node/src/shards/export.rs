@@ -1,0 +1,175 @@
+//! The records with which the disks of a new cluster begin. `kassa recover` takes them from the newest replicas that are left of a
+//! cluster that has lost its majority. `kassa convert` takes them from the data of e732328, and `kassa restore` from a backup.
+
+use super::Shards;
+use super::orders::{OrderShard, meta};
+use crate::group::{META, Meta, Replicated};
+use bytes::Bytes;
+use kassa_protocols::eventual::{self, Sets};
+use kassa_protocols::ids::{Ballot, Member, Module, PodId, Replacement, Shard, ShardNo};
+use kassa_protocols::members::Members;
+use kassa_protocols::paxos::{self, Replica};
+use kassa_protocols::tables::State;
+use kassa_protocols::time::ShardTime;
+use kassa_shop::disks::Disks;
+use kassa_shop::keys::Expiry;
+use kassa_shop::machine::encode;
+use kassa_shop::order::OrderSet;
+use std::collections::BTreeMap;
+use std::iter;
+
+/// Log records up to this position are covered by what a new disk begins with.
+pub const POSITION: u64 = 1;
+/// A cluster has fewer replicas than that fit before it begins anew.
+const REPLICAS_BITS: u32 = 20;
+/// An exported page ends at so many records or bytes. Each page costs a sync of the new disks.
+const PAGE_RECORDS_MAX: usize = 1 << 16;
+const PAGE_BYTES_MAX: usize = 4 << 20;
+
+impl Shards {
+    /// All edits of orders that this pod holds in a shard.
+    pub fn orders(&mut self, no: ShardNo) -> Vec<(Bytes, Bytes)> {
+        self.payment.get_mut(no).map(|payment| payment.orders.sets()).unwrap_or_default()
+    }
+
+    /// Takes in the edits that another pod holds: carts are the union of all that is known.
+    pub fn merge_orders(&mut self, no: ShardNo, sets: Vec<(Bytes, Bytes)>) {
+        let Some(payment) = self.payment.get_mut(no) else { return };
+        for (entity, set) in sets {
+            payment.orders.recover(eventual::Record::Whole { entity, set });
+        }
+    }
+
+    /// Every shard of the cluster, and the pods that should hold it. All pods hold the cluster group.
+    #[must_use]
+    pub fn placement(&self) -> BTreeMap<Shard, Vec<PodId>> {
+        let plan = self.plan();
+        let mut placement = BTreeMap::from([(Shard::CLUSTER, plan.pods())]);
+        for (&shard, holding) in plan.shards() {
+            placement.insert(shard, holding.wanted.clone());
+            if shard.module == Module::Payment {
+                placement.insert(Shard { module: Module::Order, no: shard.no }, holding.wanted.clone());
+            }
+        }
+        placement
+    }
+
+    /// How new this pod's replica of a shard is beside others; `None` if it has none, or a disk that was not whole.
+    #[must_use]
+    pub fn newest(&self, shard: Shard) -> Option<(Ballot, u64)> {
+        let module = if shard.module == Module::Order { Module::Payment } else { shard.module };
+        let replica = self.group(Shard { module, ..shard }).map(Replicated::replica);
+        // Pods beyond the first five only learn the cluster group. Its snapshots are installed whole.
+        let is_whole = |it: &&Replica| it.is_member() || shard == Shard::CLUSTER && it.applied() > 0;
+        replica.filter(is_whole).map(Replica::newest)
+    }
+
+    /// The records of a shard for a cluster whose disks were all `replaced`: the same for each of the `pods` that get it. Those of
+    /// stock and payment come a page at a time. The pod is [forced](crate::Node::force).
+    pub fn export<'a>(
+        &'a self,
+        shard: Shard,
+        pods: &[PodId],
+        replaced: &BTreeMap<PodId, Replacement>,
+    ) -> Box<dyn Iterator<Item = Vec<(Bytes, Bytes)>> + 'a> {
+        let replica = new_replica_number(replaced);
+        match (shard.module, self.group(shard)) {
+            (Module::Order, _) => {
+                Box::new(self.payment.get(shard.no).map(|payment| payment.orders.export(replica)).into_iter())
+            }
+            (_, None) => Box::new(iter::empty()),
+            (Module::Cluster, Some(group)) => Box::new(iter::once(self.export_cluster(group, replaced))),
+            (Module::Stock | Module::Payment, Some(group)) => {
+                let members = Members::of(pods.iter().map(|&pod| Member { pod, disk: replica }));
+                Box::new(pages(group.state()).chain([vec![new_checkpoint(group, replica, members)]]))
+            }
+        }
+    }
+
+    fn export_cluster(
+        &self,
+        group: &dyn Replicated,
+        replaced: &BTreeMap<PodId, Replacement>,
+    ) -> Vec<(Bytes, Bytes)> {
+        let members = group
+            .holding()
+            .wanted
+            .iter()
+            .map(|&pod| Member { pod, disk: replaced.get(&pod).map_or(0, |it| it.count) });
+        let checkpoint = new_checkpoint(group, 0, Members::of(members));
+        let mut records: Vec<_> = pages(group.state()).flatten().chain([checkpoint]).collect();
+        let plan = self.plan().anew(new_replica_number(replaced));
+        let new: BTreeMap<Bytes, Bytes> = Disks::anew(replaced).chain(plan).collect();
+        records.retain(|(key, _)| !new.contains_key(key));
+        records.extend(new);
+        records
+    }
+
+    /// The checkpoint of a shard of payment, stock or the cluster group, where this new cluster begins with records. All
+    /// transactions in the records have rounds below `round`.
+    #[must_use]
+    pub fn first_checkpoint(&self, shard: Shard, time: ShardTime, round: u64) -> (Bytes, Bytes) {
+        let plan = self.plan();
+        let members =
+            if shard == Shard::CLUSTER { Members::first(&plan.cluster_voters()) } else { plan.formed(shard) };
+        let ballot = Ballot { round, ..Ballot::ZERO };
+        // With nothing applied, a later replica would be sent the log from its first entry, and no snapshot.
+        let durable =
+            paxos::Durable { promised: ballot, accepted: ballot, applied: 1, time, lead: ballot, members };
+        let meta = Meta { position: POSITION, replica: 0, durable, expiry: Expiry::default() };
+        (Bytes::from_static(META), encode(&meta))
+    }
+}
+
+/// The checkpoint of an order shard of a new cluster, which begins with these records of orders.
+#[must_use]
+pub fn first_order_checkpoint(records: impl IntoIterator<Item = (Bytes, Bytes)>) -> (Bytes, Bytes) {
+    let mut digests = vec![0_u64; eventual::BUCKETS.into()];
+    for (key, record) in records {
+        // A key is the table, the bucket and the order's id.
+        let digest = &mut digests[usize::from(key[1])];
+        *digest = digest.wrapping_add(OrderSet::record_digest(&record));
+    }
+    meta(POSITION, 0, eventual::Durable { digests, ..eventual::Durable::default() })
+}
+
+impl OrderShard {
+    fn sets(&mut self) -> Vec<(Bytes, Bytes)> {
+        let (_, mut store) = self.parts(&[]);
+        let entities: Vec<Bytes> =
+            (0..eventual::BUCKETS).flat_map(|bucket| store.list(bucket)).map(|(entity, _)| entity).collect();
+        entities.into_iter().filter_map(|entity| Some((entity.clone(), store.whole(&entity)?))).collect()
+    }
+
+    fn export(&self, replica: u32) -> Vec<(Bytes, Bytes)> {
+        let mut records = self.state.scan(&[]);
+        records.retain(|(key, _)| key != META);
+        let digests = self.replica.durable().digests;
+        // All replicas begin with the same: none owes another anything.
+        let durable = eventual::Durable { digests, ..eventual::Durable::default() };
+        records.push(meta(POSITION, replica, durable));
+        records
+    }
+}
+
+/// The number of all replicas of a cluster that begins anew: above those of the one before, whichever disk knows of them.
+fn new_replica_number(replaced: &BTreeMap<PodId, Replacement>) -> u32 {
+    replaced.values().map(|known| known.count).max().unwrap_or_default() << REPLICAS_BITS
+}
+
+/// All records but the checkpoint, in key order.
+fn pages(state: &State) -> impl Iterator<Item = Vec<(Bytes, Bytes)>> {
+    let mut after = Some(Bytes::new());
+    iter::from_fn(move || {
+        let (mut page, last) = state.page(&[], &after.take()?, PAGE_RECORDS_MAX, PAGE_BYTES_MAX);
+        after = (!page.at_end).then_some(last);
+        page.records.retain(|(key, _)| key != META);
+        Some(page.records)
+    })
+}
+
+fn new_checkpoint(group: &dyn Replicated, replica: u32, members: Members) -> (Bytes, Bytes) {
+    let durable = group.replica().anew(members);
+    let meta = Meta { position: POSITION, replica, durable, expiry: Expiry::default() };
+    (Bytes::from_static(META), encode(&meta))
+}

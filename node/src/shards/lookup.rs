@@ -1,0 +1,113 @@
+//! What an operator is told of one order, user or item: where it is, and what happened to it.
+//!
+//! An order is the set of its operations, so it has its own history. Users and items have only a state. Their history is what
+//! the end of the shard's log, which a replica keeps in memory, says of them. The log has commands, not their outcomes.
+
+use super::Shards;
+use crate::io::Routes;
+use kassa_contract::request::{ItemId, OrderId, UserId};
+use kassa_protocols::ids::Shard;
+use kassa_protocols::paxos::{Body, Replica};
+use kassa_shop::machine::decode;
+use kassa_shop::order::{EditKind, Operation, OrderSet};
+use kassa_shop::{payment, stock};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+/// So much of the log is decoded, while customers wait.
+const LOG_BYTES_MAX: usize = 128 << 10;
+/// So many of the latest events are told.
+const EVENTS_MAX: usize = 50;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Entity {
+    Order(OrderId),
+    User(UserId),
+    Item(ItemId),
+}
+
+/// What one pod knows of an entity.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Located {
+    pub shard: String,
+    pub replicas: Vec<u8>,
+    pub leader: Option<u8>,
+    /// How far the replica on this pod is, if there is one.
+    pub applied: Option<u64>,
+    /// Oldest first.
+    pub history: Vec<String>,
+}
+
+impl Shards {
+    /// What this pod knows of an entity that lives in `shard`.
+    pub(crate) fn locate(&mut self, entity: &Entity, shard: Shard, routes: &Routes) -> Located {
+        let (replica, mut reserved) = (self.group(shard).map(|group| group.replica()), Vec::new());
+        let applied = replica.map(Replica::applied);
+        let history = match entity {
+            Entity::User(user) => {
+                replica.map(|it| latest(it, |command: payment::Command| command.describe(user)))
+            }
+            Entity::Item(item) => {
+                replica.map(|it| latest(it, |command: stock::Command| command.describe(item, &mut reserved)))
+            }
+            Entity::Order(order) => self.payment.get_mut(shard.no).and_then(|payment| {
+                Some(of_order(&payment.orders.load(order, payment.service.machine().order_batch(order))?))
+            }),
+        };
+        let mut history = history.unwrap_or_default();
+        history.drain(..history.len().saturating_sub(EVENTS_MAX));
+        let replicas = routes.replicas(shard).iter().map(|pod| pod.0).collect();
+        Located {
+            shard: shard.to_string(),
+            replicas,
+            leader: routes.leader(shard).map(|pod| pod.0),
+            applied,
+            history,
+        }
+    }
+}
+
+/// What `describe` says of the latest commands.
+fn latest<C: DeserializeOwned>(replica: &Replica, describe: impl FnMut(C) -> Option<String>) -> Vec<String> {
+    let mut bytes = 0;
+    let latest = replica.history().take_while(|entry| {
+        bytes += entry.weight_bytes();
+        bytes <= LOG_BYTES_MAX
+    });
+    let commands = latest.collect::<Vec<_>>().into_iter().rev().flat_map(|entry| {
+        let Body::Commands(commands) = &entry.body else { return Vec::new() };
+        decode(commands)
+    });
+    commands.filter_map(describe).collect()
+}
+
+fn of_order(set: &OrderSet) -> Vec<String> {
+    let events = set.operations().filter_map(|(_, operation)| {
+        Some(match operation {
+            Operation::Created { user } => (0, format!("created for user {user}")),
+            Operation::Receipt(receipt) => {
+                let lines = receipt
+                    .lines
+                    .iter()
+                    .map(|line| format!("{} × {} at {}", line.units, line.item, line.price));
+                (1, format!("checked out for {}: {}", receipt.total, lines.collect::<Vec<_>>().join(", ")))
+            }
+            Operation::Refunded { txn } if set.receipt()?.txn == txn => {
+                (2, "refunded, and open again".to_owned())
+            }
+            Operation::Edit(edit) => match edit.change {
+                EditKind::Added { position, item, units, price } => {
+                    (4 + 2 * u64::from(position), format!("added {units} × {item} at {price}"))
+                }
+                EditKind::Removed { item, units, before } => {
+                    (3 + 2 * u64::from(before), format!("took out {units} × {item}"))
+                }
+            },
+            Operation::Closed => (u64::MAX, "removed".to_owned()),
+            Operation::Refunded { .. } | Operation::Covered | Operation::Void => return None,
+        })
+    });
+    let mut ranked: Vec<(u64, String)> = events.collect();
+    ranked.sort();
+    ranked.into_iter().map(|(_, event)| event).collect()
+}

@@ -1,0 +1,131 @@
+//! Replicas begin and end on this pod, and leaders change the members of their shards. `placement` says when.
+
+use super::cluster::ClusterShard;
+use super::orders::{self, OrderShard};
+use super::{Clock, ExpiryPacer, PaymentShard, ShardMap, Shards, StockShard};
+use crate::config::{Config, Protocol, Setup};
+use crate::group::{Group, META, Meta, Replicated, Service};
+use crate::io::{Outbox, Routes};
+use kassa_contract::level::Level;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{Module, Shard};
+use kassa_protocols::members::Members;
+use kassa_protocols::tables::State;
+use kassa_protocols::time::Time;
+use kassa_shop::cluster::Cluster;
+use kassa_shop::machine::{Machine, decode};
+use kassa_shop::plan::{Holding, Plan};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// So many new replicas remember the receipts that they have fetched. A move brings one at a time, and a new disk all.
+const REMEMBERING_MAX: usize = 2;
+
+impl Shards {
+    /// Begins with the cluster group alone, as its checkpoint left it. `holding` says who holds that group under a plan.
+    pub fn new(setup: Setup<'_>, routes: &Routes, holding: impl FnOnce(&Plan) -> Holding) -> Self {
+        let Config { pods, payment_pods, stock_pods, .. } = setup.config;
+        let mut machine = Cluster::default();
+        machine.plan.begin(&Vec::from_iter(BTreeSet::from_iter(pods.iter().copied())), routes.holdings());
+        machine.plan.spread(*payment_pods, *stock_pods);
+        // These are the first members. The log, which may be read from its beginning, has the changes since.
+        let formed = Members::first(&machine.plan.cluster_voters());
+        machine.rebuild(&State::new(Shard::CLUSTER, None, Arc::clone(setup.tables)));
+        let group =
+            Group::new(setup, Shard::CLUSTER, Protocol::Paxos, holding(&machine.plan), formed, machine);
+        Self {
+            config: setup.config.clone(),
+            founding_level: Level::of_founders(setup.config.disks.values()),
+            tables: Arc::clone(setup.tables),
+            clock: Clock::new(setup.config.me),
+            cluster: ClusterShard { service: Service::new(group) },
+            stock: ShardMap::new(),
+            payment: ShardMap::new(),
+            expiry: ExpiryPacer::new(setup.config.limits.expiry_backlog_bytes),
+            touched: BTreeSet::new(),
+        }
+    }
+
+    /// Whether the tables have records of the shard that do not belong to the replica of this number.
+    pub fn has_foreign_records(&self, shard: Shard, replica: Option<u32>) -> bool {
+        match self.tables.get(shard, META) {
+            Some(meta) if shard.module == Module::Order => replica != Some(orders::replica_of(&meta)),
+            Some(meta) => replica != Some(decode::<Meta>(&meta).replica),
+            None => !self.tables.scan(shard, &[], None, 1).is_empty(),
+        }
+    }
+
+    /// Makes this pod's replica of a shard, from its checkpoint if it has one.
+    pub fn open(&mut self, now: Time, shard: Shard, holding: Holding) {
+        let (config, no) = (&self.config, shard.no);
+        let formed =
+            if breaks::is("log-begins-today") { holding.members() } else { self.plan().formed(shard) };
+        let setup = Setup { config, tables: &self.tables, now };
+        if shard.module == Module::Stock {
+            let group = Group::new(setup, shard, config.stock, holding, formed, Default::default());
+            self.stock.insert(no, StockShard::new(no, group, config));
+        } else {
+            let orders = OrderShard::new(setup, no, &holding);
+            let group = Group::new(setup, shard, config.payment, holding, formed, Default::default());
+            self.payment.insert(no, PaymentShard::new(no, group, orders, config));
+        }
+    }
+
+    /// Makes a new replica on a running pod. The pod's log has nothing for it.
+    pub fn begin(&mut self, now: Time, shard: Shard, holding: Holding, out: &mut Outbox) {
+        self.open(now, shard, holding);
+        if let Some(payment) = self.payment_of(shard) {
+            payment.orders.step(|replica, _| replica.recovered());
+            payment.fetch_orders_first(now);
+        }
+        self.group_mut(shard).into_iter().for_each(|group| group.step(&|replica| replica.recovered(now)));
+        self.take_effects_of(shard, out);
+    }
+
+    /// Drops this pod's replica of a shard.
+    pub fn remove(&mut self, shard: Shard) {
+        // The pod's counters never fall, and the cluster group always stays.
+        let counts = self.group(shard).map(|group| *group.counts()).unwrap_or_default();
+        self.cluster.service.out().counts.add(&counts);
+        if shard.module == Module::Stock {
+            self.stock.remove(shard.no);
+        } else {
+            self.payment.remove(shard.no);
+        }
+    }
+
+    /// Takes note of who should hold the shard, and who does.
+    pub fn hold(&mut self, now: Time, shard: Shard, holding: Holding) {
+        if let Some(orders) = self.payment_of(shard).map(PaymentShard::orders_under_ballot) {
+            holding.held.iter().for_each(|(&pod, &replica)| orders.replica.replaced(now, pod, replica));
+        }
+        if let Some(group) = self.group_mut(shard) {
+            group.hold(now, holding);
+        }
+    }
+
+    /// In each shard that this pod leads, takes the next step towards the members that the plan wants.
+    pub fn change_members(&mut self, now: Time, out: &Outbox) {
+        for group in self.groups_mut().filter(|group| group.shard().module != Module::Payment) {
+            if let Some(next) = group.next_members(now, &|_| true) {
+                group.step(&|replica| _ = replica.change(now, next));
+            }
+        }
+        let fetching = self.payment.values().filter(|payment| payment.orders.replica.fetches()).count();
+        for payment in self.payment.values_mut() {
+            payment.change_members(now, fetching);
+            payment.share_members(now, out);
+        }
+        let fetched = self.payment.values_mut().map(|payment| &mut payment.orders.fetched);
+        fetched.filter(|fetched| fetched.is_some()).skip(REMEMBERING_MAX).for_each(|fetched| *fetched = None);
+    }
+
+    /// The replicas that should not be here, and that the members no longer need.
+    pub fn left(&self) -> impl Iterator<Item = &dyn Replicated> {
+        self.groups().filter(|group| match group.shard().module {
+            Module::Stock => group.has_left(),
+            Module::Payment => self.payment.get(group.shard().no).is_some_and(PaymentShard::has_left),
+            Module::Cluster | Module::Order => false,
+        })
+    }
+}

@@ -1,0 +1,335 @@
+//! This pod's replicas of all shards, whichever module they belong to.
+//!
+//! Each module has a file or folder here, with what its leader does beyond the common [`crate::group::Service`].
+
+mod checkpoints;
+mod clock;
+mod cluster;
+pub mod export;
+mod inspect;
+pub mod lookup;
+mod members;
+mod messages;
+pub mod orders;
+mod payment;
+mod shard_map;
+mod stock;
+
+use crate::Round;
+use crate::config::{Commit, Config};
+use crate::group::{Lag, Replicated, Waiter};
+use crate::io::message::Message;
+use crate::io::{Outbox, Routes};
+use clock::Clock;
+use cluster::ClusterShard;
+use kassa_contract::ledger::LedgerTime;
+use kassa_contract::level::Level;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{Module, PodId, Shard, ShardNo};
+use kassa_protocols::tables::{Disk, State};
+use kassa_protocols::time::Time;
+use kassa_shop::batch::Load;
+use kassa_shop::cluster::{Cluster, Command};
+use kassa_shop::machine::Sharded;
+use kassa_shop::plan::Plan;
+use payment::{ExpiryPacer, PaymentShard};
+use shard_map::ShardMap;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use stock::StockShard;
+
+pub struct Shards {
+    config: Config,
+    founding_level: Level,
+    tables: Arc<dyn Disk>,
+    clock: Clock,
+    cluster: ClusterShard,
+    stock: ShardMap<StockShard>,
+    /// Each with the order shard of its number.
+    payment: ShardMap<PaymentShard>,
+    expiry: ExpiryPacer,
+    /// Shards that may have something to act on: see [`Self::poll`].
+    touched: BTreeSet<Shard>,
+}
+
+impl Shards {
+    /// The records of the cluster group, as this pod has applied them.
+    pub const fn cluster(&self) -> &Cluster {
+        self.cluster.service.machine()
+    }
+    /// See [`crate::Node::level`].
+    pub fn level(&self) -> Level {
+        let heard = if self.clock.has_ledger() { Level::LEDGER } else { Level::FIRST };
+        self.founding_level.max(self.cluster().level).max(heard)
+    }
+    /// The blocking commit is only a yardstick, and has no ledger.
+    pub fn keeps_ledger(&self) -> bool {
+        self.config.commit == Commit::Reserve && self.level() >= Level::LEDGER
+    }
+    /// Takes a pod's wall clock, and the latest ledger time that the pod knows.
+    pub fn handle_clock(&mut self, now: Time, from: PodId, wall: Option<LedgerTime>, latest: LedgerTime) {
+        wall.into_iter().for_each(|wall| self.clock.note_wall(now, from, wall));
+        self.clock.observe(latest);
+    }
+    /// Adds this pod's clock to the frames of a round.
+    pub fn tell_clock(&self, now: Time, round: &mut Round) {
+        if self.keeps_ledger() {
+            self.clock.tell(now, round);
+        }
+    }
+    fn tick_clock(&mut self, now: Time) {
+        if self.keeps_ledger() {
+            // This matters only until the pod has a cluster clock, and it looks at all shards.
+            let commits_alone = self.clock.cluster_time().is_none()
+                && self.led().any(|group| group.replica().members().len() == 1);
+            self.clock.tick(now, &self.cluster.service.machine().plan, commits_alone);
+        }
+    }
+    /// The shards of stock and payment that this pod leads.
+    fn led(&self) -> impl Iterator<Item = &dyn Replicated> {
+        self.groups().filter(|group| group.shard() != Shard::CLUSTER && group.is_leading())
+    }
+    pub const fn plan(&self) -> &Plan {
+        &self.cluster().plan
+    }
+    pub const fn leads_cluster(&self) -> bool {
+        self.cluster.service.is_leading()
+    }
+    /// Whether a command that this pod has submitted to the cluster group is not applied yet.
+    pub fn is_changing_cluster(&self) -> bool {
+        self.cluster.service.group().has_unapplied()
+    }
+    /// Submits a command, if this pod leads the cluster group. The caller submits it again later if it had no effect.
+    pub fn submit_to_cluster(&mut self, command: Command) {
+        self.cluster.service.submit(command, Waiter::Module(cluster::Pending::Unattended));
+    }
+
+    /// The payment shard, if `shard` is one and this pod holds it.
+    pub fn payment_of(&mut self, shard: Shard) -> Option<&mut PaymentShard> {
+        self.payment.get_mut(shard.no).filter(|_| shard.module == Module::Payment)
+    }
+    fn stock_of(&mut self, shard: Shard) -> Option<&mut StockShard> {
+        self.stock.get_mut(shard.no).filter(|_| shard.module == Module::Stock)
+    }
+
+    /// This pod's replica of a shard. An order shard has none: it goes with its payments.
+    pub fn group(&self, shard: Shard) -> Option<&dyn Replicated> {
+        Some(match shard.module {
+            Module::Cluster => self.cluster.service.group(),
+            Module::Stock => self.stock.get(shard.no)?.service.group(),
+            Module::Payment => self.payment.get(shard.no)?.service.group(),
+            Module::Order => return None,
+        })
+    }
+    pub fn group_mut(&mut self, shard: Shard) -> Option<&mut dyn Replicated> {
+        Some(match shard.module {
+            Module::Cluster => self.cluster.service.group_mut(),
+            Module::Stock => self.stock.get_mut(shard.no)?.service.group_mut(),
+            Module::Payment => self.payment.get_mut(shard.no)?.service.group_mut(),
+            Module::Order => return None,
+        })
+    }
+
+    pub fn groups(&self) -> impl Iterator<Item = &dyn Replicated> {
+        let stock = self.stock.values().map(|stock| stock.service.group() as &dyn Replicated);
+        let payment = self.payment.values().map(|payment| payment.service.group() as _);
+        std::iter::once(self.cluster.service.group() as _).chain(stock).chain(payment)
+    }
+    pub fn groups_mut(&mut self) -> impl Iterator<Item = &mut dyn Replicated> {
+        let stock = self.stock.values_mut().map(|stock| stock.service.group_mut() as &mut dyn Replicated);
+        let payment = self.payment.values_mut().map(|payment| payment.service.group_mut() as _);
+        std::iter::once(self.cluster.service.group_mut() as _).chain(stock).chain(payment)
+    }
+
+    /// The shards that have a group here, the cluster group last.
+    pub fn list(&self) -> Vec<Shard> {
+        self.groups().skip(1).map(Replicated::shard).chain([Shard::CLUSTER]).collect()
+    }
+
+    /// The records of all shards here.
+    pub fn states(&self) -> impl Iterator<Item = &State> {
+        self.groups().map(Replicated::state).chain(self.payment.values().map(|payment| &payment.orders.state))
+    }
+
+    /// What the replica here lacks, unless it has caught up.
+    pub fn lag(&self, shard: Shard) -> Option<Lag> {
+        // A replica that comes while another one is yet to go is not missed.
+        let is_missed = |it: &&dyn Replicated| !it.is_learning() || it.holding().spare().next().is_none();
+        let orders = self.orders_of(shard).filter(|orders| !orders.has_caught_up());
+        self.group(shard).filter(is_missed)?.lag().or(orders.map(|_| Lag::Orders))
+    }
+
+    /// Whether the shard is of payment, and this pod could not serve its orders at once.
+    pub fn lacks_orders(&self, shard: Shard) -> bool {
+        self.orders_of(shard).is_some_and(|orders| !orders.has_caught_up() || orders.fetches())
+    }
+
+    fn orders_of(&self, shard: Shard) -> Option<&kassa_protocols::eventual::Replica> {
+        self.payment.get(shard.no).filter(|_| shard.module == Module::Payment).map(|it| &it.orders.replica)
+    }
+
+    pub fn link(&mut self, now: Time, peer: PodId, up: bool, out: &mut Outbox) {
+        self.groups_mut().for_each(|group| group.step(&|replica| replica.link(now, peer, up)));
+        for payment in self.payment.values_mut() {
+            payment.orders_under_ballot().step(|replica, store| replica.link(now, peer, up, store));
+        }
+        self.take_effects(out);
+        self.touch_all();
+    }
+
+    pub fn are_quiet(&self) -> bool {
+        self.groups().all(|group| group.replica().is_quiet())
+    }
+
+    /// Says whether idle shards may be quiet. Those that are quiet, and may not be, wake.
+    pub fn allow_quiet(&mut self, now: Time, is_allowed: bool, out: &mut Outbox) {
+        for group in self.groups_mut() {
+            group.step(&|replica| replica.allow_quiet(now, is_allowed));
+            out.take(group.out());
+        }
+    }
+
+    /// The link to a pod is up, so the decisions of that pod can be asked for.
+    pub fn inquire_of(&mut self, now: Time, pod: PodId, out: &mut Outbox) {
+        for payment in self.payment.values_mut() {
+            payment.inquire(now, Some(pod));
+            payment.pass_on(out);
+        }
+    }
+
+    /// A stock shard has a new leader, or the link to its leader is new. Coordinators repeat what it has not answered.
+    pub fn stock_leader_changed(&mut self, now: Time, stock: ShardNo, out: &mut Outbox) {
+        for (no, payment) in self.payment.iter_mut() {
+            payment.stock_leader_changed(now, stock);
+            payment.pass_on(out);
+            self.touched.insert(Shard { module: Module::Payment, no });
+        }
+    }
+
+    /// If this pod leads the shard, it tells those `peers` that may have no replica. They might wait for a dead pod otherwise.
+    pub fn announce(&self, shard: Shard, peers: &[PodId], out: &mut Outbox) {
+        let Some(group) = self.group(shard).filter(|_| shard != Shard::CLUSTER) else { return };
+        if group.replica().leader() != Some(self.config.me) || breaks::is("leader-not-announced") {
+            return;
+        }
+        let is_member = |pod| group.replica().members().iter().any(|member| member.pod == pod);
+        let stays = |pod| is_member(pod) && group.holding().wanted.contains(&pod);
+        for &peer in peers.iter().filter(|peer| !stays(**peer)) {
+            out.send_or_relay(peer, Message::Leads(shard));
+        }
+    }
+
+    /// Takes the effects of a shard that has had a step, and has it polled.
+    pub fn touch(&mut self, shard: Shard, out: &mut Outbox) {
+        self.touched.insert(shard);
+        self.take_effects_of(shard, out);
+    }
+
+    /// Has all shards polled.
+    pub fn touch_all(&mut self) {
+        self.touched = self.list().into_iter().collect();
+    }
+
+    pub fn is_touched(&self) -> bool {
+        !self.touched.is_empty()
+    }
+
+    pub fn take_effects(&mut self, out: &mut Outbox) {
+        out.take(self.cluster.service.out());
+        self.stock.values_mut().for_each(|stock| out.take(stock.service.out()));
+        self.payment.values_mut().for_each(|payment| payment.pass_on(out));
+    }
+
+    pub fn take_effects_of(&mut self, shard: Shard, out: &mut Outbox) {
+        if let Some(payment) = self.payment_of(shard) {
+            payment.pass_on(out);
+        } else if let Some(group) = self.group_mut(shard) {
+            out.take(group.out());
+        }
+    }
+
+    /// Lets the next shard that was touched act on its outcomes, and gives that shard. It may have left this pod.
+    pub fn poll(&mut self, now: Time, routes: &Routes, out: &mut Outbox) -> Option<Shard> {
+        let shard = self.touched.pop_first()?;
+        if shard == Shard::CLUSTER {
+            self.cluster.poll();
+        } else if let Some(payment) = self.payment_of(shard) {
+            payment.share_members(now, out);
+            payment.poll(now, routes);
+            let time = payment.service.machine().ledger().head().time;
+            self.clock.observe(time);
+        } else if let Some(stock) = self.stock_of(shard) {
+            stock.poll();
+            let time = stock.service.machine().ledger().head().time;
+            self.clock.observe(time);
+        }
+        self.take_effects_of(shard, out);
+        Some(shard)
+    }
+
+    pub fn tick(&mut self, now: Time, routes: &Routes, out: &mut Outbox) {
+        let mut woken = Vec::new();
+        for group in self.groups_mut().filter(|group| group.next_wakeup() <= now) {
+            group.tick(now);
+            woken.push(group.shard());
+        }
+        self.touched.extend(woken);
+        self.tick_clock(now);
+        let cluster_time = self.clock.cluster_time();
+        let reached = cluster_time.map(|time| time.earliest(now));
+        self.cluster.service.tick(now, reached, true);
+        self.stock.values_mut().for_each(|stock| stock.tick(now, reached, routes));
+        self.expiry.tick(now, reached, &mut self.payment);
+        for (no, payment) in self.payment.iter_mut() {
+            payment.cluster_time = cluster_time;
+            let are_orders_due = payment.orders.replica.next_wakeup() <= now;
+            if are_orders_due {
+                payment.orders.step(|replica, store| replica.tick(now, store));
+            }
+            if are_orders_due || payment.next_checkout_wakeup() <= now {
+                self.touched.insert(Shard { module: Module::Payment, no });
+            }
+            payment.tick_checkouts(now);
+        }
+        self.take_effects(out);
+        for batch in self.cluster.service.machine().loading() {
+            if matches!(batch.load, Load::Items { .. }) {
+                self.stock.values_mut().for_each(|stock| stock.follow_batch(batch));
+            } else {
+                self.payment.values_mut().for_each(|payment| payment.follow_batch(batch));
+            }
+        }
+    }
+
+    pub fn next_wakeup(&self) -> Time {
+        let stock = self.stock.values().map(StockShard::next_wakeup);
+        let payment =
+            self.payment.values().map(|it| it.orders.replica.next_wakeup().min(it.next_checkout_wakeup()));
+        let groups = self.groups().map(Replicated::next_wakeup);
+        groups.chain(stock).chain(payment).fold(self.cluster.service.next_wakeup(), Time::min)
+    }
+
+    /// Ends a round: each leader proposes what was submitted.
+    pub fn flush(&mut self, now: Time, out: &mut Outbox) {
+        let time = if self.keeps_ledger() { self.clock.stamp(now) } else { LedgerTime(0) };
+        for stock in self.stock.values_mut() {
+            stock.serve_queue();
+            stock.serve_counts(now);
+            let machine = stock.service.machine();
+            let is_late =
+                breaks::is("stock-ledger-begins-late") && !machine.ledger().has_begun() && machine.open() > 0;
+            stock.service.flush(now, if is_late { LedgerTime(0) } else { time });
+            let group = stock.service.group_mut();
+            out.take(group.out());
+            self.touched.extend(group.has_output().then(|| group.shard()));
+        }
+        for payment in self.payment.values_mut() {
+            payment.service.flush(now, time);
+            let group = payment.service.group();
+            self.touched.extend(group.has_output().then(|| group.shard()));
+            payment.pass_on(out);
+        }
+        self.cluster.service.group_mut().flush(now);
+        self.touch(Shard::CLUSTER, out);
+    }
+}

@@ -1,0 +1,429 @@
+//! An order shard on this pod: the sets of operations, their replication, and their answers.
+//!
+//! Receipts, refunds and removals are derived from what payment has committed, on every replica by itself:
+//! they are merged here, and neither logged nor sent. So a payment shard is checkpointed only together with
+//! its order shard, which is durable first; what is newer is derived again from the payment log.
+//!
+//! An answer shows an order as it is in memory, with edits that may be on no disk yet: a crash could take
+//! back what a client has seen. So every answer that rests on edits (a view, an edit's own, a refusal that
+//! judged by the lines) is made at once and *held* until all of them are durable, by a majority or, where
+//! none can be reached, here; if another pod owns the shard by then, the requester asks that one.
+//!
+//! A charge need not wait. Its receipt names its lines and the edits it covers, and is as durable as the
+//! payment: if a crash takes back one of the edits, the order shows it all the same, and who asked for it asks
+//! the next owner under the same key, where an edit that a receipt covers is known. So the charge stands,
+//! the edit is answered as done, and both agree. A checkout's refusal is recorded nowhere: it is held.
+
+use crate::config::Setup;
+use crate::group::{Coverage, META, Requester};
+use crate::io::message::{Message, Operation, Record};
+use crate::io::{Effects, Outbox};
+use bytes::Bytes;
+use kassa_contract::request::{Answer, OrderId, OrderView, Outcome, Refusal, UserId};
+use kassa_protocols::breaks;
+use kassa_protocols::eventual;
+use kassa_protocols::ids::{Ballot, Incarnation, Member, Module, OpId, PodId, Shard, ShardNo};
+use kassa_protocols::members::Members;
+use kassa_protocols::tables::{Change, State};
+use kassa_protocols::time::Time;
+use kassa_shop::batch::BatchRecord;
+use kassa_shop::ledger::list_records;
+use kassa_shop::machine::{decode, encode};
+use kassa_shop::operations::Edit;
+use kassa_shop::order::{self, CheckoutLines, FetchedReceipts, OrderSet, OrderStore, item_of, mint_order_id};
+use kassa_shop::payment::OrderPayments;
+use kassa_shop::plan::Holding;
+use kassa_shop::receipt::Generation;
+use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// While a replica is away its edits are unknown, and no order can be folded: one takes so many times the usual edits
+/// then. It is read and written whole.
+const UNFOLDED_TIMES: usize = 4;
+
+#[derive(Serialize, Deserialize)]
+pub struct Meta {
+    position: u64,
+    /// The number of the replica.
+    replica: u32,
+    durable: eventual::Durable,
+}
+
+/// The record beside the sets.
+pub(super) fn meta(position: u64, replica: u32, durable: eventual::Durable) -> (Bytes, Bytes) {
+    (Bytes::from_static(META), encode(&Meta { position, replica, durable }))
+}
+
+/// Which replica the tables of an order shard are of, by what lies under [`META`].
+pub(super) fn replica_of(stored: &[u8]) -> u32 {
+    decode::<Meta>(stored).replica
+}
+
+/// An answer that waits until what it rests on is durable.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Held {
+    Outcome(Outcome),
+    /// To be told only after a round that shows that this pod still leads.
+    Judged(Refusal),
+}
+
+/// Why an edit was not taken.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum NotTaken {
+    Refused(Refusal),
+    /// Too many edits wait for disks, or for a replica that is away.
+    Overloaded,
+    /// The order's edits have to be folded first.
+    Unfolded,
+}
+
+/// One order shard.
+pub struct OrderShard {
+    no: ShardNo,
+    edits_max: usize,
+    logged_max: usize,
+    pub(super) replica: eventual::Replica,
+    pub(super) state: State,
+    /// Of the whole shard.
+    pub(super) out: Effects,
+    held: BTreeMap<u64, Vec<(Requester, Held)>>,
+    /// Orders that are long enough to be folded: in which generation, and the edit that told all replicas.
+    announced: BTreeMap<OrderId, (Incarnation, Generation, u64)>,
+    passed: Vec<(Requester, Held)>,
+    void: Vec<Requester>,
+    /// The members and learners that the replica was last told of.
+    surrounded: (Members, Vec<PodId>),
+    pub(super) coverage: Coverage,
+    /// Only until a new replica has the payments.
+    pub(super) fetched: Option<FetchedReceipts>,
+    /// Whether it may have fetched orders that are not on the disk yet.
+    has_unlogged: bool,
+    /// Whether it is to be checkpointed with this round.
+    pub(super) is_due: bool,
+}
+
+impl OrderShard {
+    pub fn new(Setup { config, tables, .. }: Setup<'_>, no: ShardNo, holding: &Holding) -> Self {
+        let shard = Shard { module: Module::Order, no };
+        let meta: Option<Meta> = tables.get(shard, META).map(|stored| decode(&stored));
+        let replica = holding.held.get(&config.me).copied().unwrap_or_default();
+        let state = State::new(shard, None, Arc::clone(tables));
+        let fetched = meta.is_none().then(FetchedReceipts::default);
+        let coverage = Coverage::new(replica, meta.as_ref().map(|meta| meta.position));
+        let durable = meta.map(|meta| meta.durable).unwrap_or_default();
+        let (edits_max, logged_max) = (config.limits.order_edits_max, config.limits.orders_logged_max);
+        let (me, timing) = (Member { pod: config.me, disk: replica }, eventual::Timing::default());
+        let config = eventual::Config {
+            shard,
+            me,
+            disks: holding.held.clone(),
+            timing,
+            journal_entries_max: config.limits.journal_entries_max,
+            asked_min: config.limits.orders_asked_min,
+            large_buckets: config.limits.orders_large_buckets,
+            answer_bytes_max: config.limits.copy_part_bytes,
+        };
+        Self {
+            no,
+            edits_max,
+            logged_max,
+            replica: eventual::Replica::new(config, durable),
+            state,
+            out: Effects::default(),
+            held: BTreeMap::new(),
+            announced: BTreeMap::new(),
+            passed: Vec::new(),
+            void: Vec::new(),
+            surrounded: Default::default(),
+            coverage,
+            fetched,
+            has_unlogged: false,
+            is_due: false,
+        }
+    }
+
+    /// Takes the payment shard's newest promise: to be called before anything else of a step.
+    pub const fn follow(&mut self, promised: Ballot) {
+        self.replica.follow(promised);
+    }
+
+    pub fn recover(&mut self, record: eventual::Record) {
+        let mut store = OrderStore { records: &mut self.state, batches: &[] };
+        self.replica.recover(record, &mut store);
+    }
+
+    pub(super) fn parts<'a>(
+        &'a mut self,
+        batches: &'a [BatchRecord],
+    ) -> (&'a mut eventual::Replica, OrderStore<'a>) {
+        (&mut self.replica, OrderStore { records: &mut self.state, batches })
+    }
+
+    /// Runs a step of the replica, and takes its effects.
+    pub fn step<R>(&mut self, step: impl FnOnce(&mut eventual::Replica, &mut OrderStore<'_>) -> R) -> R {
+        let result = step(&mut self.replica, &mut OrderStore { records: &mut self.state, batches: &[] });
+        self.drain();
+        result
+    }
+
+    pub fn is_owned(&self, ballot: Ballot) -> bool {
+        self.replica.owning() == Some(ballot)
+    }
+
+    /// The number of the newest edit that this replica has taken itself.
+    pub fn newest_edit(&self) -> u64 {
+        self.replica.positions().0
+    }
+
+    /// Those who decide about the payments decide about the orders: to be told before anything else of a step.
+    pub fn surround(&mut self, now: Time, members: &Members, learners: &[PodId], out: &Outbox) {
+        if self.surrounded.0 != *members || self.surrounded.1 != learners {
+            self.surrounded = (*members, learners.to_vec());
+            self.step(|replica, store| replica.surround(now, members, learners, |pod| out.is_up(pod), store));
+        }
+    }
+
+    pub fn load(&mut self, id: &OrderId, batch: Option<&BatchRecord>) -> Option<OrderSet> {
+        let batches = batch.map_or(&[][..], std::slice::from_ref);
+        let (_, mut store) = self.parts(batches);
+        store.load(id)
+    }
+
+    /// Whose order it is, removed or not; `None` if no such order was ever made here.
+    pub fn owner(&mut self, id: &OrderId, batch: Option<&BatchRecord>) -> Option<UserId> {
+        self.load(id, batch)?.user().cloned()
+    }
+
+    pub fn view(&mut self, id: &OrderId, batch: Option<&BatchRecord>) -> Option<OrderView> {
+        order::view(&self.load(id, batch)?, id).ok()
+    }
+
+    /// One page of the orders, as they are stored.
+    pub fn scan(&self, after: &[u8], limit: u16) -> Answer {
+        Answer::Ledger(list_records(&self.state, order::ORDERS, after, limit).into())
+    }
+
+    /// What a checkout is to charge; `None` if there is no such order, or no more.
+    pub fn checkout_lines(&mut self, id: &OrderId, batch: Option<&BatchRecord>) -> Option<CheckoutLines> {
+        order::checkout_lines(&self.load(id, batch)?, id).ok()
+    }
+
+    /// Creates an order, or finds the one that this key made.
+    ///
+    /// # Errors
+    /// `Overloaded`.
+    pub fn create(
+        &mut self,
+        now: Time,
+        requester: Requester,
+        key: OpId,
+        user: &UserId,
+    ) -> Result<(), NotTaken> {
+        let id = mint_order_id(self.no, user, key);
+        let operation = order::create(self.load(&id, None).as_ref(), user);
+        let operation = operation.map(|operation| item_of(Incarnation(0), key, &operation));
+        let answer = Answer::OrderCreated(id.clone());
+        self.take(now, requester, answer, &id, operation)
+    }
+
+    /// Adds to an order, or takes away. `known`: payment says that this edit has been made.
+    ///
+    /// # Errors
+    /// A refusal by the order as it stands; `Overloaded`; `Unfolded`.
+    pub fn edit(
+        &mut self,
+        now: Time,
+        requester: Requester,
+        batch: Option<&BatchRecord>,
+        (Operation { request, price, .. }, edit): (&Operation, &Edit),
+        known: bool,
+    ) -> Result<(), NotTaken> {
+        let (id, key) = (request.op.order().expect("an edit names its order"), request.key);
+        let set =
+            self.load(id, batch).ok_or_else(|| NotTaken::Refused(Refusal::OrderNotFound(id.clone())))?;
+        let edits = set.edits().count();
+        if !known && !set.knows(key) && edits >= self.edits_max {
+            if !self.is_owned(self.replica.promised()) || self.may_fold(now, id, &set) {
+                return Err(NotTaken::Unfolded);
+            }
+            if edits >= UNFOLDED_TIMES * self.edits_max {
+                return Err(NotTaken::Overloaded);
+            }
+        }
+        let edited = match (edit, price) {
+            _ if known => order::view(&set, id).map(|view| (None, view)),
+            (Edit::Add(item, units), Some(price)) => order::add_item(&set, id, key, item, *units, *price),
+            (Edit::Remove(item, units), _) => order::remove_item(&set, id, key, item, *units),
+            (Edit::Add(..), None) => return Ok(()),
+        };
+        let (operation, view) = edited.map_err(NotTaken::Refused)?;
+        let operation = operation.map(|operation| item_of(set.incarnation, key, &operation));
+        self.take(now, requester, Answer::Order(view), id, operation)
+    }
+
+    /// Whether all edits of a long order are here, and will be: only its owner takes any more.
+    ///
+    /// A fold ends the generation of the edits, and an edit that came later would be lost. So all replicas are told that
+    /// the order is long, after which none takes an edit of it without an owner; then the owner gathers what they took
+    /// before. This forbids: a pod that is cut off acknowledges an edit, the others fold the order, and the pod comes back.
+    fn may_fold(&mut self, now: Time, id: &OrderId, set: &OrderSet) -> bool {
+        let life = (set.incarnation, set.generation());
+        let announced = self.announced.get(id).filter(|(incarnation, of, _)| (*incarnation, *of) == life);
+        let announced = announced.map(|(.., seq)| *seq);
+        let may = if let Some(seq) = announced {
+            self.replica.has_gathered(now, seq)
+        } else {
+            let entity = Bytes::copy_from_slice(id.0.as_bytes());
+            let (replica, mut store) = self.parts(&[]);
+            if let Some(seq) = replica.refresh(now, entity, &mut store) {
+                // Past so many they are announced anew.
+                if self.announced.len() >= self.edits_max.max(4) {
+                    self.announced.clear();
+                }
+                self.announced.insert(id.clone(), (life.0, life.1, seq));
+            }
+            false
+        };
+        self.drain();
+        may
+    }
+
+    /// The order was folded.
+    pub fn folded(&mut self, id: &OrderId) {
+        self.announced.remove(id);
+    }
+
+    /// Takes an operation, or shows a majority once more what is there of a repeated one.
+    fn take(
+        &mut self,
+        now: Time,
+        requester: Requester,
+        answer: Answer,
+        id: &OrderId,
+        operation: Option<eventual::Item>,
+    ) -> Result<(), NotTaken> {
+        let entity = Bytes::copy_from_slice(id.0.as_bytes());
+        let (replica, mut store) = self.parts(&[]);
+        let seq = match operation {
+            Some(item) => replica.edit(now, entity, vec![item], &mut store),
+            None => replica.refresh(now, entity, &mut store),
+        };
+        if seq.is_none() {
+            return Err(NotTaken::Overloaded);
+        }
+        self.hold(requester, Held::Outcome(Outcome::Done(answer)));
+        Ok(())
+    }
+
+    /// Keeps an answer that was made just now until all edits that it may rest on are durable.
+    pub fn hold(&mut self, requester: Requester, answer: Held) {
+        let ticket = self.replica.barrier();
+        self.held.entry(ticket).or_default().push((requester, answer));
+        self.drain();
+    }
+
+    /// Writes to the order what payment has committed for it.
+    pub fn receipts(&mut self, id: &OrderId, payments: &OrderPayments) {
+        let entity = id.0.as_bytes();
+        let is_fetched = |life, operation: &order::Operation| matches!((operation, &self.fetched), (order::Operation::Receipt(it), Some(fetched)) if fetched.has(entity, life, it.txn));
+        let operations: SmallVec<[_; 1]> =
+            order::derived(payments).filter(|(life, _, operation)| !is_fetched(*life, operation)).collect();
+        if operations.is_empty() {
+            return;
+        }
+        let (replica, mut store) = self.parts(&[]);
+        let merged = store.merge_operations(entity, operations);
+        replica.derived(entity, merged);
+    }
+
+    /// Answers that wait until what they show is durable.
+    pub fn held_answers(&self) -> usize {
+        self.held.values().map(Vec::len).sum()
+    }
+
+    /// Answers that may be given now.
+    pub fn take_passed(&mut self) -> Vec<(Requester, Held)> {
+        std::mem::take(&mut self.passed)
+    }
+    /// Requesters whose answer is that of an owner which has been replaced: they ask the next one.
+    pub fn take_void(&mut self) -> Vec<Requester> {
+        std::mem::take(&mut self.void)
+    }
+
+    /// Many fetched orders go to the tables alone, in the background. A round waits for them only when somebody counts on
+    /// them: at the end of a comparison, before an answer that may show them, and always on their owner.
+    ///
+    /// The last forbids: the owner fetches an order that another pod has made alone, and takes the money for it. It restarts,
+    /// and knows no such order that it could refund.
+    fn skip_log(&mut self, fx: &mut eventual::Effects) {
+        if fx.persist.len() > self.logged_max {
+            let all = fx.persist.len();
+            fx.persist.retain(|record| !matches!(record, eventual::Record::Whole { .. }));
+            self.has_unlogged |= fx.persist.len() < all;
+        }
+        if !self.has_unlogged {
+            return;
+        }
+        let ends = fx.events.contains(&eventual::Event::Compared) && !breaks::is("compared-before-disk");
+        let answers = fx.send.iter().any(|(_, message)| matches!(message, eventual::Message::Stored { .. }));
+        let sells = self.replica.owning().is_some() && !breaks::is("fetched-sold-before-disk");
+        if ends || sells || answers && !breaks::is("fetched-shown-before-disk") {
+            (self.has_unlogged, self.is_due) = (false, true);
+        }
+    }
+
+    fn drain(&mut self) {
+        let (shard, no, mut fx) = (self.shard(), self.no, std::mem::take(&mut self.replica.out));
+        let replica = self.replica.member().disk;
+        if let Some(fetched) = &mut self.fetched {
+            for record in &fx.persist {
+                if let eventual::Record::Whole { entity, set } = record {
+                    fetched.note(entity, set);
+                }
+            }
+        }
+        self.skip_log(&mut fx);
+        for record in fx.persist {
+            self.out.log(shard, Record::Order(record));
+        }
+        let message = |replicas: &eventual::Replica, pod, message| {
+            let to = replicas.member_of(pod).disk;
+            Message::Order { shard: no, replica, to, message }
+        };
+        for (to, told) in fx.send_early {
+            self.out.send_before_sync(to, message(&self.replica, to, told));
+        }
+        for (to, told) in fx.send {
+            self.out.send_after_sync(to, message(&self.replica, to, told));
+        }
+        for event in fx.events {
+            match event {
+                eventual::Event::Passed { ticket } => {
+                    self.passed.extend(self.held.remove(&ticket).into_iter().flatten());
+                }
+                eventual::Event::Void { ticket } => {
+                    let held = self.held.remove(&ticket).into_iter().flatten();
+                    self.void.extend(held.map(|(requester, _)| requester));
+                }
+                // An edit is answered as what it shows is, which is no earlier.
+                eventual::Event::Durable { .. } | eventual::Event::Fenced { .. } => {}
+                eventual::Event::Owning { .. } | eventual::Event::Compared => {}
+            }
+        }
+    }
+
+    pub const fn shard(&self) -> Shard {
+        Shard { module: Module::Order, no: self.no }
+    }
+
+    /// The sets as of now, behind the log record at `position`.
+    pub fn checkpoint(&mut self, position: u64) -> Vec<Change> {
+        let mut changes = self.state.checkpoint();
+        let (key, record) = meta(position, self.replica.member().disk, self.replica.durable());
+        changes.push((key, Some(record)));
+        (self.coverage, self.is_due) = (Coverage::at(position), false);
+        changes
+    }
+}

@@ -1,0 +1,250 @@
+//! The blocking two-phase commit at a payment shard's leader, where it differs from the reserving one.
+//!
+//! | | reserving | blocking |
+//! |---|---|---|
+//! | at stock | units are set aside | units are set aside, and their items locked |
+//! | at payment | `Charge`, whose outcome is the decision | `Prepare`, a vote that locks the user; then `Commit` |
+//! | the decision | is in the payment shard's log | is on the coordinator's disk, forced before anybody hears of it |
+//! | a new leader | aborts what is not charged | asks the old one's pod about each vote, for as long as it takes |
+//! | confirmations | at leisure | at once: others wait for the locks |
+//!
+//! Everything up to the decision, and after the charge, is the same code (`checkout`). A cluster with the reserving commit has no
+//! [`Blocking`]. The rules of the three logged commands are in `src/modules/payment/prepared.rs`.
+
+mod decisions;
+mod locks;
+
+pub use decisions::Decision;
+
+use super::{PaymentShard, Pending};
+use crate::group::{Replicated, Requester, Waiter};
+use crate::io::message::{Message, Record};
+use decisions::{Decisions, Doubts};
+use kassa_contract::request::OrderId;
+use kassa_contract::status;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{Member, PodId, TxnId};
+use kassa_protocols::time::Time;
+use kassa_shop::checkout::coordinator::Coordinator;
+use kassa_shop::checkout::step::Then;
+use kassa_shop::payment::{self, Command, Prepared, prepared_key};
+use locks::{Locks, Turn};
+use std::collections::BTreeMap;
+
+/// What a payment shard has for the blocking commit.
+pub struct Blocking {
+    /// This pod with its disk, which knows no decision of an earlier disk.
+    me: Member,
+    /// As coordinator, now or in an earlier ballot.
+    decisions: Decisions,
+    /// As the leader of a participant.
+    doubts: Doubts,
+    /// The orders of the doubts.
+    orders: BTreeMap<OrderId, TxnId>,
+    locks: Locks<Waiter<Pending>>,
+}
+
+impl Blocking {
+    pub fn new(me: Member) -> Self {
+        Self {
+            me,
+            decisions: Decisions::default(),
+            doubts: Doubts::default(),
+            orders: BTreeMap::new(),
+            locks: Locks::default(),
+        }
+    }
+
+    /// A new leader is in doubt about every yes vote of an older ballot.
+    pub fn lead(&mut self, prepared: &BTreeMap<TxnId, Prepared>, coordinator: &mut Coordinator<Requester>) {
+        prepared.iter().for_each(|(txn, vote)| coordinator.inherit(*txn, &vote.shards));
+        self.locks.lead(prepared.iter().map(|(txn, vote)| (&vote.user, *txn)));
+        self.doubts = Doubts::new(prepared.keys().copied());
+        self.orders = prepared.iter().map(|(txn, vote)| (vote.order.clone(), *txn)).collect();
+    }
+
+    /// Takes the vote of `txn` back, if it still waits for its user's lock.
+    pub fn withdraw_vote(&mut self, txn: TxnId) -> bool {
+        self.locks.withdraw(txn)
+    }
+}
+
+impl PaymentShard {
+    /// Submits a command once its user is not locked.
+    pub(super) fn submit_when_unlocked(&mut self, command: Command, waiter: Waiter<Pending>) {
+        let blocking = self.blocking.as_mut().filter(|_| self.service.is_leading());
+        let turn = match blocking {
+            Some(blocking) => blocking.locks.admit(command, waiter),
+            None => Turn::Full(waiter),
+        };
+        let abandoned = match turn {
+            Turn::Now(command, waiter) => self.service.submit(command, waiter),
+            Turn::Waits => None,
+            Turn::Full(waiter) => self.service.abandon(waiter),
+        };
+        abandoned.into_iter().for_each(|pending| self.abandon(pending));
+    }
+
+    /// Releases the lock of `txn`, and submits the commands that waited for its user.
+    pub(super) fn unlock(&mut self, txn: TxnId) {
+        let Some(user) = self.blocking.as_mut().and_then(|it| it.locks.release(txn)) else { return };
+        while let Some((command, waiter)) = self.blocking.as_mut().and_then(|it| it.locks.next(&user)) {
+            self.service.submit(command, waiter).into_iter().for_each(|pending| self.abandon(pending));
+        }
+    }
+
+    fn abandon_all(&mut self, waiters: Vec<Waiter<Pending>>) {
+        for waiter in waiters {
+            self.service.abandon(waiter).into_iter().for_each(|pending| self.abandon(pending));
+        }
+    }
+
+    /// This pod no longer leads. It keeps its decisions.
+    pub(super) fn drop_locks(&mut self) {
+        let Some(blocking) = &mut self.blocking else { return };
+        (blocking.doubts, blocking.orders) = Default::default();
+        let waiters = blocking.locks.drain();
+        self.abandon_all(waiters);
+    }
+
+    /// Whether a vote for the order is in doubt.
+    pub(super) fn is_in_doubt(&self, order: &OrderId) -> bool {
+        self.blocking.as_ref().is_some_and(|blocking| blocking.orders.contains_key(order))
+    }
+
+    /// All participants have voted yes. The decision is made, and no pod hears of it before it is on this disk.
+    pub(super) fn voted_yes(&mut self, txn: TxnId) {
+        let (Some(blocking), group) = (&mut self.blocking, self.service.group_mut()) else { return };
+        blocking.decisions.make(txn);
+        let shard = group.shard();
+        group.out().log(shard, Record::Decided(txn));
+        group.out().send_after_sync(blocking.me.pod, Message::Decided(txn));
+    }
+
+    /// The decision is on this disk.
+    pub(super) fn handle_decided(&mut self, now: Time, txn: TxnId) {
+        self.blocking.iter_mut().for_each(|blocking| blocking.decisions.durable(txn));
+        // If this pod has lost leadership, do nothing. The new leader will send `Inquire`.
+        if self.coordinator.as_ref().is_some_and(|coordinator| coordinator.in_flight(txn)) {
+            self.conclude(now, txn, Decision::Commit);
+        }
+    }
+
+    /// Tells all participants the decision at once. The payment shard learns it by its log.
+    fn conclude(&mut self, now: Time, txn: TxnId, decision: Decision) {
+        if decision == Decision::Abort {
+            return self.submit(Command::Abort(txn), Pending::Concluded(txn, decision));
+        }
+        self.coordinate(now, |c| c.charged(now, txn));
+        self.submit(Command::Commit(txn), Pending::Concluded(txn, decision));
+    }
+
+    /// The decision is applied, so every later leader knows it.
+    pub(super) fn concluded(
+        &mut self,
+        now: Time,
+        txn: TxnId,
+        decision: Decision,
+        outcome: &payment::Outcome,
+    ) {
+        self.blocking.iter_mut().for_each(|blocking| blocking.decisions.forget(txn));
+        self.unlock(txn);
+        if decision == Decision::Abort {
+            self.coordinate(now, |c| c.release(now, txn, Then::Again));
+        }
+        if let payment::Outcome::Charged(total) = outcome {
+            self.cart_charged(now, txn, *total);
+        }
+        self.blocking.iter_mut().for_each(|blocking| blocking.orders.retain(|_, of| *of != txn));
+    }
+
+    /// A later leader asks what became of transactions that this pod coordinated. The pod says nothing about those that it is
+    /// still deciding, or that an earlier disk coordinated.
+    pub(super) fn handle_inquire(&mut self, from: PodId, txns: &[TxnId]) {
+        let Some(blocking) = &self.blocking else { return };
+        let is_deciding =
+            |txn: TxnId| self.coordinator().is_some_and(|c| c.ballot() == txn.ballot && c.in_flight(txn));
+        let is_own = |txn: TxnId| txn.ballot.by == blocking.me || breaks::is("abort-presumed-by-anyone");
+        let known = txns.iter().filter(|txn| !is_deciding(**txn) && is_own(**txn));
+        let told: Vec<_> = known
+            .filter_map(|&txn| Some((txn, blocking.decisions.answer(txn)? == Decision::Commit)))
+            .collect();
+        if !told.is_empty() {
+            self.service.out().send_or_relay(from, Message::Outcomes { payment: self.no, told });
+        }
+    }
+
+    /// The answer to `Inquire`: for each transaction, whether it was committed.
+    pub(super) fn handle_outcomes(&mut self, now: Time, from: PodId, told: Vec<(TxnId, bool)>) {
+        for (txn, committed) in told {
+            if self.blocking.as_mut().is_some_and(|blocking| blocking.doubts.told(from, txn)) {
+                self.conclude(now, txn, if committed { Decision::Commit } else { Decision::Abort });
+            }
+        }
+    }
+
+    /// Asks the pods that coordinated the votes in doubt. The pod `back` is asked at once, since its link has just come up.
+    pub fn inquire(&mut self, now: Time, back: Option<PodId>) {
+        if breaks::is("new-leader-aborts") {
+            for txn in self.service.machine().prepared().keys().copied().collect::<Vec<_>>() {
+                self.handle_outcomes(now, txn.ballot.pod(), vec![(txn, false)]);
+            }
+        }
+        let Some(blocking) = &mut self.blocking else { return };
+        for (pod, txns) in blocking.doubts.ask(now, back) {
+            let pod = if breaks::is("abort-presumed-by-anyone") { blocking.me.pod } else { pod };
+            self.service.out().resend(pod, Message::Inquire { payment: self.no, txns });
+        }
+    }
+
+    /// Gives up commands that have waited too long for a lock, and repeats inquiries.
+    pub(super) fn tick_blocking(&mut self, now: Time) {
+        let Some(expired) = self.blocking.as_mut().map(|blocking| blocking.locks.expired(now)) else {
+            return;
+        };
+        self.abandon_all(expired);
+        self.inquire(now, None);
+    }
+
+    /// Forgets the decisions that no leader will ask for any more: a newer leader has found them concluded, or has concluded them.
+    pub(super) fn forget_settled_decisions(&mut self) {
+        let (Some(blocking), group) = (&mut self.blocking, self.service.group_mut()) else { return };
+        // The records here have all votes of older ballots.
+        while let Some(txn) = blocking.decisions.first().filter(|txn| txn.ballot < group.replica().lead())
+            && group.state_mut().get(&prepared_key(txn)).is_none()
+        {
+            blocking.decisions.forget(txn);
+        }
+    }
+
+    /// Whether a leader may yet ask this pod for a decision.
+    pub(super) fn may_be_inquired(&self) -> bool {
+        let coordinated = |me| self.service.machine().prepared().keys().any(|txn| txn.ballot.by == me);
+        self.blocking.as_ref().is_some_and(|it| it.decisions.len() > 0 || coordinated(it.me))
+    }
+
+    /// A decision in the pod's log, read back at a start.
+    pub fn recover_decision(&mut self, txn: TxnId) {
+        self.blocking.iter_mut().for_each(|blocking| blocking.decisions.recover(txn));
+    }
+
+    /// Logs this pod's decisions again, since a checkpoint does not cover them.
+    pub fn retain_decisions(&mut self) {
+        let shard = self.service.group().shard();
+        for txn in self.blocking.iter().flat_map(|blocking| blocking.decisions.iter()) {
+            self.service.out().retain(shard, Record::Decided(txn));
+        }
+    }
+
+    /// Adds this shard's locks and doubts to `sum`. Gives how many commands wait for locks.
+    pub fn count_locks(&self, sum: &mut status::Locks) -> usize {
+        let Some(blocking) = &self.blocking else { return 0 };
+        sum.decisions += blocking.decisions.len() as u64;
+        if self.service.is_leading() {
+            sum.users += self.service.machine().prepared().len() as u64;
+            sum.in_doubt += blocking.doubts.len() as u64;
+            sum.waits_for.extend(blocking.doubts.waited_for().map(|pod| pod.0));
+        }
+        blocking.locks.waiting()
+    }
+}

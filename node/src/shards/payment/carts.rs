@@ -1,0 +1,216 @@
+//! What clients ask of orders at their owner, and of any replica when no owner can be reached.
+
+use super::{PaymentShard, Pending};
+use crate::group::{Replicated, Requester, Waiter};
+use crate::io::message::{Operation, Response};
+use crate::shards::orders::{Held, NotTaken};
+use kassa_contract::request::{Answer, OrderId, Outcome, Refusal, UserId};
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{Incarnation, OpId};
+use kassa_protocols::time::{ShardTime, Time};
+use kassa_shop::operations::{Edit, OrderOp, PayerOp, Typed};
+use kassa_shop::payment::{Command, OrderPayments, OrderRef};
+use std::cmp::Ordering;
+
+impl PaymentShard {
+    pub(super) fn create_order(&mut self, now: Time, requester: Requester, key: OpId, user: &UserId) {
+        if self.orders.create(now, requester, key, user).is_err() {
+            self.service.reply(requester, Outcome::Overloaded);
+        }
+    }
+
+    /// Serves an operation at the order's owner. The client waits until `deadline`.
+    pub(super) fn serve_order(
+        &mut self,
+        now: Time,
+        requester: Requester,
+        (id, op): (&OrderId, OrderOp),
+        operation: &Operation,
+        deadline: Time,
+    ) {
+        let key = operation.request.key;
+        let Some(order) = self.order_even_removed(requester, id, operation.incarnation) else { return };
+        match op {
+            OrderOp::Find | OrderOp::Edit(_) if self.is_removed(&order) => self.refuse_unknown(requester, id),
+            OrderOp::Find => self.after_read_index(Pending::Find(requester, order)),
+            OrderOp::Edit(_) if self.is_settling(id) || self.is_cut_off_owner() => {
+                self.service.ask_again(requester)
+            }
+            OrderOp::Edit(edit) => match self.edit(now, requester, &order, (operation, &edit)) {
+                Ok(()) => {}
+                Err(NotTaken::Unfolded) => {
+                    self.fold(&order);
+                    self.service.ask_again(requester);
+                }
+                Err(NotTaken::Refused(refusal)) => self.orders.hold(requester, Held::Judged(refusal)),
+                Err(NotTaken::Overloaded) => self.service.reply(requester, Outcome::Overloaded),
+            },
+            // The order may be removed already, and the key of its removal be known.
+            OrderOp::Remove => self.submit_for(Command::Close { key, order }, Waiter::Requester(requester)),
+            OrderOp::Checkout if self.is_in_doubt(id) => self.service.ask_again(requester),
+            OrderOp::Checkout => self.checkout(now, requester, order, deadline),
+            OrderOp::OfPayer(user, op) => {
+                let removed = self.is_removed(&order);
+                self.serve_payer(requester, key, op, OrderRef { user, ..order }, removed);
+            }
+        }
+    }
+
+    /// Serves `pay`, `cancel` or `status` of an order that exists or has existed. Once the order is removed, another user can
+    /// still cancel a payment for it. Otherwise only an earlier answer is repeated.
+    pub(super) fn serve_payer(
+        &mut self,
+        requester: Requester,
+        key: OpId,
+        op: PayerOp,
+        order: OrderRef,
+        removed: bool,
+    ) {
+        if !removed || matches!(op, PayerOp::Cancel) {
+            return self.serve_access(requester, op.access(key, order));
+        }
+        match self.service.look(|payments, view| payments.credited(view, &order, key)) {
+            Some(answer) => self.service.reply_after_read_index(requester, Outcome::Done(answer)),
+            None => self.refuse_unknown(requester, &order.order),
+        }
+    }
+
+    /// Edits an open order, as far as payment has applied its log.
+    fn edit(
+        &mut self,
+        now: Time,
+        requester: Requester,
+        order: &OrderRef,
+        edit: (&Operation, &Edit),
+    ) -> Result<(), NotTaken> {
+        let is_known =
+            self.service.look(|payments, view| payments.has_edited(view, order, edit.0.request.key));
+        self.orders.edit(now, requester, self.batch_of(&order.order).as_ref(), edit, is_known)
+    }
+
+    /// Sends the refusal of an edit, after its read-index round.
+    ///
+    /// If the payment was cancelled meanwhile, the edit is judged anew. An earlier attempt may still arrive and take effect, so
+    /// the refusal would be untrue. See [`OrderPayments::may_edit`].
+    pub(super) fn refuse_edit(&mut self, requester: Requester, refusal: Refusal) {
+        if matches!(&refusal, Refusal::OrderPaid(order) if !self.is_paid(order)) {
+            return self.service.ask_again(requester);
+        }
+        self.service.reply(requester, Outcome::Refused(refusal));
+    }
+
+    /// Shows an order, after the read-index round of a `find`. A batch or a removal may have been applied during the round.
+    pub(super) fn show_order(&mut self, requester: Requester, order: &OrderRef) {
+        let Some(order) = self.order_even_removed(requester, &order.order, order.incarnation) else { return };
+        if self.is_removed(&order) {
+            return self.refuse_unknown(requester, &order.order);
+        }
+        self.hold_view(requester, &order.order);
+    }
+
+    fn hold_view(&mut self, requester: Requester, id: &OrderId) {
+        let view = self.orders.view(id, self.batch_of(id).as_ref()).map(Answer::Order);
+        let outcome =
+            view.map_or_else(|| Outcome::Refused(Refusal::OrderNotFound(id.clone())), Outcome::Done);
+        self.orders.hold(requester, Held::Outcome(outcome));
+    }
+
+    fn refuse_unknown(&mut self, requester: Requester, id: &OrderId) {
+        self.service.reply_after_read_index(requester, Outcome::Refused(Refusal::OrderNotFound(id.clone())));
+    }
+
+    /// What payment has applied for the order, unless a newer batch covers the order.
+    pub(super) fn payments_of(&mut self, order: &OrderRef) -> Option<OrderPayments> {
+        self.service.look(|payments, view| payments.order(view, order).ok())
+    }
+
+    fn is_paid(&mut self, id: &OrderId) -> bool {
+        let payments = self.local_order(id).and_then(|order| self.payments_of(&order));
+        payments.is_some_and(|payments| payments.charge().is_some())
+    }
+
+    pub(super) fn is_removed(&mut self, order: &OrderRef) -> bool {
+        self.payments_of(order).is_some_and(|payments| payments.closed)
+    }
+
+    /// The order in the newest incarnation that this shard knows, removed or not.
+    fn local_order(&mut self, id: &OrderId) -> Option<OrderRef> {
+        let user = self.orders.owner(id, self.batch_of(id).as_ref())?;
+        Some(OrderRef { user, order: id.clone(), incarnation: self.incarnation_of(id) })
+    }
+
+    fn incarnation_of(&self, id: &OrderId) -> Incarnation {
+        self.service.machine().order_batch(id).map_or(Incarnation(0), |batch| batch.incarnation)
+    }
+
+    /// The order in this incarnation. If there is none, the requester gets its response.
+    pub(super) fn order_even_removed(
+        &mut self,
+        requester: Requester,
+        id: &OrderId,
+        incarnation: Incarnation,
+    ) -> Option<OrderRef> {
+        match self.incarnation_of(id).cmp(&incarnation) {
+            Ordering::Greater => self.service.respond(requester, Response::Overwritten(self.batch_of(id))),
+            // This shard's leader is about to log the requester's batch.
+            Ordering::Less => self.service.ask_again(requester),
+            Ordering::Equal => match self.local_order(id) {
+                Some(order) => return Some(order),
+                None => self.refuse_unknown(requester, id),
+            },
+        }
+        None
+    }
+
+    /// Serves an operation at a replica that is not the order's owner. `stamp` is the shard time that the requester last heard.
+    pub(super) fn serve_without_owner(
+        &mut self,
+        now: Time,
+        requester: Requester,
+        operation: &Operation,
+        stamp: ShardTime,
+    ) {
+        let request = &operation.request;
+        let (id, edit) = match Typed::of(&request.op, request.key, self.shards) {
+            Typed::CreateOrder(user) => return self.create_order(now, requester, request.key, &user),
+            Typed::Order(id, OrderOp::Find) => (id, None),
+            Typed::Order(id, OrderOp::Edit(edit)) => (id, Some(edit)),
+            Typed::Order(..)
+            | Typed::Purchase(..)
+            | Typed::Stock(..)
+            | Typed::Payment(..)
+            | Typed::Cluster(_) => return,
+        };
+        let order =
+            (self.incarnation_of(&id) == operation.incarnation).then(|| self.local_order(&id)).flatten();
+        let Some(order) =
+            order.filter(|_| !self.has_accepted_charge(&id) || breaks::is("accepted-charge-ignored"))
+        else {
+            return self.service.ask_again(requester);
+        };
+        let Some(edit) = edit else { return self.hold_view(requester, &id) };
+        // An edit that an owner refused while the order was paid must not slip into what a cancel has opened since.
+        let open =
+            self.orders.checkout_lines(&id, self.batch_of(&id).as_ref()).and_then(|lines| lines.generation);
+        let shard_time = self.service.group().replica().time();
+        if !self.payments_of(&order).is_some_and(|payments| payments.may_edit(open, stamp, shard_time)) {
+            return self.service.ask_again(requester);
+        }
+        match self.edit(now, requester, &order, (operation, &edit)) {
+            Ok(()) => {}
+            // This replica may lack edits, so it can take one but not refuse one. Only an owner folds.
+            Err(NotTaken::Refused(_) | NotTaken::Unfolded) => self.service.ask_again(requester),
+            Err(NotTaken::Overloaded) => self.service.reply(requester, Outcome::Overloaded),
+        }
+    }
+
+    /// Whether this replica has accepted a charge of the order and does not know its outcome. Only the owner may answer then.
+    ///
+    /// This forbids: p0 and p2 accept a charge, p0 tells its client, and p0 and p1 die. p2 shows the order as unpaid, and
+    /// acknowledges an edit that the receipt later wipes out.
+    fn has_accepted_charge(&mut self, id: &OrderId) -> bool {
+        let charges_order = |command: &Command| matches!(command, Command::Charge(charge) | Command::Prepare(charge) if charge.order.order == *id);
+        self.service.group_mut().unapplied().any(charges_order)
+            || self.service.machine().prepared().values().any(|vote| vote.order == *id)
+    }
+}

@@ -1,0 +1,347 @@
+//! Checkouts of one payment shard at its leader: carries out what the coordinator says.
+//!
+//! Messages for stock shards are gathered and sent to their leaders. A charge is submitted to the shard's own log. No answer
+//! rests on what only this pod believes: it is an applied charge, or a refusal after a read-index round that began later.
+
+use super::{PaymentShard, Pending};
+use crate::group::{Replicated, Requester};
+use crate::io::message::{Fate, Message, Response};
+use crate::io::{Attempt, Routes, Stage};
+use crate::shards::orders::Held;
+use kassa_contract::money::Money;
+use kassa_contract::request::{Answer, Outcome, Refusal};
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{Ballot, Module, PodId, Shard, ShardNo, TxnId};
+use kassa_protocols::time::Time;
+use kassa_shop::checkout::Vote;
+use kassa_shop::checkout::coordinator::Coordinator;
+use kassa_shop::checkout::outgoing::ToStock;
+use kassa_shop::checkout::step::{Checkout, Step, Subject, Then};
+use kassa_shop::machine::Sharded;
+use kassa_shop::payment::{self, Charge, Command, OrderRef};
+
+impl PaymentShard {
+    /// `Lead(ballot)` is applied: this pod coordinates, and finishes what its predecessors charged.
+    pub(super) fn lead_checkouts(&mut self, now: Time, ballot: Ballot) {
+        let unfinished = self.service.machine().unfinished();
+        let (mut coordinator, steps) = Coordinator::new(now, self.no, ballot, self.shards, unfinished);
+        if let Some(blocking) = &mut self.blocking {
+            blocking.lead(self.service.machine().prepared(), &mut coordinator);
+        }
+        self.coordinator = Some(coordinator);
+        self.outgoing.lead(now, self.shards);
+        self.run(now, steps);
+    }
+
+    /// This pod coordinates no longer. All requesters ask the next leader.
+    pub(super) fn drop_checkouts(&mut self) {
+        for requester in self.coordinator.take().into_iter().flat_map(Coordinator::into_requesters) {
+            self.service.ask_again(requester);
+        }
+        self.drop_locks();
+        self.folding.clear();
+    }
+
+    pub(super) fn checkout(&mut self, now: Time, requester: Requester, order: OrderRef, deadline: Time) {
+        let key = requester.key.expect("a checkout is a mutation");
+        if self.coordinator.as_ref().is_some_and(|coordinator| coordinator.is_active(&order.order)) {
+            return self.service.ask_again(requester);
+        }
+        if self.service.look(|payments, view| payments.is_repeat(view, &order, key)) {
+            let command = Command::Repeat { key, order: order.clone() };
+            return self.submit(command, Pending::Repeat(requester, order, deadline));
+        }
+        self.attempt(
+            now,
+            Checkout { subject: Subject::Cart(order), key, requester, deadline, since: now },
+            false,
+        );
+    }
+
+    /// Reserves what the order holds now.
+    pub(super) fn attempt(&mut self, now: Time, checkout: Checkout<Requester>, in_turn: bool) {
+        let Some(OrderRef { order: id, incarnation, .. }) = checkout.subject.cart() else {
+            self.mark_attempt(checkout.requester);
+            return self.coordinate(now, |c| c.begin_purchase(now, checkout, in_turn));
+        };
+        let batch = self.batch_of(id);
+        if batch.as_ref().is_some_and(|batch| batch.incarnation > *incarnation) {
+            return self.service.respond(checkout.requester, Response::Overwritten(batch));
+        }
+        match self.orders.checkout_lines(id, batch.as_ref()) {
+            None => {
+                let refusal = Refusal::OrderNotFound(id.clone());
+                self.refuse_after_round(checkout, refusal);
+            }
+            Some(lines) => {
+                self.mark_attempt(checkout.requester);
+                self.coordinate(now, |c| c.begin(now, checkout, lines, in_turn));
+            }
+        }
+    }
+
+    fn mark_attempt(&mut self, requester: Requester) {
+        if let Some(txn) = self.coordinator.as_ref().map(Coordinator::upcoming) {
+            self.service.out().mark(requester.trace, Stage::Began(Attempt::of(txn)));
+        }
+    }
+
+    pub(super) fn coordinate<S: IntoIterator<Item = Step<Requester>>>(
+        &mut self,
+        now: Time,
+        act: impl FnOnce(&mut Coordinator<Requester>) -> S,
+    ) {
+        if let Some(steps) = self.coordinator.as_mut().map(act) {
+            self.run(now, steps);
+        }
+    }
+
+    /// Carries out what the coordinator says.
+    fn run(&mut self, now: Time, steps: impl IntoIterator<Item = Step<Requester>>) {
+        for step in steps {
+            match step {
+                Step::Reserve { shard, txn, units, wait } => {
+                    self.outgoing.reserve(shard, txn, units, wait);
+                }
+                Step::Release { shard, txn } => self.outgoing.release(shard, txn),
+                Step::Confirm { shard, txn } => self.outgoing.confirm(now, shard, txn),
+                Step::Watermark(shard) => self.outgoing.moved(shard),
+                Step::Finished(txn) => self.outgoing.finish(now, txn),
+                Step::Begin { checkout, in_turn } => self.attempt(now, checkout, in_turn),
+                Step::Granted { txn, order } => {
+                    let batch = self.batch_of(&order);
+                    let lines = self.orders.checkout_lines(&order, batch.as_ref());
+                    self.coordinate(now, |c| c.charge(now, txn, lines));
+                }
+                Step::Charge { charge, reserved_in } => {
+                    self.service.out().counts.reserve.record(reserved_in);
+                    self.propose(charge);
+                }
+                Step::Place { place, reserved_in } => {
+                    self.service.out().counts.reserve.record(reserved_in);
+                    self.propose_place(now, place);
+                }
+                Step::Refuse { checkout, refusal } => self.refuse_after_round(checkout, refusal),
+                Step::Paid { checkout, total } => self.paid(&checkout, total),
+                Step::Respond { checkout, outcome } => self.not_charged(&checkout, outcome),
+            }
+        }
+    }
+
+    pub(super) fn mark(&mut self, txn: TxnId, stage: Stage) {
+        self.service.out().mark(Attempt::of(txn).subject(), stage);
+    }
+
+    /// Proposes the charge or, in the blocking commit, asks for the last vote.
+    fn propose(&mut self, charge: Charge) {
+        self.mark(charge.receipt.txn, Stage::ChargeProposed);
+        let pending = Pending::Charge(charge.receipt.txn);
+        self.submit(
+            if self.blocking.is_some() { Command::Prepare(charge) } else { Command::Charge(charge) },
+            pending,
+        );
+    }
+
+    /// The decision is made; or the last vote is in, and it is to be made.
+    pub(super) fn charge_applied(&mut self, now: Time, txn: TxnId, outcome: payment::Outcome) {
+        self.mark(txn, Stage::ChargeApplied);
+        if outcome == payment::Outcome::Prepared {
+            return self.voted_yes(txn);
+        }
+        self.unlock(txn);
+        let then = match outcome {
+            payment::Outcome::Charged(total) => return self.cart_charged(now, txn, total),
+            payment::Outcome::AlreadyPaid(total) => Then::Paid(total),
+            payment::Outcome::Refused(refusal) => Then::Respond(Outcome::Refused(refusal)),
+            payment::Outcome::Aborted | payment::Outcome::Overwritten => Then::Again,
+            payment::Outcome::Prepared
+            | payment::Outcome::Done(_)
+            | payment::Outcome::NotPaid
+            | payment::Outcome::Cold(_)
+            | payment::Outcome::Decided(_)
+            | payment::Outcome::Unchanged(..)
+            | payment::Outcome::QueueFull(_)
+            | payment::Outcome::Acknowledged => unreachable!("a charge has an outcome of its own"),
+        };
+        self.coordinate(now, |c| c.release(now, txn, then));
+    }
+
+    /// The charge or the vote was taken back before it was proposed, so it will never be applied.
+    pub(super) fn charge_withdrawn(&mut self, now: Time, txn: TxnId) {
+        self.unlock(txn);
+        self.coordinate(now, |c| c.release(now, txn, Then::Respond(Outcome::Unknown)));
+    }
+
+    /// The decision is applied, and in time all stock shards are told. Gives the checkout whose client is to be told.
+    pub(super) fn charged(&mut self, now: Time, txn: TxnId) -> Option<Checkout<Requester>> {
+        let checkout = self.coordinator.as_mut().and_then(|c| c.take_charged(txn));
+        self.coordinate(now, |c| c.charged(now, txn));
+        let (checkout, counts) = (checkout?, &mut self.service.out().counts);
+        counts.checkouts.committed += 1;
+        counts.charge.record(now.since(checkout.since));
+        Some(checkout)
+    }
+
+    pub(super) fn cart_charged(&mut self, now: Time, txn: TxnId, total: Money) {
+        if let Some(checkout) = self.charged(now, txn) {
+            let counts = &mut self.service.out().counts;
+            counts.sold = counts.sold.saturating_add(total);
+            self.paid(&checkout, total);
+        }
+    }
+
+    fn paid(&mut self, checkout: &Checkout<Requester>, total_cost: Money) {
+        let order = checkout.subject.cart().expect("only a cart is charged").order.clone();
+        self.service.reply(checkout.requester, Outcome::Done(Answer::CheckedOut { order, total_cost }));
+    }
+
+    /// The checkout has ended without a charge, and nothing can change that.
+    fn not_charged(&mut self, checkout: &Checkout<Requester>, outcome: Outcome) {
+        self.service.out().counts.not_charged(&outcome);
+        match checkout.subject {
+            // The outcome rests on the cart's lines, and nothing else records them.
+            Subject::Cart(_) => self.orders.hold(checkout.requester, Held::Outcome(outcome)),
+            Subject::Purchase(_) => self.service.reply(checkout.requester, outcome),
+        }
+    }
+
+    /// A refusal that is no outcome of a charge waits for a round that begins now.
+    fn refuse_after_round(&mut self, checkout: Checkout<Requester>, refusal: Refusal) {
+        self.after_read_index(Pending::Refuse(Box::new(checkout), refusal));
+    }
+
+    /// The round has passed. If the order was charged, removed or overwritten by now, it is checked out anew.
+    pub(super) fn refuse_checkout(&mut self, now: Time, checkout: Checkout<Requester>, refusal: Refusal) {
+        let cart = match &checkout.subject {
+            Subject::Cart(cart) => cart.clone(),
+            Subject::Purchase(purchase) => {
+                return self.refuse_purchase(checkout.requester, purchase, refusal);
+            }
+        };
+        let overtaken = self.payments_of(&cart).is_none_or(|it| it.charge().is_some() || it.closed);
+        // An order that is not found stays so, whatever else has happened to it.
+        if !overtaken || matches!(refusal, Refusal::OrderNotFound(_)) {
+            return self.not_charged(&checkout, Outcome::Refused(refusal));
+        }
+        self.checkout(now, checkout.requester, cart, checkout.deadline);
+    }
+
+    pub(super) fn handle_vote(&mut self, now: Time, shard: ShardNo, txn: TxnId, vote: Vote) {
+        self.mark(txn, Stage::Voted { shard, granted: matches!(vote, Vote::Granted(_) | Vote::Priced(_)) });
+        self.coordinate(now, |c| c.voted(now, shard, txn, vote));
+    }
+
+    pub(super) fn handle_resolved(&mut self, now: Time, shard: ShardNo, txns: &[TxnId], watermark: TxnId) {
+        let Some(coordinator) = &self.coordinator else { return };
+        // Before the acknowledgements count, so that the watermark which they move is sent too.
+        self.outgoing.heard(coordinator, shard, watermark);
+        for &txn in txns {
+            self.coordinate(now, |c| c.acknowledged(now, shard, txn));
+        }
+    }
+
+    /// The pod that was taken for the leader of a stock shard does not serve it, and names no other.
+    pub fn stock_not_serving(&mut self, now: Time, shard: ShardNo) {
+        self.outgoing.not_serving(now, shard);
+        self.courier.not_serving(shard);
+    }
+
+    /// The leader of a stock shard, on pod `asked_by`, asks what became of its reservations. That pod may not reach this shard's
+    /// leader, so a follower passes the question on, for one hop.
+    pub(super) fn handle_doubt(&mut self, from: PodId, asked_by: PodId, stock: ShardNo, txns: Vec<TxnId>) {
+        let me = self.service.group().replica().member().pod;
+        if self.is_serving() {
+            self.after_read_index(Pending::Doubt(asked_by, stock, txns));
+        } else if let Some(leader) =
+            self.service.leader().filter(|&it| from == asked_by && it != me && it != from)
+        {
+            self.service
+                .out()
+                .send_before_sync(leader, Message::Doubt { payment: self.no, stock, txns, asked_by });
+        }
+    }
+
+    pub(super) fn send_fates(&mut self, to: PodId, stock: ShardNo, txns: Vec<TxnId>) {
+        let (ballot, unfinished) = (self.ballot(), self.service.machine().unfinished());
+        let coordinator = self.coordinator.as_ref();
+        let fate = |txn: TxnId| {
+            // In flight first: a charge that is proposed and not applied yet has decided nothing.
+            if coordinator.is_some_and(|c| c.in_flight(txn)) {
+                Fate::InFlight
+            } else if coordinator.is_some_and(|c| c.is_confirming(txn)) || unfinished.contains_key(&txn) {
+                Fate::Charged
+            } else {
+                Fate::Aborted
+            }
+        };
+        let fates = txns.into_iter().filter(|txn| txn.ballot <= ballot).map(|txn| (txn, fate(txn))).collect();
+        self.service.out().send_or_relay(to, Message::Fate { stock, fates });
+    }
+
+    /// A stock shard has a new leader, or the link to it is new: what it owes an answer to is sent again.
+    pub fn stock_leader_changed(&mut self, now: Time, shard: ShardNo) {
+        self.coordinate(now, |c| c.resend(now, Some(shard), true));
+        self.courier.resend(shard);
+    }
+
+    pub fn tick_checkouts(&mut self, now: Time) {
+        if self.coordinator.is_none() {
+            return;
+        }
+        let Some(stock_shards) = self.outgoing.look_over(now) else { return };
+        for shard in stock_shards {
+            self.coordinate(now, |c| c.resend(now, Some(shard), true));
+        }
+        self.tick_blocking(now);
+        let before = self.outgoing.reserves();
+        self.coordinate(now, |c| c.resend(now, None, false));
+        self.outgoing.repeated(before);
+        let Some(coordinator) = &mut self.coordinator else { return };
+        let steps =
+            coordinator.expire(now, |txn| self.blocking.as_mut().is_some_and(|it| it.withdraw_vote(txn)));
+        self.run(now, steps);
+    }
+
+    pub fn next_checkout_wakeup(&self) -> Time {
+        let checkouts = self.coordinator.as_ref().map(|coordinator| self.outgoing.next_wakeup(coordinator));
+        self.service.next_wakeup().min(checkouts.unwrap_or(Time::NEVER)).min(self.courier.next_wakeup())
+    }
+
+    /// Sends what this round's checkouts have for the stock shards, and logs what is finished.
+    pub(super) fn send_to_stock(&mut self, now: Time, routes: &Routes) {
+        if breaks::is("watermark-before-lead")
+            && self.coordinator.is_none()
+            && !self.service.is_leading()
+            && self.service.leader() == Some(routes.me())
+        {
+            self.lead_checkouts(now, self.ballot());
+        }
+        let Some(coordinator) = &self.coordinator else { return };
+        // The charge will have an entry, so the sale has to name its cart.
+        let names_cart = self.service.machine().ledger().has_begun();
+        let out = self.service.out();
+        for (shard, watermark, message) in self.outgoing.take(now, coordinator) {
+            let stock = Shard { module: Module::Stock, no: shard };
+            let Some(leader) = routes.leader_or_guess(stock, now) else { continue };
+            match message {
+                ToStock::Resolve { confirm, release } => {
+                    out.send_or_relay(leader, Message::Resolve { shard, confirm, release, watermark });
+                }
+                ToStock::Reserve { txn, units: lines, wait, again } => {
+                    let message =
+                        match coordinator.subject_of(txn).filter(|_| names_cart).map(Subject::purpose) {
+                            Some(purpose) => {
+                                Message::ReserveFor { shard, txn, lines, wait, watermark, purpose }
+                            }
+                            None => Message::Reserve { shard, txn, lines, wait, watermark },
+                        };
+                    if again { out.resend(leader, message) } else { out.send_or_relay(leader, message) }
+                }
+            }
+        }
+        let txns = self.outgoing.take_finished(now);
+        if !txns.is_empty() {
+            self.submit(Command::Finished(txns.clone()), Pending::Finished(txns));
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! Paces the expiry of holds for the whole pod.
+//!
+//! One `Expire` ends up to 256 holds, and may fill a queue of the outbox for every stock shard. So the payment shards that this pod
+//! leads take turns, and a turn lasts until stock has taken most of the deliveries. This forbids: after an outage all shards expire
+//! their holds at once, and the deliveries take the pod's memory and keep purchases waiting.
+
+use super::PaymentShard;
+use crate::shards::shard_map::ShardMap;
+use kassa_contract::ledger::LedgerTime;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::ShardNo;
+use kassa_protocols::time::{Span, Time};
+
+/// A turn ends after so long without progress. So a shard that is down slows the expiry of other holds, and does not stop it.
+const PROGRESS_AWAITED: Span = Span::from_millis(2_000);
+
+pub struct ExpiryPacer {
+    /// See [`crate::config::Limits::expiry_backlog_bytes`].
+    backlog_bytes_max: usize,
+    turn: Option<Turn>,
+}
+
+/// An `Expire` that is under way, or whose deliveries are.
+struct Turn {
+    shard: ShardNo,
+    /// The smallest size of the outboxes since the command was applied, and when they came down to it.
+    least_bytes: usize,
+    progress_at: Time,
+}
+
+impl ExpiryPacer {
+    pub const fn new(backlog_bytes_max: usize) -> Self {
+        Self { backlog_bytes_max, turn: None }
+    }
+
+    /// Gives the next turn to the shard whose first hold has been due for the longest. `time` is of the cluster clock.
+    pub fn tick(&mut self, now: Time, time: Option<LedgerTime>, shards: &mut ShardMap<PaymentShard>) {
+        self.turn.take_if(|turn| turn.is_over(now, shards, self.backlog_bytes_max));
+        let mut next = None;
+        if self.turn.is_none() {
+            let due = shards.values().filter_map(|shard| Some((shard.service.due_since(time?)?, shard.no)));
+            next = due.min().map(|(_, shard)| shard);
+            self.turn = next.map(|shard| Turn { shard, least_bytes: usize::MAX, progress_at: now });
+        }
+        for (no, shard) in shards.iter_mut() {
+            shard.service.tick(now, time, next == Some(no) || breaks::is("expiry-unpaced"));
+        }
+    }
+}
+
+impl Turn {
+    fn is_over(&mut self, now: Time, shards: &ShardMap<PaymentShard>, backlog_bytes_max: usize) -> bool {
+        if shards.get(self.shard).is_none_or(|shard| !shard.service.is_meeting_deadline()) {
+            let led = shards.values().filter(|shard| shard.service.is_leading());
+            let bytes = led.map(|shard| shard.service.machine().outbox().bytes()).sum();
+            if bytes < self.least_bytes {
+                (self.least_bytes, self.progress_at) = (bytes, now);
+            }
+        }
+        self.least_bytes <= backlog_bytes_max || now.since(self.progress_at) >= PROGRESS_AWAITED
+    }
+}

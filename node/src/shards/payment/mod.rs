@@ -1,0 +1,390 @@
+//! A payment shard on this pod, with the order shard of the same number. Their leader owns the orders and coordinates their
+//! checkouts.
+//!
+//! This file takes calls and passes outcomes on. `carts` has the operations on orders, `checkout` the checkouts, and `purchases`
+//! the orders of `/v1`. `expiry` says when each shard of the pod may expire its holds.
+
+mod blocking;
+mod carts;
+mod checkout;
+mod expiry;
+mod folds;
+mod members;
+mod overwritten;
+mod purchases;
+
+pub use expiry::ExpiryPacer;
+
+use super::clock::ClusterTime;
+use super::orders::{Held, OrderShard};
+use crate::config::{Commit, Config};
+use crate::group::{Group, Output, Replicated, Requester, Service, Waiter};
+use crate::io::message::{Call, CallKind, Message, Operation, Response};
+use crate::io::{Outbox, Routes};
+use blocking::{Blocking, Decision};
+use bytes::Bytes;
+use kassa_contract::ledger::LedgerOp;
+use kassa_contract::request::{Answer, OrderId, Outcome, Refusal};
+use kassa_protocols::breaks;
+use kassa_protocols::eventual;
+use kassa_protocols::ids::{Ballot, PodId, ShardNo, TxnId};
+use kassa_protocols::time::{Span, Time};
+use kassa_shop::batch::BatchRecord;
+use kassa_shop::checkout::coordinator::Coordinator;
+use kassa_shop::checkout::courier::Courier;
+use kassa_shop::checkout::outgoing::{Outgoing, Timing};
+use kassa_shop::checkout::step::Checkout;
+use kassa_shop::operations::{Access, OrderOp, Typed};
+use kassa_shop::payment::{self, Command, OrderRef, Payments};
+use overwritten::Overwritten;
+use std::collections::BTreeSet;
+
+/// What waits for the outcome of a command, or for a read-index round.
+#[derive(Clone, Debug)]
+pub enum Pending {
+    /// The charge or, in the blocking commit, the vote.
+    Charge(TxnId),
+    /// The decision of the blocking commit.
+    Concluded(TxnId, Decision),
+    /// A checkout of an order that seems paid. The client waits until that time.
+    Repeat(Requester, OrderRef, Time),
+    Finished(Vec<TxnId>),
+    Fold(OrderId),
+    Place(TxnId),
+    /// A capture, a release or a refund. The client waits until that time.
+    Decision(Requester, Time),
+    /// A batch that the cluster group holds, or the end of deliveries.
+    Unattended,
+    // The rest wait for a read-index round.
+    Find(Requester, OrderRef),
+    /// So many carts after this key, for a backup.
+    Scan(Requester, Bytes, u16),
+    /// A call for the owner of an order, and whether the order is removed.
+    Owner(Requester, OrderRef, bool),
+    /// A refused edit.
+    Judged(Requester, Refusal),
+    /// A checkout that was refused without a charge. If the order was paid meanwhile, that is the answer.
+    Refuse(Box<Checkout<Requester>>, Refusal),
+    /// The question of a stock shard's leader about its reservations.
+    Doubt(PodId, ShardNo, Vec<TxnId>),
+}
+
+pub struct PaymentShard {
+    no: ShardNo,
+    /// The number of shards of each module.
+    shards: u16,
+    pub service: Service<Payments, Pending>,
+    pub orders: OrderShard,
+    /// While this pod leads.
+    coordinator: Option<Coordinator<Requester>>,
+    outgoing: Outgoing,
+    courier: Courier<(Requester, Outcome)>,
+    /// The cluster clock as of the last round, from which new holds count.
+    pub cluster_time: Option<ClusterTime>,
+    /// Only in a cluster with the blocking commit.
+    blocking: Option<Box<Blocking>>,
+    /// Orders whose edits are being folded.
+    folding: BTreeSet<OrderId>,
+    /// Since when a new replica has waited for orders and fetched none.
+    orders_awaited_since: Option<Time>,
+    overwritten: Overwritten,
+}
+
+impl PaymentShard {
+    pub fn new(
+        no: ShardNo,
+        group: Group<Payments, Waiter<Pending>>,
+        orders: OrderShard,
+        config: &Config,
+    ) -> Self {
+        let blocking =
+            (config.commit == Commit::Blocking).then(|| Blocking::new(group.replica().member()).into());
+        let timing = Timing {
+            confirm_after: blocking.is_none().then_some(config.timing.confirm_after),
+            finish_after: config.timing.finish_after,
+            watermark_every: config.timing.watermark_every,
+            confirm_batch_max: config.limits.confirm_batch_max,
+        };
+        Self {
+            no,
+            shards: config.shards,
+            service: Service::new(group),
+            orders,
+            coordinator: None,
+            outgoing: Outgoing::new(timing),
+            courier: Courier::new(config.limits.delivery_message_bytes),
+            cluster_time: None,
+            blocking,
+            folding: BTreeSet::new(),
+            orders_awaited_since: None,
+            overwritten: Overwritten::default(),
+        }
+    }
+
+    pub const fn coordinator(&self) -> Option<&Coordinator<Requester>> {
+        self.coordinator.as_ref()
+    }
+
+    /// The highest ballot promised. A leader's is its own.
+    fn ballot(&self) -> Ballot {
+        self.service.group().replica().ballot()
+    }
+
+    /// Whether this pod leads the payments and has gathered the orders.
+    fn is_serving(&self) -> bool {
+        self.service.is_leading() && self.orders.is_owned(self.ballot())
+    }
+
+    /// Whether this pod takes itself for the owner, and has no links to a majority. The others may have a new owner, so this
+    /// pod shows no order until it has stepped down. Then it answers as any replica does, and the answer is marked as stale.
+    fn is_cut_off_owner(&self) -> bool {
+        self.is_serving() && !self.orders.replica.reaches_majority() && !breaks::is("cut-off-owner-answers")
+    }
+
+    /// The newest batch in this shard's log that covers the order.
+    fn batch_of(&self, order: &OrderId) -> Option<BatchRecord> {
+        self.service.machine().order_batch(order).cloned()
+    }
+
+    /// Gives the pod what this shard and its orders have to send and to log.
+    pub fn pass_on(&mut self, out: &mut Outbox) {
+        out.take(&mut self.orders.out);
+        out.take(self.service.out());
+    }
+
+    /// The order shard, once it knows payment's newest promise.
+    pub fn orders_under_ballot(&mut self) -> &mut OrderShard {
+        self.orders.follow(self.ballot());
+        &mut self.orders
+    }
+
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the other messages are for other parts of the pod")]
+    pub fn handle_message(&mut self, now: Time, from: PodId, message: Message) {
+        let orders = &self.orders.replica;
+        match message {
+            // What an earlier replica on either pod said or was told counts for nothing.
+            Message::Order { replica, to, message, .. }
+                if (replica, to) == (orders.member_of(from).disk, orders.member().disk) =>
+            {
+                if let eventual::Message::Ack { under, .. } = message {
+                    // No answer of the orders' owner counts below this ballot.
+                    self.service.group_mut().handle_promise(now, from, under);
+                }
+                self.orders_under_ballot().step(|it, store| it.handle(now, from, message, store));
+            }
+            Message::Vote { shard, txn, vote } => self.handle_vote(now, shard, txn, vote),
+            Message::Resolved { shard, txns, watermark } => {
+                self.handle_resolved(now, shard, &txns, watermark)
+            }
+            Message::Delivered { shard, mark, .. } => self.handle_delivered(shard, mark),
+            Message::Doubt { stock, txns, asked_by, .. } => self.handle_doubt(from, asked_by, stock, txns),
+            Message::Decided(txn) => self.handle_decided(now, txn),
+            Message::Inquire { txns, .. } => self.handle_inquire(from, &txns),
+            Message::Outcomes { told, .. } => self.handle_outcomes(now, from, told),
+            _ => {}
+        }
+    }
+
+    pub fn handle_call(&mut self, now: Time, requester: Requester, call: &Call) {
+        // A learner must not take an order that has not arrived yet for one that never existed.
+        let is_member = self.service.group().replica().is_member();
+        match &call.kind {
+            CallKind::Anywhere(operation) if is_member && !self.is_serving() => {
+                self.serve_without_owner(now, requester, operation, call.stamp.time);
+            }
+            _ if !is_member || !self.is_serving() => self.service.ask_again(requester),
+            CallKind::Op(operation) | CallKind::Anywhere(operation) => {
+                if let Some(requester) =
+                    self.service.admit_with_ledger(requester, call.stamp, &operation.request)
+                {
+                    self.serve(now, requester, operation, now + Span::from_millis(call.remaining_ms.into()));
+                }
+            }
+            CallKind::OfOrder { request, order, removed } => {
+                if let Typed::Order(_, OrderOp::OfPayer(_, op)) =
+                    Typed::of(&request.op, request.key, self.shards)
+                    && let Some(requester) = self.service.admit(requester, call.stamp, request)
+                {
+                    self.serve_payer(requester, request.key, op, order.clone(), *removed);
+                }
+            }
+            CallKind::Owner { order, incarnation } => {
+                if let Some(order) = self.order_even_removed(requester, order, *incarnation) {
+                    let removed = self.is_removed(&order);
+                    self.after_read_index(Pending::Owner(requester, order, removed));
+                }
+            }
+            CallKind::Log(batch) => self.service.log_batch(requester, batch),
+            CallKind::Cluster(_) | CallKind::OrderBatch(_) => {}
+        }
+    }
+
+    fn serve(&mut self, now: Time, requester: Requester, operation: &Operation, deadline: Time) {
+        let request = &operation.request;
+        match Typed::of(&request.op, request.key, self.shards) {
+            Typed::Purchase(_, purchase) => self.purchase(now, requester, purchase, deadline),
+            Typed::Payment(_, Access::Write(command)) if command.order().is_some() => {
+                self.submit(command, Pending::Decision(requester, deadline))
+            }
+            Typed::Payment(_, Access::Query(payment::Query::Ledger(LedgerOp::Carts { after, limit }))) => {
+                self.after_read_index(Pending::Scan(requester, after, limit))
+            }
+            Typed::Payment(_, access) => self.serve_access(requester, access),
+            Typed::CreateOrder(user) => self.create_order(now, requester, request.key, &user),
+            Typed::Order(id, op) => self.serve_order(now, requester, (&id, op), operation, deadline),
+            Typed::Stock(..) | Typed::Cluster(_) => {}
+        }
+    }
+
+    fn serve_access(&mut self, requester: Requester, access: Access<Payments>) {
+        if let Some((command, waiter)) = self.service.accept(requester, access) {
+            self.submit_for(command, waiter);
+        }
+    }
+
+    fn submit(&mut self, command: Command, pending: Pending) {
+        self.submit_for(command, Waiter::Module(pending));
+    }
+
+    fn submit_for(&mut self, command: Command, waiter: Waiter<Pending>) {
+        if self.blocking.is_some() {
+            self.submit_when_unlocked(command, waiter);
+        } else if let Some(pending) = self.service.submit(command, waiter) {
+            self.abandon(pending);
+        }
+    }
+
+    fn after_read_index(&mut self, pending: Pending) {
+        if let Some(pending) = self.service.read(None, Waiter::Module(pending)) {
+            self.abandon(pending);
+        }
+    }
+
+    /// This pod will not learn the outcome.
+    fn abandon(&mut self, pending: Pending) {
+        match pending {
+            Pending::Repeat(requester, ..)
+            | Pending::Find(requester, _)
+            | Pending::Decision(requester, _) => self.service.ask_again(requester),
+            Pending::Owner(requester, ..) | Pending::Judged(requester, _) | Pending::Scan(requester, ..) => {
+                self.service.ask_again(requester)
+            }
+            Pending::Refuse(checkout, _) => self.service.ask_again(checkout.requester),
+            Pending::Fold(order) => drop(self.folding.remove(&order)),
+            // The coordinator has the requester of a charge, and is dropped as well.
+            Pending::Charge(_) | Pending::Place(_) | Pending::Concluded(..) | Pending::Finished(_) => {}
+            Pending::Doubt(..) | Pending::Unattended => {}
+        }
+    }
+
+    pub fn follow_batch(&mut self, batch: &BatchRecord) {
+        self.service.follow_batch(batch, Pending::Unattended);
+    }
+
+    /// Acts on what the group and the orders have to say.
+    pub fn poll(&mut self, now: Time, routes: &Routes) {
+        self.orders_under_ballot();
+        self.forget_settled_decisions();
+        self.derive_receipts();
+        while let Some(output) = self.service.poll() {
+            match output {
+                Output::Outcome(pending, outcome) => self.finish(now, pending, outcome),
+                Output::Withdrawn(Pending::Charge(txn) | Pending::Place(txn)) => {
+                    self.charge_withdrawn(now, txn)
+                }
+                Output::Abandoned(pending) | Output::Withdrawn(pending) => self.abandon(pending),
+                Output::Leading(ballot) => {
+                    self.orders.step(|replica, _| replica.own(now, ballot));
+                    self.lead_checkouts(now, ballot);
+                }
+                Output::Deposed => {
+                    self.orders.step(|replica, _| replica.disown());
+                    self.drop_checkouts();
+                    self.drop_deliveries();
+                }
+                // The other commands stay. No requester would repeat them, and a stalled log leads to no more of them.
+                Output::Stalled => self.service.withdraw(|pending| {
+                    let is_overdue = |txn| self.coordinator.as_ref().is_some_and(|c| c.is_overdue(now, txn));
+                    matches!(pending, Pending::Repeat(..) | Pending::Fold(_) | Pending::Decision(..))
+                        || matches!(pending, Pending::Charge(txn) | Pending::Place(txn) if is_overdue(*txn))
+                }),
+            }
+        }
+        for (requester, held) in self.orders.take_passed() {
+            match held {
+                Held::Outcome(Outcome::Done(Answer::Order(_))) if self.is_cut_off_owner() => {
+                    self.service.ask_again(requester)
+                }
+                Held::Outcome(outcome) => self.service.reply(requester, outcome),
+                Held::Judged(refusal) => self.after_read_index(Pending::Judged(requester, refusal)),
+            }
+        }
+        for requester in self.orders.take_void() {
+            self.service.ask_again(requester);
+        }
+        self.send_to_stock(now, routes);
+        self.send_deliveries(now, routes);
+    }
+
+    /// Receipts follow the money: what payment has committed is written to the order, on every replica.
+    fn derive_receipts(&mut self) {
+        let group = self.service.group_mut();
+        for key in group.state_mut().take_changed() {
+            let Some(payments) = group.state_mut().read(&key, payment::order_payments) else { continue };
+            let Some((_, order)) = payment::order_of_key(&key) else { continue };
+            if breaks::is("receipt-on-leader-only") && !group.is_leading() {
+                continue;
+            }
+            if breaks::is("cancel-gives-back") && self.coordinator.is_some() {
+                let refunded = payments.payments.iter().filter(|payment| payment.refunded);
+                for receipt in refunded.filter_map(|payment| payment.receipt.as_ref()) {
+                    receipt
+                        .lines
+                        .iter()
+                        .for_each(|line| self.outgoing.release(line.stock_shard, receipt.txn));
+                }
+            }
+            self.orders.receipts(&order, &payments);
+        }
+        if group.replica().applied() > 0 {
+            self.orders.fetched = None;
+        }
+    }
+
+    fn finish(&mut self, now: Time, pending: Pending, outcome: payment::Outcome) {
+        match pending {
+            Pending::Charge(txn) => self.charge_applied(now, txn, outcome),
+            Pending::Place(txn) => self.place_applied(now, txn, outcome),
+            Pending::Decision(requester, deadline) => self.decision_applied(requester, deadline, outcome),
+            Pending::Concluded(txn, decision) => self.concluded(now, txn, decision, &outcome),
+            Pending::Repeat(requester, order, deadline) => {
+                if let payment::Outcome::AlreadyPaid(total_cost) = outcome {
+                    self.service.reply(
+                        requester,
+                        Outcome::Done(Answer::CheckedOut { order: order.order, total_cost }),
+                    );
+                } else if outcome == payment::Outcome::NotPaid {
+                    self.checkout(now, requester, order, deadline);
+                } else {
+                    self.service.respond(requester, outcome.into());
+                }
+            }
+            Pending::Finished(txns) => {
+                self.coordinator.iter_mut().for_each(|c| txns.iter().for_each(|&txn| c.finished(txn)))
+            }
+            Pending::Fold(order) => self.fold_applied(&order, &outcome),
+            Pending::Unattended => {}
+            Pending::Find(requester, order) => self.show_order(requester, &order),
+            Pending::Scan(requester, after, limit) => {
+                let page = self.orders.scan(&after, limit);
+                self.orders.hold(requester, Held::Outcome(Outcome::Done(page)));
+            }
+            Pending::Owner(requester, order, removed) => {
+                self.service.respond(requester, Response::Owner { order, removed })
+            }
+            Pending::Judged(requester, refusal) => self.refuse_edit(requester, refusal),
+            Pending::Refuse(checkout, refusal) => self.refuse_checkout(now, *checkout, refusal),
+            Pending::Doubt(from, stock, txns) => self.send_fates(from, stock, txns),
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! What a round makes durable: its log record, the checkpoints that are due, and what may be cut.
+//!
+//! Log first, tables later: a record that changes a thousand times between two checkpoints of its shard is
+//! written to the tables once. Once the log is long enough, one shard is checkpointed in a round, the one that
+//! needs the oldest log record; so the work is spread. Such a checkpoint is written in the background.
+
+use super::Wal;
+use super::log::{Logged, POSITION, STORES, Writing, beside, store_of};
+use super::timelines::{self, RollbackCheck};
+use crate::config::Limits;
+use crate::io::Outbox;
+use crate::shards::Shards;
+use crate::{CLEAR, Commit, Tables};
+use bytes::Bytes;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{Module, Shard};
+use kassa_protocols::tables::{Change, State};
+use kassa_protocols::time::Time;
+
+/// A snapshot may arrive faster than the tables take it. A shard with so many times `dirty_max` records in memory waits for them.
+const DIRTY_TIMES_MAX: usize = 2;
+
+/// What a shard has of records in memory.
+struct Held {
+    records: usize,
+    bytes: usize,
+}
+
+impl Wal {
+    /// What this round writes, if it does.
+    pub fn commit(
+        &mut self,
+        now: Time,
+        shards: &mut Shards,
+        rollback: &mut RollbackCheck,
+        out: &mut Outbox,
+    ) -> Option<Commit> {
+        let mut due = std::mem::take(&mut self.due);
+        due.extend(shards.due_orders());
+        // What a snapshot has brought is not in the log, and its end is acknowledged with this round.
+        let in_background = due.is_empty() && !rollback.has_news() || breaks::is("copy-in-background");
+        due.extend(self.due_for_room(shards));
+        let cleared = self.shards_to_clear(&due);
+        // Receipts are derived from payment's log: what a payment checkpoint covers, the order shard has.
+        let paid = due.iter().filter(|shard| shard.module == Module::Payment);
+        let orders: Vec<Shard> = paid.map(|shard| Shard { module: Module::Order, no: shard.no }).collect();
+        if !breaks::is("table-ahead-of-orders") {
+            due.extend(orders);
+        }
+        due.sort_unstable();
+        due.dedup();
+        if !in_background || breaks::is("background-not-logged") {
+            due.iter().for_each(|shard| out.forget_logs(*shard));
+        }
+        let position = self.log.next;
+        let tables = checkpoints(&due, &cleared, position, shards, rollback, out);
+        let (records, retained, needs_sync) = out.take_logged();
+        if records.is_empty() && tables.is_empty() && !rollback.is_overdue(now) {
+            return None;
+        }
+        for (shard, _) in records.iter().chain(&retained) {
+            shards.coverage_mut(*shard).into_iter().for_each(|coverage| coverage.need(position));
+        }
+        if !tables.is_empty() {
+            self.log.tables_written(position - 1);
+        }
+        let (mut written, mut cut_below) = (self.log.written, self.log.covered.take());
+        let record = Logged { reached: rollback.reached(), written, records, retained }.pack();
+        self.log.keep(position, self.limits.log_bytes_of(&record));
+        if !tables.is_empty() {
+            let has_tables = |store| tables.iter().any(|(module, _)| *module == store);
+            STORES
+                .into_iter()
+                .zip(&mut written)
+                .filter(|(store, _)| has_tables(*store))
+                .for_each(|(_, at)| *at = position);
+            // Only once these tables are on the disk may the log lose what they cover.
+            let needed = shards.coverage().filter_map(|(_, coverage, _)| coverage.oldest_needed);
+            let covered = self.log.cut(needed.fold(position, u64::min));
+            self.log.writing = Some(Writing { position, written, covered });
+            if !in_background || breaks::is("background-not-awaited") {
+                self.log.tables_written(position);
+            }
+            if breaks::is("cut-before-tables") {
+                cut_below = cut_below.max(covered);
+            }
+        }
+        // Tables are never ahead of the log.
+        let sync = needs_sync || !tables.is_empty();
+        Some(Commit { position, record, sync, tables, in_background, cut_below })
+    }
+
+    /// The shards whose checkpoints would shorten the log or free memory. While tables are being written, the round would
+    /// have to wait for those. It does so only at a limit, which slows a pod down to what its stores can take.
+    fn due_for_room(&mut self, shards: &Shards) -> Vec<Shard> {
+        let limits = self.limits;
+        let held = || shards.states().map(State::held_bytes).sum::<usize>();
+        if self.log.writing.is_some()
+            && self.log.bytes() <= limits.log_bytes_max
+            && held() <= limits.records_bytes_max
+            && shards.states().all(|state| state.dirty() <= DIRTY_TIMES_MAX * limits.dirty_max)
+        {
+            return Vec::new();
+        }
+        let is_log_long = self.log.take_turn(limits.log_bytes_max, shards.groups().count());
+        let sizes = shards.coverage().map(|(shard, coverage, state)| {
+            (shard, coverage.oldest_needed, Held { records: state.held(), bytes: state.held_bytes() })
+        });
+        worth_a_checkpoint(&limits, is_log_long, sizes)
+    }
+
+    /// The shards that have left this pod, and whose records this round deletes. No round waits for tables only to do that.
+    ///
+    /// The plan on the disk has to say first that they have left. This forbids: the orders of a shard are cleared, and the pod
+    /// dies before it writes the plan. Its next start takes the payments without their orders for a whole replica.
+    fn shards_to_clear(&mut self, due: &[Shard]) -> Vec<Shard> {
+        let writes_plan = due.contains(&Shard::CLUSTER) && !breaks::is("cleared-before-plan");
+        if writes_plan || due.is_empty() && self.log.writing.is_some() {
+            return Vec::new();
+        }
+        self.clearing.retain(|&shard| !self.tables.scan(shard, &[], None, 1).is_empty());
+        self.clearing.iter().copied().collect()
+    }
+}
+
+/// What a round writes to the tables, behind its log record at `position`.
+fn checkpoints(
+    due: &[Shard],
+    cleared: &[Shard],
+    position: u64,
+    shards: &mut Shards,
+    rollback: &mut RollbackCheck,
+    out: &mut Outbox,
+) -> Tables {
+    let mut tables = Vec::new();
+    for store in STORES {
+        let mut changes: Vec<(Shard, Change)> = Vec::new();
+        let is_here = |shard: &&Shard| store_of(shard.module) == store;
+        for &shard in due.iter().filter(is_here) {
+            changes.extend(shards.checkpoint(shard, position, out).into_iter().map(|change| (shard, change)));
+        }
+        changes.extend(cleared.iter().filter(is_here).map(|&shard| (shard, CLEAR)));
+        if store == timelines::SHARD.module {
+            changes.extend(rollback.take_news().map(|change| (timelines::SHARD, change)));
+        }
+        if !changes.is_empty() {
+            let newest = Bytes::copy_from_slice(&position.to_be_bytes());
+            changes.push((beside(store), (Bytes::from_static(POSITION), Some(newest))));
+            tables.push((store, changes));
+        }
+    }
+    tables
+}
+
+/// The shards whose checkpoints are due: those with too many records in memory, the one with the most bytes
+/// if all together have too many, and the one that needs the oldest log record if the log is too long.
+fn worth_a_checkpoint(
+    limits: &Limits,
+    is_log_long: bool,
+    shards: impl Iterator<Item = (Shard, Option<u64>, Held)>,
+) -> Vec<Shard> {
+    let mut due = Vec::new();
+    let (mut bytes, mut largest, mut oldest) = (0, None, None);
+    for (shard, needed, held) in shards {
+        if held.records > limits.dirty_max {
+            due.push(shard);
+        }
+        bytes += held.bytes;
+        largest = largest.max(Some((held.bytes, shard)));
+        if is_log_long {
+            oldest = oldest.into_iter().chain(needed.zip(Some(shard))).min();
+        }
+    }
+    due.extend(largest.filter(|_| bytes > limits.records_bytes_max).map(|(_, shard)| shard));
+    due.extend(oldest.map(|(_, shard)| shard));
+    due
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kassa_protocols::ids::ShardNo;
+
+    #[test]
+    fn what_is_checkpointed_is_what_takes_the_most() {
+        let limits = Limits { dirty_max: 10, records_bytes_max: 1_000, ..Limits::default() };
+        let due = |is_log_long, shards: [(Option<u64>, usize, usize); 3]| {
+            let shards = (0..).map(ShardNo).zip(shards).map(|(no, (needed, records, bytes))| {
+                (Shard { module: Module::Stock, no }, needed, Held { records, bytes })
+            });
+            let due = worth_a_checkpoint(&limits, is_log_long, shards);
+            due.into_iter().map(|shard| shard.no.0).collect::<Vec<_>>()
+        };
+        assert_eq!(due(false, [(Some(7), 10, 300), (Some(5), 1, 400), (None, 1, 300)]), [0; 0]);
+        assert_eq!(due(false, [(Some(7), 11, 300), (Some(5), 1, 300), (None, 12, 300)]), [0, 2], "too many");
+        assert_eq!(due(false, [(Some(7), 1, 300), (Some(5), 1, 300), (None, 1, 500)]), [2], "few large ones");
+        assert_eq!(due(true, [(Some(7), 1, 300), (Some(5), 1, 300), (None, 1, 300)]), [1], "a long log");
+    }
+}

@@ -1,0 +1,238 @@
+//! The pod's log: one packed record a round, for all of its shards.
+
+pub use crate::io::message::Record;
+
+use bytes::Bytes;
+use kassa_protocols::ids::{Module, PodId, Shard};
+use kassa_protocols::tables::Disk;
+use kassa_shop::machine::encode_as;
+use serde::{Deserialize, Serialize};
+use std::collections::VecDeque;
+
+/// The format of a round's log record. Another one is refused before anything of it is believed.
+const LOG_VERSION: u8 = 10;
+
+/// The modules that have a store of their own for their tables, in the order in which a round writes them. Receipts are
+/// derived from payment's log: what payment's tables cover, those of orders have to have.
+pub const STORES: [Module; 3] = [Module::Order, Module::Payment, Module::Stock];
+
+/// The store that holds a module's shards: the cluster group lives with the payments.
+#[must_use]
+pub const fn store_of(module: Module) -> Module {
+    match module {
+        Module::Order => Module::Order,
+        Module::Stock => Module::Stock,
+        Module::Payment | Module::Cluster => Module::Payment,
+    }
+}
+
+/// What belongs to a store, and to no shard, lies in it under this number, which no shard has.
+#[must_use]
+pub const fn beside(store: Module) -> Shard {
+    Shard::new(store, u16::MAX - 2)
+}
+/// The log position of the newest checkpoint in a store.
+pub const POSITION: &[u8] = b"position";
+
+/// For each of [`STORES`] the log position of its newest checkpoint.
+pub type Written = [u64; STORES.len()];
+
+/// How far the tables on a disk have come.
+#[must_use]
+pub fn written(tables: &dyn Disk) -> Written {
+    STORES.map(|store| position_of(tables.get(beside(store), POSITION)))
+}
+/// What lies under [`POSITION`].
+#[must_use]
+pub fn position_of(stored: Option<Bytes>) -> u64 {
+    stored.and_then(|stored| Some(u64::from_be_bytes(*stored.first_chunk()?))).unwrap_or_default()
+}
+
+/// What a round logs.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Logged {
+    /// How far the disks of pods have come in their last known runs, by pod and run.
+    pub reached: Vec<(PodId, u32, u64)>,
+    /// How far this pod's tables had come before the round.
+    pub written: Written,
+    pub records: Vec<(Shard, Record)>,
+    /// What the checkpoints of this round do not cover. It counts only where the checkpoint was written.
+    pub retained: Vec<(Shard, Record)>,
+}
+
+/// Why a log record is not to be believed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum LogError {
+    #[error(
+        "log record {position} has format version {found}, and this kassa knows {LOG_VERSION}: \
+         start the pod with the kassa that wrote it{}",
+        if *found > LOG_VERSION { ", a newer release" } else { "" }
+    )]
+    Version { position: u64, found: u8 },
+    #[error("log record {position} does not decode: refill this pod under a new disk id")]
+    Undecodable { position: u64 },
+}
+
+impl Logged {
+    /// # Panics
+    /// Never: log records serialize.
+    #[must_use]
+    pub fn pack(&self) -> Bytes {
+        encode_as(LOG_VERSION, self)
+    }
+
+    /// Fails only if the record is of another version.
+    ///
+    /// # Errors
+    /// [`LogError::Version`].
+    pub fn check_version(position: u64, packed: &[u8]) -> Result<(), LogError> {
+        match packed.first() {
+            Some(&found) if found != LOG_VERSION => Err(LogError::Version { position, found }),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// What [`Self::pack`] packed.
+    ///
+    /// # Errors
+    /// If the record is of another version, or does not decode.
+    pub fn unpack(position: u64, packed: &[u8]) -> Result<Self, LogError> {
+        match packed.split_first() {
+            Some((&LOG_VERSION, body)) => {
+                postcard::from_bytes(body).map_err(|_| LogError::Undecodable { position })
+            }
+            Some((&found, _)) => Err(LogError::Version { position, found }),
+            None => Err(LogError::Undecodable { position }),
+        }
+    }
+
+    /// Whether tables that have come so far are of the same moment as a log that ends with this record, at `last`:
+    /// not if log and tables were copied one by one while the pod ran.
+    #[must_use]
+    pub fn goes_with(&self, written: Written, last: u64) -> bool {
+        self.written.iter().zip(written).all(|(known, found)| (*known..=last).contains(&found))
+    }
+}
+
+/// Which of its records the log holds, and how much of it no checkpoint covers.
+#[derive(Debug)]
+pub struct Log {
+    /// The position of the next record.
+    pub next: u64,
+    /// Positions still on disk with their sizes.
+    kept: VecDeque<(u64, usize)>,
+    bytes: usize,
+    /// Bytes logged since a shard was last checkpointed to shorten the log.
+    grown_bytes: usize,
+    pub written: Written,
+    /// Tables that are on the disk cover the records below it: they go with the next record.
+    pub covered: Option<u64>,
+    pub writing: Option<Writing>,
+}
+
+/// Tables that are on their way to the disk: of which commit, and what holds once they are there.
+#[derive(Clone, Copy, Debug)]
+pub struct Writing {
+    pub position: u64,
+    pub written: Written,
+    pub covered: Option<u64>,
+}
+
+impl Log {
+    /// A log that was cut to nothing goes on behind the tables.
+    #[must_use]
+    pub fn new(written: Written) -> Self {
+        let newest = written.into_iter().max().unwrap_or_default();
+        Self {
+            next: newest + 1,
+            kept: VecDeque::new(),
+            bytes: 0,
+            grown_bytes: 0,
+            written,
+            covered: None,
+            writing: None,
+        }
+    }
+    /// The tables of all commits up to `position` are on the disk.
+    pub fn tables_written(&mut self, position: u64) {
+        if let Some(writing) = self.writing.take_if(|writing| writing.position <= position) {
+            (self.written, self.covered) = (writing.written, self.covered.max(writing.covered));
+        }
+    }
+    /// A record that was found on disk, or is about to be written.
+    pub fn keep(&mut self, position: u64, size: usize) {
+        self.next = self.next.max(position + 1);
+        self.kept.push_back((position, size));
+        self.bytes += size;
+        self.grown_bytes += size;
+    }
+    /// The position of the newest record; 0 without any.
+    #[must_use]
+    pub fn last(&self) -> u64 {
+        self.kept.back().map_or(0, |(position, _)| *position)
+    }
+    #[must_use]
+    pub const fn bytes(&self) -> usize {
+        self.bytes
+    }
+    /// Whether the shard that needs the oldest record is to be checkpointed now. Under load all `shards` need records
+    /// of about the same age. They take turns while the log grows from half of `bytes_max` to all of it, since all
+    /// checkpoints in a row would stall the pod.
+    pub fn take_turn(&mut self, bytes_max: usize, shards: usize) -> bool {
+        let half = bytes_max / 2;
+        let is_due = self.bytes > bytes_max || self.bytes > half && self.grown_bytes > half / shards;
+        if is_due {
+            self.grown_bytes = 0;
+        }
+        is_due
+    }
+    /// Everything below `position` is covered: it may be cut. `None` if nothing is below.
+    pub fn cut(&mut self, position: u64) -> Option<u64> {
+        let mut cut = None;
+        while let Some(&(first, size)) = self.kept.front()
+            && first < position
+        {
+            self.kept.pop_front();
+            self.bytes -= size;
+            cut = Some(position);
+        }
+        cut
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kassa_protocols::ids::{Ballot, ShardNo, TxnId};
+
+    #[test]
+    fn what_another_kassa_logged_is_refused() {
+        let decided = Record::Decided(TxnId { shard: ShardNo(3), ballot: Ballot::ZERO, n: 1 });
+        let records = vec![(Shard::new(Module::Payment, 3), decided)];
+        let logged = Logged { reached: vec![(PodId(1), 2, 3)], records, ..Logged::default() };
+        assert_eq!(Logged::unpack(7, &logged.pack()), Ok(logged.clone()));
+        for found in [LOG_VERSION - 1, LOG_VERSION + 1] {
+            let refused = LogError::Version { position: 7, found };
+            assert_eq!(Logged::unpack(7, &encode_as(found, &logged)), Err(refused));
+        }
+    }
+
+    #[test]
+    fn checkpoints_take_turns_until_the_log_is_full() {
+        let mut log = Log::new(Written::default());
+        let turns = (1..=23).filter(|&position| {
+            log.keep(position, 10);
+            log.take_turn(200, 4)
+        });
+        assert_eq!(turns.collect::<Vec<u64>>(), [11, 14, 17, 20, 21, 22, 23]);
+    }
+
+    #[test]
+    fn log_and_tables_of_different_moments_are_told_apart() {
+        let newest = Logged { written: [5, 0, 7], ..Logged::default() };
+        assert!(newest.goes_with([5, 0, 7], 9));
+        assert!(newest.goes_with([9, 9, 7], 9), "the last round wrote some of its tables");
+        assert!(!newest.goes_with([5, 0, 6], 9), "the tables of one store are older");
+        assert!(!newest.goes_with([5, 10, 7], 9), "the log is older than the tables");
+    }
+}

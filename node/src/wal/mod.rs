@@ -1,0 +1,108 @@
+//! The pod's write-ahead log, which all of its shards share, and the checkpoints that let it be cut.
+//!
+//! This file reads the log back at a start. `checkpoint` makes what a round writes.
+
+mod checkpoint;
+pub mod log;
+pub mod timelines;
+
+pub(super) use timelines::RollbackCheck;
+
+use crate::config::Limits;
+use crate::group::Coverage;
+use crate::io::Outbox;
+use crate::shards::Shards;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{Module, Shard};
+use kassa_protocols::tables::Disk;
+use log::{Log, LogError, Logged};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+pub struct Wal {
+    limits: Limits,
+    tables: Arc<dyn Disk>,
+    log: Log,
+    /// Shards that this round checkpoints in any case, and waits for.
+    due: Vec<Shard>,
+    /// Shards of which the tables may have records, and this pod has no replica.
+    clearing: BTreeSet<Shard>,
+    /// The newest log record that was read back, without the records of shards.
+    newest: Logged,
+}
+
+/// The shard and, if it is of payment, its order shard.
+pub fn with_orders(shard: Shard) -> impl Iterator<Item = Shard> {
+    let orders = (shard.module == Module::Payment).then_some(Shard { module: Module::Order, ..shard });
+    orders.into_iter().chain([shard])
+}
+
+impl Wal {
+    pub fn new(limits: Limits, tables: &Arc<dyn Disk>) -> Self {
+        let (tables, log) = (Arc::clone(tables), Log::new(log::written(tables.as_ref())));
+        Self { limits, tables, log, due: Vec::new(), clearing: BTreeSet::new(), newest: Logged::default() }
+    }
+
+    /// The length of the log that no checkpoint covers yet.
+    pub const fn bytes(&self) -> usize {
+        self.log.bytes()
+    }
+
+    /// No message of this round leaves before the shard's checkpoint is on the disk.
+    pub fn checkpoint_now(&mut self, shard: Shard) {
+        self.due.push(shard);
+    }
+
+    /// Has the shard's records deleted from the tables, and logs nothing more of it.
+    pub fn clear(&mut self, shard: Shard, out: &mut Outbox) {
+        out.forget_logs(shard);
+        self.clearing.insert(shard);
+    }
+
+    pub fn is_clearing(&self, shard: Shard) -> bool {
+        self.clearing.contains(&shard)
+    }
+
+    /// The tables of the commit at `position` are on the disk.
+    pub fn handle_written(&mut self, position: u64) {
+        self.log.tables_written(position);
+    }
+
+    pub fn goes_with(&self, position: u64, packed: &[u8]) -> Result<bool, LogError> {
+        Ok(Logged::unpack(position, packed)?.goes_with(self.log.written, position))
+    }
+
+    /// Takes back a record of the log, in order of position.
+    pub fn recover(
+        &mut self,
+        position: u64,
+        packed: &[u8],
+        shards: &mut Shards,
+        rollback: &mut RollbackCheck,
+    ) -> Result<(), LogError> {
+        self.log.keep(position, self.limits.log_bytes_of(packed));
+        let Logged { reached, written, records, retained } = Logged::unpack(position, packed)?;
+        rollback.recover(reached);
+        // Retained records count only where their checkpoint was written. Without it, the earlier records say the same.
+        for (records, wanted) in [(records, 0..position), (retained, position..position + 1)] {
+            for (shard, record) in records {
+                if shards.coverage_mut(shard).is_some_and(|coverage| wanted.contains(&coverage.covered)) {
+                    shards.recover(position, shard, record).ok_or(LogError::Undecodable { position })?;
+                }
+            }
+        }
+        self.newest = Logged { written, ..Logged::default() };
+        Ok(())
+    }
+
+    /// The whole log is read.
+    pub fn recovered(&mut self, shards: &Shards, rollback: &mut RollbackCheck) {
+        rollback.recovered(&self.newest, self.log.written, self.log.last());
+        // A replica without a checkpoint ignores the log at a start. So it needs one before it says anything.
+        let uncovered = shards.coverage().filter(|(_, coverage, _)| coverage.covered == Coverage::NONE);
+        for (shard, ..) in uncovered.filter(|_| !breaks::is("speaks-before-checkpoint")) {
+            let module = if shard.module == Module::Order { Module::Payment } else { shard.module };
+            self.due.push(Shard { module, ..shard });
+        }
+    }
+}

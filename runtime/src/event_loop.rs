@@ -1,0 +1,517 @@
+//! The loop: wait, drain, read the clock, step, persist, send, reply.
+//!
+//! It runs on a thread of its own. It never waits for the network, only for its inbox, the time, and
+//! the disk. Load makes its rounds larger, not its queues longer: all that came in during one round's
+//! fsync is the next round.
+
+use super::clock::{Clock, span, wall};
+use super::faults::SlowDisk;
+use super::figures::{Board, Figures};
+use super::handle::{Event, Handle, Inspection};
+use super::news::{News, RoundTimes};
+use super::persist::Writer;
+use super::reader::Reader;
+use super::recovered::Recovered;
+use crate::failpoint::{self, hit};
+use crate::version;
+use crossbeam_channel::{Receiver, Select};
+use kassa_contract::exit;
+use kassa_contract::ledger::Origin;
+use kassa_contract::level::Level;
+use kassa_contract::request::{Answer, Outcome, Refusal, Request};
+use kassa_contract::status::{Cost, LinkStatus, RefusedStatus, Status};
+use kassa_fabric::identity::{self, Identity};
+use kassa_fabric::{Admitted, Links, hello as refusal};
+use kassa_node::{ClientId, Input, Message, Node, Replace, Reply, Round, Waiting};
+use kassa_protocols::ids::{OpId, PodId};
+use kassa_protocols::time::{Span, Time};
+use kassa_protocols::timeline::Timelines;
+use rustc_hash::FxHashMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::fs::File;
+use std::io;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+use tokio::sync::{mpsc, oneshot};
+use tracing::info;
+
+/// Inputs of one round. More would make the first of them wait for the last; a round of this many
+/// already costs far more than its fsync.
+const INPUTS_MAX: usize = 4_096;
+/// What the pod says of itself to health checks is looked at this often.
+const LOOK_EVERY: Span = Span::from_millis(50);
+/// The same while the pod rests. Its beats are far more frequent, so one of them does it.
+const LOOK_AT_REST_EVERY: Span = Span::from_millis(450);
+/// After a round that nothing came into, the loop rests for at least this long, even if the node
+/// wants to be woken at once again: it must not keep a core busy.
+const REST_MIN: Span = Span(200);
+/// The link to a pod that has failed is down by then.
+const FAILURE_KEPT_MIN: Duration = Duration::from_secs(3);
+
+/// Says how often this process has allocated memory. The program sets it if its allocator counts.
+pub static ALLOCATIONS: OnceLock<fn() -> u64> = OnceLock::new();
+
+/// The pod's own, besides its stores.
+pub struct Directory {
+    pub path: PathBuf,
+    pub identity: Identity,
+    /// How slow its disk is made to be.
+    pub disk: SlowDisk,
+    /// Held until the stores are closed.
+    pub lock: File,
+}
+
+impl Recovered {
+    /// Starts the loop over `inbox`, which `handle` fills, on a thread of its own. Replies are handed
+    /// to the clients that wait on the current tokio runtime.
+    ///
+    /// # Errors
+    /// If a thread cannot be started.
+    pub fn start(
+        self,
+        handle: Handle,
+        inbox: Receiver<Event>,
+        links: Links,
+        Directory { path, identity, disk, lock }: Directory,
+    ) -> io::Result<JoinHandle<()>> {
+        let (replies, batches) = mpsc::unbounded_channel();
+        tokio::spawn(hand_out(batches, handle.board().clone()));
+        let news = News::new(self.me);
+        let event_loop = EventLoop {
+            node: self.node,
+            me: self.me,
+            reader: Reader::start(Arc::clone(&self.stores.tables), handle.clone())?,
+            writer: Writer::start(self.stores, disk)?,
+            links,
+            path,
+            identity,
+            clock: handle.clock(),
+            handle,
+            inbox,
+            clients: FxHashMap::default(),
+            replies,
+            own_frames: VecDeque::new(),
+            news,
+            looked_at: None,
+            rounds: 0,
+            leaving: None,
+            busy: Duration::ZERO,
+            failures: BTreeMap::new(),
+        };
+        std::thread::Builder::new().name("kassa-loop".to_owned()).spawn(move || {
+            event_loop.run();
+            drop(lock);
+        })
+    }
+}
+
+type Replies = Vec<(oneshot::Sender<Reply>, Reply)>;
+
+/// Wakes the clients of a round from within the runtime: one wake-up from outside a round, not one a client.
+async fn hand_out(mut batches: mpsc::UnboundedReceiver<(Instant, Replies)>, board: Arc<Board>) {
+    while let Some((known, batch)) = batches.recv().await {
+        let is_checkout =
+            |(_, reply): &&(_, Reply)| matches!(reply.outcome, Outcome::Done(Answer::CheckedOut { .. }));
+        for _ in batch.iter().filter(is_checkout) {
+            board.answers.lock().record(span(known.elapsed()));
+        }
+        for (client, reply) in batch {
+            // An error means that the client went away.
+            let _ = client.send(reply);
+        }
+    }
+}
+
+struct EventLoop {
+    node: Node,
+    me: PodId,
+    reader: Reader,
+    writer: Writer,
+    links: Links,
+    path: PathBuf,
+    identity: Identity,
+    clock: Clock,
+    handle: Handle,
+    inbox: Receiver<Event>,
+    clients: FxHashMap<ClientId, oneshot::Sender<Reply>>,
+    /// As many are in it at a time as requests are held, which the node bounds.
+    replies: mpsc::UnboundedSender<(Instant, Replies)>,
+    /// What the node said to itself in the last round.
+    own_frames: VecDeque<Vec<Message>>,
+    news: News,
+    looked_at: Option<Time>,
+    rounds: u64,
+    /// Who waits until this pod has handed over what it leads.
+    leaving: Option<oneshot::Sender<()>>,
+    busy: Duration,
+    /// When and why other pods have stopped themselves.
+    failures: BTreeMap<PodId, (Instant, String)>,
+}
+
+impl EventLoop {
+    fn run(mut self) {
+        self.handle.readiness().stand_aside(self.node.refuses_clients(self.clock.now()));
+        self.handle.readiness().open();
+        let mut events = Vec::new();
+        let mut idle = false;
+        loop {
+            self.wait(&mut events, idle);
+            let began = Instant::now();
+            // After the drain: what came in while this pod was stopped is judged by the time it is now.
+            let now = self.clock.now();
+            idle = self.own_frames.is_empty() && events.is_empty();
+            if !self.take_in(now, events.drain(..)) {
+                break;
+            }
+            let inputs = began.elapsed();
+            let looks = now >= self.look_at();
+            if looks {
+                let waiting = self.links.waiting().into_iter();
+                let waiting =
+                    waiting.map(|(pod, (disk, waited))| (pod, Waiting { disk, waited: span(waited) }));
+                self.step(now, Input::Waiting(waiting.collect()));
+                self.step(now, Input::WallClock(wall()));
+            }
+            match self.writer.poll() {
+                Ok(Some(position)) => self.step(now, Input::Written(position)),
+                Ok(None) => {}
+                Err(error) => self.fail(&error.to_string()),
+            }
+            self.node.tick(now);
+            let round = self.node.flush(now);
+            self.follow_disks();
+            let stepped = began.elapsed();
+            self.carry_out(round);
+            if self.leaving.is_some() && self.node.has_handed_over() {
+                // An error means that it is waited for no longer.
+                let _ = self.leaving.take().map(|done| done.send(()));
+            }
+            self.handle.readiness().stand_aside(self.node.refuses_clients(now));
+            if looks {
+                self.look(now);
+            }
+            self.rounds += 1;
+            let took = began.elapsed();
+            self.busy += took;
+            let times = RoundTimes { inputs, timers: stepped - inputs, writing: took - stepped };
+            self.news.round_ended(began, times);
+        }
+        self.handle.readiness().close("this pod is stopping");
+        // Those who asked learn that the outcome is not known, or that nothing was done.
+        self.inbox.try_iter().for_each(drop);
+        self.reader.close();
+        self.writer.close();
+    }
+
+    /// Waits until there is something to do, and takes what is there, up to a bound.
+    fn wait(&self, events: &mut Vec<Event>, idle: bool) {
+        if self.own_frames.is_empty() {
+            let look_at = if self.node.is_resting() { Time::NEVER } else { self.look_at() };
+            let mut until = self.node.next_wakeup().min(look_at);
+            if idle {
+                until = until.max(self.clock.now() + REST_MIN);
+            }
+            // `recv_deadline` would yield before it sleeps. A thread that yields on a busy machine loses its time slice,
+            // and no event wakes it.
+            let mut select = Select::new();
+            select.recv(&self.inbox);
+            if let Ok(ready) = select.select_deadline(self.clock.instant(until)) {
+                // An error means that all senders are gone.
+                events.push(ready.recv(&self.inbox).unwrap_or(Event::Stop));
+            }
+        }
+        events.extend(self.inbox.try_iter().take(INPUTS_MAX - events.len()));
+    }
+
+    /// Steps the node through a round's inputs; `false` if the loop is to end.
+    fn take_in(&mut self, now: Time, events: impl Iterator<Item = Event>) -> bool {
+        // First of all: nothing is asked anew on behalf of a client that is gone.
+        for client in self.handle.take_gone() {
+            if self.clients.remove(&client).is_some() {
+                self.node.step(now, Input::Gone { client });
+            }
+        }
+        while let Some(messages) = self.own_frames.pop_front() {
+            self.step(now, Input::Frame { from: self.me, messages });
+        }
+        for event in events {
+            let input = match event {
+                Event::Ask { client, request, deadline, reply } => {
+                    // Whoever is gone by now asks for nothing any more.
+                    if reply.is_closed() {
+                        continue;
+                    }
+                    self.clients.insert(client, reply);
+                    Input::Request { client, request, deadline }
+                }
+                Event::Fabric(event) => match self.admit(event) {
+                    Some(input) => input,
+                    None => continue,
+                },
+                Event::Replace { pod, client, deadline, reply } => {
+                    let waiting = self.links.waiting().get(&pod).map(|(disk, _)| *disk);
+                    match self.node.replace(pod, waiting) {
+                        Ok(Replace::Ask(op)) => {
+                            self.clients.insert(client, reply);
+                            // Asked again it is done once: the command names both disks.
+                            let request = Request::new(op, OpId(u128::from(client.0)));
+                            Input::Request { client, request, deadline }
+                        }
+                        Ok(Replace::Done(replacement)) => {
+                            let _ = reply.send(Outcome::Done(Answer::Replaced(replacement)).into());
+                            continue;
+                        }
+                        Err(why) => {
+                            let _ = reply.send(Outcome::Refused(Refusal::NotReplaced(why)).into());
+                            continue;
+                        }
+                    }
+                }
+                Event::HandOver { done } => {
+                    self.leaving = Some(done);
+                    Input::HandOver
+                }
+                Event::Read(input) => input,
+                Event::Drain(drained) => Input::Drain(drained),
+                Event::Mark { level, reply } => {
+                    self.mark(level);
+                    let _ = reply.send(self.identity.disk);
+                    continue;
+                }
+                Event::Raise { level, marked, reply } => {
+                    hit_if(self.node.level() >= level, "upgrade.raised");
+                    let _ = reply.send(self.node.level());
+                    Input::Raise { level, marked }
+                }
+                Event::Inspect(Inspection(inspect)) => {
+                    inspect(&mut self.node, now);
+                    continue;
+                }
+                Event::Mail { to, body } => {
+                    self.links.send(to, &[Message::Operator(body)]);
+                    continue;
+                }
+                Event::Stop => return false,
+            };
+            self.step(now, input);
+        }
+        true
+    }
+
+    /// What the node is to hear of an event of the links.
+    fn admit(&mut self, event: kassa_fabric::Event<Message>) -> Option<Input> {
+        match self.links.admit(event)? {
+            Admitted::Frame { from, messages } => {
+                match &messages[..] {
+                    [Message::Operator(body)] => self.handle.board().deliver_mail(from, body.clone()),
+                    [Message::Failed(why)] => drop(self.failures.insert(from, (Instant::now(), why.clone()))),
+                    _ => return Some(Input::Frame { from, messages }),
+                }
+                None
+            }
+            Admitted::Link { peer, up } => {
+                if up {
+                    hit("link.up");
+                } else {
+                    // It may come back, and be asked whether it has all that it told.
+                    self.links.remember(self.node.timelines().clone());
+                }
+                Some(Input::Link { peer, up })
+            }
+            // What this pod might still say would be taken for what that disk says.
+            Admitted::Refused(ended) => self.end(&ended.why, ended.known),
+        }
+    }
+
+    fn step(&mut self, now: Time, input: Input) {
+        self.node.step(now, input);
+        self.follow_disks();
+    }
+
+    /// Of a disk that was replaced nothing more is taken in; a pod whose own was says nothing more.
+    fn follow_disks(&mut self) {
+        for (pod, replacement) in self.node.take_replaced() {
+            if pod == self.me {
+                exit::refused("another disk has taken the place of this pod's, which counts no more");
+            }
+            info!(%pod, disk = %replacement.disk, "its disk was replaced");
+            self.links.replaced(pod, replacement);
+        }
+        if let Some(pod) = self.node.forked() {
+            self.end(&refusal::Refusal::Forked { pod }, self.node.timelines().clone());
+        }
+    }
+
+    /// Keeps builds below `level` from this disk, and from new links with this pod.
+    fn mark(&mut self, level: Level) {
+        if level <= self.identity.level {
+            return;
+        }
+        if let Err(error) = self.identity.mark(&self.path, level) {
+            self.fail(&error.to_string());
+        }
+        self.links.mark(level);
+        info!(%level, "the disk is marked with a new cluster level: older builds cannot use it any more");
+    }
+
+    /// Ends the process: it may not take part. Where there are two histories the others learn of the one that it
+    /// belongs to, or has met, so that they end too.
+    fn end(&mut self, why: &refusal::Refusal, known: Timelines) -> ! {
+        if matches!(why, refusal::Refusal::Forked { .. }) {
+            let known = [Message::Timelines(Box::new(known))];
+            for peer in self.node.peers() {
+                self.links.send(peer, &known);
+            }
+        }
+        let text = why.to_string();
+        if why.is_of_the_disk() {
+            identity::refuse(&self.path, &text);
+        }
+        exit::refused(&text)
+    }
+
+    /// Ends the process, since its disk has failed. The others are told why: its own log may be on that disk.
+    fn fail(&mut self, why: &str) -> ! {
+        for peer in self.node.peers() {
+            self.links.send(peer, &[Message::Failed(why.to_owned())]);
+        }
+        exit::fail_stop(why)
+    }
+
+    /// **Persist before send**: the one place where what a round says leaves the pod.
+    ///
+    /// Early frames promise nothing about this pod's disk, and replies rest on what earlier rounds made
+    /// durable. Everything else leaves when the round's commit is on the disk.
+    fn carry_out(&mut self, round: Round) {
+        let Round { early, commit, late, replies, reads } = round;
+        reads.into_iter().for_each(|read| self.reader.read(read));
+        let (leaves_early, leaves_late) = (self.leaves(&early), self.leaves(&late));
+        hit_if(leaves_early, "early.before");
+        self.send(early, "early.between");
+        hit_if(leaves_early, "early.after");
+        let answers = !replies.is_empty();
+        hit_if(answers, "replies.before");
+        self.reply(replies);
+        hit_if(answers, "replies.after");
+        let copied = failpoint::ENABLED && late.iter().flat_map(|(_, messages)| messages).any(ends_a_part);
+        hit_if(copied, "copy.before-switch");
+        if let Some(commit) = commit
+            && let Err(error) = self.writer.persist(commit)
+        {
+            self.fail(&error.to_string());
+        }
+        hit_if(copied, "copy.after-switch");
+        hit_if(leaves_late, "late.before");
+        self.send(late, "late.between");
+        hit_if(leaves_late, "late.after");
+    }
+
+    /// What the node says of itself, and what its rounds have cost.
+    fn status(&self) -> Status {
+        let (sent, status) = (self.links.sent(), self.node.status());
+        let cost = Cost {
+            frames: sent.frames,
+            messages: sent.messages,
+            sent_bytes: sent.bytes,
+            rounds: self.rounds,
+            record_reads: status.cost.record_reads,
+            record_writes: status.cost.record_writes,
+            allocations: ALLOCATIONS.get().map(|count| count()),
+            ..self.writer.cost()
+        };
+        let certificate = self.links.certificate();
+        let refused = self.links.refused().into_iter().map(|(pod, why)| RefusedStatus { pod: pod.0, why });
+        let (build, disk_level) = (version::build(), self.identity.level);
+        Status { cost, certificate, refused: refused.collect(), build, disk_level, ..status }
+    }
+
+    /// Whether any of these frames are for others.
+    fn leaves(&self, frames: &[(PodId, Vec<Message>)]) -> bool {
+        failpoint::ENABLED && frames.iter().any(|(to, _)| *to != self.me)
+    }
+
+    fn send(&mut self, frames: Vec<(PodId, Vec<Message>)>, between: &str) {
+        let mut sent = false;
+        for (to, messages) in frames {
+            if to == self.me {
+                self.own_frames.push_back(messages);
+            } else {
+                hit_if(sent, between);
+                self.links.send(to, &messages);
+                sent = true;
+            }
+        }
+    }
+
+    fn reply(&mut self, replies: Vec<(ClientId, Reply)>) {
+        let known = replies
+            .into_iter()
+            .filter_map(|(client, reply)| self.clients.remove(&client).map(|client| (client, reply)));
+        let batch: Replies = known.collect();
+        if !batch.is_empty() {
+            // An error means that the runtime is shutting down, and its clients with it.
+            let _ = self.replies.send((Instant::now(), batch));
+        }
+    }
+
+    fn look_at(&self) -> Time {
+        let every = if self.node.is_resting() { LOOK_AT_REST_EVERY } else { LOOK_EVERY };
+        self.looked_at.map_or(Time(0), |at| at + every)
+    }
+
+    /// Publishes what the pod says of itself.
+    fn look(&mut self, now: Time) {
+        self.looked_at = Some(now);
+        self.links.remember(self.node.timelines().clone());
+        self.links.expect(&self.node.peers());
+        // An upgrade does not ask a pod that has left and still runs.
+        self.mark(self.node.level());
+        let status = self.status();
+        self.news.tell(&status);
+        if self.news.readiness_changed(&status) {
+            self.handle.readiness().publish(status.not_ready.clone());
+        }
+        let (node, syncs) = (self.node.figures(now), self.writer.syncs.clone());
+        // A pod that answers well after its failure has been started again, and its disk works.
+        self.failures
+            .retain(|peer, (at, _)| at.elapsed() < FAILURE_KEPT_MIN || !node.round_trips.contains_key(peer));
+        let link = |peer| LinkStatus {
+            round_trip_ms: node.round_trips.get(&peer).map(|wait| wait.as_millis()),
+            failure: self.failures.get(&peer).map(|(_, why)| why.clone()),
+            ..self.links.status(peer)
+        };
+        let links: Vec<LinkStatus> = self.node.peers().into_iter().map(link).collect();
+        let unheard = links.iter().filter(|link| link.is_heard() == Some(false)).map(|link| link.pod);
+        let status = Status { unheard: unheard.collect(), ..status };
+        let origin = Origin {
+            cluster: self
+                .identity
+                .formed
+                .as_ref()
+                .map(|formed| formed.cluster.to_string())
+                .unwrap_or_default(),
+            shards: node.shards,
+            settings: self
+                .identity
+                .fixed
+                .iter()
+                .map(|(key, value)| (key.to_owned(), value.to_owned()))
+                .collect(),
+        };
+        let figures = Figures { node, status, origin, links, syncs, busy: self.busy };
+        self.handle.board().publish(figures);
+    }
+}
+
+fn hit_if(holds: bool, site: &str) {
+    if holds {
+        hit(site);
+    }
+}
+
+/// Whether a message says that a part of a copy was taken; the last one switches it in.
+const fn ends_a_part(message: &Message) -> bool {
+    matches!(message, Message::Copied { next: Some(_), .. })
+}

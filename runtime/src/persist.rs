@@ -1,0 +1,244 @@
+//! Makes a round's commit durable: the one way to the disk.
+//!
+//! The event loop writes the log record. A thread of its own writes the tables, one store after the other.
+
+use super::clock::span;
+use super::faults::SlowDisk;
+use super::stores::{JOURNAL, Stores, Tables, number};
+use crate::failpoint::{hit, hit_in};
+use crossbeam_channel::{Receiver, Sender, bounded};
+use kassa_contract::status::Cost;
+use kassa_node::counts::Histogram;
+use kassa_node::log::STORES;
+use kassa_node::{CLEAR, Commit};
+use kassa_storage::{CommitError, Log};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+/// How long each store took.
+type Written = Result<Vec<(&'static str, Duration)>, CommitError>;
+
+pub struct Writer {
+    log: Log,
+    tables: Arc<Tables>,
+    disk: SlowDisk,
+    /// The position of the commit whose tables are being written.
+    writing: Option<u64>,
+    begin: Sender<()>,
+    ended: Receiver<Written>,
+    thread: JoinHandle<()>,
+    written: Cost,
+    /// How long what was synced took, by store.
+    pub syncs: BTreeMap<&'static str, Histogram>,
+}
+
+impl Writer {
+    /// # Errors
+    /// If its thread cannot be started.
+    pub fn start(Stores { log, tables, .. }: Stores, disk: SlowDisk) -> std::io::Result<Self> {
+        let ((begin, begun), (end, ended)) = (bounded(1), bounded(1));
+        let thread = std::thread::Builder::new().name("kassa-tables".to_owned()).spawn({
+            let (tables, disk) = (Arc::clone(&tables), disk.clone());
+            move || while begun.recv().is_ok() && end.send(write_pending(&tables, &disk)).is_ok() {}
+        })?;
+        let (written, syncs) = Default::default();
+        Ok(Self { log, tables, disk, writing: None, begin, ended, thread, written, syncs })
+    }
+
+    /// Returns once all of the commit is on the disk that anything waits for.
+    ///
+    /// # Errors
+    /// If the disk fails. The caller stops the process at once.
+    pub fn persist(&mut self, commit: Commit) -> Result<(), CommitError> {
+        self.count(&commit);
+        let Commit { position, record, sync, mut tables, in_background, cut_below } = commit;
+        if !tables.is_empty() {
+            self.wait()?;
+        }
+        hit("log.before");
+        let began = Instant::now();
+        if sync {
+            self.disk.delay();
+        }
+        self.log.append(position, &record, cut_below, sync)?;
+        if sync {
+            self.syncs.entry(JOURNAL).or_default().record(span(began.elapsed()));
+        }
+        hit("log.after");
+        if !tables.is_empty() {
+            for (_, changes) in &mut tables {
+                changes.sort();
+                // An idempotency key may expire here, and be changed by a copy too. Its deletion comes first, and stays.
+                changes.dedup_by(|(shard, (key, _)), (of, (before, _))| shard == of && key == before);
+            }
+            *self.tables.pending.write() = tables;
+            self.writing = Some(position);
+            self.begin.send(()).expect("a panic has ended the process");
+            if !in_background {
+                self.wait()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The position of a commit whose tables have reached the disk in the background.
+    ///
+    /// # Errors
+    /// If the disk has failed. The caller stops the process at once.
+    pub fn poll(&mut self) -> Result<Option<u64>, CommitError> {
+        if self.ended.is_empty() { Ok(None) } else { self.wait() }
+    }
+
+    fn wait(&mut self) -> Result<Option<u64>, CommitError> {
+        if self.writing.is_some() {
+            for (store, took) in self.ended.recv().expect("a panic has ended the process")? {
+                self.syncs.entry(store).or_default().record(span(took));
+            }
+            self.tables.pending.write().clear();
+        }
+        Ok(self.writing.take())
+    }
+
+    /// Waits for the tables that are being written.
+    pub fn close(mut self) {
+        if let Err(error) = self.wait() {
+            kassa_contract::exit::fail_stop(&error.to_string());
+        }
+        drop(self.begin);
+        self.thread.join().expect("a panic has ended the process");
+    }
+
+    fn count(&mut self, commit: &Commit) {
+        self.written.fsyncs += u64::from(commit.sync) + commit.tables.len() as u64;
+        self.written.written_bytes += commit.record.len() as u64;
+        for (_, (key, value)) in commit.tables.iter().flat_map(|(_, changes)| changes) {
+            self.written.table_writes += 1;
+            self.written.written_bytes += (key.len() + value.as_ref().map_or(0, |value| value.len())) as u64;
+        }
+    }
+
+    /// What the stores have written and read since the pod started.
+    #[must_use]
+    pub fn cost(&self) -> Cost {
+        let mut cost = self.written;
+        for lookups in STORES.map(|module| &self.tables.of(module).lookups) {
+            cost.filtered_lookups += lookups.filtered.load(Relaxed);
+            cost.table_lookups += lookups.found.load(Relaxed) + lookups.not_found.load(Relaxed);
+            cost.empty_table_lookups += lookups.not_found.load(Relaxed);
+        }
+        cost
+    }
+}
+
+fn write_pending(tables: &Tables, disk: &SlowDisk) -> Written {
+    let mut times = Vec::new();
+    for (module, changes) in tables.pending.read().iter() {
+        hit_in(module, "before-checkpoint");
+        let began = Instant::now();
+        disk.delay();
+        let (cleared, changes): (Vec<_>, Vec<_>) = changes.iter().partition(|(_, change)| *change == CLEAR);
+        let changes =
+            changes.iter().map(|(shard, (key, value))| (number(*shard), &key[..], value.as_deref()));
+        tables.of(*module).commit(changes, true)?;
+        // After the store's position has moved: a copy of it that lacks a shard must not pass beside an older log.
+        if !cleared.is_empty() {
+            tables.of(*module).clear(&cleared.iter().map(|(shard, _)| number(*shard)).collect::<Vec<_>>())?;
+        }
+        times.push((module.name(), began.elapsed()));
+        hit_in(module, "after-checkpoint");
+    }
+    Ok(times)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use bytes::Bytes;
+    use kassa_protocols::ids::{Module, PodId, Shard};
+    use kassa_protocols::tables::Disk;
+    use std::path::Path;
+
+    const USERS: Shard = Shard::new(Module::Payment, 3);
+
+    fn open(directory: &Path) -> Stores {
+        Stores::open(directory, PodId(0), false, Duration::from_secs(60)).unwrap()
+    }
+
+    fn changes(shard: Shard, changes: &[(&'static str, Option<&'static str>)]) -> kassa_node::Tables {
+        let changes = changes.iter().map(|(key, value)| (shard, (Bytes::from(*key), value.map(Bytes::from))));
+        vec![(kassa_node::store_of(shard.module), changes.collect())]
+    }
+
+    fn commit(position: u64, tables: kassa_node::Tables, in_background: bool) -> Commit {
+        Commit {
+            position,
+            record: "record".into(),
+            sync: true,
+            tables,
+            in_background,
+            cut_below: Some(position - 1),
+        }
+    }
+
+    #[test]
+    fn a_commit_reaches_the_log_and_its_stores() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut writer = Writer::start(open(directory.path()), SlowDisk::default()).unwrap();
+        let shards = [Shard::new(Module::Order, 3), USERS, Shard::CLUSTER];
+        for (position, shard) in (1..).zip(shards) {
+            let tables = changes(shard, &[("key", Some(shard.module.name())), ("a", None)]);
+            writer.persist(commit(position, tables, position != 2)).unwrap();
+            assert_eq!(writer.writing.is_some(), position != 2);
+            assert_eq!(writer.tables.get(shard, b"key").unwrap(), shard.module.name());
+        }
+        writer.close();
+        let Stores { records, tables, .. } = open(directory.path());
+        assert!(records.iter().map(|(position, _)| *position).eq([2, 3]));
+        for shard in shards {
+            assert_eq!(tables.get(shard, b"key").unwrap(), shard.module.name());
+        }
+    }
+
+    #[test]
+    fn a_cleared_shard_has_only_later_records() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut writer = Writer::start(open(directory.path()), SlowDisk::default()).unwrap();
+        let commits = [
+            changes(Shard::CLUSTER, &[("other", Some(""))]),
+            changes(USERS, &[("old", Some(""))]),
+            vec![(Module::Payment, vec![(USERS, CLEAR)])],
+            changes(USERS, &[("new", Some(""))]),
+        ];
+        for (position, tables) in (1..).zip(commits) {
+            writer.persist(commit(position, tables, true)).unwrap();
+        }
+        writer.close();
+        let tables = open(directory.path()).tables;
+        assert_eq!(tables.scan(USERS, &[], None, 9), [("new".into(), Bytes::new())]);
+        assert!(tables.get(Shard::CLUSTER, b"other").is_some());
+    }
+
+    #[test]
+    fn reads_see_what_is_being_written() {
+        let directory = tempfile::tempdir().unwrap();
+        let tables = open(directory.path()).tables;
+        *tables.pending.write() =
+            changes(USERS, &["b1", "b2", "b3", "b4", "c"].map(|key| (key, Some("old"))));
+        write_pending(&tables, &SlowDisk::default()).unwrap();
+        let new = Some("new");
+        *tables.pending.write() =
+            changes(USERS, &[("a", new), ("b1", None), ("b2", new), ("b5", new), ("d", new)]);
+        let read = || {
+            let scans = [None, Some(&b"a"[..]), Some(b"b2")]
+                .map(|after| [1, 2, 9].map(|n| tables.scan(USERS, b"b", after, n)));
+            (scans, [b"b1", b"b2", b"b3"].map(|key| tables.get(USERS, key)), tables.get(Shard::CLUSTER, b"a"))
+        };
+        let before = read();
+        write_pending(&tables, &SlowDisk::default()).unwrap();
+        tables.pending.write().clear();
+        assert_eq!(before, read());
+    }
+}

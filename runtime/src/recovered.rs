@@ -1,0 +1,87 @@
+//! Reads a pod's log back into its node, before the event loop starts.
+
+use super::clock::Clock;
+use super::stores::Stores;
+use kassa_node::Node;
+use kassa_protocols::ids::{PodId, Replacement};
+use kassa_protocols::tables::Disk;
+use kassa_protocols::time::Time;
+use kassa_protocols::timeline::Timelines;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Why a pod's logs could not be read back.
+#[derive(Debug, thiserror::Error)]
+pub enum RecoverError {
+    #[error("{0}")]
+    Log(String),
+    #[error(
+        "the pod's stores are of different moments, as if they had been copied while it ran: put all of them back from \
+         one moment, or refill the pod in a new directory"
+    )]
+    Mixed,
+}
+
+/// A node that has read back what its stores hold.
+pub struct Recovered {
+    pub(super) node: Node,
+    pub(super) me: PodId,
+    pub(super) stores: Stores,
+}
+
+impl Recovered {
+    /// Makes the node of `config` from what `stores` hold.
+    ///
+    /// # Errors
+    /// If a log cannot be read or does not decode. The pod must not vote then.
+    pub fn read(config: kassa_node::Config, mut stores: Stores, clock: &Clock) -> Result<Self, RecoverError> {
+        let me = config.me;
+        let tables: Arc<dyn Disk> = stores.tables.clone();
+        let mut node = Node::new(config, &tables, clock.now());
+        // A log that was copied at another moment than the tables may lack what they need.
+        if let Some((position, newest)) = stores.records.last() {
+            let is_whole = node.goes_with(*position, newest);
+            if !is_whole.map_err(|error| RecoverError::Log(error.to_string()))? {
+                return Err(RecoverError::Mixed);
+            }
+        }
+        for (position, record) in std::mem::take(&mut stores.records) {
+            node.recover(position, &record).map_err(|error| RecoverError::Log(error.to_string()))?;
+        }
+        node.recovered(clock.now());
+        if !node.is_of_one_moment() {
+            return Err(RecoverError::Mixed);
+        }
+        Ok(Self { node, me, stores })
+    }
+
+    /// The disks that were replaced, as far as this pod knows; and whether its own was.
+    #[must_use]
+    pub fn replaced(&self) -> (BTreeMap<PodId, Replacement>, bool) {
+        (self.node.replaced_disks().clone(), self.node.is_replaced())
+    }
+
+    /// For a command that only looks at what the stores hold.
+    #[must_use]
+    pub fn into_node(self) -> Node {
+        self.node
+    }
+
+    /// What the disk holds of all disks' pasts.
+    #[must_use]
+    pub fn timelines(&self) -> Timelines {
+        self.node.timelines().clone()
+    }
+
+    /// The other pods, as far as the disk knows.
+    #[must_use]
+    pub fn peers(&self) -> Vec<PodId> {
+        self.node.peers()
+    }
+
+    /// The others have nothing against this disk, and know that of all. What this pod says of them from now on.
+    pub fn take_part(&mut self, now: Time, heard: &Timelines) -> Timelines {
+        self.node.take_part(now, heard);
+        self.node.timelines().clone()
+    }
+}

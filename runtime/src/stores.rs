@@ -1,0 +1,247 @@
+//! The pod's log and the tables of its modules, and how a shard finds its place in them.
+
+use bytes::Bytes;
+use kassa_contract::exit::fail_stop;
+use kassa_protocols::ids::{Module, PodId, Shard};
+use kassa_protocols::tables::{Change, Disk, Scanned, overlay};
+pub use kassa_storage::lacks_room;
+use kassa_storage::{Inspected, InspectedLog, Log, OpenError, Options, PrivateCopy, Store};
+use parking_lot::RwLock;
+use rustix::process::{Resource, getrlimit};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The cluster group's shard number in the payment store: no payment shard has it, and the one above
+/// is the store's own.
+const CLUSTER_SHARD_NO: u16 = u16::MAX - 1;
+/// The most shards of a module, so that none has the number of the cluster group.
+pub const SHARDS_MAX: u16 = 1024;
+
+/// All that a pod stores.
+pub struct Stores {
+    pub log: Log,
+    /// What the log held at the start.
+    pub records: Vec<(u64, Bytes)>,
+    pub tables: Arc<Tables>,
+}
+
+/// One store a module; the cluster group lives in payment's.
+pub struct Tables {
+    order: Store,
+    stock: Store,
+    payment: Store,
+    /// Changes that are being written, in order of shard and key. Reads see them already.
+    pub(super) pending: RwLock<kassa_node::Tables>,
+}
+
+/// Where the log is.
+pub const JOURNAL: &str = "journal";
+/// All stores of a pod, by the name of their directories.
+pub const NAMES: [&str; 4] = [JOURNAL, "order", "stock", "payment"];
+
+/// Where the stores of a pod lie under its directory.
+#[must_use]
+pub fn directories(pod_directory: &Path) -> Vec<PathBuf> {
+    NAMES.iter().map(|name| pod_directory.join(name)).collect()
+}
+
+/// How the files that this process may open are divided, so that clients never take those of the stores.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OpenFiles {
+    pub each_store: usize,
+    pub connections: usize,
+}
+
+impl OpenFiles {
+    /// Journals, links, the operators' port, and clients that are told to come back.
+    const OTHERS: usize = 256;
+
+    /// As the limit is now.
+    #[must_use]
+    pub fn now() -> Self {
+        Self::of(getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX))
+    }
+
+    fn of(limit: u64) -> Self {
+        let limit = usize::try_from(limit).unwrap_or(usize::MAX);
+        let each_store = (limit / 16).clamp(16, 700);
+        let connections = limit.saturating_sub(NAMES.len() * each_store + Self::OTHERS).max(16);
+        Self { each_store, connections }
+    }
+}
+
+/// The stores of a pod, locked and found whole. Nothing in them has been changed.
+pub struct InspectedStores {
+    pub log: InspectedLog,
+    /// Of orders, stock and payment.
+    modules: [Inspected; 3],
+}
+
+impl Stores {
+    /// Opens the stores side by side. Those of a pod that has formed must be there.
+    ///
+    /// # Errors
+    /// If one is not whole, or in use.
+    pub fn open(
+        pod_directory: &Path,
+        pod: PodId,
+        formed: bool,
+        stall_max: Duration,
+    ) -> Result<Self, OpenError> {
+        Self::inspect(pod_directory, pod, formed, stall_max)?.open()
+    }
+
+    /// The first half of [`Self::open`].
+    ///
+    /// # Errors
+    /// As above.
+    pub fn inspect(
+        pod_directory: &Path,
+        pod: PodId,
+        formed: bool,
+        stall_max: Duration,
+    ) -> Result<InspectedStores, OpenError> {
+        let options = || Options { pod: pod.0, must_exist: formed, stall_max, ..Options::default() };
+        InspectedStores::of(NAMES.map(|name| pod_directory.join(name)), options)
+    }
+
+    /// Opens private copies of the stores of a pod that has formed, which go to the first of the `places` that takes them. The
+    /// copies must outlive the stores. Of each store about `checked_bytes` of table files are compared with their checksums first.
+    ///
+    /// # Errors
+    /// As above, or if no place takes the copies.
+    pub fn open_copies(
+        pod_directory: &Path,
+        places: &[PathBuf],
+        checked_bytes: u64,
+        stall_max: Duration,
+    ) -> Result<(Self, [PrivateCopy; 4]), OpenError> {
+        let [journal, order, stock, payment] = NAMES.map(|name| pod_directory.join(name));
+        let copy = |dir: PathBuf| PrivateCopy::of_store(&dir, checked_bytes, places);
+        let copies = [PrivateCopy::of_log(&journal, places)?, copy(order)?, copy(stock)?, copy(payment)?];
+        let options = || Options { must_exist: true, stall_max, compacts: false, ..Options::default() };
+        let stores =
+            InspectedStores::of(copies.each_ref().map(|copy| copy.path().to_owned()), options)?.open()?;
+        Ok((stores, copies))
+    }
+}
+
+impl InspectedStores {
+    /// All stores are found whole before any is opened, so a start that is refused changes none of them.
+    fn of(
+        [journal, order, stock, payment]: [PathBuf; 4],
+        given: impl Fn() -> Options + Sync,
+    ) -> Result<Self, OpenError> {
+        let options = || Options {
+            open_files_max: OpenFiles::now().each_store,
+            on_fault: Arc::new(|fault| fail_stop(&fault.to_string())),
+            ..given()
+        };
+        let log = Log::inspect(&journal, options())?;
+        let modules = [(order, options()), (stock, options().small()), (payment, options())];
+        let [order, stock, payment] = at_once(modules, |(dir, options)| Store::inspect(&dir, options));
+        Ok(Self { log, modules: [order?, stock?, payment?] })
+    }
+
+    /// # Errors
+    /// If a store cannot be opened or written.
+    pub fn open(self) -> Result<Stores, OpenError> {
+        let [order, stock, payment] = at_once(self.modules, Inspected::open);
+        let tables = Tables { order: order?, stock: stock?, payment: payment?, pending: RwLock::default() };
+        let (log, records) = self.log.open()?;
+        Ok(Stores { log, records, tables: Arc::new(tables) })
+    }
+}
+
+impl Tables {
+    /// The store that holds the tables of `module`.
+    #[must_use]
+    pub const fn of(&self, module: Module) -> &Store {
+        match module {
+            Module::Order => &self.order,
+            Module::Stock => &self.stock,
+            Module::Payment | Module::Cluster => &self.payment,
+        }
+    }
+
+    /// The changes that a scan has to put over what the store has.
+    fn pending_under(&self, shard: Shard, prefix: &[u8], after: Option<&[u8]>) -> Vec<Change> {
+        changes_from(&self.pending.read(), shard, prefix)
+            .take_while(|(key, _)| key.starts_with(prefix))
+            .filter(|(key, _)| Some(&key[..]) > after)
+            .cloned()
+            .collect()
+    }
+}
+
+/// The changes of `shard` from the key `from` on.
+fn changes_from<'a>(
+    pending: &'a kassa_node::Tables,
+    shard: Shard,
+    from: &[u8],
+) -> impl Iterator<Item = &'a Change> {
+    let of_store = pending.iter().filter(move |(store, _)| *store == kassa_node::store_of(shard.module));
+    of_store.flat_map(move |(_, changes)| {
+        let start = changes.partition_point(|(of, (key, _))| (*of, &key[..]) < (shard, from));
+        changes[start..].iter().take_while(move |(of, _)| *of == shard).map(|(_, change)| change)
+    })
+}
+
+/// The number under which a shard's records lie in its store.
+#[must_use]
+pub fn number(shard: Shard) -> u16 {
+    match shard.module {
+        Module::Order | Module::Stock | Module::Payment => shard.no.0,
+        Module::Cluster => CLUSTER_SHARD_NO,
+    }
+}
+
+impl Disk for Tables {
+    /// A read that fails stops the pod: it must not go on from guessed state.
+    fn get(&self, shard: Shard, key: &[u8]) -> Option<Bytes> {
+        if let Some((_, value)) =
+            changes_from(&self.pending.read(), shard, key).next().filter(|(next, _)| next == key)
+        {
+            return value.clone();
+        }
+        match self.of(shard.module).get(number(shard), key) {
+            Ok(value) => value,
+            Err(error) => fail_stop(&format!("{shard}: {error}")),
+        }
+    }
+
+    fn scan(&self, shard: Shard, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<(Bytes, Bytes)> {
+        let changes = self.pending_under(shard, prefix, after);
+        let deleted = changes.iter().filter(|(_, value)| value.is_none()).count();
+        let stored = self.of(shard.module).scan(number(shard), prefix, after, limit.saturating_add(deleted));
+        let stored = stored.unwrap_or_else(|error| fail_stop(&format!("{shard}: {error}")));
+        let mut found = overlay(stored, changes.into_iter());
+        found.truncate(limit);
+        found
+    }
+
+    fn scan_page(
+        &self,
+        shard: Shard,
+        prefix: &[u8],
+        after: &[u8],
+        limit: usize,
+        bytes_max: usize,
+    ) -> Scanned {
+        let mut changes = self.pending_under(shard, prefix, Some(after));
+        let stored = self.of(shard.module).scan_page(number(shard), prefix, after, limit, bytes_max);
+        let (stored, has_more) = stored.unwrap_or_else(|error| fail_stop(&format!("{shard}: {error}")));
+        let upto = stored.last().filter(|_| has_more).map(|(key, _)| key.clone());
+        changes.retain(|(key, _)| upto.as_ref().is_none_or(|upto| key <= upto));
+        (overlay(stored, changes.into_iter()), upto)
+    }
+}
+
+/// Does the same to each on a thread of its own.
+fn at_once<T: Send, R: Send, const N: usize>(each: [T; N], work: impl Fn(T) -> R + Copy + Send) -> [R; N] {
+    std::thread::scope(|scope| {
+        let threads = each.map(|one| scope.spawn(move || work(one)));
+        threads.map(|thread| thread.join().expect("a panic has ended the process"))
+    })
+}

@@ -1,0 +1,359 @@
+//! A pod's configuration: a TOML file, the environment, flags; later ones win.
+//!
+//! Whatever is unknown, mistyped or out of range is refused with its place: a key that is silently
+//! left out is a setting that somebody believes in. Two things only get a warning: what an earlier release accepted and is
+//! now `retired`, and unknown `KASSA_` variables, which may be meant for another program.
+
+mod file;
+mod keys;
+pub mod parsers;
+mod pattern;
+mod print;
+mod retired;
+
+pub use file::{in_file, read_file, toml_value};
+pub use keys::Config;
+pub use print::{print, print_in_effect};
+
+use clap::{CommandFactory, Parser};
+use kassa_api::access::has_token;
+use kassa_contract::fail::{Failure, usage};
+use kassa_protocols::ids::PodId;
+use std::collections::{BTreeMap, BTreeSet};
+use std::error::Error;
+
+/// A value as somebody wrote it.
+#[derive(Clone, Debug)]
+pub struct Setting {
+    /// File and line, variable, or flag.
+    place: String,
+    key: String,
+    text: String,
+}
+
+impl Setting {
+    #[must_use]
+    pub fn new(place: impl Into<String>, key: &str, text: impl ToString) -> Self {
+        Self { place: place.into(), key: key.to_owned(), text: text.to_string() }
+    }
+
+    #[must_use]
+    pub fn key(&self) -> &str {
+        &self.key
+    }
+
+    #[must_use]
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    pub fn refused(&self, why: &str) -> Failure {
+        usage(format!("{}: `{}`: {why}", self.place, self.key))
+    }
+
+    fn as_flag(&self) -> String {
+        format!("--{}={}", self.key, self.text)
+    }
+}
+
+/// Variables that are no keys.
+const NOT_KEYS: [&str; 5] = ["KASSA_CONFIG", "KASSA_TOKEN", "KASSA_LOG", "KASSA_FAILPOINT", "KASSA_URLS"];
+/// Kubernetes sets variables with these in their names, for each service whose name begins with `kassa`.
+const OF_SERVICES: [&str; 3] = ["_SERVICE_HOST", "_SERVICE_PORT", "_PORT_"];
+
+/// The name of a key's environment variable.
+fn variable(key: &str) -> String {
+    format!("KASSA_{}", key.replace('.', "_").to_uppercase())
+}
+
+/// What the environment says.
+#[derive(Debug, Default)]
+pub struct Environment {
+    pub settings: Vec<Setting>,
+    /// One for each variable that looks like a key and is none.
+    pub warnings: Vec<String>,
+}
+
+impl Environment {
+    #[must_use]
+    pub fn of_process() -> Self {
+        Self::of(
+            std::env::vars_os()
+                .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?))),
+        )
+    }
+
+    fn of(variables: impl Iterator<Item = (String, String)>) -> Self {
+        let command = Config::command();
+        let keys = command.get_arguments().filter_map(|key| key.get_long());
+        let keys = keys.chain(retired::KEYS.map(|(key, _)| key));
+        let keys: BTreeMap<String, &str> = keys.map(|key| (variable(key), key)).collect();
+        let is_of_service =
+            |name: &str| name.ends_with("_PORT") || OF_SERVICES.iter().any(|part| name.contains(part));
+        let mut environment = Self::default();
+        for (name, text) in variables {
+            let Some(rest) = name.strip_prefix("KASSA_") else { continue };
+            if let Some(key) = keys.get(&name) {
+                environment.settings.push(Setting::new(name, key, text));
+            } else if !is_of_service(&name) && !NOT_KEYS.contains(&&*name) {
+                let key = nearest_key(rest);
+                environment.warnings.push(format!(
+                    "{} is ignored: no key has this name; the nearest is `{key}` ({})",
+                    name.escape_debug(),
+                    variable(&key)
+                ));
+            }
+        }
+        environment
+    }
+}
+
+/// The current key whose name is most like `name`. A key in the wrong section, or in none, is found by its last part.
+fn nearest_key(name: &str) -> String {
+    let last_part = |name: &str| name.rsplit('.').next().unwrap_or_default().to_lowercase();
+    let whole = |name: &str| name.replace('.', "_").to_lowercase();
+    let likeness = |key: &str| {
+        let by_whole = strsim::normalized_damerau_levenshtein(&whole(name), &whole(key));
+        let by_last_part = strsim::normalized_damerau_levenshtein(&last_part(name), &last_part(key));
+        // The right name under the wrong heading is the likeliest mistake.
+        let is_misplaced = last_part(name) == last_part(key);
+        (by_whole + by_last_part).max(2.0 * by_whole) + f64::from(is_misplaced)
+    };
+    let command = Config::command();
+    let keys = command.get_arguments().filter(|key| !key.is_hide_set()).filter_map(|key| key.get_long());
+    keys.max_by(|one, other| likeness(one).total_cmp(&likeness(other))).unwrap_or_default().to_owned()
+}
+
+/// The last setting of each key. Each is right by itself.
+#[derive(Debug, Default)]
+pub struct Settings {
+    by_key: BTreeMap<String, Setting>,
+    /// At most one for a key, however often it was set.
+    warnings: BTreeMap<String, String>,
+}
+
+impl Settings {
+    /// Checks `settings` one by one; later ones win.
+    ///
+    /// # Errors
+    /// The first thing that is wrong, with its place.
+    pub fn check(settings: impl IntoIterator<Item = Setting>) -> Result<Self, Failure> {
+        let command = Config::command();
+        let mut checked = Self::default();
+        for mut setting in settings {
+            let has_effect = command.get_arguments().any(|key| key.get_long() == Some(&setting.key));
+            let successor = retired::successor(&setting.key);
+            if !has_effect && successor.is_none() {
+                let (place, key, nearest) =
+                    (setting.place, setting.key.escape_debug(), nearest_key(&setting.key));
+                let advice = "`kassa serve --print-config` shows all of them";
+                return Err(usage(format!(
+                    "{place}: `{key}` is no key; the nearest is `{nearest}`, and {advice}"
+                )));
+            }
+            if has_token(&setting.text) {
+                let why = "this is a token, and no setting takes one: `api.tokens` names the directory of their hashes, \
+                           and commands take theirs from KASSA_TOKEN";
+                return Err(setting.refused(why));
+            }
+            let mut notes = Vec::new();
+            if let Some(successor) = successor {
+                let effect = if has_effect { "but still counts" } else { "and has no effect" };
+                notes
+                    .push(format!("this key is retired, {effect}; the nearest current key is `{successor}`"));
+            }
+            if let Some(value) = retired::nearest_value(&setting.key, &setting.text) {
+                notes.push(format!(
+                    "{value} is used instead of {}, as the nearest value that works",
+                    setting.text
+                ));
+                setting.text = value.to_string();
+            }
+            let why = if has_effect {
+                wrong(&setting)
+            } else {
+                setting.text.parse::<u64>().err().map(|_| "is not a whole number".to_owned())
+            };
+            if let Some(why) = why {
+                return Err(setting.refused(&format!("{:?} {why}", setting.text)));
+            }
+            checked.warnings.remove(&setting.key);
+            if !notes.is_empty() {
+                let warning = format!("{}: `{}`: {}", setting.place, setting.key, notes.join("; "));
+                checked.warnings.insert(setting.key.clone(), warning);
+            }
+            if has_effect {
+                checked.by_key.insert(setting.key.clone(), setting);
+            }
+        }
+        Ok(checked)
+    }
+
+    #[must_use]
+    pub fn get(&self, key: &str) -> Option<&Setting> {
+        self.by_key.get(key)
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &Setting> {
+        self.by_key.values()
+    }
+
+    /// About retired keys, and values that were replaced.
+    pub fn warnings(&self) -> impl Iterator<Item = &String> {
+        self.warnings.values()
+    }
+
+    /// The keys that have no default, and are not set.
+    #[must_use]
+    pub fn missing(&self) -> Vec<String> {
+        let command = Config::command();
+        let needed =
+            command.get_arguments().filter(|key| key.is_required_set()).filter_map(|key| key.get_long());
+        needed.filter(|key| self.get(key).is_none()).map(str::to_owned).collect()
+    }
+
+    /// # Errors
+    /// If a key is missing, or some do not go together.
+    pub fn config(&self) -> Result<Config, Failure> {
+        if let Some(key) = self.missing().first() {
+            let variable = variable(key);
+            return Err(usage(format!("`{key}`: it must be set: in the file, by {variable}, or by --set")));
+        }
+        let mut config =
+            Config::try_parse_from(self.iter().map(Setting::as_flag)).expect("each was read by itself");
+        config.is_operator_set = self.get("operator").is_some();
+        config.check(&self.by_key)?;
+        Ok(config)
+    }
+}
+
+impl Config {
+    /// The configuration that `settings` make; later ones win.
+    ///
+    /// # Errors
+    /// The first thing that is wrong, with its place.
+    pub fn read(settings: impl IntoIterator<Item = Setting>) -> Result<Self, Failure> {
+        Settings::check(settings)?.config()
+    }
+
+    /// The pods that form the cluster.
+    #[must_use]
+    pub fn first_pods(&self) -> BTreeSet<PodId> {
+        self.peers.keys().copied().take(self.pods).collect()
+    }
+
+    /// Every pod that there is or may be, with its fabric address.
+    pub fn addresses(&self) -> impl Iterator<Item = (PodId, &String)> {
+        self.peers.iter().chain(&self.further_peers).map(|(&pod, address)| (pod, address))
+    }
+
+    /// The names that the operators' port answers to.
+    #[must_use]
+    pub fn hosts(&self) -> Vec<String> {
+        let of_peers = self.addresses().filter_map(|(_, address)| Some(address.rsplit_once(':')?.0));
+        let further = self.hosts.iter().flat_map(|names| names.split(',')).map(str::trim);
+        of_peers.chain(further).map(str::to_owned).collect()
+    }
+
+    /// Gives numbers to what depends on the number of pods, and refuses what does not go together.
+    fn check(&mut self, found: &BTreeMap<String, Setting>) -> Result<(), Failure> {
+        let refuse = |key: &str, why: String| {
+            let by_default = Setting::new("by default", key, "");
+            Err(found.get(key).unwrap_or(&by_default).refused(&why))
+        };
+        let known = self.peers.len();
+        if self.pods == usize::MAX {
+            self.pods = known;
+        }
+        let pods = self.pods;
+        if !(1..=known).contains(&pods) {
+            return refuse("cluster.pods", format!("{pods} of {known} pods that `peers` has"));
+        }
+        if let Some(statefulset) = &self.statefulset {
+            self.further_peers = pattern::further_peers(statefulset, &self.peers);
+        }
+        if !self.addresses().any(|(pod, _)| pod == self.pod) {
+            return refuse("peers", format!("this pod ({}) must be among them", self.pod.0));
+        }
+        if pods > 1 && self.fabric.port() == 0 {
+            return refuse(
+                "fabric",
+                "with port 0 the other pods cannot find this one: use its port in `peers`".to_owned(),
+            );
+        }
+        if !found.contains_key("cluster.replicas") {
+            self.replicas = self.replicas.min(pods);
+        }
+        let replicas = self.replicas;
+        if replicas > pods {
+            let source = if pods < known { "`cluster.pods` is" } else { "`peers` has" };
+            let why = format!("{replicas} replicas need as many pods, and {source} {pods}");
+            return refuse("cluster.replicas", why);
+        }
+        self.write_quorum = match self.write_quorum {
+            _ if !found.contains_key("stock.write_quorum") => replicas / 2 + 1,
+            usize::MAX => replicas,
+            number => number,
+        };
+        if !(replicas / 2 + 1..=replicas).contains(&self.write_quorum) {
+            let asked = self.write_quorum;
+            let why =
+                format!("{asked} of {replicas} replicas: it must be more than half of them, and at most all");
+            return refuse("stock.write_quorum", why);
+        }
+        for (key, holders) in [("payment.pods", &mut self.payment_pods), ("stock.pods", &mut self.stock_pods)]
+        {
+            if *holders == usize::MAX {
+                *holders = pods;
+            }
+            if !(replicas..=pods).contains(holders) {
+                let why = format!(
+                    "{holders} of {pods} pods: at least {replicas} must hold the module, as many as `cluster.replicas`, \
+                     and at most all"
+                );
+                return refuse(key, why);
+            }
+        }
+        self.check_access(refuse)
+    }
+
+    /// Refuses ports that strangers could use.
+    fn check_access(&self, refuse: impl Fn(&str, String) -> Result<(), Failure>) -> Result<(), Failure> {
+        let tls = [("tls.ca", &self.tls_ca), ("tls.cert", &self.tls_cert), ("tls.key", &self.tls_key)];
+        let (set, missing): (Vec<_>, Vec<_>) = tls.into_iter().partition(|(_, file)| file.is_some());
+        if let ([(set, _), ..], [(missing, _), ..]) = (&set[..], &missing[..]) {
+            return refuse(set, format!("`{missing}` must be set too: TLS needs `ca`, `cert` and `key`"));
+        }
+        if !self.fabric.ip().is_loopback() && set.is_empty() {
+            let why = format!(
+                "{} is not on loopback, so links between pods need TLS: make certificates with `kassa certs ensure \
+                 DIR`, and name them in [tls] as `ca`, `cert` and `key`",
+                self.fabric
+            );
+            return refuse("fabric", why);
+        }
+        if self.open && self.tokens.is_some() {
+            return refuse("api.open", "`api.tokens` is set too: leave one of them out".to_owned());
+        }
+        for (key, address) in [("http", self.http), ("operator", self.operator)] {
+            if !address.ip().is_loopback() && !self.open && self.tokens.is_none() {
+                let why = format!(
+                    "{address} is not on loopback, so requests need tokens: make them with `kassa token new`, and name their \
+                     directory in [api] as `tokens`. Or set [api] `open = true`, and everyone may call everything"
+                );
+                return refuse(key, why);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// What is wrong with a value by itself.
+fn wrong(setting: &Setting) -> Option<String> {
+    let error = Config::try_parse_from([setting.as_flag()]).err()?;
+    // Without a source it is of the keys that are not there.
+    error.source().map(ToString::to_string)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,74 @@
+//! The one way in which a pod can be made ill on purpose: its standard input, if it was started so.
+
+use crate::config::Config;
+use anyhow::Context;
+use kassa_contract::exit::say;
+use kassa_contract::fail::{self, Exit};
+use kassa_protocols::ids::PodId;
+use kassa_runtime::faults::Faults;
+use kassa_supervisor::fault::PodFault;
+use std::net::SocketAddr;
+use std::time::Duration;
+use tracing::info;
+
+/// Does from now on what each line on standard input says; its end changes nothing.
+///
+/// # Errors
+/// If the pod could be reached from another machine.
+pub fn obey_stdin(faults: Faults, config: &Config) -> anyhow::Result<()> {
+    let on_loopback = |address: &String| address.parse().is_ok_and(|at: SocketAddr| at.ip().is_loopback());
+    let alone = config.http.ip().is_loopback()
+        && config.operator.ip().is_loopback()
+        && config.fabric.ip().is_loopback()
+        && config.peers.values().all(on_loopback);
+    if !alone {
+        return Err(fail::usage(
+            "--faults-from-stdin: only a pod whose addresses are all loopback's can be made ill",
+        )
+        .into());
+    }
+    info!("this pod takes faults from the process that started it");
+    let obey = move || {
+        for line in std::io::stdin().lines() {
+            let Ok(line) = line else { return };
+            match line.parse().and_then(|fault| give(&faults, fault)) {
+                Ok(()) => info!("fault: {line}"),
+                Err(error) => {
+                    say(&format!("--faults-from-stdin: {error}"));
+                    std::process::exit(i32::from(Exit::Usage.code()));
+                }
+            }
+        }
+    };
+    std::thread::Builder::new()
+        .name("kassa-faults".to_owned())
+        .spawn(obey)
+        .context("no thread for the faults")?;
+    Ok(())
+}
+
+/// The rate of a clock that is right.
+const RATE_PERCENT: u64 = 100;
+
+/// Makes the pod ill, or heals it. Nothing is changed where there is no such peer.
+fn give(faults: &Faults, fault: PodFault) -> Result<(), String> {
+    let pod = |peer: u16| PodId(u8::try_from(peer).unwrap_or(u8::MAX));
+    let mut is_known = true;
+    match fault {
+        PodFault::CutOut(peer) => is_known = faults.links.change(pod(peer), |link| link.cut_out = true),
+        PodFault::CutIn(peer) => is_known = faults.links.change(pod(peer), |link| link.cut_in = true),
+        PodFault::SlowLink(peer, millis) => {
+            let delay = Duration::from_millis(millis);
+            is_known = faults.links.change(pod(peer), |link| link.delay = delay);
+        }
+        PodFault::SlowDisk(millis) => faults.disk.set(millis),
+        PodFault::ClockJump(millis) => faults.clock.jump(Duration::from_millis(millis)),
+        PodFault::ClockRate(percent) => faults.clock.run_at(percent),
+        PodFault::Heal => {
+            faults.links.heal();
+            faults.disk.set(0);
+            faults.clock.run_at(RATE_PERCENT);
+        }
+    }
+    if is_known { Ok(()) } else { Err(format!("`{fault}`: there is no such peer")) }
+}

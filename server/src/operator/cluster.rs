@@ -1,0 +1,243 @@
+//! The whole cluster as one pod shows it to operators: what it asks all pods, and what it answers when another one asks.
+
+use super::metrics::Sources;
+use super::otlp;
+use super::peers::{Json, Peers, json};
+use super::report::Report;
+use super::trace::{Marked, Trace, steps_of};
+use super::vitals::Vitals;
+use futures_util::future::join_all;
+use hyper::Uri;
+use kassa_api::key::hash_id;
+use kassa_api::noted::Noted;
+use kassa_contract::level::Level;
+use kassa_node::Node;
+use kassa_node::lookup::{Entity, Located};
+use kassa_protocols::ids::{DiskId, PodId};
+use kassa_protocols::time::Time;
+use kassa_runtime::clock::wall_us;
+use kassa_runtime::handle::Event;
+use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// For this pod's own event loop.
+const OWN_WAIT: Duration = Duration::from_millis(1_200);
+const INSPECT_PAUSE: Duration = Duration::from_millis(10);
+const GATHER_EVERY: Duration = Duration::from_millis(250);
+/// nginx may have asked another pod for so long before it asked this one.
+const EARLIER_US: u64 = 2_500_000;
+/// A pod keeps so many traces of either kind, and lists so many of the latest.
+const KEPT_MAX: usize = 1_024;
+const LISTED_MAX: usize = 20;
+/// A pod tells so many marks at a time, the latest ones.
+const MARKS_MAX: usize = 8_192;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Question {
+    Report { seconds: u64 },
+    Locate(Entity),
+    Marks { subjects: Vec<u64>, within_us: u64 },
+    Trace(String),
+    Traced,
+    Drain(bool),
+    Mark(Level),
+    Raise { level: Level, marked: BTreeMap<PodId, DiskId> },
+}
+
+pub struct Cluster {
+    pub sources: Sources,
+    pub vitals: Vitals,
+    peers: Peers,
+    /// Those that clients asked for, and those of slow or failed requests: the first must not push out the second.
+    kept: Mutex<[VecDeque<Trace>; 2]>,
+    inspecting: tokio::sync::Mutex<()>,
+}
+
+impl Cluster {
+    pub fn new(me: PodId, sources: Sources, vitals: Vitals) -> Self {
+        Self {
+            peers: Peers::new(me, sources.handle.clone()),
+            sources,
+            vitals,
+            kept: Mutex::default(),
+            inspecting: tokio::sync::Mutex::default(),
+        }
+    }
+
+    /// All its work in the background, for ever.
+    pub async fn run(self: Arc<Self>, collector: Option<Uri>) {
+        tokio::join!(self.answer_peers(), self.keep_traces(collector), self.vitals.follow());
+    }
+
+    async fn answer_peers(&self) {
+        let mut mail = self.sources.handle.board().open_mailbox();
+        while let Some((by, bytes)) = mail.recv().await {
+            if let Some(asked) = self.peers.receive(by, &bytes)
+                && let Some(question) = asked.question()
+                && let Some(answer) = self.answer(question).await
+            {
+                self.peers.answer(asked, answer);
+            }
+        }
+    }
+
+    /// One at a time and with a pause, so that no number of operators keeps the event loop from customers.
+    async fn inspect<R: Send + 'static>(
+        &self,
+        look: impl FnOnce(&mut Node, Time) -> R + Send + Sync + 'static,
+    ) -> Option<R> {
+        let _turn = self.inspecting.lock().await;
+        tokio::time::sleep(INSPECT_PAUSE).await;
+        self.sources.handle.inspect(look).await
+    }
+
+    async fn answer(&self, question: Question) -> Option<Json> {
+        let handle = &self.sources.handle;
+        Some(match question {
+            Question::Report { seconds } => json(&self.vitals.report(seconds)),
+            Question::Locate(entity) => json(&self.inspect(move |node, _| node.locate(&entity)).await?),
+            Question::Marks { subjects, within_us } => {
+                let marks = self
+                    .inspect(move |node, now| {
+                        node.trace().find(subjects, Time(now.0.saturating_sub(within_us)))
+                    })
+                    .await?;
+                let start_us = wall_us().saturating_sub(handle.clock().now().0);
+                let latest = marks.iter().skip(marks.len().saturating_sub(MARKS_MAX));
+                json(&latest.map(|&mark| Marked::new(self.peers.me, start_us, mark)).collect::<Vec<_>>())
+            }
+            Question::Trace(id) => json(&self.kept.lock().iter().flatten().rfind(|trace| trace.is(&id))),
+            Question::Traced => {
+                let [_, bad] = &*self.kept.lock();
+                json(&bad.iter().rev().take(LISTED_MAX).map(|trace| &trace.request).collect::<Vec<_>>())
+            }
+            Question::Drain(drained) => json(&handle.tell(Event::Drain(drained))),
+            Question::Mark(level) => json(&handle.exchange(|reply| Event::Mark { level, reply }).await?),
+            Question::Raise { level, marked } => {
+                json(&handle.exchange(|reply| Event::Raise { level, marked, reply }).await?)
+            }
+        })
+    }
+
+    /// `None` if the pod does not answer, or has nothing.
+    async fn ask<A: DeserializeOwned>(&self, pod: PodId, question: &Question) -> Option<A> {
+        let answer = if pod == self.peers.me {
+            tokio::time::timeout(OWN_WAIT, self.answer(question.clone())).await.ok()??
+        } else {
+            self.peers.ask(pod, json(question)).await?
+        };
+        serde_json::from_str(answer.get()).ok()?
+    }
+
+    /// All pods in order of number, or only those to which there is a link.
+    pub fn pods(&self, only_linked: bool) -> Vec<PodId> {
+        let others = self.peers.others().into_iter().filter(|&(_, up)| up || !only_linked);
+        let mut pods: Vec<PodId> = others.map(|(pod, _)| pod).chain([self.peers.me]).collect();
+        pods.sort_unstable();
+        pods
+    }
+
+    async fn ask_all<A: DeserializeOwned>(&self, question: Question) -> Vec<A> {
+        // Marks are overwritten while a dead pod is waited for.
+        let pods = self.pods(matches!(question, Question::Marks { .. }));
+        join_all(pods.into_iter().map(|pod| self.ask(pod, &question))).await.into_iter().flatten().collect()
+    }
+
+    /// `None` if the pod does not answer.
+    pub async fn report(&self, pod: PodId) -> Option<Report> {
+        self.ask(pod, &Question::Report { seconds: 0 }).await
+    }
+
+    pub async fn reports(&self, seconds: u64) -> Vec<Report> {
+        self.ask_all(Question::Report { seconds }).await
+    }
+
+    /// As the replica tells it that is furthest, and among those the one that remembers the most.
+    pub async fn locate(&self, entity: Entity) -> Option<Located> {
+        let told: Vec<Located> = self.ask_all(Question::Locate(entity)).await;
+        told.into_iter().max_by_key(|it| (it.applied, it.history.len()))
+    }
+
+    /// Whether the pod has taken the order.
+    pub async fn drain(&self, pod: PodId, drained: bool) -> bool {
+        self.ask(pod, &Question::Drain(drained)).await == Some(true)
+    }
+
+    /// Has these pods mark their disks with `level`. Gives the disks of those that have confirmed.
+    pub async fn mark(&self, pods: &[PodId], level: Level) -> BTreeMap<PodId, DiskId> {
+        let mark = async |&pod| Some((pod, self.ask(pod, &Question::Mark(level)).await?));
+        join_all(pods.iter().map(mark)).await.into_iter().flatten().collect()
+    }
+
+    /// Tells the `marked` pods to raise the level, which the leader of the cluster group does. Gives whether all of them
+    /// knew of the level already.
+    pub async fn raise(&self, level: Level, marked: &BTreeMap<PodId, DiskId>) -> bool {
+        let question = Question::Raise { level, marked: marked.clone() };
+        let known = join_all(marked.keys().map(|&pod| self.ask::<Level>(pod, &question))).await;
+        known.into_iter().all(|known| known >= Some(level))
+    }
+
+    /// The latest requests whose traces are kept, the newest first.
+    pub async fn traced(&self) -> Vec<Noted> {
+        let mut noted = self.ask_all::<Vec<Noted>>(Question::Traced).await.concat();
+        noted.sort_by_key(|noted| Reverse(noted.began_us));
+        noted.truncate(LISTED_MAX);
+        noted
+    }
+
+    /// The one that was kept last, which has the steps of earlier attempts too. Else what the pods' marks still show.
+    pub async fn trace(&self, id: String) -> Option<Trace> {
+        let kept: Vec<Trace> = self.ask_all(Question::Trace(id.clone())).await;
+        if let Some(trace) = kept.into_iter().max_by_key(|trace| trace.steps.last().map(|step| step.at_us)) {
+            return Some(trace);
+        }
+        let subject = hash_id(id.as_bytes()).0;
+        let steps = steps_of(subject, &self.marks(vec![subject], 0).await);
+        (!steps.is_empty()).then_some(Trace { id, request: None, steps })
+    }
+
+    /// The marks of these requests and of their attempts, in the order of each pod.
+    async fn marks(&self, mut subjects: Vec<u64>, since_us: u64) -> Vec<Marked> {
+        let question = |subjects| Question::Marks { subjects, within_us: wall_us().saturating_sub(since_us) };
+        let marks = self.ask_all::<Vec<Marked>>(question(subjects.clone())).await.concat();
+        if marks.iter().all(|mark| mark.attempt.is_none()) {
+            return marks;
+        }
+        subjects.extend(marks.iter().filter_map(|mark| mark.attempt));
+        self.ask_all::<Vec<Marked>>(question(subjects)).await.concat()
+    }
+
+    async fn keep_traces(&self, collector: Option<Uri>) {
+        let exporter = collector.as_ref().map(otlp::Exporter::start);
+        let subject = |noted: &Noted| hash_id(noted.id.as_bytes()).0;
+        loop {
+            self.sources.shop.notes.wait().await;
+            tokio::time::sleep(GATHER_EVERY).await;
+            let noted = self.sources.shop.notes.take();
+            let Some(oldest) = noted.iter().map(|noted| noted.began_us).min() else { continue };
+            let marks =
+                self.marks(noted.iter().map(subject).collect(), oldest.saturating_sub(EARLIER_US)).await;
+            let trace = |noted: Noted| {
+                let steps = steps_of(subject(&noted), &marks);
+                Trace::new(self.peers.me, noted, steps)
+            };
+            let traces: Vec<Trace> = noted.into_iter().map(trace).collect();
+            if let Some(exporter) = &exporter {
+                exporter.export(&traces);
+            }
+            let mut kept = self.kept.lock();
+            for trace in traces {
+                let ring = &mut kept[usize::from(trace.request.as_ref().is_some_and(Noted::is_bad))];
+                if ring.len() == KEPT_MAX {
+                    ring.pop_front();
+                }
+                ring.push_back(trace);
+            }
+        }
+    }
+}

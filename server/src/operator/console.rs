@@ -1,0 +1,113 @@
+//! The console: its files, and the stream of server-sent events that keeps it live. The page's source is in `console/`.
+//!
+//! One task asks the pods once a second for all open pages, and not at all while there is none.
+
+use super::overview::{History, Overview};
+use super::report::{HISTORY_S, Report};
+use axum::Router;
+use axum::body::Body;
+use axum::response::IntoResponse;
+use axum::routing::get;
+use bytes::Bytes;
+use futures_util::{StreamExt, stream};
+use hyper::Uri;
+use hyper::header::CONTENT_TYPE;
+pub use kassa_console::FILES;
+use kassa_runtime::clock::wall_us;
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::future::Future;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, sleep, timeout_at};
+
+/// A stream ends after this, and the page opens the next one. So its token is checked again, and its connection never counts as idle.
+const STREAM_FOR: Duration = Duration::from_secs(60);
+/// An event repeats so many seconds, since a pod may have been late with them.
+const REPEATED_S: u64 = 10;
+/// The pods are asked so long after the full second, when they have noted it.
+const ASK_AT_US: u64 = 100_000;
+
+/// Where the console gets what it shows.
+pub trait Source: Send + Sync + 'static {
+    /// Of all pods that answer, with the sales of the last `seconds`.
+    fn reports(&self, seconds: u64) -> impl Future<Output = Vec<Report>> + Send;
+
+    /// What `kassa up` is doing to the cluster.
+    fn trial(&self) -> Value {
+        Value::Null
+    }
+}
+
+#[derive(Default)]
+struct Feed {
+    events: watch::Sender<Bytes>,
+    history: Mutex<History>,
+    opened: Notify,
+}
+
+/// The page and `/events`. It starts a task on the current runtime.
+pub fn routes<S: Clone + Send + Sync + 'static>(source: Arc<impl Source>) -> Router<S> {
+    let feed = Arc::new(Feed::default());
+    tokio::spawn(feed.clone().run(source));
+    let stream = async move |uri: Uri| feed.stream(uri.query() == Some("once"));
+    let events = Router::new().route("/events", get(stream));
+    FILES.into_iter().fold(events, |routes, (path, kind, text)| {
+        routes.route(path, get(async move || ([(CONTENT_TYPE, kind)], text)))
+    })
+}
+
+fn event(data: &Value) -> Bytes {
+    format!("data: {data}\n\n").into()
+}
+
+impl Feed {
+    async fn run(self: Arc<Self>, source: Arc<impl Source>) {
+        // By pod: when its whole history was last known.
+        let mut known: BTreeMap<u8, u64> = BTreeMap::new();
+        let mut known_until = 0;
+        loop {
+            while self.events.is_closed() {
+                self.opened.notified().await;
+            }
+            let now_s = wall_us() / 1_000_000;
+            let seconds = (now_s.saturating_sub(known_until) + REPEATED_S).min(HISTORY_S);
+            let reports = source.reports(seconds).await;
+            self.history.lock().add(now_s, &reports);
+            let points = self.history.lock().points(now_s.saturating_sub(seconds));
+            let (overview, trial) = (Overview::new(&reports), source.trial());
+            self.events.send_replace(event(
+                &json!({"now_s": now_s, "overview": overview, "trial": trial, "points": points}),
+            ));
+            known_until = now_s;
+            for report in &reports {
+                let until = known.entry(report.status.pod).or_default();
+                if seconds == HISTORY_S || *until + seconds >= now_s {
+                    *until = now_s;
+                }
+                known_until = known_until.min(*until);
+            }
+            sleep(Duration::from_micros(1_000_000 + ASK_AT_US - wall_us() % 1_000_000)).await;
+        }
+    }
+
+    /// First the history, then an event a second. With `once` it ends after one of these, for a proxy that buffers answers.
+    fn stream(&self, once: bool) -> impl IntoResponse + use<> {
+        let (events, until) = (self.events.subscribe(), Instant::now() + STREAM_FOR);
+        self.opened.notify_one();
+        let history = event(&json!({"points": self.history.lock().points(0)}));
+        let events = stream::unfold((Some(history), events), move |(first, mut events)| async move {
+            if first.is_none() {
+                timeout_at(until, events.changed()).await.ok().filter(|_| Instant::now() < until)?.ok()?;
+            }
+            let next = first.unwrap_or_else(|| events.borrow_and_update().clone());
+            Some((Ok::<_, Infallible>(next), (None, events)))
+        });
+        let events = events.take(if once { 2 } else { usize::MAX });
+        // The second header tells an nginx in front to pass each event on at once.
+        ([("content-type", "text/event-stream"), ("x-accel-buffering", "no")], Body::from_stream(events))
+    }
+}

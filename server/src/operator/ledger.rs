@@ -1,0 +1,96 @@
+//! The ledger on the operators' port. The console reads what shops read. `kassa audit`, `backup` and their like close a cut and
+//! ask shards directly, in postcard; those routes are POSTs, and so need the right `operate`.
+
+use axum::extract::{Path, State};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use kassa_api::REQUEST_WAIT;
+use kassa_api::problem::{Code, Problem};
+use kassa_api::v1::{Pod, check_ledger, lists};
+use kassa_books::backup::levels;
+use kassa_books::{Cluster, all_shards, report, shapes};
+use kassa_contract::ledger::{LedgerOp, LedgerTime, Sales};
+use kassa_contract::request::{Op, Outcome, Request};
+use kassa_protocols::ids::{OpId, Shard};
+use kassa_runtime::{Handle, clock};
+use serde::Serialize;
+use serde_json::json;
+use std::time::Duration;
+
+/// The console asks often, and shows at once that a shard is silent.
+const TODAY_WAIT: Duration = Duration::from_secs(2);
+
+pub fn routes() -> Router<Handle> {
+    let mut router = Router::new();
+    for (path, read, _) in lists::ROUTES {
+        router = router.route(
+            path,
+            get(async move |State(handle): State<Handle>, taken| read.answer(&handle, taken).await),
+        );
+    }
+    router
+        .route("/ledger/today", get(today))
+        .route("/ledger/cut", post(cut))
+        .route("/ledger/origin", post(origin))
+        .route("/ledger/ask/{question}", post(ask))
+        .route("/ledger/backed-up/{milliseconds}", post(note_backup))
+}
+
+async fn today(State(handle): State<Handle>) -> Result<Response, Problem> {
+    let now = clock::wall();
+    let Sales { sales, sold, refunds, refunded } =
+        report::today(&Pod::new(&handle, TODAY_WAIT)?, now).await?;
+    let (time, sold, refunded) = (shapes::time(now), sold.to_string(), refunded.to_string());
+    Ok(Json(json!({"time": time, "sales": sales, "sold": sold, "refunds": refunds, "refunded": refunded}))
+        .into_response())
+}
+
+async fn cut(State(handle): State<Handle>) -> Result<Vec<u8>, Problem> {
+    Ok(encode(&Pod::new(&handle, REQUEST_WAIT)?.cut().await?))
+}
+
+async fn origin(State(handle): State<Handle>) -> Result<Vec<u8>, Problem> {
+    let figures = check_ledger(&handle)?;
+    // Every disk is marked before the level is raised, while this pod may learn of the level later than others.
+    let level = figures.status.level.max(figures.status.disk_level);
+    Ok(encode(&levels::with_level(figures.origin.clone(), level)))
+}
+
+async fn note_backup(
+    State(handle): State<Handle>,
+    Path(milliseconds): Path<String>,
+) -> Result<Vec<u8>, Problem> {
+    check_ledger(&handle)?;
+    let no_time = |_| Problem::new(Code::BadQuery, "the time is no number of milliseconds");
+    // Ledger time may be stuck ahead, and an old backup must not look new then.
+    let time = LedgerTime(milliseconds.parse().map_err(no_time)?).min(clock::wall());
+    match handle.ask(Request::new(Op::BackedUp(time), OpId(rand::random())), REQUEST_WAIT).await {
+        Outcome::Done(_) => Ok(Vec::new()),
+        Outcome::Refused(_) | Outcome::Overloaded | Outcome::Unavailable | Outcome::Unknown => {
+            Err(Problem::new(Code::Unavailable, "the cluster group did not answer in time: try again soon"))
+        }
+    }
+}
+
+/// `question` is a shard and a [`LedgerOp`], in hexadecimal. No caller may set a ledger's time.
+async fn ask(State(handle): State<Handle>, Path(question): Path<String>) -> Result<Vec<u8>, Problem> {
+    let pod = Pod::new(&handle, REQUEST_WAIT)?;
+    let question =
+        hex::decode(question).ok().and_then(|bytes| postcard::from_bytes::<(Shard, LedgerOp)>(&bytes).ok());
+    let is_allowed = |(shard, op): &(Shard, LedgerOp)| {
+        all_shards(&pod).contains(shard) && !matches!(op, LedgerOp::Advance(_))
+    };
+    let wrong = || {
+        Problem::new(
+            Code::BadQuery,
+            "this is no question for a shard's ledger: use a kassa of the cluster's release",
+        )
+    };
+    let (shard, op) = question.filter(is_allowed).ok_or_else(wrong)?;
+    Ok(encode(&pod.ask(shard, op).await?))
+}
+
+fn encode(value: &impl Serialize) -> Vec<u8> {
+    postcard::to_allocvec(value).expect("cuts and answers serialize")
+}

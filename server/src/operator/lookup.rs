@@ -1,0 +1,171 @@
+//! The console's look-up of one order, user or item: its state as a shop would read it, where it is stored, and its history.
+//!
+//! Amounts are text here, since JavaScript would round them.
+
+use super::cluster::Cluster;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Query, State};
+use axum::routing::get;
+use axum::{Json, Router};
+use kassa_api::arguments::{Args, Argument};
+use kassa_api::outcome;
+use kassa_api::problem::{Code, Problem};
+use kassa_api::v1::Pod;
+use kassa_books::{pages, shapes};
+use kassa_contract::orders::{Locator, Order, OrderName, Ref};
+use kassa_contract::request::{Answer, ItemId, Op, OrderId, Outcome, Refusal, Request, UserId};
+use kassa_contract::v1::{V1Answer, V1Op};
+use kassa_node::Reply;
+use kassa_node::lookup::{Entity, Located};
+use kassa_protocols::ids::OpId;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::borrow::Cow;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// An operator wants to know where a record is, above all when it cannot be read.
+const LOOKUP_WAIT: Duration = Duration::from_secs(3);
+
+type All = State<Arc<Cluster>>;
+
+#[derive(Serialize)]
+struct Found {
+    state: Value,
+    problem: Option<Cow<'static, str>>,
+    located: Option<Located>,
+}
+
+/// The shop's own id of an order is unique only together with its customer.
+#[derive(Deserialize)]
+struct Owner {
+    customer: Option<String>,
+}
+
+pub fn routes() -> Router<Arc<Cluster>> {
+    let user = async |State(all): All, Args(id): Args<UserId>| Json(find(&all, Entity::User(id)).await);
+    let item = async |State(all): All, Args(id): Args<ItemId>| Json(find(&all, Entity::Item(id)).await);
+    Router::new()
+        .route("/lookup/order/{order_id}", get(order))
+        .route("/lookup/user/{user_id}", get(user))
+        .route("/lookup/item/{item_id}", get(item))
+}
+
+/// `id` is the shop's own id of an order of `/v1` if a customer is named. Otherwise it is such an order's ref, or the id of a cart.
+async fn order(
+    State(all): All,
+    Args(id): Args<OrderId>,
+    owner: Result<Query<Owner>, QueryRejection>,
+) -> Result<Json<Found>, Problem> {
+    let Query(Owner { customer }) = owner.map_err(|why| Problem::new(Code::BadQuery, why.body_text()))?;
+    let locator = match customer {
+        Some(customer) => {
+            let customer = <UserId as Argument>::parse(&customer)
+                .map_err(|(code, wrong)| Problem::new(code, format!("customer {wrong}")))?;
+            Some(Locator::Name(OrderName { customer, id: id.clone() }))
+        }
+        None => Ref::parse(id.as_str()).map(Locator::Ref),
+    };
+    Ok(Json(match locator {
+        Some(locator) => find_placed(&all, locator).await,
+        None => find(&all, Entity::Order(id)).await,
+    }))
+}
+
+async fn ask(all: &Cluster, op: Op) -> Reply {
+    all.sources.handle.ask_for_reply(Request::new(op, OpId(rand::random())), LOOKUP_WAIT).await
+}
+
+/// Looks up a cart, a user or an item.
+async fn find(all: &Cluster, entity: Entity) -> Found {
+    let op = match entity.clone() {
+        Entity::Order(id) => Op::FindOrder(id),
+        Entity::User(id) => Op::FindUser(id),
+        Entity::Item(id) => Op::FindItem(id),
+    };
+    let Reply { outcome: read, is_stale } = ask(all, op).await;
+    let (state, problem) = if let Outcome::Done(Answer::Order(it)) = read {
+        let items: Vec<String> = it.items.iter().map(|(item, units)| format!("{units} × {item}")).collect();
+        let paid = if it.paid { "yes" } else { "no" };
+        (
+            json!({"user": it.user, "paid": paid, "items": items.join(", "), "total": it.total_cost.to_string()}),
+            is_stale.then(|| "the order's owner did not answer: this copy may be out of date".into()),
+        )
+    } else if let Outcome::Done(Answer::User { credit, .. }) = read {
+        (json!({"credit": credit.to_string()}), None)
+    } else if let Outcome::Done(Answer::Item { stock, price, .. }) = read {
+        (json!({"stock": stock.to_string(), "price": price.to_string()}), None)
+    } else if let Outcome::Refused(Refusal::OrderNotFound(id)) = read {
+        let why = format!("there is no order \"{id}\": if that is your shop's own id, name its customer too");
+        (json!({}), Some(why.into()))
+    } else {
+        (json!({}), outcome::tell(read).err().map(|problem| problem.detail))
+    };
+    Found { state, problem, located: all.locate(entity).await }
+}
+
+/// Looks up an order of `/v1`, which is stored with its customer.
+async fn find_placed(all: &Cluster, locator: Locator) -> Found {
+    let read = read_placed(all, locator.clone()).await;
+    let customer = match (&read, locator) {
+        (Ok(order), _) => Some(order.name.customer.clone()),
+        (Err(_), Locator::Name(name)) => Some(name.customer),
+        (Err(_), Locator::Ref(_)) => None,
+    };
+    let located = match customer {
+        Some(customer) => all.locate(Entity::User(customer)).await,
+        None => None,
+    };
+    let located = located.map(|it| Located { history: read.as_ref().map(history).unwrap_or_default(), ..it });
+    match read {
+        Ok(order) => Found { state: state(order), problem: None, located },
+        Err(problem) => Found { state: json!({}), problem: Some(problem.detail), located },
+    }
+}
+
+async fn read_placed(all: &Cluster, locator: Locator) -> Result<Order, Problem> {
+    // This fails below the cluster level of `/v1`, where other pods may not know the operation.
+    let pod = Pod::new(&all.sources.handle, LOOKUP_WAIT)?;
+    let read = ask(all, Op::V1(V1Op::FindOrder(locator).into())).await.outcome;
+    if let Outcome::Done(Answer::V1(answer)) = &read {
+        match &**answer {
+            V1Answer::Order(order) => return Ok(order.clone()),
+            V1Answer::LargeOrder(name) => return Ok(pages::order(&pod, name).await?),
+            V1Answer::Account(_) | V1Answer::Adjusted(_) => unreachable!("the answer is an order"),
+        }
+    }
+    let silent =
+        || Problem::new(Code::Unavailable, "the order's shard did not answer in time: try again soon");
+    let is_refused = matches!(read, Outcome::Refused(_));
+    Err(outcome::tell(read).err().filter(|_| is_refused).unwrap_or_else(silent))
+}
+
+fn state(order: Order) -> Value {
+    let order = shapes::Order::from(order);
+    let line = |it: &shapes::OrderLine| format!("{} × {} at {}", it.quantity, it.sku, it.unit_price);
+    let mut state = json!({
+        "customer": order.customer,
+        "id": order.id,
+        "ref": order.r#ref,
+        "state": order.state,
+        "payment": order.payment.unwrap_or_default(),
+        "reference": order.reference.unwrap_or_default(),
+        "items": order.lines.iter().map(line).collect::<Vec<_>>().join(", "),
+        "discount": order.discount,
+        "total": order.total,
+        "refunded": order.refunded,
+    });
+    if let Some(time) = order.expires_at {
+        state["expires"] = time.into();
+    }
+    state
+}
+
+/// The times that the order's record has. The end of a hold is only in the customer's statement.
+fn history(order: &Order) -> Vec<String> {
+    let refunds = order
+        .refunds
+        .iter()
+        .map(|it| format!("{}: refund {} of {}: {}", shapes::time(it.time), it.id, it.amount, it.reason));
+    [format!("{}: created", shapes::time(order.created_at))].into_iter().chain(refunds).collect()
+}

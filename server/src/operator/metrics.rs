@@ -1,0 +1,269 @@
+//! `/metrics`: this pod's figures in Prometheus' text format.
+//!
+//! Names follow its conventions: `kassa_` in front, base units, `_total` for what only grows. Labels come from
+//! short fixed lists, never from what clients send.
+
+use super::page::{Page, label};
+use super::process;
+use kassa_api::Shop;
+use kassa_contract::level::Level;
+use kassa_contract::status::ShardStatus;
+use kassa_node::counts::{Checkouts, Histogram};
+use kassa_runtime::Handle;
+use kassa_runtime::figures::Figures;
+use kassa_runtime::version;
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, prometheus_text};
+use prometheus_client::registry::Registry;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+pub use prometheus_text::CONTENT_TYPE;
+
+/// Where the figures come from.
+#[derive(Clone, Debug)]
+pub struct Sources {
+    pub(super) handle: Handle,
+    pub(super) shop: Arc<Shop>,
+    /// The pod's directory.
+    pub(super) data: Arc<Path>,
+    /// The StatefulSet that says how many pods there are, if one does.
+    pub(super) statefulset: Option<String>,
+    started: SystemTime,
+}
+
+impl Collector for Sources {
+    fn encode(&self, encoder: DescriptorEncoder<'_>) -> std::fmt::Result {
+        let page = &mut Page(encoder);
+        let build = version::build();
+        let labels = [label("version", build.version), label("commit", build.commit)].concat();
+        page.values("kassa_build_info", "The version that runs, and its commit", [(labels, 1_u32)]);
+        let level_max = u32::from(build.level_max.0);
+        page.value("kassa_build_level_max", "The highest cluster level that this build supports", level_max);
+        let ready = u32::from(self.handle.ready().is_ok());
+        page.value("kassa_ready", "Whether this pod can answer: 1, or 0 and /readyz says why not", ready);
+        self.shops(page);
+        // Before the event loop has begun there is nothing to tell of.
+        if let Some((published, figures)) = self.handle.board().newest() {
+            let level = u32::from(figures.status.level.0);
+            page.value("kassa_cluster_level", "The cluster's level, which `kassa upgrade` raises", level);
+            checkouts(page, &figures, *self.handle.board().answers.lock());
+            shards(page, &figures);
+            self.work(page, &figures, published.elapsed());
+        }
+        self.disk(page);
+        self.process(page);
+        Ok(())
+    }
+}
+
+impl Sources {
+    #[must_use]
+    pub fn new(handle: Handle, shop: Arc<Shop>, data: &Path, statefulset: Option<String>) -> Self {
+        Self { handle, shop, data: data.into(), statefulset, started: SystemTime::now() }
+    }
+
+    /// All metrics as of now. It looks at files, which may take as long as the disk likes.
+    #[must_use]
+    pub fn text(&self) -> String {
+        let mut registry = Registry::default();
+        registry.register_collector(Box::new(self.clone()));
+        let mut text = String::with_capacity(32 * 1024);
+        prometheus_text::encode(&mut text, &registry).expect("a String takes all");
+        text
+    }
+
+    fn shops(&self, page: &mut Page<'_>) {
+        let counts = self.shop.tally().read();
+        let of = |(route, code), count| ([label("route", route), label("code", code)].concat(), count);
+        page.values(
+            "kassa_http_requests_total",
+            "Requests of shops, by path and status",
+            counts.requests.into_iter().map(|(asked, count)| of(asked, count)),
+        );
+        page.histograms(
+            "kassa_http_request_duration_seconds",
+            "From a request's head to its answer",
+            counts.durations.into_iter().map(|(route, took)| (label("route", route), took)),
+        );
+        page.values(
+            "kassa_http_requests_rejected_total",
+            "Requests of shops of which nothing was done, by what was lacking",
+            counts.rejected.map(|(why, count)| (label("reason", why), count)),
+        );
+        page.value(
+            "kassa_http_requests_in_progress",
+            "Requests of shops that wait for their turn or their outcome",
+            self.shop.crowd().0,
+        );
+    }
+
+    fn work(&self, page: &mut Page<'_>, figures: &Figures, silence: Duration) {
+        let queues = [
+            ("turn", self.shop.crowd().1 as u64),
+            ("event_loop", self.handle.queued() as u64),
+            ("units", figures.node.waiting),
+        ];
+        page.values(
+            "kassa_queue_length",
+            "Requests that wait for their turn, events for the event loop, checkouts for units",
+            queues.map(|(queue, length)| (label("queue", queue), length)),
+        );
+        page.value(
+            "kassa_event_loop_busy_seconds_total",
+            "Time in which the event loop was at work: one second a second is all it has",
+            figures.busy.as_secs_f64(),
+        );
+        page.value(
+            "kassa_event_loop_silence_seconds",
+            "Since the event loop last gave a sign: it does so several times a second, unless its disk hangs",
+            silence.as_secs_f64(),
+        );
+        page.histograms(
+            "kassa_sync_duration_seconds",
+            "Writes that were forced to the disk",
+            figures.syncs.iter().map(|(store, took)| (label("store", store), *took)),
+        );
+        page.value("kassa_log_bytes", "Log that no checkpoint covers yet", figures.node.log_bytes);
+        page.value("kassa_peer_sent_bytes_total", "Sent to other pods", figures.status.cost.sent_bytes);
+    }
+
+    fn disk(&self, page: &mut Page<'_>) {
+        page.values(
+            "kassa_store_bytes",
+            "What each store takes on the disk: journals and tables",
+            process::store_bytes(&self.data).into_iter().map(|(store, bytes)| (label("store", store), bytes)),
+        );
+        if let Some((free, size)) = process::disk_bytes(&self.data) {
+            page.value("kassa_disk_free_bytes", "Free on the disk that holds the data", free);
+            page.value("kassa_disk_size_bytes", "Size of the disk that holds the data", size);
+        }
+    }
+
+    /// Under the names that all programs have for them.
+    fn process(&self, page: &mut Page<'_>) {
+        let started = self.started.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64();
+        let (open, most) = process::open_files();
+        page.value("process_cpu_seconds_total", "Processor time used", process::cpu_seconds());
+        page.value("process_resident_memory_bytes", "Resident memory", process::resident_bytes());
+        if let Some(limit) = process::memory_limit_bytes() {
+            let help = "Memory that this process may take before it is killed";
+            page.value("kassa_memory_limit_bytes", help, limit);
+        }
+        page.value("process_open_fds", "Open file descriptors", open);
+        page.value("process_max_fds", "Most file descriptors that may be open", most);
+        page.value("process_start_time_seconds", "When it started, in seconds since 1970", started);
+    }
+}
+
+fn checkouts(page: &mut Page<'_>, figures: &Figures, answers: Histogram) {
+    let (node, counts) = (&figures.node, &figures.node.counts);
+    let Checkouts { committed, out_of_stock, insufficient_credit, refused, given_up } = counts.checkouts;
+    let outcomes = [
+        ("committed", committed),
+        ("out_of_stock", out_of_stock),
+        ("insufficient_credit", insufficient_credit),
+        ("refused", refused),
+        ("given_up", given_up),
+    ];
+    page.values(
+        "kassa_checkouts_total",
+        "Checkouts that this pod coordinated, by how they ended",
+        outcomes.map(|(outcome, count)| (label("outcome", outcome), count)),
+    );
+    let sold: f64 = counts.sold.to_string().parse().unwrap_or_default();
+    page.value("kassa_sold_total", "The amount of the checkouts that this pod has committed, rounded", sold);
+    page.value("kassa_ledger_bytes", "The ledger entries of all replicas on this pod", node.ledger_bytes);
+    if node.may_keep_ledger && figures.status.level >= Level::LEDGER {
+        let reached = Duration::from_millis(figures.status.backup_ms.unwrap_or_default()).as_secs_f64();
+        page.value(
+            "kassa_backup_timestamp_seconds",
+            "The time that the last backup has reached, or 0",
+            reached,
+        );
+    }
+    page.value(
+        "kassa_ledger_time_ahead_seconds",
+        "How far the time of new ledger entries is ahead of the cluster's clock",
+        Duration::from_micros(node.ledger_lead.0).as_secs_f64(),
+    );
+    let stages = [("reserve", counts.reserve), ("charge", counts.charge), ("answer", answers)];
+    page.histograms(
+        "kassa_checkout_stage_duration_seconds",
+        "Setting units aside, charging, and passing the answer on",
+        stages.map(|(stage, took)| (label("stage", stage), took)),
+    );
+    page.value(
+        "kassa_reservations",
+        "Checkouts for which shards that this pod leads have units set aside",
+        node.reservations,
+    );
+    page.value(
+        "kassa_oldest_reservation_age_seconds",
+        "For how long the oldest of them has had them",
+        Duration::from_micros(node.oldest_reservation.0).as_secs_f64(),
+    );
+}
+
+/// Who leads, who follows, and how far behind.
+fn shards(page: &mut Page<'_>, figures: &Figures) {
+    let (node, status) = (&figures.node, &figures.status);
+    // How many of the shards held here are so, by module.
+    let of = |is: fn(&ShardStatus, u8) -> bool| {
+        let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
+        for shard in &status.shards {
+            *counts.entry(&shard.module).or_default() += u64::from(is(shard, status.pod));
+        }
+        counts.into_iter().map(|(module, count)| (label("module", module), count))
+    };
+    page.values(
+        "kassa_shards",
+        "Shards of the whole cluster: each needs one leader",
+        [("cluster", 1), ("payment", u32::from(node.shards)), ("stock", u32::from(node.shards))]
+            .map(|(module, shards)| (label("module", module), shards)),
+    );
+    page.values("kassa_shards_led", "Shards that this pod leads", of(|shard, pod| shard.leader == Some(pod)));
+    page.values(
+        "kassa_shards_without_leader",
+        "Shards held here of which this pod knows no leader: nobody buys what they hold",
+        of(|shard, _| shard.leader.is_none()),
+    );
+    page.values(
+        "kassa_elections_total",
+        "How often this pod came to lead a shard",
+        node.counts.elections().map(|(module, count)| (label("module", module), count)),
+    );
+    page.values(
+        "kassa_replicas_behind",
+        "Replicas here that have not caught up with their leaders",
+        of(|shard, _| shard.behind),
+    );
+    page.values(
+        "kassa_replica_lag_entries",
+        "What the replica here that is furthest behind its leader lacks",
+        node.lag.iter().map(|(module, entries)| (label("module", module), *entries)),
+    );
+    let up = status.peers.iter().filter(|peer| peer.up).count();
+    page.value("kassa_pods_wanted", "Pods that are to hold data", u32::from(status.plan.pods));
+    page.value("kassa_peers", "Other pods of the cluster", status.peers.len());
+    page.value("kassa_peers_connected", "Other pods to which there is a link", up);
+    page.value(
+        "kassa_lost_volumes",
+        "Pods that wait with an empty volume until the others refill them",
+        status.waiting.len(),
+    );
+    if let Some(certificate) = &status.certificate {
+        page.value(
+            "kassa_certificate_expiry_timestamp_seconds",
+            "When the certificate of this pod's links ends, in seconds since 1970",
+            certificate.expires_at_s,
+        );
+        page.value(
+            "kassa_certificate_files_rejected",
+            "Whether there are newer certificate files that cannot be used: 1, and the log says why",
+            u32::from(certificate.problem.is_some()),
+        );
+    }
+}

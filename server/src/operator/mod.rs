@@ -1,0 +1,114 @@
+//! The operators' port: how the cluster is, and what an operator may ask of it.
+//!
+//! It has a thread of its own, so that it answers while the threads that serve shops have more to do than they
+//! can. Shops never reach it: it listens on an address of its own, and the nginx in front does not know it.
+//!
+//! # Layout
+//! A request passes the `guard` and comes to the table of `routes`. The connections are served as those of shops are, by
+//! [`kassa_api::serve`]. Two routes have [`moved`] here from the shops' port, and are still served there.
+//!
+//! - Monitoring: `metrics` lists what it is told, `page` writes it, and [`process`] asks the system.
+//! - The [`console`] shows an `overview` of all pods' [`report`]s, which each makes of its [`vitals`]. [`findings`] says what is wrong.
+//! - `cluster` gathers reports, lookups and [`trace`]s from the `peers`. `otlp` exports traces.
+//! - `lookup` shows one order, user or item.
+//! - `ledger` serves the console and the commands that read the books.
+//! - [`builds`] says what the pods run, and [`upgrade`] raises the cluster level.
+
+pub mod builds;
+mod cluster;
+pub mod console;
+pub mod findings;
+mod guard;
+mod ledger;
+mod lookup;
+mod metrics;
+pub mod moved;
+mod otlp;
+mod overview;
+pub mod page;
+mod peers;
+pub mod process;
+pub mod report;
+mod routes;
+pub mod trace;
+pub mod upgrade;
+pub mod vitals;
+
+pub use cluster::{Cluster, Question};
+pub use guard::Guard;
+pub use metrics::Sources;
+pub use otlp::retry_after;
+pub use peers::Letter;
+
+use kassa_api::Limits;
+use kassa_protocols::ids::PodId;
+use kassa_runtime::faults::SlowDisk;
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{SocketAddr, TcpListener};
+use std::sync::Arc;
+use vitals::Vitals;
+
+/// Monitoring, health checks and a few people. Beyond these only health checks are answered.
+const CONNECTIONS_MAX: usize = 64;
+
+/// What the port takes from the pod's configuration.
+pub struct Setup {
+    pub pod: PodId,
+    /// Where the other pods connect to this one: `HOST:PORT`.
+    pub peer_address: String,
+    /// The names of the port.
+    pub hosts: Vec<String>,
+    /// What should be the same on all pods.
+    pub settings: BTreeMap<String, String>,
+    /// Where traces are exported to.
+    pub collector: Option<hyper::Uri>,
+    pub slow_disk: SlowDisk,
+}
+
+/// Serves operators on `listener` for as long as the process lives. Without a listener, only the other pods are answered.
+/// Gives the means to ask the other pods.
+///
+/// # Errors
+/// If the thread cannot be started.
+pub fn start(listener: Option<TcpListener>, sources: Sources, setup: Setup) -> io::Result<Arc<Cluster>> {
+    listener.iter().try_for_each(|listener| listener.set_nonblocking(true))?;
+    let listening = listener.as_ref().map(TcpListener::local_addr).transpose()?;
+    let address = listening.map(|listening| reachable_at(listening, &setup.peer_address)).unwrap_or_default();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let guard = Guard::new(sources.shop.gate.clone(), setup.hosts);
+    let vitals = Vitals::new(sources.clone(), address, setup.settings, setup.slow_disk);
+    let cluster = Arc::new(Cluster::new(setup.pod, sources, vitals));
+    let shared = cluster.clone();
+    let serve = async move {
+        let limits = Limits { connections_max: CONNECTIONS_MAX, ..Limits::default() };
+        tokio::spawn(cluster.clone().run(setup.collector));
+        let Some(listener) = listener else { return std::future::pending().await };
+        let listener = tokio::net::TcpListener::from_std(listener)?;
+        kassa_api::serve(
+            listener,
+            guard.around(routes::operators(cluster)),
+            limits,
+            std::future::pending::<()>(),
+        )
+        .await;
+        io::Result::Ok(())
+    };
+    let run = move || {
+        if let Err(error) = runtime.block_on(serve) {
+            tracing::error!(%error, "the operators' port cannot be served");
+        }
+    };
+    std::thread::Builder::new().name("kassa-operator".to_owned()).spawn(run).map(|_| shared)
+}
+
+/// A port that listens on every address of its machine is reached by the name that the other pods use.
+fn reachable_at(listening: SocketAddr, peer_address: &str) -> String {
+    match peer_address.rsplit_once(':') {
+        Some((host, _)) if listening.ip().is_unspecified() => format!("{host}:{}", listening.port()),
+        Some(_) | None => listening.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,104 @@
+//! How one pod's port for operators asks those of the others: over the links between pods.
+//!
+//! So an operator needs to reach only one pod, and no token passes between pods. Nothing is sent while nobody asks.
+
+use kassa_protocols::ids::PodId;
+use kassa_runtime::Handle;
+use kassa_runtime::handle::Event;
+use parking_lot::Mutex;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use std::collections::HashMap;
+use std::time::Duration;
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+
+/// For an answer on the direct link. Then the question is repeated by way of a third pod ...
+const DIRECT_WAIT: Duration = Duration::from_millis(200);
+/// ... and either answer is waited for so much longer.
+const DETOUR_WAIT: Duration = Duration::from_millis(1_000);
+
+pub type Json = Box<RawValue>;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Letter {
+    id: u64,
+    from: PodId,
+    to: PodId,
+    is_answer: bool,
+    body: Json,
+}
+
+/// A question of another pod, and the link on which it came.
+pub struct Asked(Letter, PodId);
+
+impl Asked {
+    /// `None` if it is of a newer version of kassa.
+    pub fn question<Q: DeserializeOwned>(&self) -> Option<Q> {
+        serde_json::from_str(self.0.body.get()).ok()
+    }
+}
+
+pub struct Peers {
+    pub me: PodId,
+    handle: Handle,
+    waiting: Mutex<HashMap<u64, oneshot::Sender<Json>>>,
+}
+
+pub fn json(value: &impl Serialize) -> Json {
+    serde_json::value::to_raw_value(value).expect("text and numbers have a JSON form")
+}
+
+impl Peers {
+    pub fn new(me: PodId, handle: Handle) -> Self {
+        Self { me, handle, waiting: Mutex::default() }
+    }
+
+    /// The other pods, and whether the link to each is up.
+    pub fn others(&self) -> Vec<(PodId, bool)> {
+        let figures = self.handle.board().newest();
+        figures.iter().flat_map(|(_, it)| &it.status.peers).map(|peer| (PodId(peer.pod), peer.up)).collect()
+    }
+
+    /// `None` if no answer comes in time.
+    pub async fn ask(&self, to: PodId, body: Json) -> Option<Json> {
+        let letter = Letter { id: rand::random(), from: self.me, to, is_answer: false, body };
+        let (reply, mut answer) = oneshot::channel();
+        {
+            let mut waiting = self.waiting.lock();
+            waiting.retain(|_, reply| !reply.is_closed());
+            waiting.insert(letter.id, reply);
+        }
+        self.send(to, &letter);
+        if let Ok(answer) = timeout(DIRECT_WAIT, &mut answer).await {
+            return answer.ok();
+        }
+        for (by, _) in self.others().into_iter().filter(|&(pod, up)| up && pod != to).take(2) {
+            self.send(by, &letter);
+        }
+        timeout(DETOUR_WAIT, answer).await.ok()?.ok()
+    }
+
+    /// Takes what came on the link of `by`. Gives it back if it is a question for this pod.
+    pub fn receive(&self, by: PodId, bytes: &[u8]) -> Option<Asked> {
+        let letter: Letter = serde_json::from_slice(bytes).ok()?;
+        if letter.to != self.me {
+            self.send(letter.to, &letter);
+        } else if letter.is_answer {
+            self.waiting.lock().remove(&letter.id)?.send(letter.body).ok()?;
+        } else {
+            return Some(Asked(letter, by));
+        }
+        None
+    }
+
+    /// The answer goes back the way that the question came.
+    pub fn answer(&self, Asked(letter, by): Asked, body: Json) {
+        self.send(by, &Letter { id: letter.id, from: self.me, to: letter.from, is_answer: true, body });
+    }
+
+    fn send(&self, by: PodId, letter: &Letter) {
+        self.handle.tell(Event::Mail { to: by, body: json(letter).get().to_owned().into() });
+    }
+}

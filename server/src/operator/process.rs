@@ -1,0 +1,154 @@
+//! What the system knows of this process and its disk.
+
+use kassa_runtime::stores;
+use rustix::process::{Resource, getrlimit};
+use std::fs;
+use std::path::Path;
+
+/// The kernel tells times of processes in hundredths of a second, on every machine.
+const TICKS_PER_SECOND: f64 = 100.0;
+
+/// Resident memory in bytes.
+pub fn resident_bytes() -> u64 {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
+    let kibibytes = line.and_then(|rest| rest.split_whitespace().next()?.parse().ok());
+    kibibytes.unwrap_or(0_u64) * 1_024
+}
+
+/// The memory that this process may use, in bytes: the machine's, or less if a control group that it is in allows
+/// less.
+pub fn memory_limit_bytes() -> Option<u64> {
+    allowed_bytes(|path| fs::read_to_string(path).ok())
+}
+
+/// The same; `read` gives the text of a file, if it is there.
+fn allowed_bytes(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
+    let machine = read(Path::new("/proc/meminfo")).and_then(|text| {
+        let total = text.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
+        Some(total.trim().strip_suffix(" kB")?.parse::<u64>().ok()? * 1_024)
+    });
+    let groups = read(Path::new("/proc/self/cgroup")).unwrap_or_default();
+    let limits = groups.lines().flat_map(|line| {
+        let mut fields = line.splitn(3, ':').skip(1);
+        let (controllers, group) = (fields.next().unwrap_or_default(), fields.next().unwrap_or_default());
+        let (root, file) = if controllers.is_empty() {
+            ("/sys/fs/cgroup", "memory.max")
+        } else {
+            ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")
+        };
+        // Every group above this one limits it too. In a container the path may be that of the host, and only the
+        // topmost is there.
+        let groups = Path::new(group.trim_start_matches('/')).ancestors();
+        let texts = groups.filter_map(|group| read(&Path::new(root).join(group).join(file)));
+        texts.filter_map(|text| text.trim().parse().ok()).collect::<Vec<u64>>()
+    });
+    machine.into_iter().chain(limits).min()
+}
+
+/// Processor time that was used, in seconds.
+pub fn cpu_seconds() -> f64 {
+    let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
+    // The name in parentheses may hold anything; user and system time are the 12th and 13th field behind it.
+    let behind = stat.rsplit_once(')').map_or("", |(_, behind)| behind);
+    let ticks = behind.split_whitespace().skip(11).take(2).filter_map(|field| field.parse::<f64>().ok());
+    ticks.sum::<f64>() / TICKS_PER_SECOND
+}
+
+/// Open files, and how many there may be.
+pub fn open_files() -> (u64, u64) {
+    // One of them is the folder that is being read.
+    let open = fs::read_dir("/proc/self/fd").map_or(0, |files| files.count().saturating_sub(1));
+    (open as u64, getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX))
+}
+
+/// How much is free on the disk that holds `data`, for others than root, and how large it is.
+pub fn disk_bytes(data: &Path) -> Option<(u64, u64)> {
+    let disk = rustix::fs::statvfs(data).ok()?;
+    Some((disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize))
+}
+
+/// How much each store takes on the disk: its journals and tables.
+pub fn store_bytes(data: &Path) -> Vec<(String, u64)> {
+    let name = |dir: &Path| dir.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    stores::directories(data).iter().map(|dir| (name(dir), folder_bytes(dir))).collect()
+}
+
+fn folder_bytes(dir: &Path) -> u64 {
+    // What vanishes meanwhile counts as nothing: tables are merged and removed all the time.
+    let entries = fs::read_dir(dir).into_iter().flatten().flatten();
+    let bytes = entries.map(|entry| match entry.metadata() {
+        Ok(found) if found.is_dir() => folder_bytes(&entry.path()),
+        // What it takes, and not how long it is: a journal is made at its full length.
+        Ok(found) => std::os::unix::fs::MetadataExt::blocks(&found) * 512,
+        Err(_) => 0,
+    });
+    bytes.sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeMap;
+
+    #[test]
+    fn a_process_knows_itself() {
+        assert!(resident_bytes() > 1 << 20 && memory_limit_bytes() > Some(resident_bytes()));
+        let mut sum = 0_u64;
+        while cpu_seconds() < 0.02 {
+            sum = std::hint::black_box(sum + 1);
+        }
+        let (before, most) = open_files();
+        let _file = fs::File::open("/proc/self/stat").unwrap();
+        let (after, _) = open_files();
+        assert!(before > 0 && after <= most);
+    }
+
+    #[test]
+    fn a_store_is_as_large_as_its_files() {
+        let data = tempfile::tempdir().unwrap();
+        fs::create_dir_all(data.path().join("stock/tables")).unwrap();
+        fs::write(data.path().join("stock/tables/1"), [1; 100_000]).unwrap();
+        let sizes = store_bytes(data.path());
+        assert_eq!(
+            sizes.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>(),
+            ["journal", "order", "stock", "payment"]
+        );
+        assert!(sizes[0].1 == 0 && (100_000..200_000).contains(&sizes[2].1), "{sizes:?}");
+        let (free, size) = disk_bytes(data.path()).unwrap();
+        assert!(free <= size && size > 0);
+    }
+
+    #[test]
+    fn the_lowest_limit_of_all_groups_counts() {
+        const MEMINFO: &str = "MemFree: 1 kB\nMemTotal:       8388608 kB\n";
+        let allowed = |files: &[(&str, &str)]| {
+            let files: BTreeMap<&str, &str> = files.iter().copied().collect();
+            allowed_bytes(|path| files.get(path.to_str()?).map(|text| (*text).to_owned()))
+        };
+        let (meminfo, own) = (("/proc/meminfo", MEMINFO), "/proc/self/cgroup");
+        assert_eq!(allowed(&[]), None);
+        assert_eq!(allowed(&[meminfo]), Some(8 << 30));
+        // Version 2, in a container of its own and in a group of the host.
+        assert_eq!(
+            allowed(&[meminfo, (own, "0::/\n"), ("/sys/fs/cgroup/memory.max", "536870912\n")]),
+            Some(512 << 20)
+        );
+        let nested = [
+            meminfo,
+            (own, "0::/shop.slice/kassa.service\n"),
+            ("/sys/fs/cgroup/shop.slice/kassa.service/memory.max", "max\n"),
+            ("/sys/fs/cgroup/shop.slice/memory.max", "1073741824\n"),
+        ];
+        assert_eq!(allowed(&nested), Some(1 << 30));
+        // Version 1: without a limit the number is larger than any memory.
+        let (groups, top) = (
+            "5:cpu,cpuacct:/a\n4:memory:/kubepods/pod1\n0::/\n",
+            "/sys/fs/cgroup/memory/memory.limit_in_bytes",
+        );
+        assert_eq!(allowed(&[meminfo, (own, groups), (top, "9223372036854771712\n")]), Some(8 << 30));
+        assert_eq!(allowed(&[meminfo, (own, groups), (top, "536870912\n")]), Some(512 << 20));
+        let inner = ("/sys/fs/cgroup/memory/kubepods/pod1/memory.limit_in_bytes", "268435456\n");
+        assert_eq!(allowed(&[meminfo, (own, groups), (top, "536870912\n"), inner]), Some(256 << 20));
+    }
+}

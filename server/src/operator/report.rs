@@ -1,0 +1,153 @@
+//! What a pod tells the console and `kassa doctor` of itself.
+
+use kassa_books::shapes;
+use kassa_contract::ledger::LedgerTime;
+use kassa_contract::level::{Build, Level};
+use kassa_contract::status::{LinkStatus, Status};
+use kassa_node::counts::Histogram;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Charts go back so many seconds.
+pub const HISTORY_S: u64 = 15 * 60;
+/// The key of a pod's version among its settings.
+pub const VERSION: &str = "version";
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Report {
+    pub status: Status,
+    pub links: Vec<LinkStatus>,
+    /// Entries that the replica lacks which is furthest behind.
+    pub lag: u64,
+    /// What should be the same on all pods.
+    pub settings: BTreeMap<String, String>,
+    pub token_problem: Option<String>,
+    pub disk: Disk,
+    pub memory: Usage,
+    pub files: Usage,
+    /// The time on its machine, since 1970.
+    pub now_s: u64,
+    /// By how much a clock jumped of late, if one did.
+    pub clock_jump_ms: Option<u64>,
+    /// How far the time of new ledger entries is ahead of the cluster's clock.
+    #[serde(default)]
+    pub ledger_ahead_s: u64,
+    /// Whether it leads shards although it hears no majority of clocks that agree.
+    #[serde(default)]
+    pub lacks_agreed_time: bool,
+    /// Whether the cluster has the blocking commit, and so no ledger.
+    #[serde(default)]
+    pub is_blocking: bool,
+    pub sales: BTreeMap<u64, Sales>,
+    /// Pods of 0.1.0 do not tell it.
+    #[serde(default)]
+    pub contact: Option<Contact>,
+}
+
+/// Where a pod's port for operators is, so that a command can turn to it when the pod that it was given leaves.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Contact {
+    /// `HOST:PORT`, in the pods' own network.
+    pub address: String,
+    /// Drawn at each start. In another network the same address may be that of another cluster's pod.
+    pub process: u32,
+}
+
+/// So much of a limit is used.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Usage {
+    pub used: u64,
+    pub limit: u64,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Disk {
+    /// What the pod's stores take.
+    pub data_bytes: u64,
+    pub free_bytes: Option<u64>,
+    /// How long the sync of a small file takes.
+    pub sync_us: Option<u64>,
+    pub error: Option<String>,
+}
+
+/// The checkouts of one second.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sales {
+    /// Sold, out of stock, too little credit, and refused for another reason, as their coordinators count them. Then
+    /// answers of 429 and 5xx, of which nginx may have repeated some at another pod.
+    pub outcomes: [u64; 5],
+    pub took: Histogram,
+}
+
+/// One report for each pod, in order of number, from those that several pods have passed on.
+///
+/// A pod of 0.1.0 drops the fields that it does not know, and so makes every pod look like one of its own build. Of such a
+/// report only the version among its settings is true, and any other report of the same pod is preferred.
+pub fn merge(reports: impl IntoIterator<Item = Report>) -> Vec<Report> {
+    let mut by_pod: BTreeMap<u8, Report> = BTreeMap::new();
+    for mut report in reports {
+        if let Some(version) = report.settings.get(VERSION).filter(|it| **it != report.status.build.version) {
+            report.status.build =
+                Build { version: version.clone(), commit: "unknown".to_owned(), ..Build::default() };
+        }
+        if by_pod.get(&report.status.pod).is_none_or(|known| known.contact.is_none()) {
+            by_pod.insert(report.status.pod, report);
+        }
+    }
+    by_pod.into_values().collect()
+}
+
+/// The pod that knows the most of the plan: the one that leads the cluster group, if it answers.
+pub fn planner<'a>(statuses: &[&'a Status]) -> Option<&'a Status> {
+    statuses.iter().find(|status| status.leads_cluster()).or(statuses.first()).copied()
+}
+
+/// What `kassa backup` gives as its time from finding damage until it has begun a new range. Every release's alert takes it for no backup.
+pub const BACKUP_DAMAGED_MS: u64 = 0;
+
+/// When the last backup was, for people. `None` of a cluster that cannot be backed up while it runs.
+#[must_use]
+pub fn last_backup(reports: &[Report]) -> Option<String> {
+    let has_ledger = reports.iter().any(|it| it.status.level >= Level::LEDGER && !it.is_blocking);
+    let newest = reports.iter().filter(|_| has_ledger).max_by_key(|report| report.status.backup_ms)?;
+    let Some(ms) = newest.status.backup_ms else {
+        return Some("this cluster has no backup: see `kassa backup --help`".to_owned());
+    };
+    if ms == BACKUP_DAMAGED_MS {
+        return Some("the backup is damaged".to_owned());
+    }
+    let age = match newest.now_s.saturating_sub(ms / 1_000) {
+        seconds @ ..120 => format!("{seconds} s"),
+        seconds @ 120..7_200 => format!("{} min", seconds / 60),
+        seconds @ 7_200..172_800 => format!("{} h", seconds / 3_600),
+        seconds => format!("{} days", seconds / 86_400),
+    };
+    Some(format!("the last backup is of {}, {age} ago", shapes::time(LedgerTime(ms))))
+}
+
+/// The pods that the cluster needs, and that have not answered.
+#[must_use]
+pub fn silent(statuses: &[&Status]) -> BTreeSet<u8> {
+    let Some(Status { peers, plan, .. }) = planner(statuses) else { return BTreeSet::new() };
+    let known = peers.iter().map(|peer| peer.pod).chain(0..plan.pods).filter(|&pod| plan.is_needed(pod));
+    known.filter(|&pod| statuses.iter().all(|status| status.pod != pod)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pod_of_the_first_release_does_not_make_others_look_old() {
+        let stripped =
+            Report { settings: [(VERSION.to_owned(), "0.2.0".to_owned())].into(), ..Report::default() };
+        let mut whole =
+            Report { contact: Some(Contact { address: String::new(), process: 1 }), ..stripped.clone() };
+        whole.status.build =
+            Build { version: "0.2.0".to_owned(), commit: "abc".to_owned(), ..Build::default() };
+        let build =
+            |reports: &[Report]| crate::operator::builds::name(&merge(reports.to_vec())[0].status.build);
+        assert_eq!(build(std::slice::from_ref(&stripped)), "0.2.0 (unknown)");
+        assert_eq!(build(&[stripped.clone(), whole, stripped]), "0.2.0 (abc)");
+    }
+}

@@ -1,0 +1,229 @@
+//! What operators may ask: the table of paths, and an answer for each.
+
+use super::cluster::Cluster;
+use super::console;
+use super::lookup;
+use super::metrics::{self, Sources};
+use super::report::Report;
+use super::upgrade;
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Path, Query, State};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use hyper::header::CONTENT_TYPE;
+use kassa_api::problem::{Code, Problem};
+use kassa_api::{REQUEST_WAIT, health, outcome};
+use kassa_contract::level::Level;
+use kassa_contract::request::{Op, Outcome, Request, Scale};
+use kassa_contract::status::Status;
+use kassa_protocols::ids::{OpId, PodId};
+use kassa_runtime::Handle;
+use kassa_runtime::figures::Figures;
+use serde::Deserialize;
+use serde_json::json;
+use std::sync::Arc;
+use std::time::Duration;
+use tracing::info;
+
+/// An event loop that says nothing for so long hangs: it does so several times a second.
+const SILENCE_MAX: Duration = Duration::from_millis(1_500);
+
+pub fn operators(cluster: Arc<Cluster>) -> Router {
+    let sources = cluster.sources.clone();
+    let (handle, statefulset) = (sources.handle.clone(), sources.statefulset.clone());
+    health::routes(handle.clone())
+        .route("/status", get(async |State(handle): State<Handle>| status(&handle)))
+        .route("/replace/{pod}", post(replace))
+        .route("/scale/{pods}", post(async move |State(handle), Path(pods), modules| scale(handle, pods, modules, statefulset).await))
+        .route("/metrics", get(async move || metrics(sources.clone()).await))
+        .route("/forget/{pod}", post(forget))
+        .merge(super::ledger::routes())
+        .merge(of_cluster(cluster))
+        .fallback(async || {
+            Problem::new(
+                Code::NoSuchPath,
+                "this is the operators' port: it has the console at /, /status, /metrics, and what docs/operating.md lists; shops have another",
+            )
+        })
+        .with_state(handle)
+}
+
+/// What this pod needs the others for.
+fn of_cluster(cluster: Arc<Cluster>) -> Router<Handle> {
+    type All = State<Arc<Cluster>>;
+    console::routes(cluster.clone())
+        .route("/report/{seconds}", get(report))
+        .route("/reports", get(async |State(all): All| Json(all.reports(0).await)))
+        .merge(lookup::routes())
+        .route("/traces", get(async |State(all): All| Json(all.traced().await)))
+        .route("/traces/{id}", get(trace))
+        .route("/drain/{pod}", post(async |State(all): All, Path(pod)| drain(&all, pod, true).await))
+        .route("/undrain/{pod}", post(async |State(all): All, Path(pod)| drain(&all, pod, false).await))
+        .route("/upgrade/{level}", post(raise_level))
+        .with_state(cluster)
+}
+
+impl console::Source for Cluster {
+    async fn reports(&self, seconds: u64) -> Vec<Report> {
+        Self::reports(self, seconds).await
+    }
+}
+
+/// This pod's own.
+async fn report(State(all): State<Arc<Cluster>>, Path(seconds): Path<String>) -> Result<Response, Problem> {
+    let seconds =
+        seconds.parse().map_err(|_| Problem::new(Code::BadAmount, "the seconds are no whole number"))?;
+    figures(&all.sources.handle)?;
+    Ok(Json(all.vitals.report(seconds)).into_response())
+}
+
+async fn trace(State(all): State<Arc<Cluster>>, Path(id): Path<String>) -> Result<Response, Problem> {
+    let why = "no pod remembers this request. Pods keep the latest slow and failed requests, and others only until newer ones \
+               take their place";
+    let trace = all.trace(id).await.ok_or_else(|| Problem::new(Code::TraceNotFound, why))?;
+    Ok(Json(trace).into_response())
+}
+
+/// Moves the leaders off a pod, or lets them come back.
+async fn drain(all: &Cluster, pod: String, drained: bool) -> Result<Response, Problem> {
+    let pod = pod_of(&pod)?;
+    figures(&all.sources.handle)?;
+    if !all.pods(false).contains(&PodId(pod)) {
+        return Err(Problem::new(
+            Code::PodNotFound,
+            format!("pod {pod} is not among the pods of this cluster"),
+        ));
+    }
+    if !all.drain(PodId(pod), drained).await {
+        return Err(Problem::new(
+            Code::OutcomeUnknown,
+            format!("pod {pod} does not answer: ask again when it runs"),
+        ));
+    }
+    info!(pod, drained, "an operator changed whether a pod leads");
+    Ok(Json(json!({"pod": pod, "drained": drained})).into_response())
+}
+
+/// Raises the cluster level, after which no pod can go back to an older build.
+async fn raise_level(
+    State(all): State<Arc<Cluster>>,
+    Path(level): Path<String>,
+) -> Result<Response, Problem> {
+    let no_level = |_| Problem::new(Code::NotUpgraded, "a cluster level is a whole number, such as 2");
+    let level = Level(level.parse().map_err(no_level)?);
+    figures(&all.sources.handle)?;
+    let raised = upgrade::raise(&all, level).await;
+    let answered = raised.as_ref().map_or_else(|problem| problem.code.word(), |()| "done");
+    info!(%level, answered, "an operator asked for a higher cluster level");
+    raised.map(|()| Json(json!({"level": level})).into_response())
+}
+
+pub(super) fn status(handle: &Handle) -> Result<Response, Problem> {
+    Ok(Json(&figures(handle)?.status).into_response())
+}
+
+/// What the event loop published last.
+fn figures(handle: &Handle) -> Result<Arc<Figures>, Problem> {
+    let unavailable = |why| Err(Problem::new(Code::Unavailable, why));
+    match handle.board().newest() {
+        None => unavailable("this pod is not running yet: /readyz says what it waits for"),
+        Some((published, _)) if published.elapsed() > SILENCE_MAX => {
+            unavailable("this pod's event loop hangs: its disk may not answer")
+        }
+        Some((_, figures)) => Ok(figures),
+    }
+}
+
+/// On a thread of its own: a disk that hangs keeps nobody from health checks.
+async fn metrics(sources: Sources) -> Response {
+    match tokio::task::spawn_blocking(move || sources.text()).await {
+        Ok(text) => ([(CONTENT_TYPE, metrics::CONTENT_TYPE)], text).into_response(),
+        Err(_) => Problem::new(Code::Unavailable, "this pod is stopping").into_response(),
+    }
+}
+
+/// On how many of the pods each module is to be.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Modules {
+    payment: Option<u8>,
+    stock: Option<u8>,
+}
+
+/// So many pods are to hold data.
+async fn scale(
+    handle: Handle,
+    pods: String,
+    modules: Result<Query<Modules>, QueryRejection>,
+    statefulset: Option<String>,
+) -> Result<Response, Problem> {
+    let wrong = |why: QueryRejection| Problem::new(Code::NotScaled, format!("{why}: use ?payment=N&stock=N"));
+    let Query(Modules { payment, stock }) = modules.map_err(wrong)?;
+    let known = handle.board().newest().map(|(_, figures)| figures.status.plan.pods.to_string());
+    if let Some(name) = statefulset.filter(|_| known.as_ref() != Some(&pods)) {
+        let how =
+            format!("`kubectl scale statefulset {name} --replicas={pods}` changes the number of pods here");
+        return Err(Problem::new(Code::NotScaled, how));
+    }
+    let Ok(number) = pods.parse() else {
+        return Err(Problem::new(Code::NotScaled, "the number of pods is from 1 to 255"));
+    };
+    let scale = Scale { pods: number, payment, stock };
+    if handle.board().newest().is_some_and(|(_, figures)| needs_higher_level(&figures.status, scale)) {
+        let why = "at cluster level 1, shards with 6 or more replicas cannot move: run `kassa upgrade` first";
+        return Err(Problem::new(Code::NotScaled, why));
+    }
+    let request = Request::new(Op::Scale(scale), OpId(rand::random()));
+    let answer = outcome::tell(handle.ask(request, REQUEST_WAIT).await);
+    let answered = answer.as_ref().map_or_else(|problem| problem.code.word(), |_| "done");
+    info!(pods = number, payment, stock, answered, "an operator asked for another number of pods");
+    answer
+}
+
+/// Whether `scale` would give a shard more members than a build of level 1 can read. A shard that moves has one more than usual.
+fn needs_higher_level(status: &Status, scale: Scale) -> bool {
+    const MEMBERS_MAX_OF_LEVEL_1: usize = 6;
+    let plan = &status.plan;
+    let asked =
+        [(Some(scale.pods), plan.pods), (scale.payment, plan.payment_pods), (scale.stock, plan.stock_pods)];
+    let moves_data = asked.into_iter().any(|(asked, now)| asked.is_some_and(|asked| asked != now));
+    let of_modules = status.shards.iter().filter(|shard| shard.module != "cluster");
+    let replicas = of_modules.map(|shard| shard.replicas.len()).min();
+    status.level == Level::FIRST && moves_data && replicas >= Some(MEMBERS_MAX_OF_LEVEL_1)
+}
+
+/// The number of a pod, as a path has it.
+fn pod_of(path: &str) -> Result<u8, Problem> {
+    path.parse().map_err(|_| Problem::new(Code::PodNotFound, "a pod's number is from 0 to 255"))
+}
+
+/// A pod that was to leave does not come back.
+async fn forget(State(handle): State<Handle>, Path(pod): Path<String>) -> Result<Response, Problem> {
+    let number = pod_of(&pod)?;
+    let request = Request::new(Op::Forget(PodId(number)), OpId(rand::random()));
+    let answer = outcome::tell(handle.ask(request, REQUEST_WAIT).await);
+    let answered = answer.as_ref().map_or_else(|problem| problem.code.word(), |_| "done");
+    info!(pod = number, answered, "an operator gave up a pod");
+    answer
+}
+
+/// The disk of a pod is lost, and the empty one that waits takes its place.
+pub(super) async fn replace(
+    State(handle): State<Handle>,
+    Path(pod): Path<String>,
+) -> Result<Response, Problem> {
+    let number = pod_of(&pod)?;
+    let answer = match handle.replace(PodId(number), REQUEST_WAIT).await {
+        Outcome::Unknown => Err(Problem::new(
+            Code::OutcomeUnknown,
+            "the outcome was not known in time: ask again, the disk is replaced only once",
+        )),
+        known @ (Outcome::Done(_) | Outcome::Refused(_) | Outcome::Overloaded | Outcome::Unavailable) => {
+            outcome::tell(known)
+        }
+    };
+    let answered = answer.as_ref().map_or_else(|problem| problem.code.word(), |_| "done");
+    info!(pod = number, answered, "an operator asked for a pod's disk to be replaced");
+    answer
+}

@@ -1,0 +1,184 @@
+//! What a pod measures of itself for its [`Report`]: its sales by the second, its clocks, and its disk.
+
+use super::metrics::Sources;
+use super::process;
+use super::report::{Contact, Disk, HISTORY_S, Report, Sales, Usage};
+use kassa_api::noted::is_failure;
+use kassa_runtime::clock::{span, wall_us};
+use kassa_runtime::faults::SlowDisk;
+use parking_lot::Mutex;
+use std::collections::{BTreeMap, VecDeque};
+use std::io::Write;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use xxhash_rust::xxh3::xxh3_64;
+
+const SECOND_US: u64 = 1_000_000;
+/// Two clocks that part by so much within a second: one has jumped.
+const JUMP_MIN_US: u64 = 500_000;
+/// The disk is probed only while somebody asks for reports, and at most this often.
+const PROBE_EVERY: Duration = Duration::from_millis(900);
+/// The fastest probe of this time counts: one slow sync says nothing.
+const PROBE_COUNTS_FOR: Duration = Duration::from_secs(4);
+
+pub struct Vitals {
+    sources: Sources,
+    contact: Contact,
+    settings: BTreeMap<String, String>,
+    slow_disk: SlowDisk,
+    sales: Mutex<BTreeMap<u64, Sales>>,
+    /// When, and by how many microseconds.
+    jump: Mutex<Option<(Instant, u64)>>,
+    probes: Arc<Mutex<Probes>>,
+}
+
+#[derive(Default)]
+struct Probes {
+    /// When the one began that has not ended.
+    running: Option<Instant>,
+    /// Each with when it ended.
+    done: VecDeque<(Instant, Disk)>,
+}
+
+impl Vitals {
+    /// `address` is that of the operators' port.
+    #[must_use]
+    pub fn new(
+        sources: Sources,
+        address: String,
+        settings: BTreeMap<String, String>,
+        slow_disk: SlowDisk,
+    ) -> Self {
+        Self {
+            sources,
+            contact: Contact { address, process: rand::random() },
+            settings,
+            slow_disk,
+            sales: Mutex::default(),
+            jump: Mutex::default(),
+            probes: Arc::default(),
+        }
+    }
+
+    /// Notes each second when it is over.
+    pub async fn follow(&self) {
+        let clock = self.sources.handle.clock();
+        // Read between two readings of the other clock, since this thread may be stopped at any point.
+        let offset = || {
+            let (before, wall, after) = (clock.now(), wall_us(), clock.now());
+            (wall.wrapping_sub(before.0), after.since(before).0)
+        };
+        let (mut counted, mut known) = (Sales::default(), offset());
+        loop {
+            tokio::time::sleep(Duration::from_micros(SECOND_US - wall_us() % SECOND_US)).await;
+            let now = offset();
+            let jump = now.0.abs_diff(known.0);
+            if jump >= JUMP_MIN_US + now.1 + known.1 {
+                *self.jump.lock() = Some((Instant::now(), jump));
+            }
+            known = now;
+            let (total, second) = (self.total(), wall_us() / SECOND_US);
+            let mut sales = self.sales.lock();
+            sales.retain(|at, _| at.abs_diff(second) < HISTORY_S);
+            if total != counted {
+                let outcomes =
+                    std::array::from_fn(|at| total.outcomes[at].saturating_sub(counted.outcomes[at]));
+                sales.insert(second, Sales { outcomes, took: total.took.since(&counted.took) });
+            }
+            counted = total;
+        }
+    }
+
+    /// All checkouts and purchases since the start.
+    fn total(&self) -> Sales {
+        let figures = self.sources.handle.board().newest();
+        let it = figures.map(|(_, figures)| figures.node.counts.checkouts).unwrap_or_default();
+        let http = self.sources.shop.tally().read();
+        let failed =
+            http.sales.iter().filter(|(status, _)| is_failure(**status)).map(|(_, count)| count).sum();
+        let took = http.sale_durations;
+        Sales { outcomes: [it.committed, it.out_of_stock, it.insufficient_credit, it.refused, failed], took }
+    }
+
+    /// With the sales of the last `seconds`. `None` before the event loop runs.
+    pub fn report(&self, seconds: u64) -> Option<Report> {
+        let (_, figures) = self.sources.handle.board().newest()?;
+        let (grants, now_s) = (self.sources.shop.gate.grants(), wall_us() / SECOND_US);
+        let tokens = grants.as_ref().map_or_else(
+            || "not set".to_owned(),
+            |it| {
+                format!(
+                    "{} tokens with checksum {:04x}",
+                    it.by_name.len(),
+                    xxh3_64(format!("{:?}", it.by_name).as_bytes()) >> 48
+                )
+            },
+        );
+        let (used, limit) = process::open_files();
+        let jump = self.jump.lock().filter(|(at, _)| at.elapsed().as_secs() < HISTORY_S);
+        Some(Report {
+            status: figures.status.clone(),
+            links: figures.links.clone(),
+            lag: figures.node.lag.values().copied().max().unwrap_or_default(),
+            settings: self.settings.clone().into_iter().chain([("api.tokens".to_owned(), tokens)]).collect(),
+            token_problem: grants.and_then(|grants| grants.problem),
+            disk: self.disk(),
+            memory: Usage {
+                used: process::resident_bytes(),
+                limit: process::memory_limit_bytes().unwrap_or(u64::MAX),
+            },
+            files: Usage { used, limit },
+            now_s,
+            clock_jump_ms: jump.map(|(_, us)| us / 1_000),
+            ledger_ahead_s: figures.node.ledger_lead.as_millis() / 1_000,
+            lacks_agreed_time: figures.node.lacks_agreed_time,
+            is_blocking: !figures.node.may_keep_ledger,
+            sales: self
+                .sales
+                .lock()
+                .range(now_s.saturating_sub(seconds)..)
+                .map(|(&at, &it)| (at, it))
+                .collect(),
+            contact: Some(self.contact.clone()),
+        })
+    }
+
+    /// What the latest probes found. It starts the next one and does not wait for it, since the disk may hang.
+    fn disk(&self) -> Disk {
+        let mut probes = self.probes.lock();
+        probes.done.retain(|(at, _)| at.elapsed() < PROBE_COUNTS_FOR);
+        let fastest = probes.done.iter().filter_map(|(_, disk)| disk.sync_us).min();
+        let sync_us = fastest.or(probes.running.map(|began| span(began.elapsed()).0));
+        if probes.running.is_none() && probes.done.back().is_none_or(|(at, _)| at.elapsed() >= PROBE_EVERY) {
+            probes.running = Some(Instant::now());
+            let (probes, data, slow) =
+                (self.probes.clone(), self.sources.data.clone(), self.slow_disk.clone());
+            tokio::task::spawn_blocking(move || {
+                let disk = probe(&data, &slow);
+                let mut probes = probes.lock();
+                probes.running = None;
+                probes.done.push_back((Instant::now(), disk));
+            });
+        }
+        Disk { sync_us, ..probes.done.back().map(|(_, disk)| disk.clone()).unwrap_or_default() }
+    }
+}
+
+/// Syncs a file without a name in `dir`, and looks how much room there is.
+#[must_use]
+pub fn probe(dir: &Path, slow: &SlowDisk) -> Disk {
+    let synced = tempfile::tempfile_in(dir).and_then(|mut file| {
+        file.write_all(&[1; 4_096])?;
+        let began = Instant::now();
+        slow.delay();
+        file.sync_data()?;
+        Ok(span(began.elapsed()).0)
+    });
+    Disk {
+        data_bytes: process::store_bytes(dir).iter().map(|(_, bytes)| bytes).sum(),
+        free_bytes: process::disk_bytes(dir).map(|(free, _)| free),
+        error: synced.as_ref().err().map(ToString::to_string),
+        sync_us: synced.ok(),
+    }
+}

@@ -1,0 +1,15 @@
+//! Who may call a pod, as its configuration says.
+
+use crate::config::Config;
+use kassa_api::access::Gate;
+use kassa_contract::fail::{self, Failure};
+
+/// The gate of both ports. Its token files are read again from now on.
+pub fn gate(config: &Config) -> Result<Gate, Failure> {
+    let Some(dir) = &config.tokens else { return Ok(Gate::OPEN) };
+    let gate = Gate::locked(dir).map_err(|why| {
+        fail::usage(format!("[api] tokens: {why}\n`kassa token --help` tells how to make tokens"))
+    })?;
+    tokio::spawn(gate.clone().follow());
+    Ok(gate)
+}

@@ -1,0 +1,85 @@
+//! Opens a pod's directory: its lock, its identity and its stores. Whatever can be refused without opening the stores is refused
+//! before anything is written.
+
+use super::terms;
+use crate::config::Config;
+use crate::release;
+use kassa_contract::fail;
+use kassa_fabric::identity::{Identity, IdentityError};
+use kassa_node::log::Logged;
+use kassa_protocols::ids::PodId;
+use kassa_runtime::stores::{Stores, directories, lacks_room};
+use kassa_storage::OpenError;
+use rustix::fs::{FlockOperation, flock};
+use std::fs::File;
+use std::time::Duration;
+
+/// A commit to the disk that takes longer has failed: the pod stops itself.
+const COMMIT_STALL: Duration = Duration::from_secs(10);
+
+/// A pod's directory, opened and found whole.
+pub struct Pod {
+    pub identity: Identity,
+    pub stores: Stores,
+    pub lock: File,
+}
+
+impl Pod {
+    pub fn open(config: &Config) -> anyhow::Result<Self> {
+        let data = &config.data;
+        let shown = data.display();
+        let io = |error: std::io::Error| fail::disk(format!("{shown}: {error}"), lacks_room(&error));
+        std::fs::create_dir_all(data).map_err(io)?;
+        let lock = File::open(data).map_err(io)?;
+        flock(&lock, FlockOperation::NonBlockingLockExclusive).map_err(|error| {
+            if error == rustix::io::Errno::WOULDBLOCK {
+                fail::impossible(format!("{shown} is in use by another process: stop that one first"))
+            } else {
+                io(error.into())
+            }
+        })?;
+        release::require_current(data).map_err(|other| fail::refused(other.to_string()))?;
+        let identity = Identity::load(data, config.pod, &directories(data), &terms::fixed(config))
+            .map_err(identity_failure)?;
+        if let Some(formed) = &identity.formed
+            && !formed.disks.keys().eq(&config.first_pods())
+        {
+            let pods =
+                |keys: Vec<&PodId>| keys.iter().map(|pod| pod.0.to_string()).collect::<Vec<_>>().join(" ");
+            return Err(fail::usage(format!(
+                "`peers` and `cluster.pods` name the pods {}, but the cluster of {shown} formed with {}",
+                pods(config.first_pods().iter().collect()),
+                pods(formed.disks.keys().collect())
+            ))
+            .into());
+        }
+        let stall_max = config.retired.commit_stall.unwrap_or(COMMIT_STALL);
+        let opening = |error: OpenError| fail::disk(error.to_string(), error.lacks_room());
+        let stores =
+            Stores::inspect(data, config.pod, identity.formed.is_some(), stall_max).map_err(opening)?;
+        let records = stores.log.records();
+        for (position, record) in records {
+            Logged::check_version(*position, record)
+                .map_err(|error| fail::refused(format!("{shown}: {error}")))?;
+        }
+        if identity.formed.is_none() && !records.is_empty() {
+            return Err(fail::refused(format!(
+                "{shown}: the stores hold data, but the identity says that the pod never joined a cluster: \
+                 put the right identity back, or refill the pod in a new directory"
+            ))
+            .into());
+        }
+        let stores = stores.open().map_err(opening)?;
+        std::fs::write(data.join("pid"), format!("{}\n", std::process::id())).map_err(io)?;
+        Ok(Self { identity, stores, lock })
+    }
+}
+
+pub fn identity_failure(error: IdentityError) -> fail::Failure {
+    let message = error.to_string();
+    match error {
+        IdentityError::Configuration(_) => fail::usage(message),
+        IdentityError::Io { source, .. } => fail::disk(message, lacks_room(&source)),
+        IdentityError::OtherVersion(_) | IdentityError::Refused(_) => fail::refused(message),
+    }
+}

@@ -1,0 +1,146 @@
+//! Whether a shard would lose its majority if this pod stopped now.
+//!
+//! Disruption budgets hold up evictions only. A rollout, a deletion or a person may stop a second pod of a shard while the first one is
+//! down, so the second pod has to look itself. It has announced its stop before it looks. So pods that are stopped together know of
+//! each other, and the one with the highest number goes first.
+//!
+//! Nothing depends on a pod if no other pod stays, since the whole cluster stops then. Nor does a shard that has no majority even with
+//! this pod, or one that has too few replicas ever to do without it.
+
+use crate::operator::Cluster;
+use futures_util::future::join_all;
+use kassa_protocols::ids::PodId;
+use kassa_runtime::Handle;
+use kassa_runtime::figures::Figures;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+/// An event loop that has published nothing for so long hangs, and is of no use to any majority.
+const SILENCE_MAX: Duration = Duration::from_secs(5);
+/// How long the event loop's next figures are waited for, and how often they are looked for.
+const FIGURES_WAIT: Duration = Duration::from_millis(500);
+const FIGURES_POLL: Duration = Duration::from_millis(10);
+
+/// What it means that another pod was told to stop.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stopped {
+    /// Kubernetes starts it again, so it is worth waiting for.
+    ComesBack,
+    /// Somebody stops the cluster one pod after the other. Nobody would start the first pod while the second one waits.
+    OnPurpose,
+}
+
+/// Another pod, as this one sees it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Peer {
+    Ready,
+    /// There is a link to it, but it is catching up or does not answer.
+    NotReady,
+    Stopping,
+    Stopped,
+    Down,
+}
+
+/// Why a majority depends on this pod, for its log; `None` if none does.
+pub async fn depends_on_this_pod(handle: &Handle, cluster: &Cluster, stopped: Stopped) -> Option<String> {
+    // Older figures may lack a link that has come up since, or a pod that has stopped.
+    let began = Instant::now();
+    while handle.board().newest().is_some_and(|(at, _)| at < began) && began.elapsed() < FIGURES_WAIT {
+        tokio::time::sleep(FIGURES_POLL).await;
+    }
+    let (_, figures) = handle.board().newest().filter(|(at, _)| at.elapsed() < SILENCE_MAX)?;
+    let status = &figures.status;
+    let look = async |pod, up| (pod, look_at(PodId(pod), up, &figures, cluster).await);
+    let peers = join_all(status.peers.iter().map(|peer| look(peer.pod, peer.up))).await;
+    let shards = status.shards.iter().map(|shard| &shard.replicas[..]);
+    reason(status.pod, shards, &peers.into_iter().collect(), stopped)
+}
+
+async fn look_at(pod: PodId, up: bool, figures: &Figures, cluster: &Cluster) -> Peer {
+    match (up, figures.node.told_to_stop.contains(&pod)) {
+        (true, true) => Peer::Stopping,
+        (false, true) => Peer::Stopped,
+        (false, false) => Peer::Down,
+        // Only the pod itself knows whether all its replicas have caught up.
+        (true, false) => match cluster.report(pod).await {
+            Some(report) if report.status.not_ready.is_empty() => Peer::Ready,
+            Some(_) | None => Peer::NotReady,
+        },
+    }
+}
+
+/// `shards` has the members of each shard that pod `me` holds.
+fn reason<'a>(
+    me: u8,
+    shards: impl Iterator<Item = &'a [u8]>,
+    peers: &BTreeMap<u8, Peer>,
+    stopped: Stopped,
+) -> Option<String> {
+    if !peers.values().any(|peer| matches!(peer, Peer::Ready | Peer::NotReady)) {
+        return None;
+    }
+    let peer = |pod: u8| peers.get(&pod).copied().unwrap_or(Peer::Down);
+    let awaited_because = |pod: u8| match peer(pod) {
+        Peer::Ready => None,
+        Peer::Stopping | Peer::Stopped if stopped == Stopped::OnPurpose => None,
+        Peer::Stopping => (pod > me).then_some("stops first"),
+        Peer::NotReady => Some("is not ready"),
+        Peer::Stopped | Peer::Down => Some("is down"),
+    };
+    let (mut depending, mut awaited) = (0, BTreeMap::new());
+    for members in shards.filter(|members| members.contains(&me)) {
+        let majority = members.len() / 2 + 1;
+        let others: Vec<u8> = members.iter().copied().filter(|&pod| pod != me).collect();
+        let running = others.iter().filter(|&&pod| !matches!(peer(pod), Peer::Stopped | Peer::Down)).count();
+        let missing: Vec<_> = others.iter().filter_map(|&pod| Some((pod, awaited_because(pod)?))).collect();
+        if others.len() >= majority && running + 1 >= majority && others.len() - missing.len() < majority {
+            depending += 1;
+            awaited.extend(missing);
+        }
+    }
+    let awaited: Vec<String> = awaited.iter().map(|(pod, why)| format!("pod {pod} {why}")).collect();
+    (depending > 0).then(|| format!("{depending} shards have no majority without it: {}", awaited.join(", ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Peer::{Down, NotReady, Ready, Stopping};
+    use super::*;
+
+    /// Who pod 1 waits for, if it shares one shard with `members`. `others` are the pods 0, 2, 3, …
+    fn awaited(members: &[u8], others: &[Peer], stopped: Stopped) -> Option<String> {
+        let peers = (0..).filter(|&pod| pod != 1).zip(others.iter().copied()).collect();
+        let reason = reason(1, [members].into_iter(), &peers, stopped)?;
+        Some(reason.split_once(": ").unwrap().1.to_owned())
+    }
+
+    #[test]
+    fn a_pod_waits_only_where_that_keeps_a_majority() {
+        let cases: [(&[u8], &[Peer], Option<&str>); 12] = [
+            (&[0, 1, 2], &[Ready, Ready], None),
+            (&[0, 1, 2], &[Down, Ready], Some("pod 0 is down")),
+            (&[0, 1, 2], &[Peer::Stopped, Ready], Some("pod 0 is down")),
+            (&[0, 1, 2], &[Ready, NotReady], Some("pod 2 is not ready")),
+            (&[0, 1, 2], &[Ready, Stopping], Some("pod 2 stops first")),
+            (&[0, 1, 2], &[Stopping, Ready], None),
+            (&[0, 1, 2], &[Down, Stopping], None),
+            (&[0, 1, 2], &[Down, Down, Ready], None),
+            (&[0, 2, 3], &[Down, Ready, Ready], None),
+            (&[0, 1], &[NotReady], None),
+            (&[0, 1, 2, 3, 4], &[Down, Ready, Ready, Ready], None),
+            (&[0, 1, 2, 3, 4], &[Down, Down, Ready, Ready], Some("pod 0 is down, pod 2 is down")),
+        ];
+        for (members, others, expected) in cases {
+            let found = awaited(members, others, Stopped::ComesBack);
+            assert_eq!(found.as_deref(), expected, "{members:?} with {others:?}");
+        }
+    }
+
+    #[test]
+    fn a_pod_that_was_stopped_on_purpose_is_not_waited_for() {
+        let awaited = |others| awaited(&[0, 1, 2], others, Stopped::OnPurpose);
+        assert_eq!(awaited(&[Peer::Stopped, Ready]), None);
+        assert_eq!(awaited(&[Ready, Stopping]), None);
+        assert_eq!(awaited(&[Down, Ready]).as_deref(), Some("pod 0 is down"));
+    }
+}

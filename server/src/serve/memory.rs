@@ -1,0 +1,230 @@
+//! How much memory a pod may use, and how its parts share it.
+//!
+//! Whatever grows with load has a bound. Where memory is plenty these are the usual ones. In a small container all
+//! of them shrink, so that together they stay within what it allows even if every one is reached at once: such a
+//! pod turns clients away earlier, and is never killed for its memory.
+
+use crate::config::Config;
+use crate::operator::process;
+use kassa_contract::fail::{self, Failure};
+use tracing::info;
+
+const KIB: u64 = 1 << 10;
+const MIB: u64 = 1 << 20;
+
+/// Of what is allowed so much is left to the allocator, which returns memory late and in whole pages, and to
+/// the kernel's buffers.
+const SPARE_PERCENT: u64 = 10;
+/// The program, its threads, and the state of shards that nobody uses.
+const PROCESS_BYTES: u64 = 24 * MIB;
+/// A store's block cache, memtables that wait to be written, and a compaction.
+const STORE_BYTES: u64 = 26 * MIB;
+const STORES: u64 = kassa_node::log::STORES.len() as u64;
+/// A connection in the middle of the largest head that is read, with its task and the kernel's buffers.
+const CONNECTION_BYTES: u64 = 64 * KIB;
+/// A request with its place in the node; a checkout holds its lines several times.
+const REQUEST_BYTES: u64 = 8 * KIB;
+/// An entry of an order shard's journal.
+const JOURNAL_ENTRY_BYTES: u64 = 100;
+/// What a stock shard keeps for a payment shard that has no reservation there.
+const WATERMARK_BYTES: u64 = 200;
+/// Messages and bodies take so many times their bytes once they are read.
+const DECODED_TIMES: u64 = 4;
+/// What differs in a copy of a shard is held so often at once: as it arrives, in the shard, in the batch that is
+/// written, and in the store's memtable.
+const COPIED_TIMES: u64 = 4;
+
+/// What the parts of a pod may hold.
+#[derive(Clone, Debug)]
+pub struct Limits {
+    pub api: kassa_api::Limits,
+    pub node: kassa_node::config::Limits,
+    pub links: kassa_fabric::Room,
+}
+
+/// How much of the cluster is on this pod.
+#[derive(Clone, Copy, Debug)]
+pub struct Size {
+    pub peers: u64,
+    /// Of each module.
+    pub shards: u64,
+    /// Of each module, on all pods.
+    pub all_shards: u64,
+}
+
+/// A limit, what one of the things that it counts takes, and how many a pod cannot do without.
+struct Part<'a> {
+    limit: &'a mut usize,
+    each: u64,
+    least: u64,
+}
+
+impl Part<'_> {
+    /// The limit if it is at most so many thousandths of the least, and what it allows takes then.
+    fn at(&self, permille: u64) -> (u64, u64) {
+        let usual = *self.limit as u64;
+        let limit = usual.min(self.least.saturating_mul(permille) / 1_000);
+        (limit, limit.saturating_mul(self.each))
+    }
+}
+
+/// The limits of the parts, as configured and as memory allows.
+///
+/// # Errors
+/// If there is too little memory for a pod.
+pub fn limits(config: &Config) -> Result<Limits, Failure> {
+    let mut limits = Limits::configured(config);
+    let (allowed, by) = match config.memory_mib {
+        0 => (process::memory_limit_bytes(), "its machine or container"),
+        mib => (Some(mib * MIB), "`limits.memory_mb`"),
+    };
+    let pods = config.pods as u64;
+    let shards = (u64::from(config.shards) * config.replicas as u64).div_ceil(pods);
+    let allowed = allowed.unwrap_or(u64::MAX);
+    let size = Size { peers: pods - 1, shards, all_shards: config.shards.into() };
+    let lowered = limits.fit(size, allowed).map_err(|least| {
+        fail::usage(format!(
+            "this pod may use {} MiB of memory, as {by} says, and needs {}: allow it more, lower \
+             `limits.log_bytes_max`, or form the cluster with fewer `cluster.shards`",
+            allowed / MIB,
+            least.div_ceil(MIB)
+        ))
+    })?;
+    if lowered {
+        info!(
+            memory_mib = allowed / MIB,
+            connections = limits.api.connections_max,
+            requests = limits.node.requests_max,
+            "limits are lowered to what memory allows"
+        );
+    }
+    Ok(limits)
+}
+
+impl Limits {
+    /// As they are where memory is plenty.
+    pub fn configured(config: &Config) -> Self {
+        let (retired, api, node) =
+            (&config.retired, kassa_api::Limits::default(), kassa_node::config::Limits::default());
+        let api = kassa_api::Limits {
+            connections_max: retired.connections_max.unwrap_or(api.connections_max),
+            requests_in_flight_max: retired.requests_max.unwrap_or(api.requests_in_flight_max),
+            served_max: retired.served_max.unwrap_or(api.served_max),
+            queue_wait: retired.queue_wait.unwrap_or(api.queue_wait),
+            idle_wait: retired.idle_wait.unwrap_or(api.idle_wait),
+            drain_wait: retired.drain_wait.unwrap_or(api.drain_wait),
+            ..api
+        };
+        let node = kassa_node::config::Limits {
+            requests_max: retired.requests_max.unwrap_or(node.requests_max),
+            log_bytes_max: config.log_bytes_max,
+            ..node
+        };
+        Self { api, node, links: kassa_fabric::Room::USUAL }
+    }
+
+    fn parts(&mut self, size: Size) -> [Part<'_>; 10] {
+        let Self { api, node, links } = self;
+        let Size { peers, shards, .. } = size;
+        let part = |limit, each, least| Part { limit, each, least };
+        [
+            part(&mut api.connections_max, CONNECTION_BYTES, 384),
+            part(&mut node.requests_max, REQUEST_BYTES, 512),
+            part(&mut node.records_bytes_max, 1, 16 * MIB),
+            // Payment and stock each have a log for every shard. A quarter of the limit is for what checkpoints cover.
+            part(&mut node.history_bytes_max, (2 * shards).div_ceil(4), MIB),
+            part(&mut node.journal_entries_max, shards * JOURNAL_ENTRY_BYTES, 1_024),
+            part(&mut node.copies_bytes_max, COPIED_TIMES, 4 * MIB),
+            part(&mut links.inbox_bytes_max, DECODED_TIMES, 2 * MIB),
+            // What is queued for a peer, and as much of what is read from it. All shards may have something for one whose
+            // link is new, and it must fit.
+            part(&mut links.backlog_bytes_max, 2 * peers, 6 * MIB),
+            part(&mut api.bodies_bytes_max, DECODED_TIMES, kassa_api::V1_BODY_BYTES_MAX),
+            part(&mut api.requests_in_flight_max, 0, 512),
+        ]
+    }
+
+    /// What all parts take if each reaches its limit.
+    fn takes(&mut self, size: Size, permille: u64) -> u64 {
+        // Entries that no checkpoint covers are in memory and in the log.
+        let fixed = PROCESS_BYTES
+            + (kassa_node::trace::BYTES_MAX + self.node.log_bytes_max) as u64
+            + STORES * STORE_BYTES;
+        let watermarks = size.shards * size.all_shards * WATERMARK_BYTES;
+        self.parts(size).iter().fold(fixed + watermarks, |sum, part| sum.saturating_add(part.at(permille).1))
+    }
+
+    /// Lowers the limits, the largest first, until all parts together fit into `allowed` bytes. Gives whether that
+    /// was needed.
+    ///
+    /// # Errors
+    /// How many bytes have to be allowed at the least.
+    pub fn fit(&mut self, size: Size, allowed: u64) -> Result<bool, u64> {
+        let room = allowed / 100 * (100 - SPARE_PERCENT);
+        if self.takes(size, u64::MAX) <= room {
+            return Ok(false);
+        }
+        let least = self.takes(size, 1_000);
+        if least > room {
+            return Err(least.div_ceil(100 - SPARE_PERCENT) * 100);
+        }
+        let (mut fits, mut too_much) = (1_000, 1 << 40);
+        while too_much - fits > 1 {
+            let permille = u64::midpoint(fits, too_much);
+            if self.takes(size, permille) <= room { fits = permille } else { too_much = permille }
+        }
+        for part in self.parts(size) {
+            *part.limit = usize::try_from(part.at(fits).0).expect("no more than it was");
+        }
+        Ok(true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const THREE: Size = Size { peers: 2, shards: 24, all_shards: 24 };
+
+    fn usual() -> Limits {
+        Limits {
+            api: kassa_api::Limits::default(),
+            node: kassa_node::config::Limits::default(),
+            links: kassa_fabric::Room::USUAL,
+        }
+    }
+
+    #[test]
+    fn with_plenty_nothing_changes_and_with_less_all_fits() {
+        let mut limits = usual();
+        assert_eq!(limits.fit(THREE, 8 << 30), Ok(false));
+        assert_eq!(format!("{limits:?}"), format!("{:?}", usual()));
+        let sizes = [
+            THREE,
+            Size { peers: 0, shards: 1, all_shards: 1 },
+            Size { peers: 4, shards: 15, all_shards: 24 },
+            Size { peers: 63, shards: 48, all_shards: 1_024 },
+        ];
+        for size in sizes {
+            let least = usual().fit(size, MIB).unwrap_err();
+            assert!(usual().fit(size, least - MIB).is_err());
+            let mut connections = 0;
+            for allowed in (least..4 << 30).step_by(50_000_000) {
+                let mut limits = usual();
+                limits.fit(size, allowed).unwrap();
+                assert!(limits.takes(size, u64::MAX) <= allowed / 100 * 90, "{allowed}: {limits:?}");
+                assert!(limits.api.connections_max >= connections, "more memory never serves fewer");
+                connections = limits.api.connections_max;
+            }
+        }
+    }
+
+    #[test]
+    fn a_quarter_of_a_gigabyte_serves_a_shop() {
+        let mut limits = usual();
+        assert_eq!(limits.fit(THREE, 256 * MIB), Ok(true));
+        assert!(limits.api.connections_max >= 390, "{limits:?}");
+        assert!(limits.node.requests_max >= 530, "{limits:?}");
+        assert!(usual().fit(THREE, 200 * MIB).is_err());
+    }
+}

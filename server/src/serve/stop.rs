@@ -1,0 +1,156 @@
+//! How a pod ends on TERM or INT. A second signal ends each of the waits.
+//!
+//! 1. On Kubernetes, a pod that is no longer wanted serves on until its data has moved (`statefulset`).
+//! 2. The pod hands over what it leads, and serves on while load balancers learn that it is not ready any more.
+//! 3. It serves on while a majority depends on it (`majority`), for `stop_hold_s` at most.
+//! 4. It finishes what it was asked, and exits with 0.
+
+use super::majority::{self, Stopped};
+use super::statefulset::StatefulSet;
+use crate::operator::Cluster;
+use anyhow::Context;
+use kassa_contract::fail::Exit;
+use kassa_runtime::Handle;
+use rustix::process::Signal;
+use std::time::Duration;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep, timeout};
+use tracing::{info, warn};
+
+/// From the moment at which nothing keeps a pod any longer to its end, whatever hangs.
+const STOP_MAX: Duration = Duration::from_millis(4_800);
+/// For others to take over what this pod leads. It takes a few hundredths of a second where they are well; where
+/// they are not, they elect leaders once this pod is gone.
+const HAND_OVER_MAX: Duration = Duration::from_secs(1);
+/// How often a pod looks whether a majority still depends on it.
+const LOOK_EVERY: Duration = Duration::from_millis(200);
+
+/// How often the process was told to stop.
+pub struct Signals(watch::Receiver<u32>);
+
+impl Signals {
+    /// Listens for TERM and INT. The process ends within [`STOP_MAX`] of the second.
+    ///
+    /// # Errors
+    /// If a signal cannot be listened for.
+    pub fn listen() -> anyhow::Result<Self> {
+        let mut term = signal(SignalKind::terminate()).context("TERM cannot be listened for")?;
+        let mut int = signal(SignalKind::interrupt()).context("INT cannot be listened for")?;
+        // A file that may not grow further is then an error of its write, which says what it was, and not
+        // the silent end that this signal is by itself. Once listened for, it never is again.
+        let too_large = SignalKind::from_raw(Signal::XFSZ.as_raw());
+        let _ = signal(too_large).context("XFSZ cannot be listened for")?;
+        let (told, signals) = watch::channel(0);
+        tokio::spawn(async move {
+            for nth in [1, 2] {
+                tokio::select! {
+                    _ = term.recv() => {}
+                    _ = int.recv() => {}
+                }
+                info!("{}", if nth == 1 { "stopping" } else { "stopping without delay" });
+                told.send_replace(nth);
+            }
+            end_within(STOP_MAX);
+            // Kept, as whoever waits for more signals than come would take its end for one.
+            std::future::pending::<()>().await;
+        });
+        Ok(Self(signals))
+    }
+
+    /// Waits until the process was told to stop so many times.
+    pub async fn told(&self, times: u32) {
+        // An error means that the runtime is ending.
+        let _ = self.0.clone().wait_for(|told| *told >= times).await;
+    }
+}
+
+/// Ends the process after so long, if it has not ended by then.
+fn end_within(most: Duration) {
+    // On a thread, so that it comes to pass even if the runtime hangs.
+    std::thread::spawn(move || {
+        std::thread::sleep(most);
+        // What was acknowledged is on the disk, so the end may be abrupt.
+        warn!("stopping took too long; ending at once");
+        std::process::exit(i32::from(Exit::Done.code()));
+    });
+}
+
+/// What a running pod needs to stop.
+pub struct Stop<'a> {
+    pub handle: &'a Handle,
+    pub cluster: &'a Cluster,
+    pub statefulset: Option<&'a StatefulSet>,
+    /// `stop_delay_s`.
+    pub delay: Duration,
+    /// `stop_hold_s`.
+    pub hold_max: Duration,
+}
+
+impl Stop<'_> {
+    /// Returns when the pod may close its ports. The process ends within [`STOP_MAX`] then.
+    pub async fn leave(&self, signals: &Signals) {
+        tokio::select! {
+            free_since = self.wait_until_free() => end_within(STOP_MAX.saturating_sub(free_since.elapsed())),
+            () = signals.told(2) => {}
+        }
+    }
+
+    /// Gives the moment from which nothing has kept this pod.
+    async fn wait_until_free(&self) -> Instant {
+        let has_left = self.move_data_away().await;
+        let delay_ends = Instant::now() + self.delay;
+        tokio::join!(self.hand_over(), sleep(self.delay));
+        if has_left {
+            return delay_ends;
+        }
+        let was_held = self.hold().await;
+        // An API server that was silent at first may have said meanwhile that this pod is not wanted.
+        self.move_data_away().await;
+        if was_held || self.statefulset.is_some() { Instant::now() } else { delay_ends }
+    }
+
+    async fn move_data_away(&self) -> bool {
+        match self.statefulset {
+            Some(statefulset) => statefulset.move_data_away(self.handle).await,
+            None => false,
+        }
+    }
+
+    async fn hand_over(&self) {
+        if timeout(HAND_OVER_MAX, self.handle.hand_over()).await.is_err() {
+            warn!("not everything that this pod leads could be handed over");
+        }
+    }
+
+    /// Serves on while a majority depends on this pod. Gives whether one did.
+    async fn hold(&self) -> bool {
+        if self.hold_max.is_zero() {
+            return false;
+        }
+        let (began, hold_max_s) = (Instant::now(), self.hold_max.as_secs());
+        let stopped = if self.statefulset.is_some() { Stopped::ComesBack } else { Stopped::OnPurpose };
+        let (mut seen, mut said) = (None, None);
+        while !self.statefulset.is_some_and(StatefulSet::is_paused)
+            && let Some(why) = majority::depends_on_this_pod(self.handle, self.cluster, stopped).await
+        {
+            if began.elapsed() >= self.hold_max {
+                warn!("this pod stops after {hold_max_s} s (`stop_hold_s`), though {why}");
+                return true;
+            }
+            // Pods that are stopped together hear of each other a moment later. So a reason is logged when it is seen again.
+            if seen.as_ref() == Some(&why) && said != seen {
+                warn!(
+                    "this pod serves on for {hold_max_s} s at most, or until a second signal, because {why}"
+                );
+                said.clone_from(&seen);
+            }
+            seen = Some(why);
+            sleep(LOOK_EVERY).await;
+        }
+        if said.is_some() {
+            info!("no majority depends on this pod any longer");
+        }
+        seen.is_some()
+    }
+}

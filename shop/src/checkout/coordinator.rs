@@ -1,0 +1,521 @@
+//! The checkouts of one payment shard, at its leader.
+//!
+//! Each attempt of a checkout is a transaction with an id of its own. It is *in flight* from before its first
+//! `Reserve` until its charge is applied or, if none was proposed, until its releases are acknowledged. A charged one
+//! is *unfinished* until every stock shard has acknowledged its confirmation and `Finished` is applied.
+//!
+//! A stock shard's watermark is the lowest transaction whose outcome that shard has not acknowledged. The shard releases
+//! whatever it still holds below the watermark. So a stock shard that is down holds back no other shard's watermark.
+//!
+//! | phase | ends when | then |
+//! |---|---|---|
+//! | reserving | all stock shards have granted | the order is read again: charging if it is unchanged, else releasing |
+//! | | one is busy | releasing; a new attempt reserves in shard order and waits in each shard's queue |
+//! | | one refuses | releasing, then the refusal |
+//! | charging | the charge is applied | confirming, or releasing if payment refuses |
+//! | releasing | all stock shards have acknowledged | the client is told, or a new attempt begins |
+//! | | the client's deadline has passed | it is forgotten, and the watermark releases its units |
+//! | confirming | all have acknowledged and `Finished` is applied | it is over |
+//!
+//! Everything here is volatile, and valid only under the ballot in which it began.
+
+use super::legs::{Leg, Legs, Open};
+use super::step::{Checkout, Step, Subject, Then};
+use super::{Units, Vote};
+use crate::order::{CheckoutLines, Line};
+use crate::payment::{Charge, Place};
+use crate::receipt::{Receipt, ReceiptLine};
+use crate::stock::{Prices, Reserved};
+use kassa_contract::ledger::LedgerTime;
+use kassa_contract::money::Money;
+use kassa_contract::orders::PurchaseLine;
+use kassa_contract::request::{ItemId, OrderId, Outcome};
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{Ballot, ShardNo, TxnId};
+use kassa_protocols::placement::shard_of;
+use kassa_protocols::time::{Span, Time};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// How long a message to a stock shard waits for its answer before it is sent again. Links are FIFO and
+/// their ends are known, so this only covers a leader that was lost without a word.
+pub const RESEND_AFTER: Span = Span::from_millis(300);
+
+#[derive(Clone, Debug, Hash)]
+enum Phase {
+    /// At all shards at once, or one after the other.
+    Reserving {
+        /// Of a cart, as they were when the attempt began.
+        lines: Option<CheckoutLines>,
+        in_turn: bool,
+    },
+    Charging,
+    Releasing(Then),
+    Confirming,
+}
+
+#[derive(Clone, Debug, Hash)]
+struct Txn<R> {
+    phase: Phase,
+    legs: Legs,
+    /// Until its outcome is told or another attempt goes on with it; none of a charge of an earlier leader.
+    checkout: Option<Checkout<R>>,
+    /// When its client stops waiting; none if an earlier leader began the transaction.
+    deadline: Option<Time>,
+}
+
+impl<R> Txn<R> {
+    fn is_overdue(&self, now: Time) -> bool {
+        self.deadline.is_some_and(|deadline| deadline < now)
+    }
+}
+
+/// The checkouts of one payment shard under one ballot.
+#[derive(Clone, Debug, Hash)]
+pub struct Coordinator<R> {
+    shard: ShardNo,
+    ballot: Ballot,
+    stock_shards: u16,
+    next: u64,
+    txns: BTreeMap<TxnId, Box<Txn<R>>>,
+    /// The attempt that each cart's checkout is at: one checkout of a cart at a time. Purchases under one id may race, and the log
+    /// decides.
+    orders: BTreeMap<OrderId, TxnId>,
+    open: Open,
+}
+
+impl<R> Coordinator<R> {
+    /// For a leader whose `Lead(ballot)` is applied, and the charges that its predecessors left unfinished.
+    #[must_use]
+    pub fn new(
+        now: Time,
+        shard: ShardNo,
+        ballot: Ballot,
+        stock_shards: u16,
+        unfinished: &BTreeMap<TxnId, Vec<ShardNo>>,
+    ) -> (Self, Vec<Step<R>>) {
+        let (txns, orders, open) = (BTreeMap::new(), BTreeMap::new(), Open::new(stock_shards));
+        let mut this = Self { shard, ballot, stock_shards, next: 1, txns, orders, open };
+        let mut steps = Vec::new();
+        for (&txn, shards) in unfinished {
+            this.adopt(txn, shards, Phase::Confirming, Some(now));
+            steps.extend(shards.iter().map(|&shard| Step::Confirm { shard, txn }));
+        }
+        (this, steps)
+    }
+
+    /// A transaction of an older ballot that may yet be charged, since only the pod that coordinated it knows: it
+    /// holds the watermark until [`Self::charged`], or [`Self::release`].
+    pub fn inherit(&mut self, txn: TxnId, shards: &[ShardNo]) {
+        if !breaks::is("watermark-passes-doubt") {
+            self.adopt(txn, shards, Phase::Charging, None);
+        }
+    }
+
+    fn adopt(&mut self, txn: TxnId, shards: &[ShardNo], phase: Phase, sent: Option<Time>) {
+        assert!(txn.ballot < self.ballot, "a leader's ballot is above all that came before it");
+        let mut legs = Legs::default();
+        for &shard in shards {
+            self.open.insert(shard, txn);
+            let leg = legs.add(shard);
+            (leg.sent, leg.touched) = (sent, true);
+        }
+        self.txns.insert(txn, Box::new(Txn { phase, legs, checkout: None, deadline: None }));
+    }
+
+    #[must_use]
+    pub const fn ballot(&self) -> Ballot {
+        self.ballot
+    }
+    /// Transactions in flight or unfinished.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.txns.len()
+    }
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.txns.is_empty()
+    }
+    /// Checkouts that somebody waits for.
+    #[must_use]
+    pub fn active(&self) -> usize {
+        self.txns.values().filter(|txn| txn.checkout.is_some()).count()
+    }
+    #[must_use]
+    pub fn is_active(&self, order: &OrderId) -> bool {
+        self.orders.contains_key(order)
+    }
+    /// What `txn` sells, while its client waits.
+    #[must_use]
+    pub fn subject_of(&self, txn: TxnId) -> Option<&Subject> {
+        Some(&self.txns.get(&txn)?.checkout.as_ref()?.subject)
+    }
+    /// Whether the order's charge is proposed, and its outcome not told yet.
+    #[must_use]
+    pub fn is_charging(&self, order: &OrderId) -> bool {
+        let txn = self.orders.get(order).and_then(|txn| self.txns.get(txn));
+        txn.is_some_and(|txn| matches!(txn.phase, Phase::Charging | Phase::Confirming))
+            && !breaks::is("edit-under-charge")
+    }
+    /// Whether `txn` is in flight here: begun, not decided, not given back.
+    #[must_use]
+    pub fn in_flight(&self, txn: TxnId) -> bool {
+        self.txns.get(&txn).is_some_and(|txn| match txn.phase {
+            Phase::Reserving { .. } => true,
+            Phase::Charging => !breaks::is("doubt-aborts-charge"),
+            Phase::Releasing(_) | Phase::Confirming => false,
+        })
+    }
+    /// Whether `txn` is decided, and its stock shards are being told.
+    #[must_use]
+    pub fn is_confirming(&self, txn: TxnId) -> bool {
+        self.txns.get(&txn).is_some_and(|txn| matches!(txn.phase, Phase::Confirming))
+    }
+    /// Whether the client of `txn` has stopped waiting.
+    #[must_use]
+    pub fn is_overdue(&self, now: Time, txn: TxnId) -> bool {
+        self.txns.get(&txn).is_some_and(|txn| txn.is_overdue(now))
+    }
+    /// Whether the stock shard has yet to acknowledge the outcome of some transaction.
+    #[must_use]
+    pub fn has_open(&self, stock: ShardNo) -> bool {
+        self.open.lowest(stock).is_some()
+    }
+    /// The watermark for a stock shard: below it, whatever is charged or may yet be is confirmed at that shard.
+    #[must_use]
+    pub fn watermark(&self, stock: ShardNo) -> TxnId {
+        self.open.lowest(stock).unwrap_or_else(|| self.upcoming())
+    }
+
+    /// The id that the next transaction gets.
+    #[must_use]
+    pub const fn upcoming(&self) -> TxnId {
+        TxnId { shard: self.shard, ballot: self.ballot, n: self.next }
+    }
+
+    /// A new id, above all before it.
+    pub fn next_txn(&mut self) -> TxnId {
+        let txn = self.upcoming();
+        self.next += u64::from(!breaks::is("txn-reused"));
+        txn
+    }
+
+    /// Begins an attempt with the lines that the order has now.
+    pub fn begin(
+        &mut self,
+        now: Time,
+        checkout: Checkout<R>,
+        lines: CheckoutLines,
+        in_turn: bool,
+    ) -> Vec<Step<R>> {
+        let units = lines.units();
+        self.begin_with(now, checkout, units, Phase::Reserving { lines: Some(lines), in_turn })
+    }
+
+    /// Begins an attempt of a purchase.
+    pub fn begin_purchase(&mut self, now: Time, checkout: Checkout<R>, in_turn: bool) -> Vec<Step<R>> {
+        let Subject::Purchase(purchase) = &checkout.subject else {
+            unreachable!("a cart begins with its lines")
+        };
+        let units = purchase.units();
+        self.begin_with(now, checkout, units, Phase::Reserving { lines: None, in_turn })
+    }
+
+    /// `units` are in the order of their items.
+    fn begin_with(
+        &mut self,
+        now: Time,
+        checkout: Checkout<R>,
+        units: impl IntoIterator<Item = (ItemId, u64)>,
+        phase: Phase,
+    ) -> Vec<Step<R>> {
+        let (id, in_turn) = (self.next_txn(), matches!(phase, Phase::Reserving { in_turn: true, .. }));
+        let mut legs = Legs::default();
+        for (item, units) in units {
+            legs.add(shard_of(item.as_str().as_bytes(), self.stock_shards)).units.push((item, units));
+        }
+        let mut steps = Vec::with_capacity(legs.len());
+        for (i, leg) in legs.iter_mut().enumerate() {
+            self.open.insert(leg.shard, id);
+            if !in_turn || i == 0 {
+                steps.push(reserve(now, id, leg, in_turn));
+            }
+        }
+        self.orders.extend(checkout.subject.cart().map(|cart| (cart.order.clone(), id)));
+        let (deadline, needs_no_stock) = (Some(checkout.deadline), legs.is_empty());
+        self.txns.insert(id, Box::new(Txn { phase, legs, checkout: Some(checkout), deadline }));
+        if needs_no_stock {
+            steps.extend(self.all_granted(now, id));
+        }
+        steps
+    }
+
+    /// A cart is read again before it is charged. A purchase cannot change, so it is placed at once.
+    fn all_granted(&mut self, now: Time, id: TxnId) -> Option<Step<R>> {
+        let txn = self.txns.get_mut(&id)?;
+        let checkout = txn.checkout.as_mut()?;
+        let purchase = match &checkout.subject {
+            Subject::Cart(cart) => return Some(Step::Granted { txn: id, order: cart.order.clone() }),
+            Subject::Purchase(purchase) => Arc::clone(purchase),
+        };
+        let reserved_in = now.since(std::mem::replace(&mut checkout.since, now));
+        let stock_shards = self.stock_shards;
+        let price = |line: &PurchaseLine| {
+            let of_item = || txn.legs.at(shard_of(line.sku.0.as_bytes(), stock_shards))?.price(&line.sku);
+            line.unit_price.or_else(of_item).expect("a line has a price, or an item that is granted")
+        };
+        let prices = purchase.lines.iter().map(price).collect();
+        let shards = txn.legs.iter().map(|leg| leg.shard).collect();
+        txn.phase = Phase::Charging;
+        let place = Place { purchase, txn: id, shards, stock_shards, prices, now: LedgerTime(0) };
+        Some(Step::Place { place, reserved_in })
+    }
+
+    /// A stock shard has answered a `Reserve`. Answers to attempts that are over are ignored: their
+    /// releases are under way.
+    pub fn voted(&mut self, now: Time, shard: ShardNo, id: TxnId, vote: Vote) -> Vec<Step<R>> {
+        let Some(txn) = self.txns.get_mut(&id) else { return Vec::new() };
+        let Phase::Reserving { in_turn, .. } = txn.phase else { return Vec::new() };
+        let Some(leg) = txn.legs.at(shard) else { return Vec::new() };
+        leg.sent = None;
+        let (granted, prices) = match vote {
+            Vote::Granted(granted) => (granted, Prices::new()),
+            Vote::Priced(prices) => (Reserved::new(), prices),
+            Vote::Busy => {
+                let checkout = self.take_checkout(id);
+                let mut steps = self.release(now, id, Then::Again);
+                steps.extend(checkout.map(|checkout| Step::Begin { checkout, in_turn: true }));
+                return steps;
+            }
+            Vote::Refused(refusal) => return self.release(now, id, Then::Refuse(refusal)),
+            // The newer leader has spoken to that stock shard, and this pod will hear of it too: then what is
+            // under way here ends.
+            Vote::Fenced => return Vec::new(),
+        };
+        // A second copy of the request was granted too: the next shard has its turn already.
+        if leg.granted.is_some() {
+            return Vec::new();
+        }
+        (leg.granted, leg.prices) = (Some(granted), prices);
+        if txn.legs.iter().all(|leg| leg.granted.is_some()) {
+            return self.all_granted(now, id).into_iter().collect();
+        }
+        let next = txn.legs.iter_mut().find(|leg| in_turn && !leg.touched);
+        next.map(|leg| reserve(now, id, leg, true)).into_iter().collect()
+    }
+
+    /// The order was read again after all was granted: it is charged if it has not changed.
+    pub fn charge(&mut self, now: Time, id: TxnId, lines: Option<CheckoutLines>) -> Vec<Step<R>> {
+        let Some(txn) = self.txns.get_mut(&id) else { return Vec::new() };
+        let (Phase::Reserving { lines: Some(before), .. }, Some(checkout)) = (&txn.phase, &mut txn.checkout)
+        else {
+            return Vec::new();
+        };
+        let lines = if breaks::is("not-reread") { Some(before.clone()) } else { lines };
+        let Some(lines) = lines.filter(|lines| lines == before) else {
+            return self.release(now, id, Then::Again);
+        };
+        txn.phase = Phase::Charging;
+        let reserved_in = now.since(std::mem::replace(&mut checkout.since, now));
+        let line = |line: Line| {
+            let stock_shard = shard_of(line.item.as_str().as_bytes(), self.stock_shards);
+            let granted = txn.legs.at(stock_shard).and_then(|leg| leg.granted(&line.item));
+            let incarnation = granted.expect("all lines are granted").incarnation;
+            let (item, units, price) = (line.item, line.units, line.price);
+            ReceiptLine { item, incarnation, units, price, stock_shard }
+        };
+        let receipt = Box::new(Receipt {
+            txn: id,
+            generation: lines.generation,
+            lines: lines.lines.into_iter().map(line).collect(),
+            covered: lines.covered,
+            total: lines.total.unwrap_or(Money::MAX),
+        });
+        let order = checkout.subject.cart().expect("only a cart is read again").clone();
+        let (key, total) = (checkout.key, lines.total);
+        vec![Step::Charge { charge: Charge { key, order, receipt, total }, reserved_in }]
+    }
+
+    /// Gives everything back, undecided: no charge of `id` was proposed, or it was applied as a refusal.
+    pub fn release(&mut self, now: Time, id: TxnId, then: Then) -> Vec<Step<R>> {
+        let Some(txn) = self.txns.get_mut(&id) else { return Vec::new() };
+        match txn.phase {
+            Phase::Reserving { .. } | Phase::Charging => {}
+            Phase::Releasing(_) => return Vec::new(),
+            Phase::Confirming => unreachable!("a charged transaction is never given back"),
+        }
+        txn.phase = Phase::Releasing(then);
+        let mut steps = Vec::new();
+        for leg in txn.legs.iter_mut() {
+            if leg.touched {
+                leg.sent = Some(now);
+                steps.push(Step::Release { shard: leg.shard, txn: id });
+            } else {
+                self.open.remove(leg.shard, id);
+            }
+        }
+        txn.legs.retain(|leg| leg.touched);
+        steps.extend(self.released(now, id));
+        steps
+    }
+
+    /// What follows a release, once the last stock shard has acknowledged it.
+    fn released(&mut self, now: Time, id: TxnId) -> Option<Step<R>> {
+        self.txns.get(&id).filter(|txn| txn.legs.is_empty())?;
+        let checkout = self.take_checkout(id);
+        let phase = self.txns.remove(&id)?.phase;
+        let Phase::Releasing(then) = phase else { unreachable!("only what is being released ends here") };
+        let mut checkout = checkout?;
+        Some(match then {
+            Then::Again => {
+                checkout.since = now;
+                Step::Begin { checkout, in_turn: false }
+            }
+            Then::Refuse(refusal) => Step::Refuse { checkout, refusal },
+            Then::Paid(total) => Step::Paid { checkout, total },
+            Then::Respond(outcome) => Step::Respond { checkout, outcome },
+        })
+    }
+
+    /// A stock shard has acknowledged a release or a confirmation. From now on that shard's watermark may pass the
+    /// transaction, and no other shard's.
+    ///
+    /// The latter forbids: s0 confirms a charge, and the confirmation to s1 is lost. The watermark of s1 passes the charge,
+    /// and s1 puts the units on sale again. At s0 the units are sold for good: a new leader's confirmation finds nothing to do,
+    /// and the watermark fences a late `Reserve`.
+    pub fn acknowledged(&mut self, now: Time, shard: ShardNo, id: TxnId) -> Option<Step<R>> {
+        let txn = self.txns.get_mut(&id)?;
+        match txn.phase {
+            Phase::Releasing(_) => {
+                txn.legs.retain(|leg| leg.shard != shard);
+                self.open.remove(shard, id);
+                self.released(now, id)
+            }
+            Phase::Confirming => {
+                txn.legs.at(shard)?.sent.take()?;
+                if breaks::is("watermark-passes-unconfirmed") {
+                    txn.legs.iter().for_each(|leg| self.open.remove(leg.shard, id));
+                } else if !breaks::is("watermark-awaits-all") {
+                    self.open.remove(shard, id);
+                }
+                let all = txn.legs.iter().all(|leg| leg.sent.is_none());
+                (all || breaks::is("finished-early")).then_some(Step::Finished(id))
+            }
+            Phase::Reserving { .. } | Phase::Charging => None,
+        }
+    }
+
+    /// The charge of `id` is applied: confirm at every stock shard.
+    pub fn charged(&mut self, now: Time, id: TxnId) -> Vec<Step<R>> {
+        let Some(txn) = self.txns.get_mut(&id) else { return Vec::new() };
+        if matches!(txn.phase, Phase::Confirming) {
+            return Vec::new();
+        }
+        assert!(matches!(txn.phase, Phase::Charging), "only what was decided is charged");
+        txn.phase = Phase::Confirming;
+        if breaks::is("watermark-passes-charged") {
+            txn.legs.iter().for_each(|leg| self.open.remove(leg.shard, id));
+        }
+        let confirm = |leg: &mut Leg| {
+            (leg.units, leg.granted, leg.prices, leg.sent) = (Units::new(), None, Prices::new(), Some(now));
+            Step::Confirm { shard: leg.shard, txn: id }
+        };
+        txn.legs.iter_mut().map(confirm).collect()
+    }
+
+    /// The outcome of a charge is known: its client can be told.
+    pub fn take_charged(&mut self, id: TxnId) -> Option<Checkout<R>> {
+        let checkout = self.take_checkout(id);
+        if self.txns.get(&id).is_some_and(|txn| txn.legs.is_empty()) {
+            self.txns.remove(&id);
+        }
+        checkout
+    }
+
+    fn take_checkout(&mut self, id: TxnId) -> Option<Checkout<R>> {
+        let checkout = self.txns.get_mut(&id)?.checkout.take()?;
+        if let Some(cart) = checkout.subject.cart() {
+            self.orders.remove(&cart.order);
+        }
+        Some(checkout)
+    }
+
+    /// `Finished(id)` is applied: no later leader will confirm the charge again.
+    pub fn finished(&mut self, id: TxnId) {
+        self.forget(id);
+    }
+
+    fn forget(&mut self, id: TxnId) -> Option<Box<Txn<R>>> {
+        let txn = self.txns.remove(&id)?;
+        txn.legs.iter().for_each(|leg| self.open.remove(leg.shard, id));
+        Some(txn)
+    }
+
+    /// Stops waiting for the acknowledgements of a release. The transaction can never be charged, so watermarks may pass it.
+    ///
+    /// The client is not told why the checkout failed. This forbids: a client is refused, reads the item, and finds fewer units
+    /// than there are, since they are still reserved for its own checkout.
+    fn abandon(&mut self, id: TxnId) -> Vec<Step<R>> {
+        let checkout = self.take_checkout(id);
+        let Some(txn) = self.forget(id) else { return Vec::new() };
+        let watermarks = txn.legs.iter().map(|leg| Step::Watermark(leg.shard));
+        watermarks
+            .chain(checkout.map(|checkout| Step::Respond { checkout, outcome: Outcome::Unknown }))
+            .collect()
+    }
+
+    /// Whatever a stock shard still owes an answer to, again: its leader changed, the link to it was new
+    /// (`all`), or it has been silent for [`RESEND_AFTER`].
+    pub fn resend(&mut self, now: Time, to: Option<ShardNo>, all: bool) -> Vec<Step<R>> {
+        let mut steps = Vec::new();
+        for (&id, txn) in &mut self.txns {
+            for leg in txn.legs.iter_mut() {
+                let shard = leg.shard;
+                let due = leg.sent.is_some_and(|sent| all || now.since(sent) >= RESEND_AFTER);
+                if !due || to.is_some_and(|to| to != shard) {
+                    continue;
+                }
+                steps.push(match txn.phase {
+                    // One that waits in turn keeps its place; but a new leader may have turned it away.
+                    Phase::Reserving { in_turn, .. } => reserve(now, id, leg, in_turn),
+                    Phase::Releasing(_) => Step::Release { shard, txn: id },
+                    Phase::Confirming => Step::Confirm { shard, txn: id },
+                    Phase::Charging => continue,
+                });
+                leg.sent = Some(now);
+            }
+        }
+        steps
+    }
+
+    /// Gives back what nobody waits for any more. A charge that is proposed may be applied at any time; `withdraw`
+    /// takes back one that was not yet. A release that is still unacknowledged at the next call is abandoned.
+    pub fn expire(&mut self, now: Time, mut withdraw: impl FnMut(TxnId) -> bool) -> Vec<Step<R>> {
+        let early = breaks::is("release-under-charge");
+        let late = |txn: &Txn<R>| txn.is_overdue(now) || early && matches!(txn.phase, Phase::Charging);
+        let (mut expired, mut abandoned) = (Vec::new(), Vec::new());
+        for (&id, txn) in self.txns.iter().filter(|(_, txn)| late(txn)) {
+            match txn.phase {
+                Phase::Reserving { .. } => expired.push(id),
+                Phase::Charging if withdraw(id) || early => expired.push(id),
+                Phase::Releasing(_) if !breaks::is("release-awaited-for-ever") => abandoned.push(id),
+                Phase::Charging | Phase::Releasing(_) | Phase::Confirming => {}
+            }
+        }
+        let mut steps: Vec<_> = abandoned.into_iter().flat_map(|id| self.abandon(id)).collect();
+        steps.extend(
+            expired.into_iter().flat_map(|id| self.release(now, id, Then::Respond(Outcome::Unknown))),
+        );
+        steps
+    }
+
+    /// This pod leads no longer: whoever waits is to ask the next leader.
+    pub fn into_requesters(self) -> impl Iterator<Item = R> {
+        self.txns.into_values().filter_map(|txn| Some(txn.checkout?.requester))
+    }
+}
+
+fn reserve<R>(now: Time, txn: TxnId, leg: &mut Leg, wait: bool) -> Step<R> {
+    (leg.sent, leg.touched) = (Some(now), true);
+    Step::Reserve { shard: leg.shard, txn, units: leg.units.clone(), wait }
+}

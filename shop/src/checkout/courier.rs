@@ -1,0 +1,215 @@
+//! Sends the outbox of one payment shard to stock, and keeps answers back until stock has acknowledged their deliveries.
+//!
+//! One message is under way for each stock shard. It begins with the oldest delivery that is not acknowledged, so stock's mark never
+//! passes one that it has not seen. Messages are small, and each repeat waits twice as long as the one before. This forbids: a slow
+//! stock shard is sent whole queues again and again, and they overflow its links.
+//!
+//! Everything here is volatile: a new leader sends the queues again, and the mark drops duplicates.
+
+use super::coordinator::RESEND_AFTER;
+use super::outgoing::SERVES_WITHIN;
+use crate::delivery::{Delivery, Queues};
+use kassa_contract::ledger::DeliveryNo;
+use kassa_contract::orders::OrderName;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::ShardNo;
+use kassa_protocols::time::{Span, Time};
+use std::collections::BTreeMap;
+
+/// The longest wait for a silent stock shard. A new leader or a new link ends the wait at once.
+const RESEND_AFTER_MAX: Span = Span::from_millis(2_400);
+
+/// `A` is an answer that waits.
+#[derive(Clone, Debug, Hash)]
+pub struct Courier<A> {
+    /// A message ends with the delivery that reaches this size.
+    message_bytes: usize,
+    /// The mark that each stock shard has acknowledged.
+    marks: BTreeMap<ShardNo, DeliveryNo>,
+    sent: BTreeMap<ShardNo, Sent>,
+    waiting: Vec<Waiting<A>>,
+}
+
+/// A message that is under way.
+#[derive(Clone, Copy, Debug, Hash)]
+struct Sent {
+    at: Time,
+    again_at: Time,
+    /// How many messages before this one were not answered.
+    repeats: u32,
+}
+
+#[derive(Clone, Debug, Hash)]
+struct Waiting<A> {
+    answer: A,
+    deliveries: Vec<(ShardNo, DeliveryNo)>,
+    deadline: Time,
+}
+
+/// The wait that begins at `first`, and doubles with each repeat up to `most`.
+fn back_off(first: Span, most: Span, repeats: u32) -> Span {
+    let times = if breaks::is("no-back-off") { 1 } else { 2_u64.saturating_pow(repeats) };
+    Span(first.0.saturating_mul(times)).min(most)
+}
+
+impl<A> Courier<A> {
+    #[must_use]
+    pub const fn new(message_bytes: usize) -> Self {
+        Self { message_bytes, marks: BTreeMap::new(), sent: BTreeMap::new(), waiting: Vec::new() }
+    }
+
+    /// The messages to send now, each with whether it follows one that was not answered.
+    pub fn take_due(&mut self, now: Time, queues: &Queues) -> Vec<(ShardNo, Vec<Delivery>, bool)> {
+        let mut due = Vec::new();
+        for (shard, queue) in queues.each() {
+            let repeats = match self.sent.get(&shard) {
+                Some(sent) if now < sent.again_at => continue,
+                Some(sent) => sent.repeats.saturating_add(1),
+                None => 0,
+            };
+            let is_skipped = |it: &&Delivery| {
+                Some(&it.number) <= self.marks.get(&shard)
+                    || breaks::is("oldest-delivery-skipped") && Some(*it) != queue.back()
+            };
+            let (mut deliveries, mut bytes) = (Vec::new(), 0);
+            let mut unacknowledged = queue.iter().skip_while(is_skipped);
+            while bytes < self.message_bytes
+                && let Some(delivery) = unacknowledged.next()
+            {
+                bytes += delivery.bytes();
+                deliveries.push(delivery.clone());
+            }
+            if deliveries.is_empty() {
+                self.sent.remove(&shard);
+            } else {
+                let again_at = now + back_off(RESEND_AFTER, RESEND_AFTER_MAX, repeats);
+                self.sent.insert(shard, Sent { at: now, again_at, repeats });
+                due.push((shard, deliveries, repeats > 0));
+            }
+        }
+        due
+    }
+
+    /// The stock shard has a new leader, so the message to it is due again.
+    pub fn resend(&mut self, shard: ShardNo) {
+        self.sent.remove(&shard);
+    }
+
+    /// The pod that got the message does not serve the stock shard yet. It may do so in a moment, or never.
+    pub fn not_serving(&mut self, shard: ShardNo) {
+        if let Some(sent) = self.sent.get_mut(&shard) {
+            sent.again_at = sent.at + back_off(SERVES_WITHIN, RESEND_AFTER, sent.repeats);
+        }
+    }
+
+    /// This pod leads no longer. Forgets all that was sent, and gives the answers that waited.
+    pub fn reset(&mut self) -> Vec<A> {
+        let Self { waiting, .. } = std::mem::replace(self, Self::new(self.message_bytes));
+        waiting.into_iter().map(|waiting| waiting.answer).collect()
+    }
+
+    /// Keeps an answer about an order until stock has all deliveries of that order. Gives it back if stock has them now.
+    ///
+    /// This forbids: a release is answered, and the next buyer hears "out of stock".
+    pub fn hold(&mut self, queues: &Queues, order: &OrderName, answer: A, deadline: Time) -> Option<A> {
+        let mut deliveries = queues.of_order(order);
+        deliveries.retain(|(shard, number)| self.marks.get(shard) < Some(number));
+        if deliveries.is_empty() || breaks::is("answered-before-delivery") {
+            return Some(answer);
+        }
+        self.waiting.push(Waiting { answer, deliveries, deadline });
+        None
+    }
+
+    /// A stock shard has applied the deliveries up to `mark`. `None` if that was known. Else the answers that waited only for this.
+    pub fn acknowledged(&mut self, shard: ShardNo, mark: DeliveryNo) -> Option<Vec<A>> {
+        if self.marks.get(&shard) >= Some(&mark) {
+            return None;
+        }
+        self.marks.insert(shard, mark);
+        // Also if this answers an earlier message: stock drops one that comes while another is under way.
+        self.sent.remove(&shard);
+        let is_done = |waiting: &mut Waiting<A>| {
+            waiting.deliveries.retain(|(to, number)| *to != shard || *number > mark);
+            waiting.deliveries.is_empty()
+        };
+        Some(self.waiting.extract_if(.., is_done).map(|waiting| waiting.answer).collect())
+    }
+
+    /// The answers whose clients have stopped waiting.
+    pub fn take_overdue(&mut self, now: Time) -> Vec<A> {
+        self.waiting.extract_if(.., |waiting| waiting.deadline < now).map(|waiting| waiting.answer).collect()
+    }
+
+    /// How many answers wait.
+    #[must_use]
+    pub const fn held(&self) -> usize {
+        self.waiting.len()
+    }
+
+    #[must_use]
+    pub fn next_wakeup(&self) -> Time {
+        self.sent.values().map(|sent| sent.again_at).min().unwrap_or(Time::NEVER)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ledger::Move;
+    use kassa_contract::ledger::Position;
+
+    #[test]
+    fn an_answer_waits_until_each_stock_shard_has_its_delivery() {
+        let order = OrderName { customer: "ann".into(), id: "1".into() };
+        let (number, mut queues) = (DeliveryNo { epoch: 1, position: Position(7) }, Queues::default());
+        for shard in [ShardNo(0), ShardNo(1)] {
+            let cause = Move::first(order.clone(), true);
+            queues.push(shard, Delivery { number, confirm: None, cause, lines: Vec::new() });
+        }
+        let mut courier = Courier::new(1);
+        assert_eq!(courier.hold(&queues, &order, "first", Time::NEVER), None);
+        assert_eq!(courier.acknowledged(ShardNo(0), number), Some(vec![]));
+        assert_eq!(courier.acknowledged(ShardNo(1), number), Some(vec!["first"]));
+        assert_eq!(courier.hold(&queues, &order, "repeat", Time::NEVER), Some("repeat"));
+    }
+
+    const SHARD: ShardNo = ShardNo(0);
+
+    /// Five deliveries, of which two fill a message.
+    fn long_queue() -> (Courier<()>, Queues) {
+        let mut queues = Queues::default();
+        for position in 1..=5 {
+            let number = DeliveryNo { epoch: 1, position: Position(position) };
+            let cause = Move::first(OrderName { customer: "ann".into(), id: "1".into() }, true);
+            queues.push(SHARD, Delivery { number, confirm: None, cause, lines: Vec::new() });
+        }
+        (Courier::new(2 * queues.bytes() / 5), queues)
+    }
+
+    #[test]
+    fn a_long_queue_goes_in_several_messages() {
+        let ((mut courier, queues), mut messages) = (long_queue(), Vec::new());
+        while let Some((_, deliveries, _)) = courier.take_due(Time(0), &queues).pop() {
+            assert!(courier.take_due(Time(0), &queues).is_empty(), "one message is under way at a time");
+            courier.acknowledged(SHARD, deliveries.last().unwrap().number);
+            messages.push(Vec::from_iter(deliveries.iter().map(|it| it.number.position.0)));
+        }
+        assert_eq!(messages, [vec![1, 2], vec![3, 4], vec![5]]);
+    }
+
+    #[test]
+    fn repeats_wait_longer_and_longer() {
+        let waits_ms = |answer: fn(&mut Courier<()>)| {
+            let ((mut courier, queues), mut now) = (long_queue(), Time(0));
+            [(); 7].map(|()| {
+                assert_eq!(courier.take_due(now, &queues).len(), 1);
+                answer(&mut courier);
+                let sent_at = std::mem::replace(&mut now, courier.next_wakeup());
+                now.since(sent_at).as_millis()
+            })
+        };
+        assert_eq!(waits_ms(|_| {}), [300, 600, 1_200, 2_400, 2_400, 2_400, 2_400]);
+        assert_eq!(waits_ms(|courier| courier.not_serving(SHARD)), [10, 20, 40, 80, 160, 300, 300]);
+    }
+}

@@ -1,0 +1,115 @@
+//! Which transaction involves which stock shard, both ways. Each list is short, so it is a sorted array and no tree.
+
+use super::Units;
+use crate::stock::{Prices, Reserved, ReservedLine};
+use kassa_contract::money::Money;
+use kassa_contract::request::ItemId;
+use kassa_protocols::ids::{ShardNo, TxnId};
+use kassa_protocols::time::Time;
+use smallvec::SmallVec;
+use std::collections::VecDeque;
+use std::ops::{Deref, DerefMut};
+
+/// The part of a transaction that is in one stock shard.
+#[derive(Clone, Debug, Hash)]
+pub struct Leg {
+    pub shard: ShardNo,
+    /// In order of item, as is what was granted.
+    pub units: Units,
+    pub granted: Option<Reserved>,
+    /// What the shard has granted to a purchase.
+    pub prices: Prices,
+    /// When the message that waits for its answer was sent.
+    pub sent: Option<Time>,
+    /// Whether a `Reserve` was ever sent, so that a release must follow.
+    pub touched: bool,
+}
+
+impl Leg {
+    pub fn price(&self, item: &ItemId) -> Option<Money> {
+        self.prices.get(self.units.binary_search_by(|(other, _)| other.cmp(item)).ok()?).copied()
+    }
+
+    pub fn granted(&self, item: &ItemId) -> Option<&ReservedLine> {
+        let granted = self.granted.as_ref()?;
+        granted.get(granted.binary_search_by(|line| line.item.cmp(item)).ok()?)
+    }
+}
+
+/// The legs of a transaction, in shard order.
+#[derive(Clone, Debug, Default, Hash)]
+pub struct Legs(SmallVec<[Leg; 2]>);
+
+impl Legs {
+    /// The leg in `shard`, which may be there already.
+    pub fn add(&mut self, shard: ShardNo) -> &mut Leg {
+        let at = self.0.binary_search_by_key(&shard, |leg| leg.shard).unwrap_or_else(|at| {
+            self.0.insert(
+                at,
+                Leg {
+                    shard,
+                    units: Units::new(),
+                    granted: None,
+                    prices: Prices::new(),
+                    sent: None,
+                    touched: false,
+                },
+            );
+            at
+        });
+        &mut self.0[at]
+    }
+
+    pub fn at(&mut self, shard: ShardNo) -> Option<&mut Leg> {
+        let at = self.0.binary_search_by_key(&shard, |leg| leg.shard).ok()?;
+        self.0.get_mut(at)
+    }
+
+    pub fn retain(&mut self, keeps: impl Fn(&Leg) -> bool) {
+        self.0.retain(|leg| keeps(leg));
+    }
+}
+
+impl Deref for Legs {
+    type Target = [Leg];
+    fn deref(&self) -> &[Leg] {
+        &self.0
+    }
+}
+
+impl DerefMut for Legs {
+    fn deref_mut(&mut self) -> &mut [Leg] {
+        &mut self.0
+    }
+}
+
+/// For each stock shard the transactions whose outcome it has not acknowledged, lowest first.
+#[derive(Clone, Debug, Hash)]
+pub struct Open(Vec<VecDeque<TxnId>>);
+
+impl Open {
+    pub fn new(stock_shards: u16) -> Self {
+        Self(vec![VecDeque::new(); usize::from(stock_shards)])
+    }
+
+    pub fn lowest(&self, shard: ShardNo) -> Option<TxnId> {
+        self.0.get(usize::from(shard.0))?.front().copied()
+    }
+
+    pub fn insert(&mut self, shard: ShardNo, txn: TxnId) {
+        let open = &mut self.0[usize::from(shard.0)];
+        if open.back() < Some(&txn) {
+            open.push_back(txn);
+        } else if let Err(at) = open.binary_search(&txn) {
+            open.insert(at, txn);
+        }
+    }
+
+    pub fn remove(&mut self, shard: ShardNo, txn: TxnId) {
+        if let Some(open) = self.0.get_mut(usize::from(shard.0))
+            && let Ok(at) = open.binary_search(&txn)
+        {
+            open.remove(at);
+        }
+    }
+}

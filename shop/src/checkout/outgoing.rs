@@ -1,0 +1,204 @@
+//! What the checkouts of a payment shard say to stock shards, gathered until it is due: requests to reserve and
+//! releases at once, confirmations on a common beat, watermarks now and then.
+
+use super::Units;
+use super::coordinator::Coordinator;
+use crate::stock::Txns;
+use kassa_protocols::ids::{ShardNo, TxnId};
+use kassa_protocols::time::{Span, Time};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Finished charges logged in one entry at the most.
+const FINISH_BATCH_MAX: usize = 1_024;
+/// How often what is unanswered is looked over.
+const RESEND_EVERY: Span = Span::from_millis(100);
+/// A leader that is known before it serves does so within a few rounds.
+pub(super) const SERVES_WITHIN: Span = Span::from_millis(10);
+
+/// When something is due.
+#[derive(Clone, Copy, Debug)]
+pub struct Timing {
+    /// The beat on which confirmations are sent, so that a stock shard writes at once what all shards of a pod
+    /// confirm; at once if none: in the blocking commit others wait for the locks.
+    pub confirm_after: Option<Span>,
+    pub finish_after: Span,
+    pub watermark_every: Span,
+    pub confirm_batch_max: usize,
+}
+
+/// To the leader of a stock shard.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ToStock {
+    /// `again`: it was sent before, and not answered.
+    Reserve {
+        txn: TxnId,
+        units: Units,
+        wait: bool,
+        again: bool,
+    },
+    Resolve {
+        confirm: Txns,
+        release: Txns,
+    },
+}
+
+#[derive(Debug)]
+pub struct Outgoing {
+    timing: Timing,
+    reserves: Vec<(ShardNo, ToStock)>,
+    releases: Vec<(ShardNo, TxnId)>,
+    confirms: Vec<(ShardNo, TxnId)>,
+    confirm_at: Option<Time>,
+    finished: Vec<TxnId>,
+    finish_at: Option<Time>,
+    /// Stock shards whose watermark may have moved since they were last told.
+    moved: BTreeSet<ShardNo>,
+    /// The watermark that each stock shard has acknowledged.
+    told: BTreeMap<ShardNo, TxnId>,
+    watermark_at: Time,
+    resend_at: Time,
+    /// Stock shards whose new leader did not serve yet.
+    not_serving: BTreeSet<ShardNo>,
+}
+
+impl Outgoing {
+    #[must_use]
+    pub fn new(timing: Timing) -> Self {
+        Self {
+            timing,
+            reserves: Vec::new(),
+            releases: Vec::new(),
+            confirms: Vec::new(),
+            confirm_at: None,
+            finished: Vec::new(),
+            finish_at: None,
+            moved: BTreeSet::new(),
+            told: BTreeMap::new(),
+            watermark_at: Time(0),
+            resend_at: Time(0),
+            not_serving: BTreeSet::new(),
+        }
+    }
+
+    /// A new leader tells every stock shard at once that nothing of an older ballot can be charged any more.
+    pub fn lead(&mut self, now: Time, stock_shards: u16) {
+        *self = Self::new(self.timing);
+        self.moved = (0..stock_shards).map(ShardNo).collect();
+        (self.watermark_at, self.confirm_at) = (now, Some(now));
+    }
+
+    pub fn reserve(&mut self, shard: ShardNo, txn: TxnId, units: Units, wait: bool) {
+        self.reserves.push((shard, ToStock::Reserve { txn, units, wait, again: false }));
+    }
+    pub fn release(&mut self, shard: ShardNo, txn: TxnId) {
+        self.releases.push((shard, txn));
+    }
+    pub fn confirm(&mut self, now: Time, shard: ShardNo, txn: TxnId) {
+        self.confirms.push((shard, txn));
+        let at = self.timing.confirm_after.map_or(now, |after| now.next_beat(after));
+        self.confirm_at.get_or_insert(at);
+    }
+    pub fn finish(&mut self, now: Time, txn: TxnId) {
+        self.finished.push(txn);
+        self.finish_at.get_or_insert(now.next_beat(self.timing.finish_after));
+    }
+
+    /// The stock shard's watermark may have moved.
+    pub fn moved(&mut self, shard: ShardNo) {
+        self.moved.insert(shard);
+    }
+
+    /// A stock shard has logged the watermark. One that has nothing open and knows it need not be told again.
+    pub fn heard<R>(&mut self, coordinator: &Coordinator<R>, shard: ShardNo, watermark: TxnId) {
+        self.told.insert(shard, watermark);
+        if coordinator.has_open(shard) || coordinator.watermark(shard) != watermark {
+            self.moved.insert(shard);
+        } else {
+            self.moved.remove(&shard);
+        }
+    }
+
+    /// Whoever leads the stock shard, as far as is known, does not serve yet.
+    pub fn not_serving(&mut self, now: Time, shard: ShardNo) {
+        self.not_serving.insert(shard);
+        self.resend_at = self.resend_at.min(now + SERVES_WITHIN);
+    }
+
+    /// If it is time to look over what is unanswered: the stock shards that may serve by now.
+    pub fn look_over(&mut self, now: Time) -> Option<BTreeSet<ShardNo>> {
+        (self.resend_at <= now).then(|| {
+            self.resend_at = now + RESEND_EVERY;
+            std::mem::take(&mut self.not_serving)
+        })
+    }
+
+    /// Requests to reserve from the `first` on were sent before.
+    pub fn repeated(&mut self, first: usize) {
+        for (_, reserve) in &mut self.reserves[first..] {
+            if let ToStock::Reserve { again, .. } = reserve {
+                *again = true;
+            }
+        }
+    }
+    #[must_use]
+    pub fn reserves(&self) -> usize {
+        self.reserves.len()
+    }
+
+    /// What is due for stock shards, each with its watermark.
+    pub fn take<R>(
+        &mut self,
+        now: Time,
+        coordinator: &Coordinator<R>,
+    ) -> impl Iterator<Item = (ShardNo, TxnId, ToStock)> {
+        let resolve = |(shard, (confirm, release))| (shard, ToStock::Resolve { confirm, release });
+        let all =
+            self.take_resolves(now, coordinator).into_iter().map(resolve).chain(self.reserves.drain(..));
+        all.map(|(shard, message)| (shard, coordinator.watermark(shard), message))
+    }
+
+    /// What each stock shard is to confirm and to release. Nothing of either tells it the watermark.
+    fn take_resolves<R>(
+        &mut self,
+        now: Time,
+        coordinator: &Coordinator<R>,
+    ) -> BTreeMap<ShardNo, (Txns, Txns)> {
+        let mut due: BTreeMap<ShardNo, (Txns, Txns)> = BTreeMap::new();
+        for (shard, txn) in self.releases.drain(..) {
+            due.entry(shard).or_default().1.push(txn);
+        }
+        if self.confirms.len() >= self.timing.confirm_batch_max || self.confirm_at.is_some_and(|at| at <= now)
+        {
+            self.confirm_at = None;
+            for (shard, txn) in self.confirms.drain(..) {
+                due.entry(shard).or_default().0.push(txn);
+            }
+        }
+        if self.watermark_at <= now && !self.moved.is_empty() {
+            self.watermark_at = now + self.timing.watermark_every;
+            let news = |shard: &&ShardNo| self.told.get(shard) != Some(&coordinator.watermark(**shard));
+            for &shard in self.moved.iter().filter(news) {
+                due.entry(shard).or_default();
+            }
+        }
+        due
+    }
+
+    /// The charges whose end is to be logged now.
+    pub fn take_finished(&mut self, now: Time) -> Vec<TxnId> {
+        if self.finished.len() < FINISH_BATCH_MAX && self.finish_at.is_none_or(|at| now < at) {
+            return Vec::new();
+        }
+        self.finish_at = None;
+        std::mem::take(&mut self.finished)
+    }
+
+    #[must_use]
+    pub fn next_wakeup<R>(&self, coordinator: &Coordinator<R>) -> Time {
+        let never = Time(u64::MAX);
+        let gathered = self.confirm_at.unwrap_or(never).min(self.finish_at.unwrap_or(never));
+        let watermark = if self.moved.is_empty() { never } else { self.watermark_at };
+        let resend = if coordinator.is_empty() { never } else { self.resend_at };
+        gathered.min(watermark).min(resend)
+    }
+}

@@ -1,0 +1,233 @@
+//! Which pods' disks were replaced: part of what the cluster group agrees on.
+//!
+//! A pod whose disk was lost has forgotten what it promised. So it is not let in again before all who know it
+//! agree that its disk is another one: `Replace` swaps the disk that the cluster knows for a new one, and names
+//! the old one, so that of two who ask, or of one who asks again late, only the first gets it done. The
+//! new disk is another member of every shard that the pod holds (see `kassa_protocols::members`). It is
+//! *whole* once its pod says that all of them have their members again.
+
+use super::machine::{decode, encode};
+use super::plan::Plan;
+use bytes::Bytes;
+use kassa_contract::request::NotReplaced;
+use kassa_protocols::ids::{DiskId, PodId, Replacement};
+use kassa_protocols::tables::State;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The table of replaced disks in the cluster group's records.
+const DISKS: u8 = b'd';
+
+/// One pod's newest disk, if it is not its first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NewDisk {
+    pub replacement: Replacement,
+    /// Whether the pod holds all of its shards again.
+    pub whole: bool,
+}
+
+fn key(pod: PodId) -> Bytes {
+    Bytes::copy_from_slice(&[DISKS, pod.0])
+}
+
+/// The replaced disks, and the rule by which more may be.
+#[derive(Debug, Default)]
+pub struct Disks {
+    replaced: BTreeMap<PodId, NewDisk>,
+}
+
+impl Disks {
+    #[must_use]
+    pub const fn replaced(&self) -> &BTreeMap<PodId, NewDisk> {
+        &self.replaced
+    }
+
+    pub fn rebuild(&mut self, view: &State) {
+        let stored = view.scan(&[DISKS]).into_iter();
+        self.replaced = stored.map(|(key, stored)| (PodId(key[1]), decode(&stored))).collect();
+    }
+
+    /// Puts `new` in the place of `old`, the disk that the requester knows of `pod`; of one that has just come, none.
+    /// Asked again, it is done.
+    ///
+    /// # Errors
+    /// If the disk of `pod` is another one by now, or too many others are being refilled.
+    pub fn replace(
+        &mut self,
+        view: &mut State,
+        plan: &Plan,
+        pod: PodId,
+        old: DiskId,
+        new: DiskId,
+    ) -> Result<Replacement, NotReplaced> {
+        let known = self.replaced.get(&pod).map(|known| known.replacement);
+        if let Some(known) = known.filter(|known| known.disk == new) {
+            return Ok(known);
+        }
+        if known.is_some_and(|known| known.disk != old) || old == new {
+            return Err(NotReplaced::Raced(pod));
+        }
+        let is_refilled = |other: PodId| self.replaced.get(&other).is_some_and(|disk| !disk.whole);
+        if let Some(refilled) = plan.lacks(pod, |other| !is_refilled(other)) {
+            let too_few = refilled.is_empty();
+            return Err(if too_few {
+                NotReplaced::TooFew(pod)
+            } else {
+                NotReplaced::TooMany { pod, refilled }
+            });
+        }
+        let replacement = Replacement { disk: new, count: known.map_or(0, |known| known.count) + 1 };
+        self.save(view, pod, NewDisk { replacement, whole: !plan.holds(pod) });
+        Ok(replacement)
+    }
+
+    /// `pod` says that on `disk` it holds all of its shards.
+    pub fn whole(&mut self, view: &mut State, pod: PodId, disk: DiskId) {
+        if let Some(known) = self.replaced.get(&pod).copied()
+            && known.replacement.disk == disk
+            && !known.whole
+        {
+            self.save(view, pod, NewDisk { whole: true, ..known });
+        }
+    }
+
+    /// A pod that has left needs no refill, and may stop before it says so.
+    pub fn end_refills(&mut self, view: &mut State, plan: &Plan) {
+        for (pod, disk) in self.replaced.clone() {
+            if !disk.whole && !plan.is_wanted(pod) && !plan.holds(pod) {
+                self.whole(view, pod, disk.replacement.disk);
+            }
+        }
+    }
+
+    /// The records of a cluster in which each of these disks is whole.
+    pub fn anew(replaced: &BTreeMap<PodId, Replacement>) -> impl Iterator<Item = (Bytes, Bytes)> {
+        replaced.iter().map(|(&pod, &replacement)| (key(pod), encode(&NewDisk { replacement, whole: true })))
+    }
+
+    fn save(&mut self, view: &mut State, pod: PodId, disk: NewDisk) {
+        view.set(key(pod), encode(&disk));
+        self.replaced.insert(pod, disk);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::Holding;
+    use kassa_protocols::ids::{Module, Shard};
+    use kassa_protocols::tables::State;
+    use std::sync::Arc;
+
+    fn with_view<R>(act: impl FnOnce(&mut State) -> R) -> R {
+        let mut state = State::new(Shard::CLUSTER, None, Arc::new(()));
+        act(&mut state)
+    }
+
+    /// A plan of shards that these pods hold.
+    fn plan(sets: &[&[u8]]) -> Plan {
+        let mut plan = Plan::default();
+        let holding = |set: &&[u8]| Holding::first(set.iter().map(|&pod| PodId(pod)).collect());
+        let shards = (0..).map(|no| Shard::new(Module::Stock, no)).zip(sets.iter().map(holding)).collect();
+        plan.begin(&(0..5).map(PodId).collect::<Vec<_>>(), shards);
+        plan
+    }
+
+    const P1: PodId = PodId(1);
+    const P2: PodId = PodId(2);
+
+    #[test]
+    fn of_two_who_ask_the_first_gets_it_done() {
+        with_view(|view| {
+            let (mut disks, plan) = (Disks::default(), plan(&[&[0, 1, 2]]));
+            let first = disks.replace(view, &plan, P2, DiskId(12), DiskId(20)).expect("lost");
+            assert_eq!(first, Replacement { disk: DiskId(20), count: 1 });
+            assert_eq!(disks.replace(view, &plan, P2, DiskId(12), DiskId(20)), Ok(first), "asked again");
+            assert_eq!(disks.replace(view, &plan, P2, DiskId(12), DiskId(21)), Err(NotReplaced::Raced(P2)));
+            // That one is lost too: while it is refilled it counts for nothing, so another may follow.
+            let second = disks.replace(view, &plan, P2, DiskId(20), DiskId(22));
+            assert_eq!(second, Ok(Replacement { disk: DiskId(22), count: 2 }));
+            // The first request comes once more, late.
+            assert_eq!(disks.replace(view, &plan, P2, DiskId(12), DiskId(20)), Err(NotReplaced::Raced(P2)));
+        });
+    }
+
+    #[test]
+    fn the_refill_of_a_leaving_pod_ends_when_its_successor_is_a_member() {
+        with_view(|view| {
+            let (mut disks, mut plan) = (Disks::default(), plan(&[&[0, 1, 4]]));
+            let (shard, leaving) = (Shard::new(Module::Stock, 0), PodId(4));
+            plan.scale(view, 3).expect("enough pods");
+            plan.place(view, shard, vec![PodId(0), P1, P2]);
+            disks.replace(view, &plan, leaving, DiskId(14), DiskId(20)).expect("lost");
+            plan.lost(view, leaving);
+            plan.rebuild(view);
+            disks.end_refills(view, &plan);
+            assert!(!disks.replaced()[&leaving].whole && plan.status().is_needed(4));
+            assert!(plan.forget(view, leaving).is_err(), "its shard lacks a member");
+            plan.placed(view, shard, &plan.shards()[&shard].members());
+            disks.end_refills(view, &plan);
+            assert!(disks.replaced()[&leaving].whole && !plan.status().is_needed(4));
+        });
+    }
+
+    /// Else each waits for the other, if the successor has lost its disk as well.
+    #[test]
+    fn a_refill_does_not_wait_for_a_successor_that_is_away() {
+        with_view(|view| {
+            let (mut plan, shard) = (plan(&[&[0, 1, 2]]), Shard::new(Module::Stock, 0));
+            let is_up = |pod| pod != PodId(3);
+            plan.place(view, shard, vec![PodId(0), P1, PodId(3)]);
+            assert_eq!(plan.next_move(is_up), None, "the shard has all its members");
+            plan.lost(view, P2);
+            assert_eq!(plan.next_move(|_| true), None);
+            assert_eq!(plan.next_move(is_up), Some((shard, vec![PodId(0), P1, P2])));
+        });
+    }
+
+    #[test]
+    fn a_majority_of_every_set_stays_whole() {
+        with_view(|view| {
+            let sets: &[&[u8]] = &[&[0, 1, 2], &[2, 3, 4], &[0, 1, 2, 3, 4]];
+            let (mut disks, plan) = (Disks::default(), plan(sets));
+            disks.replace(view, &plan, P2, DiskId(12), DiskId(20)).expect("lost");
+            let refused = disks.replace(view, &plan, P1, DiskId(11), DiskId(30));
+            assert_eq!(refused, Err(NotReplaced::TooMany { pod: P1, refilled: vec![P2] }));
+            disks.whole(view, P2, DiskId(12));
+            assert!(
+                disks.replace(view, &plan, P1, DiskId(11), DiskId(30)).is_err(),
+                "that was said of its old disk"
+            );
+            disks.whole(view, P2, DiskId(20));
+            assert!(disks.replace(view, &plan, P1, DiskId(11), DiskId(30)).is_ok());
+            // These two share only the set of five, of which three are whole.
+            assert!(disks.replace(view, &plan, PodId(3), DiskId(13), DiskId(40)).is_ok());
+        });
+    }
+    #[test]
+    fn a_pod_that_is_yet_to_get_a_shard_counts_for_nothing_there() {
+        with_view(|view| {
+            let (mut disks, mut plan) = (Disks::default(), plan(&[&[0, 1, 2]]));
+            let shard = Shard::new(Module::Stock, 0);
+            plan.place(view, shard, [0, 1, 3].map(PodId).into());
+            // The disk of the pod that was to leave is lost, and it does not get the shard again.
+            disks.replace(view, &plan, P2, DiskId(12), DiskId(20)).expect("lost");
+            plan.lost(view, P2);
+            disks.whole(view, P2, DiskId(20));
+            let refused = disks.replace(view, &plan, PodId(0), DiskId(10), DiskId(30));
+            assert_eq!(refused, Err(NotReplaced::TooMany { pod: PodId(0), refilled: vec![PodId(3)] }));
+            assert!(
+                disks.replace(view, &plan, PodId(3), DiskId(13), DiskId(40)).is_ok(),
+                "it has nothing yet"
+            );
+            let members = plan.shards()[&shard].members();
+            plan.placed(view, shard, &members);
+            assert!(
+                disks.replace(view, &plan, PodId(0), DiskId(10), DiskId(30)).is_err(),
+                "that one is refilled"
+            );
+            disks.whole(view, PodId(3), DiskId(40));
+            assert!(disks.replace(view, &plan, PodId(0), DiskId(10), DiskId(30)).is_ok());
+        });
+    }
+}

@@ -1,0 +1,132 @@
+//! The records of items and users, which the ledger calls accounts. Each change of such a record goes through [`Ledger::post`].
+
+use super::{Body, Change, Ledger, Opening, Posting};
+use crate::context::View;
+use crate::record::{DECODES, decode, key_in, save, save_as};
+use kassa_contract::ledger::{Account, AccountId, Balance, Chain};
+use kassa_protocols::breaks;
+use kassa_protocols::tables::State;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+/// The version of an account's record that has its [`Chain`] and its [`AccountRecord::Added`] at the end.
+const CHAINED: u8 = 2;
+
+/// An item or a user. Its own encoding is that of version 1, and skips the fields that were added since.
+pub trait AccountRecord: Serialize + DeserializeOwned {
+    type Added: Serialize + DeserializeOwned;
+
+    fn added(&self) -> Self::Added;
+    #[must_use]
+    fn with(self, added: Self::Added) -> Self;
+}
+
+/// The accounts of one module.
+pub trait Accounts {
+    type Record: AccountRecord;
+    /// The table of the records, by id.
+    const TABLE: u8;
+
+    /// The account as clients see it: its `own` record, unless a newer batch covers the id and the record is not kept.
+    fn current(&self, id: &AccountId, own: Option<Self::Record>) -> Option<Self::Record>;
+
+    /// The balance, and the units that are reserved.
+    fn balance(record: &Self::Record) -> (Balance, u64);
+
+    fn find(&self, view: &mut impl View, id: &AccountId) -> Option<Account> {
+        self.account(id.clone(), view.read(&key_in(Self::TABLE, &[id.as_bytes()]), decode_account))
+    }
+
+    fn account(&self, id: AccountId, stored: Option<(Self::Record, Chain)>) -> Option<Account> {
+        let (own, chain) = stored.unzip();
+        let (balance, reserved) = Self::balance(&self.current(&id, own)?);
+        Some(Account { id, chain: chain.unwrap_or_default(), balance, reserved })
+    }
+}
+
+/// Reads an account's record of either version.
+///
+/// # Panics
+/// As [`decode`].
+#[must_use]
+pub fn decode_account<T: AccountRecord>(stored: &[u8]) -> (T, Chain) {
+    match stored.split_first() {
+        Some((&CHAINED, body)) => {
+            let (record, chain, added): (T, _, _) = postcard::from_bytes(body).expect(DECODES);
+            (record.with(added), chain)
+        }
+        _ => (decode(stored), Chain::default()),
+    }
+}
+
+pub(super) fn save_account<T: AccountRecord>(state: &mut State, key: &[u8], record: &T, chain: Chain) {
+    save_as(CHAINED, state, key, &(record, chain, record.added()));
+}
+
+impl Ledger {
+    /// Saves an account's new record, with an entry for the `change`. A reservation is no change. Gives the account's chain.
+    ///
+    /// Accounts open lazily: if the ledger does not explain the record that the account had so far, an `Opened` entry comes first.
+    /// The version and the chain survive a batch. This forbids: a batch resets the version, and a mirror ignores all later events.
+    pub fn post<A: Accounts>(
+        &mut self,
+        state: &mut State,
+        accounts: &A,
+        id: &AccountId,
+        after: &A::Record,
+        change: Option<Change>,
+    ) -> Chain {
+        let key = key_in(A::TABLE, &[id.as_bytes()]);
+        if !self.has_begun() {
+            save(state, &key, after);
+            return Chain::default();
+        }
+        let (own, chain) = state.read(&key, decode_account::<A::Record>).unzip();
+        let (stored, mut chain) = (own.as_ref().map(|own| A::balance(own).0), chain.unwrap_or_default());
+        let balance = A::balance(after).0;
+        let is_same_life = stored.is_some_and(|stored| stored.incarnation() == balance.incarnation());
+        if !is_same_life && breaks::is("batch-resets-version") {
+            chain = Chain::default();
+        }
+        if chain.version == 0 || !is_same_life || stored.map(Balance::is_kept) != Some(balance.is_kept()) {
+            let (reason, opening) = match accounts.current(id, own) {
+                None => (Opening::Created, balance.emptied()),
+                Some(before) => {
+                    let reason = match (is_same_life, chain.version) {
+                        (false, _) => Opening::Batch,
+                        (true, 0) => Opening::Upgrade,
+                        (true, _) => Opening::Kept,
+                    };
+                    (reason, A::balance(&before).0.with_kept(balance.is_kept()))
+                }
+            };
+            let explained = stored.filter(|_| chain.version > 0).map_or(0, Balance::value);
+            self.chain(
+                state,
+                id,
+                &mut chain,
+                opening,
+                Change::Opened { reason, delta: opening.value() - explained },
+            );
+        }
+        if let Some(change) = change {
+            self.chain(state, id, &mut chain, balance, change);
+        }
+        save_account(state, &key, after, chain);
+        chain
+    }
+
+    fn chain(
+        &mut self,
+        state: &mut State,
+        id: &AccountId,
+        chain: &mut Chain,
+        balance: Balance,
+        change: Change,
+    ) {
+        chain.version += 1;
+        let posting =
+            Posting { account: id.clone(), version: chain.version, previous: chain.last, balance, change };
+        chain.last = self.append(state, Body::Posting(posting));
+    }
+}

@@ -1,0 +1,74 @@
+//! Adjustments of stock and of wallets. Each is kept for good under the caller's id, so that it takes effect once.
+
+use super::{Accounts, Change, Ledger};
+use crate::context::View;
+use crate::record::{Key, key_in, save};
+use kassa_contract::ledger::AccountId;
+use kassa_contract::orders::Fingerprint;
+use kassa_contract::request::{Answer, Refusal};
+use kassa_contract::v1::{Adjusted, Adjustment, AdjustmentId, Declined, V1Answer};
+use kassa_protocols::breaks;
+use kassa_protocols::tables::State;
+
+pub const ADJUSTMENTS: u8 = b'a';
+
+fn key(account: &AccountId, id: &AdjustmentId) -> Key {
+    let length = u8::try_from(account.len()).expect("an id has at most 128 bytes");
+    key_in(ADJUSTMENTS, &[&[length], account.as_bytes(), id.as_bytes()])
+}
+
+/// The id of the account that a key of [`ADJUSTMENTS`] names.
+#[must_use]
+pub fn account_of_adjustment(key: &[u8]) -> &[u8] {
+    &key[2..][..usize::from(key[1])]
+}
+
+pub(super) fn save_adjusted(state: &mut State, adjusted: &Adjusted) {
+    save(state, &key(&adjusted.account, &adjusted.adjustment.id), adjusted);
+}
+
+/// # Errors
+/// If the account has no adjustment with this id.
+pub fn find_adjustment(
+    view: &mut impl View,
+    account: &AccountId,
+    id: &AdjustmentId,
+) -> Result<Answer, Refusal> {
+    let found = view.record(&key(account, id)).ok_or(Declined::AdjustmentNotFound)?;
+    Ok(V1Answer::Adjusted(found).into())
+}
+
+/// What the adjustment did, if it has taken effect before.
+///
+/// # Errors
+/// If another request has used its id.
+pub fn adjusted_before(
+    view: &mut State,
+    account: &AccountId,
+    id: &AdjustmentId,
+    request: Fingerprint,
+) -> Result<Option<Adjusted>, Refusal> {
+    match view.record::<Adjusted>(&key(account, id)).filter(|_| !breaks::is("adjustment-repeated")) {
+        Some(before) if before.adjustment.request != request => Err(Declined::IdReused.into()),
+        before => Ok(before),
+    }
+}
+
+impl Ledger {
+    /// Like [`Self::post`], and keeps the adjustment.
+    pub fn adjust<A: Accounts>(
+        &mut self,
+        state: &mut State,
+        accounts: &A,
+        id: &AccountId,
+        after: &A::Record,
+        adjustment: Adjustment,
+    ) -> Adjusted {
+        let version =
+            self.post(state, accounts, id, after, Some(Change::Adjusted(adjustment.clone()))).version;
+        let (time, balance) = (self.head.time, A::balance(after).0);
+        let adjusted = Adjusted { account: id.clone(), time, version, balance, adjustment };
+        save_adjusted(state, &adjusted);
+        adjusted
+    }
+}

@@ -1,0 +1,293 @@
+//! What a ledger holds. An entry also has the after-image of what it changed, so the ledger is a redo log as well.
+
+use super::orders::{Decision, Move, OrderEvent};
+use crate::batch::BatchRecord;
+use crate::payment::{OrderPayments, OrderRef, Payment};
+use crate::receipt::Receipt;
+use kassa_contract::ledger::{AccountId, Balance, LedgerTime, Position, Sales};
+use kassa_contract::money::Money;
+use kassa_contract::orders::{self, Order, OrderName, OrderState};
+use kassa_contract::request::{ItemId, OrderId, UserId};
+use kassa_contract::v1::Adjustment;
+use kassa_protocols::ids::{Incarnation, TxnId};
+use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Entry {
+    pub time: LedgerTime,
+    pub body: Body,
+}
+
+/// The feed shows postings, batches and forks.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Body {
+    Posting(Posting),
+    Batch(BatchRecord),
+    /// A cart was removed or folded. Its user need not exist, so this is no posting.
+    Cart(UserId, Cart),
+    /// A batch had replaced the item since its units were reserved, so the sale changed nothing.
+    VoidedSale(ItemId, Sale),
+    /// From cluster level 3 on.
+    Fork(Fork),
+}
+
+/// Marks where a ledger has left its former history. That history may have had later entries, which this one lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fork {
+    /// The ledger's epoch from here on.
+    pub epoch: u64,
+    pub reason: ForkReason,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
+pub enum ForkReason {
+    /// `kassa restore`
+    Restore,
+    /// `kassa recover`
+    Recovery,
+}
+
+/// A change of one account.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Posting {
+    pub account: AccountId,
+    /// One more than that of the account's `previous` entry. The first is 1.
+    pub version: u64,
+    pub previous: Option<Position>,
+    /// After the change.
+    pub balance: Balance,
+    pub change: Change,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Change {
+    /// `delta` is the difference from the account's previous entry, or from zero.
+    Opened {
+        reason: Opening,
+        delta: i128,
+    },
+    UnitsAdded(u64),
+    UnitsTaken(u64),
+    Sold(Sale),
+    FundsAdded(Money),
+    FundsTaken(Money),
+    Cart(CartEvent, Money, Cart),
+    Repriced,
+    Adjusted(Adjustment),
+    /// An order's first entry.
+    Placed(Box<Order>),
+    Decided(Box<Decision>),
+    /// Stock has moved `units` for an order, and could not move `left` more.
+    Moved {
+        cause: Move,
+        units: u64,
+        left: u64,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
+pub enum Opening {
+    Created,
+    /// The account's record is older than the ledger.
+    Upgrade,
+    /// A batch has made or reset the account.
+    Batch,
+    /// `/v1` has used the account for the first time, so no batch resets it any more.
+    Kept,
+}
+
+/// What ties a decision at payment to its entries at stock.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Cause {
+    Checkout(TxnId),
+    /// With the version that the decision gave the order.
+    Order(OrderName, u64),
+}
+
+/// The units of one item that a checkout took.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sale {
+    pub txn: TxnId,
+    pub units: u64,
+    /// `None` if the units were reserved before the ledger of the cart's shard began.
+    pub cart: Option<OrderId>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CartEvent {
+    Prepaid,
+    Paid,
+    /// The checkout used a prepayment, so the wallet did not change.
+    PaidBefore,
+    /// A checkout was cancelled.
+    Refunded,
+    /// A prepayment that no checkout had used was cancelled.
+    Returned,
+}
+
+/// A cart's payment record, without what only recognizes repeats.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Cart {
+    pub id: OrderId,
+    pub incarnation: Incarnation,
+    pub closed: bool,
+    pub payments: SmallVec<[Payment; 1]>,
+}
+
+impl Cart {
+    #[must_use]
+    pub fn of(order: &OrderRef, record: &OrderPayments) -> Self {
+        let strip = |it: &Receipt| Receipt { lines: it.lines.clone(), covered: Vec::new(), ..*it };
+        let payments =
+            record.payments.iter().map(|it| Payment { receipt: it.receipt.as_ref().map(strip), ..*it });
+        Self {
+            id: order.order.clone(),
+            incarnation: record.incarnation,
+            closed: record.closed,
+            payments: payments.collect(),
+        }
+    }
+
+    /// The receipt of the newest checkout.
+    #[must_use]
+    pub fn receipt(&self) -> Option<&Receipt> {
+        self.payments.iter().rev().find_map(|payment| payment.receipt.as_ref())
+    }
+}
+
+impl Change {
+    /// By how much the account's [`Balance::value`] changes.
+    #[must_use]
+    pub fn delta(&self) -> i128 {
+        match self {
+            Self::Opened { delta, .. } | Self::Adjusted(Adjustment { delta, .. }) => *delta,
+            Self::UnitsAdded(units) => *units as i128,
+            Self::UnitsTaken(units) | Self::Sold(Sale { units, .. }) => -(*units as i128),
+            Self::FundsAdded(amount) | Self::Cart(CartEvent::Refunded | CartEvent::Returned, amount, _) => {
+                amount.to_units()
+            }
+            Self::FundsTaken(amount) | Self::Cart(CartEvent::Prepaid | CartEvent::Paid, amount, _) => {
+                -amount.to_units()
+            }
+            Self::Moved { cause, units, .. } => cause.kind.signs().0 * i128::from(*units),
+            Self::Placed(order) if order.payment == Some(orders::Payment::Wallet) => -order.total.to_units(),
+            Self::Decided(decision) if decision.payment == Some(orders::Payment::Wallet) => {
+                self.sales().refunded.to_units()
+            }
+            Self::Cart(CartEvent::PaidBefore, ..) | Self::Repriced | Self::Placed(_) | Self::Decided(_) => 0,
+        }
+    }
+
+    /// By how much an item's held units change.
+    #[must_use]
+    pub fn held_delta(&self) -> i128 {
+        if let Self::Moved { cause, units, .. } = self {
+            cause.kind.signs().1 * i128::from(*units)
+        } else {
+            0
+        }
+    }
+
+    /// The receipt, if this is the decision of a checkout.
+    #[must_use]
+    pub fn decision(&self) -> Option<&Receipt> {
+        let Self::Cart(CartEvent::Paid | CartEvent::PaidBefore, _, cart) = self else { return None };
+        cart.receipt()
+    }
+
+    /// What the change adds to a day's sales.
+    #[must_use]
+    pub fn sales(&self) -> Sales {
+        let sale = |sold| Sales { sales: 1, sold, ..Sales::default() };
+        let refund = |refunded| Sales { refunds: 1, refunded, ..Sales::default() };
+        match self {
+            Self::Cart(CartEvent::Paid | CartEvent::PaidBefore, amount, _) => sale(*amount),
+            Self::Cart(CartEvent::Refunded, amount, _) => refund(*amount),
+            Self::Placed(order) if order.state == OrderState::Paid => sale(order.total),
+            Self::Decided(decision) => match &decision.event {
+                OrderEvent::Captured { .. } => sale(decision.total),
+                OrderEvent::Refunded(it) => refund(it.amount),
+                OrderEvent::Released | OrderEvent::Expired => Sales::default(),
+            },
+            Self::Cart(..) | Self::Placed(_) | Self::Opened { .. } | Self::Repriced | Self::Adjusted(_) => {
+                Sales::default()
+            }
+            Self::UnitsAdded(_) | Self::UnitsTaken(_) | Self::Sold(_) | Self::Moved { .. } => {
+                Sales::default()
+            }
+            Self::FundsAdded(_) | Self::FundsTaken(_) => Sales::default(),
+        }
+    }
+}
+
+impl Entry {
+    /// # Errors
+    /// If these are not the bytes of an entry.
+    pub fn decode(stored: &[u8]) -> postcard::Result<Self> {
+        postcard::from_bytes(stored)
+    }
+
+    #[must_use]
+    pub const fn posting(&self) -> Option<&Posting> {
+        if let Body::Posting(posting) = &self.body { Some(posting) } else { None }
+    }
+
+    /// The id of the item or user by which the entry is placed. Every shard has the entry of a batch or a fork.
+    #[must_use]
+    pub const fn owner(&self) -> Option<&AccountId> {
+        match &self.body {
+            Body::Posting(Posting { account, .. })
+            | Body::Cart(UserId(account), _)
+            | Body::VoidedSale(ItemId(account), _) => Some(account),
+            Body::Batch(_) | Body::Fork(_) => None,
+        }
+    }
+
+    /// The user and the cart, if the entry has a cart's payments.
+    #[must_use]
+    pub const fn cart(&self) -> Option<(&AccountId, &Cart)> {
+        match &self.body {
+            Body::Posting(Posting { account, change: Change::Cart(_, _, cart), .. })
+            | Body::Cart(UserId(account), cart) => Some((account, cart)),
+            Body::Posting(_) | Body::Batch(_) | Body::VoidedSale(..) | Body::Fork(_) => None,
+        }
+    }
+
+    /// What an entry of payment decides for stock.
+    #[must_use]
+    pub fn decides(&self) -> Option<Cause> {
+        let Posting { account, change, .. } = self.posting()?;
+        if let Change::Placed(order) = change {
+            Some(Cause::Order(order.name.clone(), order.version))
+        } else if let Change::Decided(it) = change {
+            Some(Cause::Order(
+                OrderName { customer: UserId(account.clone()), id: it.order.clone() },
+                it.version,
+            ))
+        } else {
+            change.decision().map(|receipt| Cause::Checkout(receipt.txn))
+        }
+    }
+
+    /// The item, and the decision of payment that an entry of stock carries out.
+    #[must_use]
+    pub fn carries_out(&self) -> Option<(&AccountId, Cause)> {
+        if let Some(Posting { account, change: Change::Moved { cause, .. }, .. }) = self.posting() {
+            return Some((account, Cause::Order(cause.order.clone(), cause.version)));
+        }
+        self.sale().map(|(item, sale)| (item, Cause::Checkout(sale.txn)))
+    }
+
+    /// The item and the sale, if this entry confirms a reservation.
+    #[must_use]
+    pub const fn sale(&self) -> Option<(&AccountId, &Sale)> {
+        match &self.body {
+            Body::Posting(Posting { account, change: Change::Sold(sale), .. }) => Some((account, sale)),
+            Body::VoidedSale(item, sale) => Some((&item.0, sale)),
+            Body::Posting(_) | Body::Batch(_) | Body::Cart(..) | Body::Fork(_) => None,
+        }
+    }
+}

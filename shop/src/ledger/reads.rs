@@ -1,0 +1,167 @@
+//! Answers to [`LedgerOp`]s.
+//!
+//! The event loop reads only pages that are in memory. If a read begins at another page, it becomes a [`ColdRead`], which another
+//! thread carries out. That needs no lock and no snapshot, since a full page never changes. A trim may delete it, and
+//! the reader then asks again.
+
+use super::accounts::{Accounts, decode_account};
+use super::{Entry, Ledger, page_key};
+use crate::context::{Listed, View};
+use crate::record::{DECODES, body, key_in};
+use bytes::Bytes;
+use kassa_contract::ledger::{AccountId, Head, LedgerAnswer, LedgerOp, LedgerTime, Position, Unfinished};
+use kassa_protocols::ids::Shard;
+use kassa_protocols::tables::Disk;
+
+/// One read ends after so many pages, or with the entry that reaches so many bytes.
+pub const PAGES_MAX: usize = 32;
+const BYTES_MAX: usize = 256 << 10;
+/// Accounts are read on the event loop: so many take a millisecond or two.
+const ACCOUNTS_MAX: u16 = 512;
+/// Records that are not decoded take less.
+const RECORDS_MAX: u16 = 2_048;
+
+pub enum Read {
+    Done(LedgerAnswer),
+    Cold(ColdRead),
+}
+
+/// A read of pages that are only on the disk, as of `head`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ColdRead {
+    op: LedgerOp,
+    head: Head,
+}
+
+impl ColdRead {
+    /// If the shard has left this pod meanwhile, the answer has no entries, and the reader asks again.
+    #[must_use]
+    pub fn run(&self, shard: Shard, disk: &dyn Disk) -> LedgerAnswer {
+        read_pages(&self.op, self.head, |page| disk.get(shard, &page_key(page)))
+    }
+}
+
+impl Ledger {
+    /// `unfinished` is for [`LedgerAnswer::Head`]. The ledger knows no orders: payment answers for those.
+    pub fn read<A: Accounts>(
+        &self,
+        view: &mut impl View,
+        accounts: &A,
+        op: &LedgerOp,
+        unfinished: Unfinished,
+    ) -> Read {
+        let (head, epoch) = (self.head, self.head.epoch);
+        let key = |id: &AccountId| key_in(A::TABLE, &[id.as_bytes()]);
+        Read::Done(match op {
+            LedgerOp::Advance(_) | LedgerOp::Trim(_) | LedgerOp::Head => {
+                LedgerAnswer::Head { head, unfinished }
+            }
+            LedgerOp::Account(id) | LedgerOp::OrdersOf { customer: id, .. } => LedgerAnswer::Accounts {
+                epoch,
+                accounts: accounts.find(view, id).into_iter().collect(),
+                next: None,
+            },
+            LedgerOp::Orders { .. } => LedgerAnswer::Orders { orders: Vec::new(), next: None },
+            LedgerOp::Records { table, after, limit } => list_records(view, *table, after, *limit),
+            LedgerOp::Carts { .. } => LedgerAnswer::Records { records: Vec::new(), next: None },
+            LedgerOp::Accounts { after, limit } => {
+                let after = after.as_ref().map(key).unwrap_or_default();
+                let page = view.list(&[A::TABLE], &after, ACCOUNTS_MAX.min(*limit).into());
+                let id = |key: &[u8]| AccountId::from(String::from_utf8_lossy(&key[1..]));
+                let listed = page
+                    .records
+                    .iter()
+                    .filter_map(|(key, it)| accounts.account(id(key), Some(decode_account(it))));
+                LedgerAnswer::Accounts {
+                    epoch,
+                    accounts: listed.collect(),
+                    next: page.next.map(|key| id(&key)),
+                }
+            }
+            LedgerOp::Entries { from, .. } | LedgerOp::History { from, .. } => {
+                let (first, is_open) = (head.floor.max(*from).page(), |page| page >= head.end.page());
+                if !is_open(first) && view.in_memory(&page_key(first)).is_none() {
+                    return Read::Cold(ColdRead { op: op.clone(), head });
+                }
+                read_pages(op, head, |page| {
+                    if is_open(page) { Some(self.open_page()) } else { view.in_memory(&page_key(page)) }
+                })
+            }
+            LedgerOp::Seek(_) => return Read::Cold(ColdRead { op: op.clone(), head }),
+        })
+    }
+}
+
+/// One page of a table, as it is stored.
+#[must_use]
+pub fn list_records(view: &impl View, table: u8, after: &[u8], limit: u16) -> LedgerAnswer {
+    let Listed { records, next } = view.list(&[table], after, RECORDS_MAX.min(limit).into());
+    LedgerAnswer::Records { records, next }
+}
+
+/// Reads as far as `load` has the pages. What is trimmed is passed over, and ends a history.
+fn read_pages(op: &LedgerOp, head: Head, mut load: impl FnMut(u64) -> Option<Bytes>) -> LedgerAnswer {
+    let (from, limit, is_forward) = match *op {
+        LedgerOp::Entries { from, limit } => (from.max(head.floor), limit, true),
+        LedgerOp::History { from, limit } => (from, limit, false),
+        LedgerOp::Seek(time) => (seek(time, head, &mut load), 0, true),
+        LedgerOp::Advance(_)
+        | LedgerOp::Head
+        | LedgerOp::Account(_)
+        | LedgerOp::Accounts { .. }
+        | LedgerOp::Orders { .. }
+        | LedgerOp::OrdersOf { .. }
+        | LedgerOp::Records { .. }
+        | LedgerOp::Carts { .. }
+        | LedgerOp::Trim(_) => {
+            unreachable!("{op:?} reads no pages")
+        }
+    };
+    let kept = |at: Option<Position>| at.filter(|at| *at >= head.floor);
+    let (mut entries, mut next, mut bytes) = (Vec::new(), kept(Some(from)), 0);
+    let (mut page, mut slots, mut pages) = (None, Vec::new(), 0);
+    while let Some(at) = next.filter(|at| *at < head.end && entries.len() < limit.into() && bytes < BYTES_MAX)
+    {
+        if page != Some(at.page()) {
+            pages += 1;
+            let Some(stored) = (pages <= PAGES_MAX).then(|| load(at.page())).flatten() else { break };
+            (page, slots) = (Some(at.page()), split(&stored));
+        }
+        let Some(entry) = slots.get(usize::try_from(at.slot()).expect("a slot is small")) else {
+            next = is_forward.then(|| Position::of_page(at.page() + 1));
+            continue;
+        };
+        let previous = || Entry::decode(entry).expect(DECODES).posting()?.previous;
+        next = if is_forward { Some(Position(at.0 + 1)) } else { kept(previous()) };
+        bytes += entry.len();
+        entries.push((at, entry.clone()));
+    }
+    LedgerAnswer::Entries { head, entries, next }
+}
+
+/// The beginning of the last page whose first entry is older than `time`. Pages that `load` lacks are the newest.
+fn seek(time: LedgerTime, head: Head, load: &mut impl FnMut(u64) -> Option<Bytes>) -> Position {
+    let (mut older, mut newer) = (head.floor.page(), head.end.page());
+    while newer - older > 1 {
+        let middle = older.midpoint(newer);
+        let first = load(middle).map(|page| Entry::decode(&split(&page)[0]).expect(DECODES).time);
+        if first.is_some_and(|first| first < time) { older = middle } else { newer = middle }
+    }
+    Position::of_page(older)
+}
+
+/// The time of a full page's newest entry.
+pub(super) fn last_time(page: &Bytes) -> LedgerTime {
+    Entry::decode(split(page).last().expect("a full page has an entry")).expect(DECODES).time
+}
+
+/// The entries of a stored page.
+fn split(page: &Bytes) -> Vec<Bytes> {
+    let (mut entries, mut rest) = (Vec::new(), body(page));
+    while !rest.is_empty() {
+        let entry: &[u8];
+        (entry, rest) = postcard::take_from_bytes(rest).expect(DECODES);
+        entries.push(page.slice_ref(entry));
+    }
+    entries
+}

@@ -1,0 +1,61 @@
+//! The ledger as a redo log. A restored shard gets the records of a scan, and then all its entries again.
+//!
+//! The entries get new positions, so each account's chain is linked anew. Versions and times stay.
+
+use super::accounts::save_account;
+use super::adjustments::save_adjusted;
+use super::{AccountRecord, Accounts, Body, Change, Entry, Ledger, Posting, decode_account};
+use crate::record::key_in;
+use kassa_contract::ledger::{Chain, Head, LedgerTime};
+use kassa_contract::v1::Adjusted;
+use kassa_protocols::tables::State;
+
+/// Stores a scanned account, as `restored` makes it of the scanned record.
+pub fn import_account<T: AccountRecord>(
+    state: &mut State,
+    key: &[u8],
+    stored: &[u8],
+    restored: impl FnOnce(T) -> T,
+) {
+    let (record, Chain { version, .. }) = decode_account(stored);
+    save_account(state, key, &restored(record), Chain { version, last: None });
+}
+
+impl Ledger {
+    /// An empty ledger in the place of older ones, which had `began` and were `trimmed`.
+    #[must_use]
+    pub fn restored(began: LedgerTime, trimmed: LedgerTime, epoch: u64) -> Self {
+        Self { head: Head { began, time: began, trimmed, epoch, ..Head::default() }, ..Self::default() }
+    }
+
+    /// Appends an entry of a backup. If the entry is newer than its account's record, `after_image` makes the new record of the old one.
+    pub fn replay<A: Accounts>(
+        &mut self,
+        state: &mut State,
+        Entry { time, body }: Entry,
+        after_image: impl FnOnce(Option<A::Record>, &Posting) -> A::Record,
+    ) {
+        self.advance(time);
+        let Body::Posting(posting) = body else {
+            self.append(state, body);
+            return;
+        };
+        let key = key_in(A::TABLE, &[posting.account.as_bytes()]);
+        let (own, chain) = state.read(&key, decode_account::<A::Record>).unzip();
+        let (chain, Posting { version, balance, .. }) = (chain.unwrap_or_default(), &posting);
+        let record = match own {
+            Some(own) if chain.version >= *version => own,
+            older => after_image(older, &posting),
+        };
+        if let Change::Adjusted(adjustment) = &posting.change {
+            let (account, adjustment) = (posting.account.clone(), adjustment.clone());
+            save_adjusted(
+                state,
+                &Adjusted { account, time, version: *version, balance: *balance, adjustment },
+            );
+        }
+        let version = chain.version.max(*version);
+        let last = self.append(state, Body::Posting(Posting { previous: chain.last, ..posting }));
+        save_account(state, &key, &record, Chain { version, last });
+    }
+}

@@ -1,0 +1,62 @@
+//! The receipts that a new replica has fetched with its orders.
+//!
+//! The copy of the payments comes next, and each of them has a receipt for its order. Nearly all orders have theirs by then.
+//! Looking them up to find that out took about a fifth of the processor time of a move.
+
+use super::{OrderSet, receipt_id};
+use kassa_protocols::eventual::{entity_seed, item_digest};
+use kassa_protocols::ids::{Incarnation, TxnId};
+use std::collections::HashSet;
+
+/// So many take about 1 MiB. The orders of any further receipts are looked up.
+const RECEIPTS_MAX: usize = 100_000;
+
+/// Their digests.
+#[derive(Debug, Default)]
+pub struct FetchedReceipts(HashSet<u64>);
+
+impl FetchedReceipts {
+    /// This record of an order has been merged.
+    pub fn note(&mut self, order: &[u8], record: &[u8]) {
+        if self.0.len() < RECEIPTS_MAX {
+            self.0.extend(OrderSet::record_receipt(record).map(|(life, txn)| digest(order, life, txn)));
+        }
+    }
+
+    /// Whether the receipt of this charge is one of them, so that merging it would change nothing.
+    #[must_use]
+    pub fn has(&self, order: &[u8], life: Incarnation, txn: TxnId) -> bool {
+        self.0.contains(&digest(order, life, txn))
+    }
+}
+
+fn digest(order: &[u8], life: Incarnation, txn: TxnId) -> u64 {
+    item_digest(entity_seed(order, life.0), receipt_id(txn), &[])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::order::Operation;
+    use crate::receipt::Receipt;
+    use kassa_contract::money::Money;
+    use kassa_protocols::ids::{Ballot, OpId, ShardNo};
+
+    #[test]
+    fn only_the_same_receipt_of_the_same_life_of_an_order_is_known() {
+        let txn = |n| TxnId { shard: ShardNo(0), ballot: Ballot::ZERO, n };
+        let (lines, covered) = (Vec::new(), Vec::new());
+        let receipt = Receipt { txn: txn(7), generation: Some(txn(8)), lines, total: Money::ZERO, covered };
+        let mut set = OrderSet::new(Incarnation(1));
+        let mut fetched = FetchedReceipts::default();
+        set.merge(OpId(3), Operation::Created { user: "ann".into() });
+        fetched.note(b"b", &set.to_record(0));
+        set.merge(receipt_id(txn(7)), Operation::Receipt(receipt));
+        fetched.note(b"a", &set.to_record(0));
+
+        assert!(fetched.has(b"a", Incarnation(1), txn(7)));
+        assert!(!fetched.has(b"b", Incarnation(1), txn(7)));
+        assert!(!fetched.has(b"a", Incarnation(2), txn(7)));
+        assert!(!fetched.has(b"a", Incarnation(1), txn(8)));
+    }
+}

@@ -1,0 +1,171 @@
+//! The sets of one shard in its records, as their replication wants them.
+
+use super::ids::{receipt_id, refund_id};
+use super::set::{Initial, Line};
+use super::{Operation, OrderSet, Receipt};
+use crate::batch::{BatchRecord, Load, newest_covering};
+use crate::machine::{Key, key_in};
+use crate::payment::OrderPayments;
+use bytes::Bytes;
+use kassa_contract::request::{ItemId, OrderId, UserId};
+use kassa_protocols::eventual::{Item, Merged, Sets, bucket_of};
+use kassa_protocols::ids::{Incarnation, OpId};
+use kassa_protocols::tables::State;
+
+/// The table of orders in a shard's records. Keys go on with the order's bucket and id.
+pub const ORDERS: u8 = b'o';
+
+const BODY_VERSION: u8 = 1;
+
+/// The orders of one shard.
+pub struct OrderStore<'a> {
+    pub records: &'a mut State,
+    /// The batches of orders that the shard has logged.
+    pub batches: &'a [BatchRecord],
+}
+
+fn record_key(entity: &[u8]) -> Key {
+    key_of(bucket_of(entity), entity)
+}
+
+fn key_of(bucket: u8, entity: &[u8]) -> Key {
+    key_in(ORDERS, &[&[bucket], entity])
+}
+
+/// The operation as other replicas are told it. Its entity is the order's id.
+#[must_use]
+pub fn item_of(incarnation: Incarnation, id: OpId, operation: &Operation) -> Item {
+    let body = vec![BODY_VERSION];
+    let body = postcard::to_extend(&(incarnation, operation), body).expect("operations serialize");
+    Item { id, body: body.into() }
+}
+
+/// The operations that follow from what payment has committed for an order.
+pub fn derived(record: &OrderPayments) -> impl Iterator<Item = (Incarnation, OpId, Operation)> {
+    let charges =
+        record.payments.iter().filter_map(|payment| Some((payment.receipt.as_ref()?, payment.refunded)));
+    let charges = charges.flat_map(|(receipt @ &Receipt { txn, .. }, is_refunded)| {
+        let refund = is_refunded.then(|| (refund_id(txn), Operation::Refunded { txn }));
+        [(receipt_id(txn), Operation::Receipt(receipt.clone()))].into_iter().chain(refund)
+    });
+    let removal = record.closed.then_some((OpId(0), Operation::Closed));
+    charges.chain(removal).map(|(id, operation)| (record.incarnation, id, operation))
+}
+
+/// What [`item_of`] made.
+///
+/// # Panics
+/// If it is of another version: peers agree on theirs before they exchange anything.
+#[must_use]
+pub fn decode_body(body: &[u8]) -> (Incarnation, Operation) {
+    let (version, rest) = body.split_first().expect("an operation is not empty");
+    assert_eq!(*version, BODY_VERSION, "an operation of another version passed the handshake");
+    postcard::from_bytes(rest).expect("an operation of a known version decodes")
+}
+
+impl OrderStore<'_> {
+    /// The order as this shard knows it: its own record unless a newer batch covers the id, on top of what
+    /// its batch says. `None` if neither knows it.
+    pub fn load(&mut self, order: &OrderId) -> Option<OrderSet> {
+        let own = self.records.read(&record_key(order.0.as_bytes()), OrderSet::from_record);
+        let index = order.index();
+        let Some((i, batch)) = index.and_then(|i| Some((i, newest_covering(self.batches, i)?))) else {
+            return own;
+        };
+        let own = own.filter(|set| set.incarnation >= batch.incarnation);
+        let mut set = own.unwrap_or_else(|| OrderSet::new(batch.incarnation));
+        if set.incarnation == batch.incarnation {
+            set.initial = initial(batch, i).map(Box::new);
+        }
+        Some(set)
+    }
+
+    /// Merges operations of one life of an order. Those of an older life than the record's do nothing, a
+    /// newer life replaces it: whichever batches this replica knows yet, the result is the same.
+    pub fn merge_operations(
+        &mut self,
+        entity: &[u8],
+        operations: impl IntoIterator<Item = (Incarnation, OpId, Operation)>,
+    ) -> Merged {
+        let key = record_key(entity);
+        let stored = self.records.get(&key);
+        let before = stored.as_deref().map_or(0, OrderSet::record_digest);
+        let mut set = stored.as_deref().map(OrderSet::from_record);
+        let mut changed = false;
+        for (incarnation, id, operation) in operations {
+            let set = match &mut set {
+                Some(set) if set.incarnation > incarnation => continue,
+                Some(set) if set.incarnation == incarnation => set,
+                older => older.insert(OrderSet::new(incarnation)),
+            };
+            changed |= set.merge(id, operation);
+        }
+        let Some(set) = set.filter(|_| changed) else {
+            return Merged { changed: false, before, after: before };
+        };
+        let after = set.digest(entity);
+        self.records.set(key, set.to_record(after));
+        Merged { changed, before, after }
+    }
+}
+
+/// What a batch says of its order `i`.
+fn initial(batch: &BatchRecord, i: u64) -> Option<Initial> {
+    let (user, items) = batch.order(i)?;
+    let Load::Orders { item_price: price, .. } = batch.load else { return None };
+    let line = |item: u64, units| Line { item: ItemId::of_index(item), units, price };
+    let [first, second] = items;
+    let lines = if first == second { vec![line(first, 2)] } else { vec![line(first, 1), line(second, 1)] };
+    Some(Initial { user: UserId::of_index(user), lines })
+}
+
+impl Sets for OrderStore<'_> {
+    fn merge(&mut self, entity: &[u8], items: &[Item]) -> Merged {
+        let operations = items.iter().map(|item| {
+            let (incarnation, operation) = decode_body(&item.body);
+            (incarnation, item.id, operation)
+        });
+        self.merge_operations(entity, operations)
+    }
+
+    fn merge_whole(&mut self, entity: &[u8], set: &Bytes) -> Merged {
+        let key = record_key(entity);
+        if !set.is_empty() && self.records.get(&key).is_none() {
+            // Nearly always so where a replica comes.
+            let after = OrderSet::record_digest(set);
+            self.records.set(key, set);
+            return Merged { changed: true, before: 0, after };
+        }
+        let set = Some(set).filter(|set| !set.is_empty()).map(|set| OrderSet::from_record(set));
+        let operations =
+            set.iter().flat_map(|set| set.operations().map(|(id, it)| (set.incarnation, id, it)));
+        self.merge_operations(entity, operations)
+    }
+
+    fn whole(&mut self, entity: &[u8]) -> Option<Bytes> {
+        self.records.get(&record_key(entity))
+    }
+
+    fn items(&mut self, entity: &[u8]) -> Vec<Item> {
+        let Some(record) = self.whole(entity) else { return Vec::new() };
+        let set = OrderSet::from_record(&record);
+        set.operations().map(|(id, operation)| item_of(set.incarnation, id, &operation)).collect()
+    }
+
+    fn list(&mut self, bucket: u8) -> Vec<(Bytes, u64)> {
+        let records = self.records.scan(&[ORDERS, bucket]);
+        records.into_iter().map(|(key, record)| (key.slice(2..), OrderSet::record_digest(&record))).collect()
+    }
+
+    fn page(&mut self, bucket: u8, after: &[u8], count: usize, bytes_max: usize) -> Vec<(Bytes, Bytes)> {
+        let mut after = Bytes::copy_from_slice(&key_of(bucket, after));
+        loop {
+            let (page, upto) = self.records.page(&[ORDERS], &after, count, bytes_max);
+            if !page.records.is_empty() || page.at_end {
+                let records = page.records.into_iter();
+                return records.map(|(key, record)| (key.slice(2..), record)).collect();
+            }
+            after = upto;
+        }
+    }
+}

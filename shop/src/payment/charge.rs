@@ -1,0 +1,127 @@
+//! The charge of a checkout, as either commit has it: judged, and carried out.
+//!
+//! In the reserving commit both are one command, whose outcome is the decision. In the blocking two-phase
+//! commit ([`super::prepared`]) the judgement is a vote, and the charge follows once it was decided elsewhere.
+
+use super::records::{KeyAnswer, OrderPayments, OrderRef, Payment, User};
+use super::{Outcome, Payments};
+use crate::ledger::CartEvent;
+use crate::receipt::Receipt;
+use kassa_contract::money::Money;
+use kassa_contract::request::Refusal;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{Incarnation, OpId, ShardNo};
+use kassa_protocols::tables::State;
+use serde::{Deserialize, Serialize};
+
+/// What payment is to decide.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Charge {
+    /// The answer is stored under it.
+    pub key: OpId,
+    pub order: OrderRef,
+    pub receipt: Box<Receipt>,
+    /// `None` if it is more than the money type holds.
+    pub total: Option<Money>,
+}
+
+/// All that a charge needs which may be made.
+#[derive(Serialize, Deserialize)]
+pub struct Promise {
+    key: OpId,
+    pub(super) order: OrderRef,
+    pub(super) receipt: Box<Receipt>,
+    pub(super) total: Money,
+    pub(super) user_incarnation: Incarnation,
+    /// Whether it debits the user: a payment may stand already.
+    pub(super) debits: bool,
+}
+
+impl Payments {
+    pub(super) fn charge(&mut self, view: &mut State, charge: &Charge) -> Outcome {
+        match self.judge(view, charge) {
+            Ok((promise, user, payments)) => self.carry_out(view, promise, Some(user), Some(payments)),
+            Err(outcome) => outcome,
+        }
+    }
+
+    /// Whether the charge may be made as things stand.
+    ///
+    /// # Errors
+    /// The outcome, if it may not.
+    pub(super) fn judge(
+        &self,
+        view: &mut State,
+        Charge { key, order, receipt, total }: &Charge,
+    ) -> Result<(Promise, User, OrderPayments), Outcome> {
+        let Ok(mut payments) = self.order(view, order) else { return Err(Outcome::Aborted) };
+        if let Some(total) = Self::checked_out_of(view, &payments, order, *key) {
+            return Err(Outcome::AlreadyPaid(total));
+        }
+        if let Some(paid) = payments.charge().map(|receipt| receipt.total) {
+            return Err(Self::repeat_paid(view, *key, order, payments, paid));
+        }
+        if payments.closed {
+            return Err(Outcome::Refused(Refusal::OrderNotFound(order.order.clone())));
+        }
+        if receipt.generation != payments.generation() && !breaks::is("generation-ignored") {
+            return Err(Outcome::Aborted);
+        }
+        let Some(user) = self.user(view, &order.user) else {
+            return Err(Outcome::Refused(Refusal::UserNotFound(order.user.clone())));
+        };
+        let Some(total) = *total else { return Err(Outcome::Refused(Refusal::InsufficientCredit)) };
+        let user_incarnation = user.incarnation;
+        let debits = match payments.standing(user_incarnation) {
+            Some(standing) if standing.amount != total => {
+                return Err(Outcome::Refused(Refusal::PaymentMismatch));
+            }
+            None if user.credit < total => return Err(Outcome::Refused(Refusal::InsufficientCredit)),
+            standing => standing.is_none(),
+        };
+        let (key, order, receipt) = (*key, order.clone(), receipt.clone());
+        Ok((Promise { key, order, receipt, total, user_incarnation, debits }, user, payments))
+    }
+
+    /// Makes the charge. The user or the payments are `None` where a batch has reset them since they were
+    /// judged: the effect on those is nil, as if the charge had come before.
+    pub(super) fn carry_out(
+        &mut self,
+        view: &mut State,
+        Promise { key, order, receipt, total, user_incarnation, .. }: Promise,
+        user: Option<User>,
+        payments: Option<OrderPayments>,
+    ) -> Outcome {
+        let shards = stock_shards(&receipt);
+        if !shards.is_empty() {
+            self.unfinished.insert(receipt.txn, shards);
+        }
+        if let Some(mut payments) = payments {
+            payments.supersede(view);
+            let receipt = Some(*receipt);
+            let (event, debit) = if let Some(standing) = payments.standing(user_incarnation) {
+                standing.receipt = receipt;
+                (CartEvent::PaidBefore, Money::ZERO)
+            } else {
+                payments.payments.push(Payment { amount: total, user_incarnation, refunded: false, receipt });
+                (CartEvent::Paid, total)
+            };
+            payments.remember(view, &order, key, user_incarnation, KeyAnswer::CheckedOut(total));
+            if let Some(user) = user {
+                let credit = user.credit.checked_sub(debit).expect("judged, and locked since");
+                self.save_cart(view, &order, &User { credit, ..user }, &payments, (event, total));
+            } else {
+                Self::save_order(view, &order, &payments);
+            }
+        }
+        Outcome::Charged(total)
+    }
+}
+
+/// The stock shards to confirm to.
+pub(super) fn stock_shards(receipt: &Receipt) -> Vec<ShardNo> {
+    let mut shards: Vec<ShardNo> = receipt.lines.iter().map(|line| line.stock_shard).collect();
+    shards.sort_unstable();
+    shards.dedup();
+    shards
+}

@@ -1,0 +1,74 @@
+//! What `/v1` does to one customer: opens the account, and adjusts the wallet.
+
+use super::{Payments, User};
+use crate::ledger::{AccountRecord, Accounts, adjusted_before};
+use kassa_contract::money::Money;
+use kassa_contract::orders::{Fingerprint, Ref};
+use kassa_contract::request::{Answer, Refusal, UserId};
+use kassa_contract::v1::{Adjusted, Adjustment, V1Answer, WalletAdjustment};
+use kassa_protocols::ids::Incarnation;
+use kassa_protocols::tables::State;
+
+impl AccountRecord for User {
+    type Added = (bool, Option<Ref>);
+
+    fn added(&self) -> Self::Added {
+        (self.kept, self.newest_order)
+    }
+    fn with(self, (kept, newest_order): Self::Added) -> Self {
+        Self { kept, newest_order, ..self }
+    }
+}
+
+impl Payments {
+    /// The customer as `/v1` will save it. One who does not exist yet has no credit.
+    pub(super) fn opened(&self, view: &mut State, id: &UserId) -> User {
+        User { kept: true, ..self.user(view, id).unwrap_or(User::new(Incarnation(0), Money::ZERO)) }
+    }
+
+    /// Opens the account, and makes the adjustment if there is one. A refusal opens nothing.
+    pub(super) fn put(
+        &mut self,
+        view: &mut State,
+        id: &UserId,
+        adjustment: Option<&WalletAdjustment>,
+    ) -> Result<Answer, Refusal> {
+        let before = self.user(view, id);
+        let user = self.opened(view, id);
+        if let Some(adjustment) = adjustment {
+            self.adjust_wallet(view, id, user, adjustment)?;
+        } else if before.as_ref() != Some(&user) {
+            self.save_user(view, id, &user, None);
+        }
+        Ok(V1Answer::Account(self.users.find(view, &id.0).expect("the customer is saved")).into())
+    }
+
+    pub(super) fn adjust(
+        &mut self,
+        view: &mut State,
+        id: &UserId,
+        it: &WalletAdjustment,
+    ) -> Result<Answer, Refusal> {
+        let user = User { kept: true, ..self.existing(view, id)? };
+        Ok(V1Answer::Adjusted(self.adjust_wallet(view, id, user, it)?).into())
+    }
+
+    fn adjust_wallet(
+        &mut self,
+        view: &mut State,
+        id: &UserId,
+        user: User,
+        it: &WalletAdjustment,
+    ) -> Result<Adjusted, Refusal> {
+        let request = Fingerprint::of(it);
+        if let Some(before) = adjusted_before(view, &id.0, &it.id, request)? {
+            return Ok(before);
+        }
+        let overflow = || Refusal::BadAmount("the credit would overflow".to_owned());
+        let credit = user.credit.to_units().checked_add(it.delta).ok_or_else(overflow)?;
+        let credit = Money::from_units(credit).ok_or(Refusal::InsufficientCredit)?;
+        let adjustment =
+            Adjustment { id: it.id.clone(), delta: it.delta, reason: it.reason.clone(), request };
+        Ok(self.ledger.adjust(view, &self.users, &id.0, &User { credit, ..user }, adjustment))
+    }
+}

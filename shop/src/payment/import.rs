@@ -1,0 +1,58 @@
+//! Stores the users and payments of a converted cluster, as the commands that made them would have.
+
+use super::Payments;
+use super::records::{KeyEntry, OrderPayments, OrderRef, Payment, User, user_key};
+use crate::machine::save;
+use kassa_contract::request::UserId;
+use kassa_protocols::ids::OpId;
+use kassa_protocols::tables::State;
+
+/// Everything that one user ever paid for one order.
+#[derive(Debug)]
+pub struct History {
+    /// Oldest first, refunded ones included.
+    pub payments: Vec<Payment>,
+    pub closed: bool,
+    /// Oldest first, and any number of them.
+    pub keys: Vec<KeyEntry>,
+    /// Whether the shard's keys have checkouts of the order.
+    pub has_more_keys: bool,
+    /// Edits of the order that came too late for a charge. A repeat of one must not take effect either.
+    pub void_edits: Vec<OpId>,
+}
+
+impl Payments {
+    pub fn import_user(view: &mut State, id: &UserId, user: &User) {
+        save(view, &user_key(id), user);
+    }
+
+    pub fn import_order(view: &mut State, order: &OrderRef, history: History) {
+        let History { payments, closed, keys, has_more_keys, void_edits } = history;
+        let mut record = OrderPayments {
+            incarnation: order.incarnation,
+            closed,
+            has_more_keys,
+            ..OrderPayments::default()
+        };
+        for payment in payments.into_iter().filter(|_| !closed) {
+            // A payment is made only where none stands.
+            record.drop_unused();
+            if payment.receipt.is_some() {
+                record.supersede(view);
+            }
+            if payment.receipt.is_some() || !payment.refunded {
+                record.payments.push(payment);
+            }
+        }
+        for edit in void_edits {
+            record.remember_edit(view, edit);
+        }
+        let now = view.time;
+        for KeyEntry { key, time, user_incarnation, answer } in keys {
+            view.time = time;
+            record.remember(view, order, key, user_incarnation, answer);
+        }
+        view.time = now;
+        Self::save_order(view, order, &record);
+    }
+}

@@ -1,0 +1,99 @@
+//! What clients read of a payment shard.
+
+use super::{Command, OrderRef, Outcome, Payments, orders};
+use crate::batch::{BatchRecord, Load};
+use crate::context::View;
+use crate::ledger::{Ledger, Read, find_adjustment};
+use crate::machine::{Effect, Sharded};
+use kassa_contract::ledger::{LedgerOp, LedgerTime, Unfinished};
+use kassa_contract::orders::{Locator, Purchase};
+use kassa_contract::request::{Answer, Refusal, UserId};
+use kassa_contract::v1::AdjustmentId;
+use std::sync::Arc;
+
+pub enum Query {
+    User(UserId),
+    /// Whether a payment of the user for the order stands.
+    Status(OrderRef),
+    Ledger(LedgerOp),
+    Adjustment(UserId, AdjustmentId),
+    Order(Locator),
+    /// The answer to a purchase whose id has an order.
+    Placed(Arc<Purchase>),
+}
+
+impl Payments {
+    /// `Err` is a refusal, or says that a newer batch covers the order.
+    pub(super) fn answer(&self, view: &mut impl View, query: &Query) -> Result<Outcome, Outcome> {
+        match query {
+            Query::User(id) => {
+                let user = self.existing(view, id).map_err(Outcome::Refused)?;
+                Ok(Outcome::Done(Answer::User { user: id.clone(), credit: user.credit }))
+            }
+            Query::Status(order) => {
+                let user = self.existing(view, &order.user).map_err(Outcome::Refused)?;
+                let mut payments = self.order(view, order)?;
+                if payments.closed {
+                    return Err(Outcome::Refused(Refusal::OrderNotFound(order.order.clone())));
+                }
+                Ok(Outcome::Done(Answer::PaymentStatus(payments.standing(user.incarnation).is_some())))
+            }
+            Query::Ledger(op) => Ok(self.read_ledger(view, op).into()),
+            Query::Adjustment(user, id) => {
+                Ok(self.existing(view, user).and_then(|_| find_adjustment(view, &user.0, id)).into())
+            }
+            Query::Order(order) => Ok(orders::existing(view, order).map(|record| record.order.into()).into()),
+            Query::Placed(purchase) => {
+                Ok(orders::placed_before(view, purchase).expect("an order stays for good").into())
+            }
+        }
+    }
+
+    fn read_ledger(&self, view: &mut impl View, op: &LedgerOp) -> Read {
+        if let LedgerOp::Orders { after, limit } = *op {
+            return Read::Done(orders::scan(view, after, limit));
+        } else if let LedgerOp::OrdersOf { customer, from, limit } = op
+            && let Some(page) = self.orders_of(view, &UserId(customer.clone()), *from, *limit)
+        {
+            return Read::Done(page);
+        }
+        let charges = self.unfinished.keys().next().copied().zip(self.unfinished.keys().next_back().copied());
+        self.ledger.read(view, &self.users, op, Unfinished { charges, deliveries: self.outbox.numbers() })
+    }
+}
+
+impl Sharded for Payments {
+    fn effect(&self, command: &Command, query: &Query) -> Effect {
+        let Query::User(id) = query else { return Effect::Changes };
+        let changes = if let Command::CreateUser { user } = command {
+            user == id
+        } else if let Command::Load(batch) = command {
+            matches!(batch.load, Load::Users { .. }) && id.index().is_some_and(|index| batch.covers(index))
+        } else if let Command::Commit(txn) = command {
+            self.prepared().get(txn).is_some_and(|prepared| prepared.user == *id)
+        } else {
+            command.user() == Some(id) || command.order().is_some_and(|order| order.may_be_of(id))
+        };
+        match (changes, command) {
+            (true, Command::Prepare(_)) => Effect::Begins,
+            (true, _) => Effect::Changes,
+            (false, _) => Effect::Nothing,
+        }
+    }
+
+    fn load_command(&self, batch: &BatchRecord) -> Option<Command> {
+        (!self.has_batch(batch)).then(|| Command::Load(batch.clone()))
+    }
+
+    fn clock_command(time: LedgerTime) -> Command {
+        Command::Clock(time)
+    }
+
+    fn trim_command(before: LedgerTime) -> Command {
+        Command::Trim(before)
+    }
+
+    fn ledger(&self) -> &Ledger {
+        &self.ledger
+    }
+}

@@ -1,0 +1,93 @@
+//! Repeats: what a key was told before, and checkouts of an order that is paid already.
+
+use super::records::{KeyAnswer, KeyEntry};
+use super::{OrderPayments, OrderRef, Outcome, Payments};
+use crate::keys;
+use kassa_contract::money::Money;
+use kassa_contract::request::Answer;
+use kassa_protocols::ids::{Incarnation, OpId};
+use kassa_protocols::tables::State;
+
+impl Payments {
+    /// Whether the order is paid, or a checkout under `key` has taken effect.
+    pub fn is_repeat(&self, view: &mut State, order: &OrderRef, key: OpId) -> bool {
+        self.order(view, order)
+            .is_ok_and(|it| it.charge().is_some() || Self::checked_out_of(view, &it, order, key).is_some())
+    }
+
+    pub(super) fn checked_out_of(
+        view: &mut State,
+        payments: &OrderPayments,
+        order: &OrderRef,
+        key: OpId,
+    ) -> Option<Money> {
+        if let Some(KeyEntry { answer: KeyAnswer::CheckedOut(total), .. }) = payments.find_key(view.time, key)
+        {
+            return Some(*total);
+        }
+        let told = payments.has_more_keys.then(|| keys::find(view, key, order.incarnation)).flatten();
+        match told {
+            Some(Answer::CheckedOut { order: of, total_cost }) if of == order.order => Some(total_cost),
+            _ => None,
+        }
+    }
+
+    /// What `pay` or `cancel` of the order was told under `key`, on this life of the user, if it took effect.
+    pub(super) fn credited_of(
+        view: &mut State,
+        payments: &OrderPayments,
+        order: &OrderRef,
+        key: OpId,
+        user: Incarnation,
+    ) -> Option<Answer> {
+        match payments.find_key(view.time, key).filter(|entry| entry.user_incarnation == user) {
+            Some(KeyEntry { answer: KeyAnswer::Credit(credit), .. }) => {
+                return Some(Answer::Credit { user: order.user.clone(), credit: *credit });
+            }
+            Some(_) => return None,
+            None => {}
+        }
+        let life = order.incarnation.max(user);
+        let told = payments.has_more_keys.then(|| keys::find(view, key, life)).flatten();
+        told.filter(|answer| matches!(answer, Answer::Credit { user, .. } if *user == order.user))
+    }
+
+    /// Whether the edit `key` of the order is part of a charge, or of one before it.
+    pub fn has_edited(&self, view: &mut State, order: &OrderRef, key: OpId) -> bool {
+        let Ok(payments) = self.order(view, order) else { return false };
+        let mut receipts = payments.payments.iter().filter_map(|payment| payment.receipt.as_ref());
+        receipts.any(|receipt| receipt.covers(key))
+            || payments.has_more_keys && keys::find(view, key, order.incarnation).is_some()
+    }
+
+    /// A checkout of a paid order: any number of clients may ask for that, each under a key of its own.
+    pub(super) fn repeat_paid(
+        view: &mut State,
+        key: OpId,
+        order: &OrderRef,
+        mut payments: OrderPayments,
+        total: Money,
+    ) -> Outcome {
+        let answer = Answer::CheckedOut { order: order.order.clone(), total_cost: total };
+        keys::remember(view, key, order.incarnation, &answer);
+        if !payments.has_more_keys {
+            payments.has_more_keys = true;
+            Self::save_order(view, order, &payments);
+        }
+        Outcome::AlreadyPaid(total)
+    }
+
+    pub(super) fn repeat(&self, view: &mut State, key: OpId, order: &OrderRef) -> Outcome {
+        let payments = match self.order(view, order) {
+            Ok(payments) => payments,
+            Err(outcome) => return outcome,
+        };
+        if let Some(total) = Self::checked_out_of(view, &payments, order, key) {
+            return Outcome::AlreadyPaid(total);
+        }
+        match payments.charge().map(|receipt| receipt.total) {
+            Some(total) => Self::repeat_paid(view, key, order, payments, total),
+            None => Outcome::NotPaid,
+        }
+    }
+}

@@ -1,0 +1,207 @@
+//! Makes a payment shard of a backup. Stock is completed before the cluster starts, so no charge is unfinished, and the outbox is empty.
+
+use super::holds::Expiries;
+use super::orders::{self, OrderRecord};
+use super::records::{OrderPayments, OrderRef, User, order_key, order_of_key};
+use super::{BATCHES, ORDERS, Outcome, Payments, Query, USERS, Users};
+use crate::batch::BatchRecord;
+use crate::ledger::{
+    ADJUSTMENTS, Cart, Change, ColdRead, Entry, Ledger, OrderEvent, Posting, account_of_adjustment,
+    import_account,
+};
+use crate::machine::{Machine, decode, save};
+use crate::restore::{Restorable, Shape};
+use crate::stock::store_batch;
+use bytes::Bytes;
+use kassa_contract::ledger::{Balance, LedgerAnswer, LedgerOp};
+use kassa_contract::orders::{Locator, Order, OrderName, OrderState, Ref};
+use kassa_contract::request::{Answer, UserId};
+use kassa_protocols::ids::{Ballot, Module, OpId, ShardNo, TxnId};
+use kassa_protocols::placement::{shard_of, shard_of_hash};
+use kassa_protocols::tables::State;
+
+/// Stands for the transaction of each restored order. No leader has this ballot, so it is never unfinished.
+const FINISHED: TxnId = TxnId { shard: ShardNo(0), ballot: Ballot::ZERO, n: 0 };
+
+impl OrderPayments {
+    /// Whether it has a payment that no checkout has used. That may be void: see [`Payments::is_prepaid`].
+    #[must_use]
+    pub fn has_prepayment(&self) -> bool {
+        self.payments.iter().any(|payment| !payment.refunded && payment.receipt.is_none())
+    }
+}
+
+impl Payments {
+    /// The order as it is now.
+    pub fn find_order(state: &mut State, name: &OrderName) -> Option<Order> {
+        state.peek(&orders::key(Ref::of(name))).map(|stored| decode::<OrderRecord>(&stored).order)
+    }
+
+    /// Lets an open hold expire before it is due, for a forced recovery.
+    ///
+    /// # Panics
+    /// Unless the order is held, and the outbox has room.
+    pub fn expire_offline(&mut self, state: &mut State, name: &OrderName) {
+        let record = orders::find(state, Ref::of(name)).filter(|it| it.order.state == OrderState::Held);
+        let user = self.opened(state, &name.customer);
+        let outcome = self.decide(state, record.expect("the order is held"), &user, OrderEvent::Expired);
+        assert!(matches!(outcome, Outcome::Decided(_)), "the outbox has room");
+    }
+
+    /// The orders of a restored shard that are held.
+    pub fn holds(state: &mut State) -> Vec<Order> {
+        Expiries::orders(state)
+            .into_iter()
+            .filter_map(|order| Some(orders::find(state, order)?.order))
+            .collect()
+    }
+
+    /// Whether the payment that stands for a cart is one that no checkout has used. A batch of users makes such a payment void.
+    pub fn is_prepaid(&self, state: &mut State, cart: &OrderRef) -> bool {
+        let found = self.user(state, &cart.user).zip(self.order(state, cart).ok());
+        found.is_some_and(|(user, mut record)| {
+            record.standing(user.incarnation).is_some_and(|it| it.receipt.is_none())
+        })
+    }
+
+    /// Gives back the prepayment for a cart that is gone, as `cancel` does. Whether there was one to give back.
+    pub fn return_prepayment(&mut self, state: &mut State, cart: &OrderRef) -> bool {
+        self.is_prepaid(state, cart) && matches!(self.cancel(state, OpId(0), cart), Outcome::Done(_))
+    }
+
+    pub fn forget_cart(state: &mut State, cart: &OrderRef) {
+        state.delete(order_key(cart));
+    }
+
+    fn import_order_record(&mut self, state: &mut State, order: Order, previous: Option<Ref>, shape: Shape) {
+        let at = Ref::of(&order.name);
+        if let Some(time) = order.expires_at {
+            self.expiries.add(state, time, at);
+        }
+        let reserved = order.payment.map(|_| (FINISHED, shape.shards));
+        save(state, &orders::key(at), &OrderRecord { order, reserved, previous });
+    }
+
+    /// The scan may have the order already, also in a later version.
+    fn replay_order(&mut self, state: &mut State, Posting { account, change, .. }: &Posting, shape: Shape) {
+        if let Change::Placed(order) = change {
+            // Customers are scanned before their orders. So a customer whose order the scan lacks names the order before that one.
+            if orders::find(state, Ref::of(&order.name)).is_none() {
+                let previous = self.user(state, &order.name.customer).and_then(|user| user.newest_order);
+                self.import_order_record(state, Order::clone(order), previous, shape);
+            }
+        } else if let Change::Decided(decision) = change {
+            let at = Ref::of(&OrderName { customer: UserId(account.clone()), id: decision.order.clone() });
+            let Some(mut record) = orders::find(state, at).filter(|it| it.order.version < decision.version)
+            else {
+                return;
+            };
+            if let Some(time) = record.order.expires_at {
+                Expiries::remove(state, time, at);
+            }
+            decision.event.apply_to(&mut record.order);
+            save(state, &orders::key(at), &record);
+        }
+    }
+}
+
+/// Saves a cart's payments, without keys. Where carts are dropped, only a prepayment is still needed.
+fn import_cart(
+    state: &mut State,
+    user: UserId,
+    Cart { id, incarnation, closed, payments }: Cart,
+    shape: Shape,
+) {
+    let key = order_key(&OrderRef { user, order: id, incarnation });
+    let record = OrderPayments { incarnation, payments, closed, ..OrderPayments::default() };
+    if shape.keeps_carts || record.has_prepayment() {
+        save(state, &key, &record);
+    } else if state.peek(&key).is_some() {
+        state.delete(key);
+    }
+}
+
+impl Restorable for Payments {
+    const MODULE: Module = Module::Payment;
+    const SCANNED: &[u8] = &[BATCHES, USERS, orders::ORDERS, ADJUSTMENTS, ORDERS];
+
+    fn with_ledger(ledger: Ledger) -> Self {
+        Self { ledger, ..Self::default() }
+    }
+
+    fn home(key: &[u8], shards: u16) -> ShardNo {
+        match key[0] {
+            USERS => shard_of(&key[1..], shards),
+            ADJUSTMENTS => shard_of(account_of_adjustment(key), shards),
+            ORDERS => shard_of(order_of_key(key).expect("the key names a cart").0.0.as_bytes(), shards),
+            _ => {
+                let order = Locator::Ref(Ref(*key.last_chunk().expect("the key has a ref")));
+                shard_of_hash(order.customer_hash(), shards)
+            }
+        }
+    }
+
+    fn import(&mut self, state: &mut State, key: Bytes, stored: Bytes, shape: Shape) -> u64 {
+        match key[0] {
+            USERS => import_account(state, &key, &stored, |user: User| user),
+            ADJUSTMENTS => state.install(key, Some(stored)),
+            ORDERS => {
+                let (user, order) = order_of_key(&key).expect("the key names a cart");
+                let record: OrderPayments = decode(&stored);
+                let cart = Cart::of(
+                    &OrderRef { user: user.clone(), order, incarnation: record.incarnation },
+                    &record,
+                );
+                let round = cart.receipt().map_or(0, |receipt| receipt.txn.ballot.round);
+                import_cart(state, user, cart, shape);
+                return round;
+            }
+            _ => {
+                let OrderRecord { order, previous, .. } = decode(&stored);
+                self.import_order_record(state, order, previous, shape);
+            }
+        }
+        0
+    }
+
+    fn import_batch(&mut self, state: &mut State, batch: &BatchRecord) {
+        if !self.has_batch(batch) {
+            store_batch(state, self.batches_like(batch), batch);
+        }
+    }
+
+    fn replay(&mut self, state: &mut State, entry: Entry, is_scanned: bool, shape: Shape) {
+        if !is_scanned {
+            if let Some((user, cart)) = entry.cart() {
+                import_cart(state, UserId(user.clone()), cart.clone(), shape);
+            } else if let Some(posting) = entry.posting() {
+                self.replay_order(state, posting, shape);
+            }
+        }
+        self.ledger.replay::<Users>(state, entry, |before, posting| {
+            let Balance::Wallet { incarnation, credit, kept } = posting.balance else {
+                unreachable!("the accounts of payment are wallets")
+            };
+            let placed =
+                if let Change::Placed(order) = &posting.change { Some(Ref::of(&order.name)) } else { None };
+            User {
+                incarnation,
+                credit,
+                kept,
+                newest_order: placed.or(before.and_then(|user| user.newest_order)),
+            }
+        });
+    }
+
+    fn answer_offline(&mut self, state: &mut State, op: LedgerOp) -> Result<LedgerAnswer, Box<ColdRead>> {
+        if let LedgerOp::Advance(time) = op {
+            self.ledger.advance(time);
+        }
+        let outcome = self.query(state, &Query::Ledger(op));
+        if let Outcome::Cold(read) = outcome {
+            return Err(read);
+        }
+        let Outcome::Done(Answer::Ledger(answer)) = outcome else { unreachable!("a ledger refuses no read") };
+        Ok(*answer)
+    }
+}

@@ -1,0 +1,145 @@
+//! Whether a change of size is late, or has time to rest.
+//!
+//! Customers notice the least if one shard moves at a time, with pauses between moves. So a pause is cut short, and more
+//! shards move, only while the change is behind its schedule. That spreads its moves evenly over the time that it should take.
+
+use super::Plan;
+use kassa_protocols::ids::Module;
+use kassa_protocols::time::{Span, Time};
+use std::collections::BTreeMap;
+
+/// So long a move takes for its steps alone. It has copied next to nothing, and no pause follows it.
+const QUICK: Span = Span::from_millis(300);
+/// A pause takes so many times as long as the copying before it.
+const PAUSE_TIMES: u64 = 4;
+
+/// Every pod keeps this in memory, so that the next leader of the cluster group goes on at the same pace.
+#[derive(Debug, Default)]
+pub struct Schedule {
+    changes: BTreeMap<Module, Change>,
+    moving_since: BTreeMap<Module, Time>,
+    pause_until: Time,
+    /// Whether pods are to stop once their shards have moved.
+    pods_leave: bool,
+}
+
+/// The moves of one module.
+#[derive(Clone, Copy, Debug)]
+struct Change {
+    began: Time,
+    all: u64,
+    left: u64,
+}
+
+impl Schedule {
+    /// Takes note of a new version of the plan.
+    pub fn follow(&mut self, now: Time, plan: &Plan) {
+        let changes = plan.surplus().into_iter().map(|(module, left)| {
+            let (left, before) = (left as u64, self.changes.get(&module));
+            let (began, all) = before.map_or((now, left), |it| (it.began, it.all.max(left)));
+            (module, Change { began, all, left })
+        });
+        self.changes = changes.collect();
+        self.pods_leave = plan.known().any(|pod| !plan.is_wanted(pod) && plan.holds(pod));
+        let since = |module| (module, self.moving_since.get(&module).copied().unwrap_or(now));
+        let moving = plan.moving(|_| true).map(|(shard, _)| since(shard.module)).collect();
+        let before = std::mem::replace(&mut self.moving_since, moving);
+        // The moves of payment and stock overlap, so a pause cannot wait until both have ended.
+        for (_, &since) in before.iter().filter(|(module, _)| !self.moving_since.contains_key(module)) {
+            let pause = Span(PAUSE_TIMES * now.since(since + QUICK).0);
+            self.pause_until = self.pause_until.max(now + pause);
+        }
+    }
+
+    /// Whether the next move is to wait.
+    #[must_use]
+    pub fn pauses(&self, now: Time, aim: Span) -> bool {
+        now < self.pause_until && !self.changes.is_empty() && self.late(now, aim).is_empty()
+    }
+
+    /// The modules that have more moves left than they should by now, if a change takes `aim`. Pods that leave get a seventh of
+    /// that time to stop.
+    #[must_use]
+    pub fn late(&self, now: Time, aim: Span) -> Vec<Module> {
+        let aim = if self.pods_leave { aim.0 - aim.0 / 7 } else { aim.0 };
+        let is_late = |it: &Change| it.left * aim > it.all * aim.saturating_sub(now.since(it.began).0);
+        self.changes.iter().filter(|(_, change)| is_late(change)).map(|(&module, _)| module).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::Holding;
+    use kassa_protocols::ids::{PodId, Shard};
+    use kassa_protocols::tables::State;
+    use std::sync::Arc;
+
+    const AIM: Span = Span::from_millis(36_000);
+
+    /// A plan for 36 moves, which have a second each.
+    fn from_three_pods_to_six() -> Plan {
+        let pods = |count| (0..count).map(PodId).collect::<Vec<_>>();
+        let shards = (0..24).map(|no| (Shard::new(Module::Payment, no), Holding::first(pods(3))));
+        let mut plan = Plan::default();
+        plan.begin(&pods(6), shards.collect());
+        plan
+    }
+
+    fn advance(plan: &mut Plan, moves: usize) {
+        for _ in 0..moves {
+            let (shard, wanted) = plan.next_move(|_| true).unwrap();
+            plan.shards.insert(shard, Holding::first(wanted));
+        }
+    }
+
+    #[test]
+    fn a_long_move_is_followed_by_a_pause_unless_the_change_is_late() {
+        let at = |millis| Time::default() + Span::from_millis(millis);
+        let (mut plan, mut schedule) = (from_three_pods_to_six(), Schedule::default());
+        schedule.follow(at(0), &plan);
+        advance(&mut plan, 9);
+        // Stock moves all the time.
+        let stock = Holding::first((0..3).map(PodId).collect());
+        plan.shards.insert(Shard::new(Module::Stock, 0), Holding { is_placed: false, ..stock });
+        let mut pause_ends = |from, to| {
+            let (shard, wanted) = plan.next_move(|_| true).unwrap();
+            let holding = Holding::first(wanted);
+            plan.shards.insert(shard, Holding { is_placed: false, ..holding.clone() });
+            schedule.follow(at(from), &plan);
+            plan.shards.insert(shard, holding);
+            schedule.follow(at(to), &plan);
+            (to..).step_by(100).find(|millis| !schedule.pauses(at(*millis), AIM))
+        };
+        assert_eq!(pause_ends(0, 300), Some(300), "a quick move");
+        assert_eq!(pause_ends(300, 1_200), Some(3_600));
+        assert_eq!(pause_ends(4_000, 11_000), Some(12_100), "the 13th move is due");
+    }
+
+    #[test]
+    fn a_change_is_late_while_it_has_made_fewer_moves_than_its_time_asks_for() {
+        let mut view = State::new(Shard::CLUSTER, None, Arc::new(()));
+        let (mut plan, mut schedule) = (from_three_pods_to_six(), Schedule::default());
+        let mut is_late = |seconds: u64, plan: &Plan| {
+            let now = Time::default() + Span::from_millis(1_000 * seconds);
+            schedule.follow(now, plan);
+            schedule.late(now, AIM) == [Module::Payment]
+        };
+        assert!(!is_late(100, &plan));
+        advance(&mut plan, 10);
+        assert!(!is_late(110, &plan));
+        assert!(is_late(111, &plan));
+        advance(&mut plan, 2);
+        assert!(!is_late(112, &plan));
+        assert!(is_late(500, &plan));
+        advance(&mut plan, 24);
+        assert!(!is_late(500, &plan), "it has ended");
+
+        plan.scale(&mut view, 3).unwrap();
+        assert!(!is_late(600, &plan), "the next change has a schedule of its own");
+        assert!(is_late(601, &plan));
+        advance(&mut plan, 14);
+        assert!(!is_late(611, &plan));
+        assert!(is_late(613, &plan), "pods that leave need time to stop");
+    }
+}

@@ -1,0 +1,56 @@
+//! Stock's end of the outbox. Payment has decided already, so stock never refuses a delivery.
+
+use super::{Outcome, Stock};
+use crate::delivery::Delivery;
+use crate::ledger::{Change, Move, MoveKind};
+use kassa_contract::ledger::DeliveryNo;
+use kassa_contract::request::ItemId;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::ShardNo;
+use kassa_protocols::tables::State;
+
+impl Stock {
+    /// The last delivery of that payment shard which is applied.
+    #[must_use]
+    pub fn mark(&self, payment: ShardNo) -> DeliveryNo {
+        self.marks.get(&payment).copied().unwrap_or_default()
+    }
+
+    /// Applies the deliveries above the mark of their payment shard, and raises the mark.
+    ///
+    /// A delivery first confirms its order's transaction. This forbids: a capture overtakes the `Confirm`, finds no units held, and
+    /// they stay held for good.
+    pub(super) fn deliver(&mut self, view: &mut State, payment: ShardNo, deliveries: &[Delivery]) -> Outcome {
+        let mut mark = self.mark(payment);
+        for Delivery { number, confirm, cause, lines } in deliveries {
+            if *number <= mark && !breaks::is("delivery-repeated") {
+                continue;
+            }
+            mark = mark.max(*number);
+            if !breaks::is("delivery-overtakes-confirm") {
+                self.confirm(view, confirm.as_slice());
+            }
+            lines.iter().for_each(|(item, units)| self.move_units(view, item, *units, cause));
+        }
+        self.marks.insert(payment, mark);
+        Outcome::Delivered(mark)
+    }
+
+    /// Moves as many of the units as the item has, or has room for. Only a forced recovery leaves too few.
+    pub(super) fn move_units(&mut self, view: &mut State, id: &ItemId, asked: u64, cause: &Move) {
+        let Some(mut item) = self.item(view, id) else { return };
+        let units = asked.min(match cause.kind {
+            MoveKind::Sell | MoveKind::Hold => item.available,
+            MoveKind::Capture | MoveKind::Release => item.held,
+            MoveKind::Restock(_) => item.room(),
+        });
+        match cause.kind {
+            MoveKind::Sell => item.available -= units,
+            MoveKind::Hold => (item.available, item.held) = (item.available - units, item.held + units),
+            MoveKind::Capture => item.held -= units,
+            MoveKind::Release => (item.available, item.held) = (item.available + units, item.held - units),
+            MoveKind::Restock(_) => item.available += units,
+        }
+        self.save(view, id, &item, Some(Change::Moved { cause: cause.clone(), units, left: asked - units }));
+    }
+}

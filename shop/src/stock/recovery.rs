@@ -1,0 +1,62 @@
+//! What a forced recovery does to a stock shard, outside of any pod. No command does these things.
+
+use super::{Item, Owed, Stock};
+use crate::ledger::{Change, Move, MoveKind};
+use kassa_contract::request::ItemId;
+use kassa_protocols::ids::TxnId;
+use kassa_protocols::tables::State;
+
+impl Stock {
+    /// A `Confirm` that raises no watermark.
+    pub fn confirm_offline(&mut self, state: &mut State, txn: TxnId) {
+        self.confirm(state, &[txn]);
+    }
+
+    /// Puts all reserved units on sale again.
+    pub fn release_all(&mut self, state: &mut State) {
+        let open: Vec<TxnId> = self.held().map(|(txn, _)| txn).collect();
+        open.into_iter().for_each(|txn| self.release(state, txn));
+    }
+
+    /// Sets how many of an item's units are held, with an entry that names no order. Gives the number before.
+    ///
+    /// # Panics
+    /// If the item has not so many units.
+    pub fn set_held(&mut self, state: &mut State, id: &ItemId, held: u64) -> u64 {
+        let Some(item) = self.item(state, id) else { return 0 };
+        if held != item.held {
+            let available = (item.available + item.held).checked_sub(held).expect("held units are on hand");
+            let kind = if held > item.held { MoveKind::Hold } else { MoveKind::Release };
+            let change =
+                Change::Moved { cause: Move::recovery(kind), units: held.abs_diff(item.held), left: 0 };
+            self.save(state, id, &Item { available, held, kept: true, ..item }, Some(change));
+        }
+        item.held
+    }
+
+    /// Prepares [`Self::complete`], so that a sale gets its units whether they are held or available. Gives how many of the units
+    /// that were paid for are not on hand at all.
+    pub fn find_units_for(&mut self, state: &mut State, id: &ItemId, owed: &Owed) -> u64 {
+        let item = self.item(state, id);
+        let (on_hand, held) = item.as_ref().map_or((0, 0), |item| (item.available + item.held, item.held));
+        let (units, held) = match owed {
+            // A batch has replaced the item, so the sale is void.
+            Owed::Sale(life, _) if item.as_ref().is_some_and(|item| item.incarnation != *life) => return 0,
+            Owed::Sale(_, sale) => (sale.units, held.min(on_hand.saturating_sub(sale.units))),
+            Owed::Move(cause, units) => match cause.kind {
+                MoveKind::Sell => (*units, held.min(on_hand.saturating_sub(*units))),
+                MoveKind::Capture => (*units, held.max(*units).min(on_hand)),
+                MoveKind::Hold | MoveKind::Release | MoveKind::Restock(_) => return 0,
+            },
+        };
+        self.set_held(state, id, held);
+        units.saturating_sub(on_hand)
+    }
+
+    /// Makes the entry of a decision, and moves none of its units.
+    pub fn pass_over(&mut self, state: &mut State, id: &ItemId, units: u64, cause: Move) {
+        if let Some(item) = self.item(state, id) {
+            self.save(state, id, &item, Some(Change::Moved { cause, units: 0, left: units }));
+        }
+    }
+}

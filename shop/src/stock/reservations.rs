@@ -1,0 +1,159 @@
+//! The reservations of a stock shard, and the watermarks that end them.
+
+use super::{Purpose, Reserved};
+use crate::machine::{Records, from_pages, to_pages};
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{ShardNo, TxnId};
+use kassa_protocols::tables::State;
+use serde::{Deserialize, Serialize};
+use std::collections::VecDeque;
+use std::fmt;
+
+pub const RESERVATIONS: u8 = b'r';
+pub const WATERMARKS: u8 = b'w';
+/// The purposes of reservations. They have a table of their own, since the format of the others is released.
+pub const PURPOSES: u8 = b'c';
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reservation {
+    /// It is confirmed. It stays until the watermark passes it, so that a late copy of its `Reserve` takes no units.
+    pub sold: bool,
+    pub lines: Reserved,
+    /// Until the reservation is sold, if its `Reserve` named one.
+    #[serde(skip)]
+    pub purpose: Option<Purpose>,
+}
+
+/// One queue for each payment shard, by its number.
+#[derive(Default)]
+pub struct Reservations(Vec<Queue>);
+
+#[derive(Default)]
+struct Queue {
+    watermark: Option<TxnId>,
+    /// In order of id. Nearly all come at the back and leave at the front.
+    open: VecDeque<(TxnId, Reservation)>,
+}
+
+impl Queue {
+    fn find(&self, txn: TxnId) -> Result<usize, usize> {
+        if self.open.back().is_none_or(|(last, _)| *last < txn) {
+            return Err(self.open.len());
+        }
+        self.open.binary_search_by_key(&txn, |(id, _)| *id)
+    }
+
+    /// There is a queue for each pair of shards, so an empty one keeps no buffer.
+    fn shrink(&mut self) {
+        if self.open.is_empty() {
+            self.open = VecDeque::new();
+        }
+    }
+}
+
+impl Reservations {
+    pub fn read(view: &State) -> Self {
+        let mut all = Self::default();
+        for (txn, reservation) in from_pages(RESERVATIONS, view) {
+            all.insert(txn, reservation);
+        }
+        for (txn, purpose) in from_pages(PURPOSES, view) {
+            all.get_mut(txn).expect("a purpose is saved with its reservation").purpose = Some(purpose);
+        }
+        for watermark in from_pages::<TxnId>(WATERMARKS, view) {
+            all.queue_or_new(watermark.shard).watermark = Some(watermark);
+        }
+        all
+    }
+
+    /// The records that [`Self::read`] reads.
+    pub fn records(&self) -> Records {
+        let watermarks = self.watermarks().filter(|_| !breaks::is("watermark-volatile"));
+        let purposes =
+            to_pages(PURPOSES, self.iter().filter_map(|(txn, it)| Some((txn, it.purpose.as_ref()?))));
+        [to_pages(RESERVATIONS, self.iter()), to_pages(WATERMARKS, watermarks), purposes]
+            .into_iter()
+            .flatten()
+            .collect()
+    }
+
+    fn queue(&self, shard: ShardNo) -> Option<&Queue> {
+        self.0.get(usize::from(shard.0))
+    }
+
+    fn queue_mut(&mut self, shard: ShardNo) -> Option<&mut Queue> {
+        self.0.get_mut(usize::from(shard.0))
+    }
+
+    fn queue_or_new(&mut self, shard: ShardNo) -> &mut Queue {
+        let at = usize::from(shard.0);
+        if self.0.len() <= at {
+            self.0.resize_with(at + 1, Queue::default);
+        }
+        &mut self.0[at]
+    }
+
+    fn watermarks(&self) -> impl Iterator<Item = TxnId> {
+        self.0.iter().filter_map(|queue| queue.watermark)
+    }
+
+    /// In order of id.
+    pub fn iter(&self) -> impl Iterator<Item = &(TxnId, Reservation)> {
+        self.0.iter().flat_map(|queue| &queue.open)
+    }
+
+    pub fn len(&self) -> usize {
+        self.0.iter().map(|queue| queue.open.len()).sum()
+    }
+
+    pub fn get(&self, txn: TxnId) -> Option<&Reservation> {
+        let queue = self.queue(txn.shard)?;
+        Some(&queue.open[queue.find(txn).ok()?].1)
+    }
+
+    pub fn get_mut(&mut self, txn: TxnId) -> Option<&mut Reservation> {
+        let queue = self.queue_mut(txn.shard)?;
+        let at = queue.find(txn).ok()?;
+        Some(&mut queue.open[at].1)
+    }
+
+    pub fn insert(&mut self, txn: TxnId, reservation: Reservation) {
+        let queue = self.queue_or_new(txn.shard);
+        let at = queue.find(txn).expect_err("a transaction reserves once");
+        queue.open.insert(at, (txn, reservation));
+    }
+
+    pub fn remove(&mut self, txn: TxnId) -> Option<Reservation> {
+        let queue = self.queue_mut(txn.shard)?;
+        let (_, reservation) = queue.open.remove(queue.find(txn).ok()?)?;
+        queue.shrink();
+        Some(reservation)
+    }
+
+    /// Whether the transaction is below the watermark of its payment shard.
+    pub fn is_fenced(&self, txn: TxnId) -> bool {
+        self.queue(txn.shard).is_some_and(|queue| Some(txn) < queue.watermark)
+    }
+
+    /// The reservations that a watermark would end.
+    pub fn below(&self, watermark: TxnId) -> impl Iterator<Item = &Reservation> {
+        let open = self.queue(watermark.shard).into_iter().flat_map(|queue| &queue.open);
+        open.take_while(move |(txn, _)| *txn < watermark).map(|(_, reservation)| reservation)
+    }
+
+    /// Takes the oldest reservation below a watermark. The watermark counts only if there is one.
+    pub fn pop_below(&mut self, watermark: TxnId) -> Option<Reservation> {
+        let queue = self.queue_mut(watermark.shard)?;
+        let (_, reservation) = queue.open.pop_front_if(|(txn, _)| *txn < watermark)?;
+        queue.watermark = queue.watermark.max(Some(watermark));
+        queue.shrink();
+        Some(reservation)
+    }
+}
+
+/// Leaves out empty queues, so that equal contents look equal.
+impl fmt::Debug for Reservations {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.iter()).entries(self.watermarks()).finish()
+    }
+}

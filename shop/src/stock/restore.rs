@@ -1,0 +1,133 @@
+//! Makes a stock shard of a backup. Its reservations are gone, which aborts all checkouts that were undecided at the cut.
+
+use super::{BATCHES, ITEMS, Item, Items, Outcome, Query, Stock, store_batch};
+use crate::batch::BatchRecord;
+use crate::ledger::{
+    ADJUSTMENTS, Body, Cause, Change, ColdRead, Entry, Ledger, Move, Sale, account_of_adjustment,
+    import_account,
+};
+use crate::machine::Machine;
+use crate::restore::{Restorable, Shape};
+use bytes::Bytes;
+use kassa_contract::ledger::{Balance, LedgerAnswer, LedgerOp};
+use kassa_contract::orders::{Order, OrderName, OrderState};
+use kassa_contract::request::{Answer, ItemId};
+use kassa_protocols::ids::{Incarnation, Module, ShardNo};
+use kassa_protocols::placement::shard_of;
+use kassa_protocols::tables::State;
+use std::collections::BTreeMap;
+
+/// What payment had decided about one item by the cut, and stock had not done yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Owed {
+    /// The units were reserved of this life of the item.
+    Sale(Incarnation, Sale),
+    Move(Move, u64),
+}
+
+impl Owed {
+    /// What stock has to do about an entry of payment, for each item. `find_order` looks the entry's order up.
+    pub fn of(entry: &Entry, find_order: impl FnOnce(&OrderName) -> Option<Order>) -> Vec<(ItemId, Self)> {
+        let Some(change) = entry.posting().map(|posting| &posting.change) else { return Vec::new() };
+        let moves = |cause: Move, units: BTreeMap<ItemId, u64>| {
+            units.into_iter().map(|(item, units)| (item, Self::Move(cause.clone(), units))).collect()
+        };
+        match (change, entry.decides()) {
+            (Change::Placed(order), _) => {
+                moves(Move::first(order.name.clone(), order.state == OrderState::Held), order.units())
+            }
+            (Change::Decided(decision), Some(Cause::Order(name, version))) => {
+                // The audit names a decision without an order.
+                let Some(order) = find_order(&name) else { return Vec::new() };
+                let (cause, units) = decision.event.moves(&order);
+                moves(Move { version, ..cause }, units)
+            }
+            _ => {
+                let mut sales = BTreeMap::new();
+                let (Some(receipt), Some((_, cart))) = (change.decision(), entry.cart()) else {
+                    return Vec::new();
+                };
+                for line in &receipt.lines {
+                    let sale = Sale { txn: receipt.txn, units: 0, cart: Some(cart.id.clone()) };
+                    sales.entry(line.item.clone()).or_insert((line.incarnation, sale)).1.units += line.units;
+                }
+                sales.into_iter().map(|(item, (life, sale))| (item, Self::Sale(life, sale))).collect()
+            }
+        }
+    }
+}
+
+impl Stock {
+    /// Does what a `Confirm` or a delivery would have done.
+    pub fn complete(&mut self, state: &mut State, id: &ItemId, owed: Owed) {
+        match owed {
+            Owed::Move(cause, units) => {
+                // The order's reservation has kept the item, unless this copy of stock is older than that.
+                if let Some(item) = self.item(state, id).filter(|item| !item.kept) {
+                    self.save(state, id, &Item { kept: true, ..item }, None);
+                }
+                self.move_units(state, id, units, &cause);
+            }
+            Owed::Sale(life, sale) => match self.item(state, id).filter(|item| item.incarnation == life) {
+                Some(item) => {
+                    // Only a forced recovery leaves too few units, and the audit then names the item.
+                    let sale = Sale { units: sale.units.min(item.available), ..sale };
+                    let item = Item { available: item.available - sale.units, ..item };
+                    self.save(state, id, &item, Some(Change::Sold(sale)));
+                }
+                None => _ = self.ledger.append(state, Body::VoidedSale(id.clone(), sale)),
+            },
+        }
+    }
+}
+
+impl Restorable for Stock {
+    const MODULE: Module = Module::Stock;
+    const SCANNED: &[u8] = &[BATCHES, ITEMS, ADJUSTMENTS];
+
+    fn with_ledger(ledger: Ledger) -> Self {
+        Self { ledger, ..Self::default() }
+    }
+
+    fn home(key: &[u8], shards: u16) -> ShardNo {
+        shard_of(if key[0] == ADJUSTMENTS { account_of_adjustment(key) } else { &key[1..] }, shards)
+    }
+
+    fn import(&mut self, state: &mut State, key: Bytes, stored: Bytes, _: Shape) -> u64 {
+        if key[0] == ITEMS {
+            let released =
+                |item: Item| Item { available: item.available + item.reserved, reserved: 0, ..item };
+            import_account(state, &key, &stored, released);
+        } else {
+            state.install(key, Some(stored));
+        }
+        0
+    }
+
+    fn import_batch(&mut self, state: &mut State, batch: &BatchRecord) {
+        if !self.has_batch(batch) {
+            store_batch(state, &mut self.items.0, batch);
+        }
+    }
+
+    fn replay(&mut self, state: &mut State, entry: Entry, _: bool, _: Shape) {
+        self.ledger.replay::<Items>(state, entry, |_, posting| {
+            let Balance::Item { incarnation, price, on_hand, held, kept } = posting.balance else {
+                unreachable!("the accounts of stock are items")
+            };
+            Item { incarnation, price, available: on_hand - held, reserved: 0, held, kept }
+        });
+    }
+
+    fn answer_offline(&mut self, state: &mut State, op: LedgerOp) -> Result<LedgerAnswer, Box<ColdRead>> {
+        if let LedgerOp::Advance(time) = op {
+            self.ledger.advance(time);
+        }
+        let outcome = self.query(state, &Query::Ledger(op));
+        if let Outcome::Cold(read) = outcome {
+            return Err(read);
+        }
+        let Outcome::Done(Answer::Ledger(answer)) = outcome else { unreachable!("a ledger refuses no read") };
+        Ok(*answer)
+    }
+}

@@ -1,0 +1,139 @@
+//! Tells whether a build of an earlier level understands a frame or a commit.
+//!
+//! Formats only grow at their ends. So a level has a value if its variant's number is below the number of variants
+//! that the enum had then, and a record if its table existed then. `tests/released` pins what those variants contain.
+
+use crate::adapter::{Commit, Message};
+use kassa_contract::level::Level;
+use kassa_node::log::{Logged, Record, beside};
+use kassa_node::{CallKind, Part, store_of};
+use kassa_protocols::ids::{Module, Shard};
+use kassa_protocols::paxos::{self, Body, Entry};
+use kassa_protocols::tables::Change;
+use kassa_shop::machine::decode;
+use kassa_shop::{cluster, payment, stock};
+use serde::Serialize;
+
+/// How many variants these enums have at one level.
+pub struct Formats {
+    messages: u8,
+    paxos_messages: u8,
+    calls: u8,
+    operations: u8,
+    log_records: u8,
+    cluster_commands: u8,
+    payment_commands: u8,
+    stock_commands: u8,
+    /// The first bytes of the keys that a module has.
+    tables: fn(Module) -> &'static [u8],
+}
+
+/// Those of level 1 and of level 2.
+static RELEASED: [Formats; 2] = [
+    Formats {
+        messages: 27,
+        paxos_messages: 17,
+        calls: 7,
+        operations: 23,
+        log_records: 3,
+        cluster_commands: 10,
+        payment_commands: 17,
+        stock_commands: 11,
+        tables: |module| match module {
+            Module::Cluster => b"!bdghkns",
+            Module::Payment => b"!bfkopu",
+            Module::Stock => b"!bikrw",
+            Module::Order => b"!o",
+        },
+    },
+    Formats {
+        messages: 32,
+        paxos_messages: 19,
+        calls: 7,
+        operations: 26,
+        log_records: 3,
+        cluster_commands: 12,
+        payment_commands: 27,
+        stock_commands: 17,
+        tables: |module| match module {
+            Module::Cluster => b"!bdghklnst",
+            Module::Payment => b"!abdefhklopsux",
+            Module::Stock => b"!abcdhiklrw",
+            Module::Order => b"!o",
+        },
+    },
+];
+
+/// Whether `value` is one of the first `count` variants of its enum. An encoding begins with that number.
+fn is_among_first(count: u8, value: &impl Serialize) -> bool {
+    postcard::to_allocvec(value).expect("what is sent or stored has an encoding")[0] < count
+}
+
+impl Formats {
+    /// `None` for the highest level, which has every format.
+    pub fn of(level: Level) -> Option<&'static Self> {
+        (level < Level::HIGHEST).then(|| &RELEASED[usize::from(level.0) - 1])
+    }
+
+    pub fn has_message(&self, message: &Message) -> bool {
+        match message {
+            Message::Paxos { shard, message, .. } => match message {
+                paxos::Message::Accept { entry, .. } => self.has_entry(*shard, entry),
+                paxos::Message::Promise { tail: entries, .. } | paxos::Message::Chosen { entries, .. } => {
+                    entries.iter().all(|entry| self.has_entry(*shard, entry))
+                }
+                message => is_among_first(self.paxos_messages, message),
+            },
+            Message::Call(call) => match &call.kind {
+                CallKind::Op(operation) | CallKind::Anywhere(operation) => {
+                    is_among_first(self.operations, &operation.request.op)
+                }
+                CallKind::Cluster(command) => is_among_first(self.cluster_commands, command),
+                kind => is_among_first(self.calls, kind),
+            },
+            Message::Relay { message, .. } => self.has_message(message),
+            Message::Copy(Part { shard, records, .. }) => {
+                records.iter().all(|change| self.has_change(*shard, change))
+            }
+            message => is_among_first(self.messages, message),
+        }
+    }
+
+    pub fn has_commit(&self, commit: &Commit) -> bool {
+        let logged =
+            Logged::unpack(commit.position, &commit.record).expect("a record that was written decodes");
+        let mut changes = commit.tables.iter().flat_map(|(_, changes)| changes);
+        logged.records.iter().chain(&logged.retained).all(|(shard, record)| self.has_record(*shard, record))
+            && changes.all(|(shard, change)| self.has_change(*shard, change))
+    }
+
+    fn has_record(&self, shard: Shard, record: &Record) -> bool {
+        match record {
+            Record::Paxos(paxos::Record::Accepted { entry, .. } | paxos::Record::Chosen { entry, .. }) => {
+                self.has_entry(shard, entry)
+            }
+            Record::Paxos(paxos::Record::Adopted { entries, .. }) => {
+                entries.iter().all(|entry| self.has_entry(shard, entry))
+            }
+            record => is_among_first(self.log_records, record),
+        }
+    }
+
+    fn has_entry(&self, shard: Shard, entry: &Entry) -> bool {
+        fn all<C: Serialize>(count: u8, commands: &[C]) -> bool {
+            commands.iter().all(|command| is_among_first(count, command))
+        }
+        let Body::Commands(commands) = &entry.body else { return true };
+        match shard.module {
+            Module::Cluster => all(self.cluster_commands, &decode::<Vec<cluster::Command>>(commands)),
+            Module::Payment => all(self.payment_commands, &decode::<Vec<payment::Command>>(commands)),
+            Module::Stock => all(self.stock_commands, &decode::<Vec<stock::Command>>(commands)),
+            Module::Order => unreachable!("orders have no log of entries"),
+        }
+    }
+
+    fn has_change(&self, shard: Shard, (key, _): &Change) -> bool {
+        shard == beside(store_of(shard.module))
+            || key.first().is_none_or(|table| (self.tables)(shard.module).contains(table))
+    }
+}

@@ -1,0 +1,151 @@
+//! Runs the product's readers of the ledger on virtual time. They are futures, and ask the pods as clients do.
+
+use crate::adapter::{ClientId, Input, Outcome, Request};
+use crate::world::{Event, World};
+use kassa_books::{Cluster, Error};
+use kassa_contract::ledger::{LedgerAnswer, LedgerOp};
+use kassa_contract::request::{Answer, Op};
+use kassa_protocols::ids::{OpId, Shard};
+use kassa_protocols::time::Span;
+use rand::RngExt;
+use rand_chacha::ChaCha8Rng;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::rc::Rc;
+use std::task::{Context, Poll, Waker};
+use tokio::sync::oneshot;
+
+/// Readers' calls have numbers from here on.
+const FIRST_CALL: u64 = 1 << 61;
+/// As long as a pod waits for a shard.
+const CALL_WAIT: Span = Span::from_millis(1_200);
+const PAUSE_US: u64 = 50_000;
+
+type Task = Pin<Box<dyn Future<Output = Result<(), String>>>>;
+
+/// What a reader waits for. The sender gets the answer, and is dropped when the time is over.
+struct Wait {
+    call: Option<Op>,
+    for_us: u64,
+    sender: oneshot::Sender<LedgerAnswer>,
+}
+
+/// A reader's way to the cluster.
+#[derive(Clone)]
+pub struct Port {
+    waits: Rc<RefCell<Vec<Wait>>>,
+    shards: u16,
+    /// Whether it asks until it has an answer, as the commands do. A route gives a silent shard up.
+    is_patient: bool,
+}
+
+impl Port {
+    async fn wait(&self, call: Option<Op>, for_us: u64) -> Option<LedgerAnswer> {
+        let (sender, answer) = oneshot::channel();
+        self.waits.borrow_mut().push(Wait { call, for_us, sender });
+        answer.await.ok()
+    }
+
+    pub async fn sleep(&self, for_us: u64) {
+        self.wait(None, for_us).await;
+    }
+}
+
+impl Cluster for Port {
+    fn shards(&self) -> u16 {
+        self.shards
+    }
+
+    async fn ask(&self, shard: Shard, op: LedgerOp) -> kassa_books::Result<LedgerAnswer> {
+        loop {
+            match self.wait(Some(Op::Ledger(shard, op.clone())), CALL_WAIT.0).await {
+                Some(answer) => return Ok(answer),
+                None if self.is_patient => self.pause().await,
+                None => return Err(Error::Unavailable(format!("{shard} is silent"))),
+            }
+        }
+    }
+
+    async fn pause(&self) {
+        self.sleep(PAUSE_US).await;
+    }
+}
+
+pub struct Readers {
+    /// Their own, so that a reader's draws change nothing else.
+    pub rng: ChaCha8Rng,
+    tasks: Vec<Task>,
+    new: Rc<RefCell<Vec<Wait>>>,
+    waiting: BTreeMap<ClientId, oneshot::Sender<LedgerAnswer>>,
+    calls: u64,
+    pub wrong: Vec<String>,
+}
+
+impl Readers {
+    pub fn new(rng: ChaCha8Rng) -> Self {
+        Self {
+            rng,
+            tasks: Vec::new(),
+            new: Rc::default(),
+            waiting: BTreeMap::new(),
+            calls: 0,
+            wrong: Vec::new(),
+        }
+    }
+
+    pub fn are_done(&self) -> bool {
+        self.tasks.is_empty()
+    }
+
+    pub const fn has_called(client: ClientId) -> bool {
+        client.0 >= FIRST_CALL
+    }
+}
+
+impl World {
+    pub fn port(&self, is_patient: bool) -> Port {
+        Port { waits: Rc::clone(&self.readers.new), shards: self.scenario.shards, is_patient }
+    }
+
+    pub fn spawn(&mut self, task: impl Future<Output = Result<(), String>> + 'static) {
+        self.readers.tasks.push(Box::pin(task));
+        self.poll_readers();
+    }
+
+    /// Ends a wait, with a pod's answer or because its time is over.
+    pub fn wake_reader(&mut self, call: ClientId, outcome: Option<Outcome>) {
+        let Some(sender) = self.readers.waiting.remove(&call) else { return };
+        match outcome {
+            Some(Outcome::Done(Answer::Ledger(answer))) => _ = sender.send(*answer),
+            _ => drop(sender),
+        }
+        self.poll_readers();
+    }
+
+    fn poll_readers(&mut self) {
+        let Readers { tasks, wrong, .. } = &mut self.readers;
+        tasks.retain_mut(|task| {
+            let Poll::Ready(result) = task.as_mut().poll(&mut Context::from_waker(Waker::noop())) else {
+                return true;
+            };
+            wrong.extend(result.err());
+            false
+        });
+        for Wait { call, for_us, sender } in self.readers.new.take() {
+            self.readers.calls += 1;
+            let client = ClientId(FIRST_CALL + self.readers.calls);
+            self.readers.waiting.insert(client, sender);
+            let pod = self.readers.rng.random_range(0..self.pods.len());
+            let is_refused = call.is_some() && (!self.is_up(pod) || self.pods[pod].is_closed);
+            self.at(self.now_us + if is_refused { 1_000 } else { for_us }, Event::Reader(client));
+            if let Some(op) = call.filter(|_| !is_refused) {
+                let (request, deadline) = (
+                    Request::new(op, OpId(client.0.into())),
+                    self.pods[pod].clock.read(self.now_us) + CALL_WAIT,
+                );
+                self.input(pod, Input::Request { client, request, deadline });
+            }
+        }
+    }
+}

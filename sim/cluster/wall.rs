@@ -1,0 +1,73 @@
+//! Wall clocks. They stamp ledger entries and decide when holds expire. The books have to be right however wrong the clocks are.
+//! While most clocks are right, no entry may be stamped in the future, and no hold may expire early.
+
+use kassa_contract::ledger::LedgerTime;
+use kassa_contract::orders::{OrderState, Purchase, Terms};
+use kassa_histories::shop::Shop;
+use kassa_histories::v1::effects::{self, Effect, Timed};
+use rand::RngExt;
+use rand_chacha::ChaCha8Rng;
+
+/// Five seconds before a midnight in 2026, so that runs cross the end of a day.
+const START_MS: u64 = 20_500 * 86_400_000 - 5_000;
+/// Clocks that are right differ by up to twice this.
+const SKEW_MS: i64 = 300;
+const YEAR_MS: i64 = 365 * 86_400_000;
+/// How early a hold may expire although most clocks are right. A frame may be late by the length of a fault, and its reading is aged
+/// for up to ten seconds by a monotonic clock at half or twice the rate. That can happen when the hold is placed, and when it expires.
+const EARLY_US_MAX: u64 = 60_000_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WrongClocks {
+    None,
+    /// That of the first pod. No ledger may follow it into the future, and no hold may expire by it.
+    One,
+    All,
+}
+
+/// The true time.
+pub const fn time_at(now_us: u64) -> LedgerTime {
+    LedgerTime(START_MS + now_us / 1_000)
+}
+
+/// No client was told that a hold had expired before its time was up, counted in true time from the first request for it.
+pub fn check_expiries(shop: &Shop) -> Result<(), String> {
+    for Timed { effect, call_us, ret_us, .. } in effects::all(shop) {
+        if let Effect::EndHold(Purchase { name, terms: Terms::Hold { seconds }, .. }, OrderState::Expired, _) =
+            effect
+            && let Some(lasted_us) = ret_us.map(|ret_us| ret_us.saturating_sub(call_us))
+            && lasted_us + EARLY_US_MAX < u64::from(*seconds) * 1_000_000
+        {
+            return Err(format!(
+                "a hold of {seconds} s has expired within {} ms: {name:?}",
+                lasted_us / 1_000
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// By how many milliseconds a clock is ahead, from each of these moments on.
+#[derive(Default)]
+pub struct WallClock(Vec<(u64, i64)>);
+
+impl WallClock {
+    /// A wrong clock jumps every few seconds, by seconds or by decades, in both directions.
+    pub fn draw(pod: usize, wrong: WrongClocks, rng: &mut ChaCha8Rng) -> Self {
+        if wrong == WrongClocks::None || wrong == WrongClocks::One && pod > 0 {
+            return Self(vec![(0, rng.random_range(-SKEW_MS..SKEW_MS))]);
+        }
+        let mut from_us = 0;
+        let jump = |_| {
+            let most = if rng.random_bool(0.5) { 5_000 } else { 40 * YEAR_MS };
+            let until_us = from_us + rng.random_range(0..4_000_000);
+            (std::mem::replace(&mut from_us, until_us), rng.random_range(-most..most))
+        };
+        Self((0..6).map(jump).collect())
+    }
+
+    pub fn read(&self, now_us: u64) -> LedgerTime {
+        let ahead = self.0.iter().rfind(|(from_us, _)| *from_us <= now_us).map_or(0, |(_, ahead)| *ahead);
+        LedgerTime(time_at(now_us).0.saturating_add_signed(ahead))
+    }
+}

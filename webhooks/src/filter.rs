@@ -1,0 +1,76 @@
+//! Which types of events are delivered.
+
+use kassa_contract::text::escape;
+
+/// The types of the feed. A filter that matches none of them is refused, because a misspelled one would skip events for good.
+const TYPES: [&str; 19] = [
+    "kassa.batch.loaded",
+    "kassa.cart.cancelled",
+    "kassa.cart.paid",
+    "kassa.cart.prepaid",
+    "kassa.customer.opened",
+    "kassa.history.forked",
+    "kassa.item.opened",
+    "kassa.item.repriced",
+    "kassa.order.expired",
+    "kassa.order.held",
+    "kassa.order.paid",
+    "kassa.order.refunded",
+    "kassa.order.released",
+    "kassa.stock.adjusted",
+    "kassa.stock.held",
+    "kassa.stock.released",
+    "kassa.stock.returned",
+    "kassa.stock.sold",
+    "kassa.wallet.adjusted",
+];
+
+/// Types, or beginnings of types followed by `*`.
+#[derive(Debug)]
+pub struct Filter(Vec<String>);
+
+impl Filter {
+    pub fn all() -> Self {
+        Self(vec!["*".to_owned()])
+    }
+
+    /// Reads a TOML array of patterns.
+    pub fn parse(text: &str) -> Result<Self, String> {
+        let patterns =
+            text.parse::<toml::Value>().ok().and_then(|value| value.try_into::<Vec<String>>().ok());
+        let patterns = patterns
+            .filter(|patterns| !patterns.is_empty())
+            .ok_or("is not a list of one or more types, such as [\"kassa.order.*\", \"kassa.stock.sold\"]")?;
+        match patterns.iter().find(|pattern| !TYPES.iter().any(|name| matches(pattern, name))) {
+            Some(unknown) => {
+                Err(format!("\"{}\" matches no type; the types are {}", escape(unknown), TYPES.join(", ")))
+            }
+            None => Ok(Self(patterns)),
+        }
+    }
+
+    pub fn selects(&self, event_type: &str) -> bool {
+        self.0.iter().any(|pattern| matches(pattern, event_type))
+    }
+}
+
+fn matches(pattern: &str, event_type: &str) -> bool {
+    pattern.strip_suffix('*').map_or(pattern == event_type, |beginning| event_type.starts_with(beginning))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_kind_that_the_manual_lists_can_be_selected() {
+        let manual = include_str!("../../docs/ledger.md");
+        let (_, table) = manual.split_once("| kind |").expect("the manual has a table of kinds");
+        let cells = table.lines().skip(2).map_while(|row| row.split('|').nth(1));
+        let kinds: Vec<&str> = cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
+        assert!(kinds.contains(&"stock.sold"), "{kinds:?}");
+        for kind in kinds {
+            assert!(TYPES.contains(&format!("kassa.{kind}").as_str()), "add {kind} to TYPES");
+        }
+    }
+}

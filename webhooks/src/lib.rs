@@ -1,0 +1,107 @@
+//! `kassa webhooks`: reads the feed, and posts each event to a receiver, signed as Standard Webhooks 1.0.0 says.
+//!
+//! The feed is read in [`PARTS`] parts. An account belongs to one part, and a part has one request in flight, so an account's
+//! events arrive in order. A part saves its cursor only after the receiver has accepted every event before it. So delivery is at
+//! least once.
+//!
+//! One rule deviates from the specification: no answer of the receiver, not even 410, makes a part give up an event.
+//!
+//! # Layout
+//! | file | job |
+//! |---|---|
+//! | `config`, `filter` | the configuration file, and the types of events that it selects |
+//! | `part` | the loop of one part: read, deliver, save |
+//! | `feed`, `receiver` | one request to each end |
+//! | `client`, `signature` | HTTP and TLS; secrets |
+//! | `cursors` | the state directory |
+//! | `backoff`, `stop`, `metrics` | pauses after failures, signals, the port for Prometheus |
+
+mod backoff;
+mod client;
+mod config;
+mod cursors;
+mod feed;
+mod filter;
+mod metrics;
+mod part;
+mod receiver;
+mod signature;
+
+use clap::Args;
+use config::Config;
+use cursors::Cursors;
+use futures_util::future::try_join_all;
+use kassa_contract::fail::Exit;
+use kassa_server::serve::{LogFormat, start_log};
+use kassa_supervisor::stop::Stop;
+use metrics::Metrics;
+use part::Part;
+use std::path::PathBuf;
+use std::time::Duration;
+use tracing::{info, warn};
+
+/// Each cursor names its part, so another number would not fit the cursors that are saved.
+const PARTS: usize = 8;
+/// How long the exit waits for blocking work. A name lookup may hang, and an interrupted save does no harm.
+const EXIT_WAIT: Duration = Duration::from_secs(1);
+
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Example:
+  echo \"whsec_$(openssl rand -base64 32)\" > webhooks.secret
+  kassa webhooks --config webhooks.toml
+
+with this webhooks.toml:
+  state = \"webhooks-state\"
+  [feed]
+  url = \"http://127.0.0.1:7900\"
+  [receiver]
+  url = \"http://127.0.0.1:9000/hooks\"
+  secret_file = \"webhooks.secret\"
+
+The token for the feed is in KASSA_TOKEN. Ctrl-C or TERM stops the command, and the next run continues where it stopped.
+docs/webhooks.md has all keys.")]
+pub struct WebhooksArgs {
+    /// The configuration file
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+    /// How log lines are written
+    #[arg(long, value_enum, default_value_t = LogFormat::Text)]
+    log_format: LogFormat,
+}
+
+/// Delivers events until TERM or INT.
+///
+/// # Errors
+/// If the configuration is wrong, the state directory is in use or cannot be written, or the feed refuses a cursor.
+pub fn run(args: &WebhooksArgs) -> anyhow::Result<Exit> {
+    let config = Config::read(&args.config)?;
+    start_log(args.log_format)?;
+    let cursors = Cursors::open(&config.state, &config.from)?;
+    let runtime = kassa_client::runtime()?;
+    let result = runtime.block_on(deliver_until_stopped(&config, &cursors));
+    runtime.shutdown_timeout(EXIT_WAIT);
+    result.map(|()| Exit::Done)
+}
+
+async fn deliver_until_stopped(config: &Config, cursors: &Cursors) -> anyhow::Result<()> {
+    let (stop, metrics) = (Stop::listen()?, Metrics::new());
+    if let Some(address) = config.metrics {
+        metrics.serve(address)?;
+    }
+    let mut parts: Vec<Part<'_>> =
+        (0..PARTS).map(|index| Part::new(index, config, cursors, metrics.part(index), &stop)).collect();
+    let deliver = async {
+        try_join_all(parts.iter_mut().map(Part::fix_start)).await?;
+        if !stop.is_requested() {
+            info!("delivering the events of {} to {}", config.feed, config.receiver);
+        }
+        try_join_all(parts.iter_mut().map(Part::run)).await
+    };
+    tokio::select! {
+        ended = deliver => drop(ended?),
+        () = stop.deadline() => warn!("some pages are unfinished, and the next run sends their events again"),
+    }
+    info!("stopped");
+    Ok(())
+}

@@ -1,0 +1,98 @@
+//! The port for Prometheus and for probes. It needs no token, since it shows only counts.
+
+use super::PARTS;
+use anyhow::Context;
+use axum::response::{IntoResponse, Response};
+use hyper::body::Incoming;
+use hyper::header::CONTENT_TYPE;
+use hyper::{Request, StatusCode};
+use jiff::Timestamp;
+use kassa_api::Limits;
+use kassa_api::server::Service;
+use kassa_server::operator::page::{Page, label};
+use parking_lot::Mutex;
+use prometheus_client::collector::Collector;
+use prometheus_client::encoding::{DescriptorEncoder, prometheus_text};
+use prometheus_client::registry::Registry;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use tracing::info;
+
+const CONNECTIONS_MAX: usize = 32;
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct PartMetrics {
+    pub delivered: u64,
+    pub skipped: u64,
+    pub receiver_failures: u64,
+    pub feed_failures: u64,
+    /// All older events are delivered, as far as the part knows. The lag is computed from this time at each scrape, so it grows
+    /// whatever holds the part up.
+    pub complete_until: Timestamp,
+}
+
+#[derive(Clone, Debug)]
+pub struct Metrics(Arc<[Mutex<PartMetrics>; PARTS]>);
+
+impl Metrics {
+    pub fn new() -> Self {
+        let part = PartMetrics { complete_until: Timestamp::now(), ..PartMetrics::default() };
+        Self(Arc::new([part; PARTS].map(Mutex::new)))
+    }
+
+    pub fn part(&self, index: usize) -> &Mutex<PartMetrics> {
+        &self.0[index]
+    }
+
+    /// Starts a task on the current runtime.
+    pub fn serve(&self, address: SocketAddr) -> anyhow::Result<()> {
+        let listener = kassa_net::listen(address)
+            .with_context(|| format!("cannot listen on {address}, so `metrics` needs another address"))?;
+        info!("metrics are at http://{}/metrics", listener.local_addr()?);
+        let limits = Limits { connections_max: CONNECTIONS_MAX, ..Limits::default() };
+        tokio::spawn(kassa_api::serve(listener, self.clone(), limits, std::future::pending::<()>()));
+        Ok(())
+    }
+
+    fn text(&self) -> String {
+        let (mut registry, mut text) = (Registry::default(), String::new());
+        registry.register_collector(Box::new(self.clone()));
+        prometheus_text::encode(&mut text, &registry).expect("writing to a String cannot fail");
+        text
+    }
+}
+
+impl Collector for Metrics {
+    fn encode(&self, encoder: DescriptorEncoder<'_>) -> std::fmt::Result {
+        let (mut page, now) = (Page(encoder), Timestamp::now());
+        let parts = self.0.each_ref().map(|part| *part.lock());
+        let sum = |count: fn(&PartMetrics) -> u64| parts.iter().map(count).sum::<u64>();
+        page.value("kassa_webhooks_delivered_total", "Events that got a 2xx", sum(|part| part.delivered));
+        page.value("kassa_webhooks_skipped_total", "Events of other types", sum(|part| part.skipped));
+        page.values(
+            "kassa_webhooks_failures_total",
+            "Requests that failed and are repeated, by where they went",
+            [
+                (label("peer", "feed"), sum(|part| part.feed_failures)),
+                (label("peer", "receiver"), sum(|part| part.receiver_failures)),
+            ],
+        );
+        let lag = |part: &PartMetrics| now.duration_since(part.complete_until).as_secs_f64().max(0.0);
+        page.values(
+            "kassa_webhooks_lag_seconds",
+            "How old an event that is not yet delivered may be",
+            parts.iter().enumerate().map(|(index, part)| (label("part", index), lag(part))),
+        );
+        Ok(())
+    }
+}
+
+impl Service for Metrics {
+    async fn answer(&self, request: Request<Incoming>, _is_full: bool) -> Response {
+        match request.uri().path() {
+            "/metrics" => ([(CONTENT_TYPE, prometheus_text::CONTENT_TYPE)], self.text()).into_response(),
+            "/healthz" => "ok\n".into_response(),
+            _ => (StatusCode::NOT_FOUND, "this port has /metrics and /healthz\n").into_response(),
+        }
+    }
+}

@@ -430,7 +430,7 @@ impl Event {
     }
 }
 
-/// `src/api/v1/lists.rs` describes its fields.
+/// `api/src/v1/lists.rs` describes its fields.
 #[derive(Debug, Serialize)]
 pub struct List<T> {
     pub data: Vec<T>,

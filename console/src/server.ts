@@ -9,7 +9,7 @@ const SILENT_MS = 5000;
 const RECONNECT_MS = 1000;
 const NOTICE_MS = 8000;
 
-/** No page of another origin can send the first header, so the pod knows this one by it: see src/operator/guard.rs. */
+/** No page of another origin can send the first header, so the pod knows this one by it: see server/src/operator/guard.rs. */
 const headers: Record<string, string> = { "Kassa-Console": "1" };
 let noticeEnds = 0;
 

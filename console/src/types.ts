@@ -1,4 +1,4 @@
-// What the operators' port sends. The other side is src/operator/overview.rs and lookup.rs, and lab/src/trial.rs.
+// What the operators' port sends. The other side is server/src/operator/overview.rs and lookup.rs, and lab/src/trial.rs.
 
 export interface Finding { kind: string; what: string; means: string; advice: string }
 
@@ -48,7 +48,7 @@ export interface Trace {
   steps: { at_us: number; pod: number; what: string }[];
 }
 
-// The ledger. The other side is src/books/shapes.rs, and src/operator/ledger.rs.
+// The ledger. The other side is books/src/shapes.rs, and server/src/operator/ledger.rs.
 
 export interface Today { sales: number; sold: string; refunds: number; refunded: string }
 

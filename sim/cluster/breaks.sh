@@ -4,7 +4,7 @@
 # and `kassa bench` have to notice. Builds once; some minutes on two cores. `breaks.sh NAME…` takes but those.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-readme=tests/sim/README.md
+readme=sim/cluster/README.md
 logs=$(mktemp -d)
 trap 'rm -rf "$logs"' EXIT
 # These failures are wanted, so proptest neither keeps nor shrinks them.
@@ -24,7 +24,7 @@ program() { sed -n "s|.*Executable $1 (\(.*\))|\1|p" "$logs/build" | head -1; }
 unit=$(sed -n 's|.*unittests src/lib.rs (\(.*/kassa-[0-9a-f]*\))|\1|p' "$logs/build")
 storage=$(sed -n 's|.*unittests src/lib.rs (\(.*/kassa_storage-[0-9a-f]*\))|\1|p' "$logs/build")
 declare -A programs=(
-  [sim]=$(program tests/sim/main.rs) [modules]=$unit [checkout]=$unit [frame]=$unit [books]=$unit [decisions]=$unit [level]=$unit
+  [sim]=$(program sim/cluster/main.rs) [modules]=$unit [checkout]=$unit [frame]=$unit [books]=$unit [decisions]=$unit [level]=$unit
   [store]=$storage [filter]=$storage [compaction]=$storage
   [import]=$(program tests/operators/main.rs) [backup]=$(program tests/operators/main.rs)
   [paxos]=$(program tests/paxos/main.rs)

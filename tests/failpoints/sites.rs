@@ -10,7 +10,7 @@ use crate::cases::all_cases;
 use crate::pods::{Plan, scratch, told};
 
 const STORES: [&str; 3] = ["order", "stock", "payment"];
-const LIST: &str = "src/failpoint.rs";
+const LIST: &str = "runtime/src/failpoint.rs";
 
 /// All source files that have failpoints.
 fn sources() -> Vec<(PathBuf, String)> {

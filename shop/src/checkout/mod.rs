@@ -14,7 +14,7 @@
 //! [`coordinator`] follows the checkouts of one payment shard, each with its `legs`, and answers with [`step`]s, [`outgoing`] gathers what they say to stock shards,
 //! and [`participant`] has the queue and the doubts of one stock shard. A purchase of `/v1` is such a checkout too, and the [`courier`]
 //! tells stock what is decided about its order later.
-//! What the blocking commit needs besides is in `src/node/shards/payment/blocking`.
+//! What the blocking commit needs besides is in `node/src/shards/payment/blocking`.
 
 pub mod coordinator;
 pub mod courier;

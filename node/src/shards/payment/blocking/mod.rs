@@ -9,7 +9,7 @@
 //! | confirmations | at leisure | at once: others wait for the locks |
 //!
 //! Everything up to the decision, and after the charge, is the same code (`checkout`). A cluster with the reserving commit has no
-//! [`Blocking`]. The rules of the three logged commands are in `src/modules/payment/prepared.rs`.
+//! [`Blocking`]. The rules of the three logged commands are in `shop/src/payment/prepared.rs`.
 
 mod decisions;
 mod locks;

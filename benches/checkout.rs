@@ -6,7 +6,7 @@ use kassa::checkout::Vote;
 use kassa::checkout::coordinator::Coordinator;
 use kassa::checkout::step::{Checkout, Step, Subject};
 use kassa::modules::order::{CheckoutLines, Line};
-use kassa::modules::payment::OrderRef;
+use kassa::modules::payment::CartRef;
 use kassa::modules::stock::ReservedLine;
 use kassa_contract::money::Money;
 use kassa_protocols::ids::{Ballot, Incarnation, OpId, PodId, ShardNo};
@@ -48,7 +48,7 @@ impl Shop {
     fn begin(&mut self) -> Vec<Step<u64>> {
         self.orders += 1;
         let order = self.orders.to_string().as_str().into();
-        let order = OrderRef { user: "12".into(), order, incarnation: Incarnation(0) };
+        let order = CartRef { user: "12".into(), order, incarnation: Incarnation(0) };
         let (key, deadline) = (OpId(self.orders.into()), Time(u64::MAX));
         let checkout =
             Checkout { subject: Subject::Cart(order), key, requester: self.orders, deadline, since: NOW };

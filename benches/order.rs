@@ -1,7 +1,7 @@
 //! What an order says: the fold of its operations, which every read, edit and checkout of it does.
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
-use kassa::modules::order::{OrderSet, add_item, create, fold, remove_item};
+use kassa::modules::order::{CartSet, add_item, create, fold, remove_item};
 use kassa_contract::money::Money;
 use kassa_contract::request::{ItemId, OrderId};
 use kassa_protocols::ids::{Incarnation, OpId};
@@ -15,12 +15,12 @@ const REMOVAL_EVERY: u64 = 5;
 const ITEMS: u64 = 100;
 
 /// An order of so many operations, its creation not counted, made as a node makes it.
-fn order_of(operations: u64) -> OrderSet {
+fn order_of(operations: u64) -> CartSet {
     let order = OrderId::from("07-order");
     let item = |n: u64| ItemId::from(format!("{:032x}", n % ITEMS));
     // Hashes: the order of ids is not that of adding.
     let id = |n: u64| OpId(u128::from(n).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835));
-    let mut set = OrderSet::new(Incarnation(0));
+    let mut set = CartSet::new(Incarnation(0));
     let creation = create(None, &"user".into()).expect("the order is new");
     set.merge(OpId(u128::MAX - 1), creation);
     for n in 1..=operations {

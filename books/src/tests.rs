@@ -13,7 +13,7 @@ use kassa_protocols::tables::State;
 use kassa_shop::batch::{BatchRecord, Load};
 use kassa_shop::ledger::{self, Ledger, decode_account};
 use kassa_shop::machine::{Machine, Saved, encode_as};
-use kassa_shop::payment::{self, Charge, OrderRef, Payments};
+use kassa_shop::payment::{self, CartRef, Charge, Payments};
 use kassa_shop::receipt::{Receipt, ReceiptLine};
 use kassa_shop::stock::{self, Stock};
 use serde_json::json;
@@ -98,7 +98,7 @@ impl Shop {
         let lines =
             vec![ReceiptLine { item: "pen".into(), incarnation, units: 2, price, stock_shard: ShardNo(0) }];
         let receipt = Box::new(Receipt { txn: txn(n), generation: None, lines, covered: Vec::new(), total });
-        let order = OrderRef { user: "ann".into(), order: format!("c{n}").into(), incarnation };
+        let order = CartRef { user: "ann".into(), order: format!("c{n}").into(), incarnation };
         self.payment(&payment::Command::Charge(Charge {
             key: OpId(100 + u128::from(n)),
             order,

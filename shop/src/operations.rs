@@ -6,7 +6,7 @@ use super::batch::Load;
 use super::cluster;
 use super::machine::{Machine, Sharded};
 use super::order::mint_id;
-use super::payment::{self, OrderRef, Payments};
+use super::payment::{self, CartRef, Payments};
 use super::stock::{self, Stock};
 use kassa_contract::ledger::LedgerOp;
 use kassa_contract::money::Money;
@@ -26,7 +26,7 @@ pub enum Typed {
     Cluster(cluster::Command),
     CreateOrder(UserId),
     /// The order's id or its batch says in which shard the order lives.
-    Order(OrderId, OrderOp),
+    Order(OrderId, CartOp),
 }
 
 pub enum Access<M: Machine> {
@@ -38,9 +38,13 @@ pub enum Access<M: Machine> {
     Lookup(M::Query),
 }
 
-/// An operation on an existing order.
+// The name of release 0.2.0.
+#[doc(hidden)]
+pub use CartOp as OrderOp;
+
+/// An operation on an existing cart.
 #[derive(Clone, Debug)]
-pub enum OrderOp {
+pub enum CartOp {
     Find,
     Edit(Edit),
     Remove,
@@ -71,7 +75,7 @@ impl Typed {
         use {payment::Command as Users, stock::Command as Items};
         let of_item = |item: ItemId, access| Self::Stock(shard_of(item.0.as_bytes(), shards), access);
         let of_user = |user: UserId, access| Self::Payment(shard_of(user.0.as_bytes(), shards), access);
-        let of_payer = |user, order, op| Self::Order(order, OrderOp::OfPayer(user, op));
+        let of_payer = |user, order, op| Self::Order(order, CartOp::OfPayer(user, op));
         let load = |load| Self::Cluster(cluster::Command::Load { key, load });
         match op.clone() {
             Op::CreateItem(price) => {
@@ -98,13 +102,13 @@ impl Typed {
             Op::PaymentStatus { user, order } => of_payer(user, order, PayerOp::Status),
 
             Op::CreateOrder(user) => Self::CreateOrder(user),
-            Op::AddItem { order, item, units } => Self::Order(order, OrderOp::Edit(Edit::Add(item, units))),
+            Op::AddItem { order, item, units } => Self::Order(order, CartOp::Edit(Edit::Add(item, units))),
             Op::RemoveItem { order, item, units } => {
-                Self::Order(order, OrderOp::Edit(Edit::Remove(item, units)))
+                Self::Order(order, CartOp::Edit(Edit::Remove(item, units)))
             }
-            Op::RemoveOrder(order) => Self::Order(order, OrderOp::Remove),
-            Op::Checkout(order) => Self::Order(order, OrderOp::Checkout),
-            Op::FindOrder(order) => Self::Order(order, OrderOp::Find),
+            Op::RemoveOrder(order) => Self::Order(order, CartOp::Remove),
+            Op::Checkout(order) => Self::Order(order, CartOp::Checkout),
+            Op::FindOrder(order) => Self::Order(order, CartOp::Find),
 
             Op::LoadOrders { n, n_items, n_users, item_price } => {
                 load(Load::Orders { n, n_items, n_users, item_price })
@@ -161,7 +165,7 @@ impl Typed {
     /// The query whose answer has the price that this operation needs.
     #[must_use]
     pub fn price_query(&self) -> Option<Op> {
-        let Self::Order(_, OrderOp::Edit(Edit::Add(item, _))) = self else { return None };
+        let Self::Order(_, CartOp::Edit(Edit::Add(item, _))) = self else { return None };
         Some(Op::FindItem(item.clone()))
     }
 }
@@ -178,7 +182,7 @@ fn of_ledger<M: Sharded>(op: LedgerOp, query: fn(LedgerOp) -> M::Query) -> Acces
 
 impl PayerOp {
     #[must_use]
-    pub const fn access(self, key: OpId, order: OrderRef) -> Access<Payments> {
+    pub const fn access(self, key: OpId, order: CartRef) -> Access<Payments> {
         match self {
             Self::Pay(amount) => Access::Write(payment::Command::PayOrder { key, order, amount }),
             Self::Cancel => Access::Write(payment::Command::Cancel { key, order }),

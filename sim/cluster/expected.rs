@@ -14,8 +14,8 @@ use kassa_shop::batch::{BatchRecord, Load};
 use kassa_shop::cluster;
 use kassa_shop::ledger::{Body, CartEvent, Cause, Change, Entry, Opening, Posting};
 use kassa_shop::machine::Machine;
-use kassa_shop::order::{OrderSet, OrderStore, parse_order_id};
-use kassa_shop::payment::{self, OrderRef};
+use kassa_shop::order::{CartSet, CartStore, parse_order_id};
+use kassa_shop::payment::{self, CartRef};
 use kassa_shop::restore::Shape;
 use std::collections::{BTreeMap, HashSet};
 
@@ -54,9 +54,9 @@ fn loaded(batch: &BatchRecord, module: Module, id: &AccountId) -> Option<Balance
     }
 }
 
-fn cart(restored: &Restored, no: ShardNo, id: &OrderId) -> Option<OrderSet> {
+fn cart(restored: &Restored, no: ShardNo, id: &OrderId) -> Option<CartSet> {
     let batches = restored.payment.borrow()[usize::from(no.0)].machine.order_batches().to_vec();
-    OrderStore { records: &mut restored.records(Shard { module: Module::Order, no }), batches: &batches }
+    CartStore { records: &mut restored.records(Shard { module: Module::Order, no }), batches: &batches }
         .load(id)
         .filter(|it| it.user().is_some())
 }
@@ -261,7 +261,7 @@ impl Books {
         for shard in kassa_books::shards_of(restored, Module::Payment) {
             for (key, stored) in restored.records(shard).scan(&[payment::ORDERS]) {
                 let (user, id) = payment::order_of_key(&key).expect("the key names a cart");
-                let paid_for = OrderRef {
+                let paid_for = CartRef {
                     user,
                     order: id.clone(),
                     incarnation: payment::order_payments(&stored).incarnation,

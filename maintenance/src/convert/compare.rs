@@ -16,8 +16,8 @@ use kassa_protocols::tables::State;
 use kassa_shop::cluster::Cluster;
 use kassa_shop::keys;
 use kassa_shop::machine::Machine;
-use kassa_shop::order::{self, OrderStore};
-use kassa_shop::payment::{self, OrderRef, Payments};
+use kassa_shop::order::{self, CartStore};
+use kassa_shop::payment::{self, CartRef, Payments};
 use kassa_shop::stock::Stock;
 use std::collections::BTreeSet;
 use std::fmt::{self, Debug, Display};
@@ -170,7 +170,7 @@ impl Comparison {
                 [payments.order_batch(&id), id.index().and_then(|index| self.cluster.order_batch(index))];
             let batches: Vec<_> = batches.into_iter().flatten().cloned().collect();
             let (was, is) =
-                (old.load(old_batches, &old_id), OrderStore { records: new, batches: &batches }.load(&id));
+                (old.load(old_batches, &old_id), CartStore { records: new, batches: &batches }.load(&id));
 
             let lines = was.as_ref().and_then(|set| old::order::checkout_lines(set, &old_id).ok());
             let old_cart = lines.as_ref().map(|it| {
@@ -211,7 +211,7 @@ fn same_payment(
 ) -> Result<(), Failure> {
     let id = &old_order.order;
     let (user, incarnation) = (old_order.user.as_str().into(), Incarnation(old_order.incarnation.0));
-    let order = OrderRef { user, order: id.as_str().into(), incarnation };
+    let order = CartRef { user, order: id.as_str().into(), incarnation };
     let status = old.execute(&old::payment::Command::Status { order: old_order.clone() });
     let was_paid = status == old::payment::Outcome::Done(old::request::Answer::PaymentStatus { paid: true });
     let status = payments.query(new, &payment::Query::Status(order.clone()));

@@ -14,8 +14,8 @@ use kassa_shop::batch::{BatchRecord, Load};
 use kassa_shop::cluster::Cluster;
 use kassa_shop::keys;
 use kassa_shop::machine::{Machine, save};
-use kassa_shop::order::{Edit, EditKind, Operation, OrderStore};
-use kassa_shop::payment::{self, History, KeyAnswer, KeyEntry, OrderRef, Payment, Payments, User};
+use kassa_shop::order::{CartStore, Edit, EditKind, Operation};
+use kassa_shop::payment::{self, CartRef, History, KeyAnswer, KeyEntry, Payment, Payments, User};
 use kassa_shop::receipt::{Receipt, ReceiptLine};
 use kassa_shop::stock::{self, Item, Stock, item_key};
 use std::collections::BTreeMap;
@@ -71,7 +71,7 @@ pub fn payment(old: &Replayed<old::payment::Payments>, void_edits: &VoidEdits) -
             void_edits: void_edits.get(&order).filter(|_| is_charged).cloned().unwrap_or_default(),
         };
         let incarnation = Incarnation(record.incarnation.0);
-        let order = OrderRef { user: user.as_str().into(), order: order.as_str().into(), incarnation };
+        let order = CartRef { user: user.as_str().into(), order: order.as_str().into(), incarnation };
         Payments::import_order(&mut state, &order, history);
     }
     state
@@ -102,7 +102,7 @@ pub fn orders(old: &mut Orders, batches: &[old::batch::BatchRecord]) -> (State, 
         }
         let life = Incarnation(set.incarnation.0);
         let operations = operations.into_iter().map(|(key, operation)| (life, key, operation));
-        OrderStore { records: &mut state, batches: &[] }.merge_operations(id.as_str().as_bytes(), operations);
+        CartStore { records: &mut state, batches: &[] }.merge_operations(id.as_str().as_bytes(), operations);
     }
     (state, void_edits)
 }

@@ -15,7 +15,7 @@ use kassa_shop::batch::BatchRecord;
 use kassa_shop::checkout::Vote;
 use kassa_shop::cluster;
 use kassa_shop::delivery::Delivery;
-use kassa_shop::payment::{self, OrderRef};
+use kassa_shop::payment::{self, CartRef};
 use kassa_shop::stock::{self, Purpose, Txns, Units};
 use serde::{Deserialize, Serialize};
 
@@ -188,7 +188,7 @@ pub enum CallKind {
     /// `pay`, `cancel` or `status` of an order by a user: the order was found where it lives.
     OfOrder {
         request: Request,
-        order: OrderRef,
+        order: CartRef,
         removed: bool,
     },
     /// Whose order is this?
@@ -216,7 +216,7 @@ pub enum Response {
     /// A newer batch covers the order: look again.
     Overwritten(Option<BatchRecord>),
     Owner {
-        order: OrderRef,
+        order: CartRef,
         removed: bool,
     },
     Batch(BatchRecord),

@@ -16,9 +16,9 @@ use kassa_protocols::placement::shard_of;
 use kassa_protocols::time::{Span, Time};
 use kassa_shop::batch::{BatchRecord, Load};
 use kassa_shop::cluster::Command;
-use kassa_shop::operations::{Access, OrderOp, Typed};
+use kassa_shop::operations::{Access, CartOp, Typed};
 use kassa_shop::order::parse_order_id;
-use kassa_shop::payment::OrderRef;
+use kassa_shop::payment::CartRef;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
 
@@ -183,7 +183,7 @@ impl Ingress {
                 Some(Err(index)) => return self.find_batch(now, client, index),
                 Some(Ok((shard, incarnation))) => {
                     pending.incarnation = incarnation;
-                    if matches!(op, OrderOp::OfPayer(user, _) if map.user(user.as_str()) != shard) {
+                    if matches!(op, CartOp::OfPayer(user, _) if map.user(user.as_str()) != shard) {
                         pending.stage = Stage::Owner;
                         let kind = CallKind::Owner { order: order.clone(), incarnation };
                         return vec![self.ask(now, client, shard, kind)];
@@ -274,7 +274,7 @@ impl Ingress {
         };
         let Some(pending) = self.clients.get_mut(&asked.client) else { return false };
         let is_waited_for = now < pending.given_up;
-        let anywhere = matches!(pending.typed, Typed::CreateOrder(_) | Typed::Order(_, OrderOp::Find))
+        let anywhere = matches!(pending.typed, Typed::CreateOrder(_) | Typed::Order(_, CartOp::Find))
             || operation.request.op.is_edit() && (is_waited_for || breaks::is("edited-late"));
         pending.is_relaxed |= anywhere;
         let operation = operation.clone();
@@ -409,11 +409,11 @@ impl Ingress {
             }
             (Stage::Owner, Response::Owner { order, removed }) => {
                 pending.stage = Stage::Main;
-                let Typed::Order(_, OrderOp::OfPayer(user, _)) = &pending.typed else {
+                let Typed::Order(_, CartOp::OfPayer(user, _)) = &pending.typed else {
                     unreachable!("only a payer asks")
                 };
                 let (request, shard) = (pending.request.clone(), map.user(user.as_str()));
-                let order = OrderRef { user: user.clone(), ..order };
+                let order = CartRef { user: user.clone(), ..order };
                 vec![self.ask(now, client, shard, CallKind::OfOrder { request, order, removed })]
             }
             (Stage::LogBatch, Response::Batch(batch)) => {

@@ -1,7 +1,7 @@
 //! What the pod's log needs of the shards: their checkpoints, and their records read back at a start. `wal` says when.
 
 use super::Shards;
-use super::orders::OrderShard;
+use super::orders::CartShard;
 use crate::group::Coverage;
 use crate::io::Outbox;
 use crate::io::message::Record;
@@ -30,7 +30,7 @@ impl Shards {
             .values()
             .map(|payment| &payment.orders)
             .filter(|orders| orders.is_due)
-            .map(OrderShard::shard)
+            .map(CartShard::shard)
     }
 
     /// The changes that bring the shard's tables up to date, behind the log record at `position`.

@@ -2,7 +2,7 @@
 //! cluster that has lost its majority. `kassa convert` takes them from the data of e732328, and `kassa restore` from a backup.
 
 use super::Shards;
-use super::orders::{OrderShard, meta};
+use super::orders::{CartShard, meta};
 use crate::group::{META, Meta, Replicated};
 use bytes::Bytes;
 use kassa_protocols::eventual::{self, Sets};
@@ -14,7 +14,7 @@ use kassa_protocols::time::ShardTime;
 use kassa_shop::disks::Disks;
 use kassa_shop::keys::Expiry;
 use kassa_shop::machine::encode;
-use kassa_shop::order::OrderSet;
+use kassa_shop::order::CartSet;
 use std::collections::BTreeMap;
 use std::iter;
 
@@ -128,12 +128,12 @@ pub fn first_order_checkpoint(records: impl IntoIterator<Item = (Bytes, Bytes)>)
     for (key, record) in records {
         // A key is the table, the bucket and the order's id.
         let digest = &mut digests[usize::from(key[1])];
-        *digest = digest.wrapping_add(OrderSet::record_digest(&record));
+        *digest = digest.wrapping_add(CartSet::record_digest(&record));
     }
     meta(POSITION, 0, eventual::Durable { digests, ..eventual::Durable::default() })
 }
 
-impl OrderShard {
+impl CartShard {
     fn sets(&mut self) -> Vec<(Bytes, Bytes)> {
         let (_, mut store) = self.parts(&[]);
         let entities: Vec<Bytes> =

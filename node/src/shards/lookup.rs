@@ -9,7 +9,7 @@ use kassa_contract::request::{ItemId, OrderId, UserId};
 use kassa_protocols::ids::Shard;
 use kassa_protocols::paxos::{Body, Replica};
 use kassa_shop::machine::decode;
-use kassa_shop::order::{EditKind, Operation, OrderSet};
+use kassa_shop::order::{CartSet, EditKind, Operation};
 use kassa_shop::{payment, stock};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -81,7 +81,7 @@ fn latest<C: DeserializeOwned>(replica: &Replica, describe: impl FnMut(C) -> Opt
     commands.filter_map(describe).collect()
 }
 
-fn of_order(set: &OrderSet) -> Vec<String> {
+fn of_order(set: &CartSet) -> Vec<String> {
     let events = set.operations().filter_map(|(_, operation)| {
         Some(match operation {
             Operation::Created { user } => (0, format!("created for user {user}")),

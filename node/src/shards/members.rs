@@ -1,7 +1,7 @@
 //! Replicas begin and end on this pod, and leaders change the members of their shards. `placement` says when.
 
 use super::cluster::ClusterShard;
-use super::orders::{self, OrderShard};
+use super::orders::{self, CartShard};
 use super::{Clock, ExpiryPacer, PaymentShard, ShardMap, Shards, StockShard};
 use crate::config::{Config, Protocol, Setup};
 use crate::group::{Group, META, Meta, Replicated, Service};
@@ -65,7 +65,7 @@ impl Shards {
             let group = Group::new(setup, shard, config.stock, holding, formed, Default::default());
             self.stock.insert(no, StockShard::new(no, group, config));
         } else {
-            let orders = OrderShard::new(setup, no, &holding);
+            let orders = CartShard::new(setup, no, &holding);
             let group = Group::new(setup, shard, config.payment, holding, formed, Default::default());
             self.payment.insert(no, PaymentShard::new(no, group, orders, config));
         }

@@ -30,8 +30,8 @@ use kassa_shop::batch::BatchRecord;
 use kassa_shop::ledger::list_records;
 use kassa_shop::machine::{decode, encode};
 use kassa_shop::operations::Edit;
-use kassa_shop::order::{self, CheckoutLines, FetchedReceipts, OrderSet, OrderStore, item_of, mint_order_id};
-use kassa_shop::payment::OrderPayments;
+use kassa_shop::order::{self, CartSet, CartStore, CheckoutLines, FetchedReceipts, item_of, mint_order_id};
+use kassa_shop::payment::CartPayments;
 use kassa_shop::plan::Holding;
 use kassa_shop::receipt::Generation;
 use serde::{Deserialize, Serialize};
@@ -80,7 +80,7 @@ pub enum NotTaken {
 }
 
 /// One order shard.
-pub struct OrderShard {
+pub struct CartShard {
     no: ShardNo,
     edits_max: usize,
     logged_max: usize,
@@ -104,7 +104,7 @@ pub struct OrderShard {
     pub(super) is_due: bool,
 }
 
-impl OrderShard {
+impl CartShard {
     pub fn new(Setup { config, tables, .. }: Setup<'_>, no: ShardNo, holding: &Holding) -> Self {
         let shard = Shard { module: Module::Order, no };
         let meta: Option<Meta> = tables.get(shard, META).map(|stored| decode(&stored));
@@ -150,20 +150,20 @@ impl OrderShard {
     }
 
     pub fn recover(&mut self, record: eventual::Record) {
-        let mut store = OrderStore { records: &mut self.state, batches: &[] };
+        let mut store = CartStore { records: &mut self.state, batches: &[] };
         self.replica.recover(record, &mut store);
     }
 
     pub(super) fn parts<'a>(
         &'a mut self,
         batches: &'a [BatchRecord],
-    ) -> (&'a mut eventual::Replica, OrderStore<'a>) {
-        (&mut self.replica, OrderStore { records: &mut self.state, batches })
+    ) -> (&'a mut eventual::Replica, CartStore<'a>) {
+        (&mut self.replica, CartStore { records: &mut self.state, batches })
     }
 
     /// Runs a step of the replica, and takes its effects.
-    pub fn step<R>(&mut self, step: impl FnOnce(&mut eventual::Replica, &mut OrderStore<'_>) -> R) -> R {
-        let result = step(&mut self.replica, &mut OrderStore { records: &mut self.state, batches: &[] });
+    pub fn step<R>(&mut self, step: impl FnOnce(&mut eventual::Replica, &mut CartStore<'_>) -> R) -> R {
+        let result = step(&mut self.replica, &mut CartStore { records: &mut self.state, batches: &[] });
         self.drain();
         result
     }
@@ -185,7 +185,7 @@ impl OrderShard {
         }
     }
 
-    pub fn load(&mut self, id: &OrderId, batch: Option<&BatchRecord>) -> Option<OrderSet> {
+    pub fn load(&mut self, id: &OrderId, batch: Option<&BatchRecord>) -> Option<CartSet> {
         let batches = batch.map_or(&[][..], std::slice::from_ref);
         let (_, mut store) = self.parts(batches);
         store.load(id)
@@ -268,7 +268,7 @@ impl OrderShard {
     /// A fold ends the generation of the edits, and an edit that came later would be lost. So all replicas are told that
     /// the order is long, after which none takes an edit of it without an owner; then the owner gathers what they took
     /// before. This forbids: a pod that is cut off acknowledges an edit, the others fold the order, and the pod comes back.
-    fn may_fold(&mut self, now: Time, id: &OrderId, set: &OrderSet) -> bool {
+    fn may_fold(&mut self, now: Time, id: &OrderId, set: &CartSet) -> bool {
         let life = (set.incarnation, set.generation());
         let announced = self.announced.get(id).filter(|(incarnation, of, _)| (*incarnation, *of) == life);
         let announced = announced.map(|(.., seq)| *seq);
@@ -325,7 +325,7 @@ impl OrderShard {
     }
 
     /// Writes to the order what payment has committed for it.
-    pub fn receipts(&mut self, id: &OrderId, payments: &OrderPayments) {
+    pub fn receipts(&mut self, id: &OrderId, payments: &CartPayments) {
         let entity = id.0.as_bytes();
         let is_fetched = |life, operation: &order::Operation| matches!((operation, &self.fetched), (order::Operation::Receipt(it), Some(fetched)) if fetched.has(entity, life, it.txn));
         let operations: SmallVec<[_; 1]> =

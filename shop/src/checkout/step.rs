@@ -2,7 +2,7 @@
 
 use super::Units;
 use crate::ledger::Move;
-use crate::payment::{Charge, OrderRef, Place};
+use crate::payment::{CartRef, Charge, Place};
 use crate::stock::Purpose;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Purchase, Terms};
@@ -15,13 +15,13 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Subject {
     /// An order of the routes under `/orders`. Its lines may change until it is charged.
-    Cart(OrderRef),
+    Cart(CartRef),
     Purchase(Arc<Purchase>),
 }
 
 impl Subject {
     #[must_use]
-    pub const fn cart(&self) -> Option<&OrderRef> {
+    pub const fn cart(&self) -> Option<&CartRef> {
         if let Self::Cart(cart) = self { Some(cart) } else { None }
     }
 

@@ -5,7 +5,7 @@ use super::Vote;
 use super::coordinator::Coordinator;
 use super::step::{Checkout, Step, Subject, Then};
 use crate::order::{CheckoutLines, Line};
-use crate::payment::OrderRef;
+use crate::payment::CartRef;
 use crate::stock::ReservedLine;
 use kassa_contract::money::Money;
 use kassa_contract::request::{ItemId, OrderId, Refusal};
@@ -85,7 +85,7 @@ impl World {
     fn begin(&mut self, shards: BTreeSet<ShardNo>, in_turn: bool) {
         // Of an order each, since one has one checkout at a time.
         let id = format!("order-{}", self.txns.len());
-        let order = OrderRef { user: "user".into(), order: id.as_str().into(), incarnation: Incarnation(0) };
+        let order = CartRef { user: "user".into(), order: id.as_str().into(), incarnation: Incarnation(0) };
         let id = order.order.clone();
         let checkout = Checkout {
             subject: Subject::Cart(order),

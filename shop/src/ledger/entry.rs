@@ -2,7 +2,7 @@
 
 use super::orders::{Decision, Move, OrderEvent};
 use crate::batch::BatchRecord;
-use crate::payment::{OrderPayments, OrderRef, Payment};
+use crate::payment::{CartPayments, CartRef, Payment};
 use crate::receipt::Receipt;
 use kassa_contract::ledger::{AccountId, Balance, LedgerTime, Position, Sales};
 use kassa_contract::money::Money;
@@ -139,7 +139,7 @@ pub struct Cart {
 
 impl Cart {
     #[must_use]
-    pub fn of(order: &OrderRef, record: &OrderPayments) -> Self {
+    pub fn of(order: &CartRef, record: &CartPayments) -> Self {
         let strip = |it: &Receipt| Receipt { lines: it.lines.clone(), covered: Vec::new(), ..*it };
         let payments =
             record.payments.iter().map(|it| Payment { receipt: it.receipt.as_ref().map(strip), ..*it });

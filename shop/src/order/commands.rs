@@ -1,7 +1,7 @@
 //! Commands: what a client asks of an order, as an operation to merge and the order as it then stands.
 
-use super::fold::{Chunk, OrderState, fold, total};
-use super::{Edit, EditKind, Operation, OrderSet};
+use super::fold::{CartState, Chunk, fold, total};
+use super::{CartSet, Edit, EditKind, Operation};
 use kassa_contract::money::Money;
 use kassa_contract::request::{ItemId, OrderId, OrderView, Refusal, UNITS_MAX, UserId};
 use kassa_protocols::ids::OpId;
@@ -14,7 +14,7 @@ pub const EDITS_MAX: usize = 2_048;
 
 /// Creates an order; nothing to do if it is there. Its id is derived, so that this is a repeat.
 #[must_use]
-pub fn create(set: Option<&OrderSet>, user: &UserId) -> Option<Operation> {
+pub fn create(set: Option<&CartSet>, user: &UserId) -> Option<Operation> {
     let there = set.is_some_and(|set| set.user().is_some());
     (!there).then(|| Operation::Created { user: user.clone() })
 }
@@ -23,11 +23,11 @@ pub fn create(set: Option<&OrderSet>, user: &UserId) -> Option<Operation> {
 ///
 /// # Errors
 /// `OrderNotFound`.
-pub fn view(set: &OrderSet, order: &OrderId) -> Result<OrderView, Refusal> {
+pub fn view(set: &CartSet, order: &OrderId) -> Result<OrderView, Refusal> {
     state(set, order).map(|state| state.view(order))
 }
 
-fn state<'a>(set: &'a OrderSet, order: &OrderId) -> Result<OrderState<'a>, Refusal> {
+fn state<'a>(set: &'a CartSet, order: &OrderId) -> Result<CartState<'a>, Refusal> {
     fold(set).ok_or_else(|| Refusal::OrderNotFound(order.clone()))
 }
 
@@ -37,7 +37,7 @@ fn state<'a>(set: &'a OrderSet, order: &OrderId) -> Result<OrderState<'a>, Refus
 /// # Errors
 /// `OrderNotFound`; `OrderPaid`; `OrderFull`; `BadAmount` if the quantity or the total would overflow.
 pub fn add_item(
-    set: &OrderSet,
+    set: &CartSet,
     order: &OrderId,
     key: OpId,
     item: &ItemId,
@@ -72,7 +72,7 @@ pub fn add_item(
 /// # Errors
 /// `OrderNotFound`; `OrderPaid`; `ItemNotFound` if none is in the order; `BadAmount` if there are fewer.
 pub fn remove_item(
-    set: &OrderSet,
+    set: &CartSet,
     order: &OrderId,
     key: OpId,
     item: &ItemId,
@@ -108,8 +108,8 @@ pub fn remove_item(
 
 /// The answer to an edit that is known, before anything else is judged; a paid order takes no other.
 fn repeat_or_paid(
-    set: &OrderSet,
-    state: &OrderState<'_>,
+    set: &CartSet,
+    state: &CartState<'_>,
     order: &OrderId,
     key: OpId,
 ) -> Result<Option<(Option<Operation>, OrderView)>, Refusal> {
@@ -119,7 +119,7 @@ fn repeat_or_paid(
     if state.paid { Err(Refusal::OrderPaid(order.clone())) } else { Ok(None) }
 }
 
-fn units_of(state: &OrderState<'_>, item: &ItemId) -> u64 {
+fn units_of(state: &CartState<'_>, item: &ItemId) -> u64 {
     let chunks = state.chunks.iter().filter(|chunk| chunk.item == item);
     chunks.fold(0, |sum, chunk| sum.saturating_add(chunk.units))
 }

@@ -3,7 +3,7 @@
 //! The copy of the payments comes next, and each of them has a receipt for its order. Nearly all orders have theirs by then.
 //! Looking them up to find that out took about a fifth of the processor time of a move.
 
-use super::{OrderSet, receipt_id};
+use super::{CartSet, receipt_id};
 use kassa_protocols::eventual::{entity_seed, item_digest};
 use kassa_protocols::ids::{Incarnation, TxnId};
 use std::collections::HashSet;
@@ -19,7 +19,7 @@ impl FetchedReceipts {
     /// This record of an order has been merged.
     pub fn note(&mut self, order: &[u8], record: &[u8]) {
         if self.0.len() < RECEIPTS_MAX {
-            self.0.extend(OrderSet::record_receipt(record).map(|(life, txn)| digest(order, life, txn)));
+            self.0.extend(CartSet::record_receipt(record).map(|(life, txn)| digest(order, life, txn)));
         }
     }
 
@@ -47,7 +47,7 @@ mod tests {
         let txn = |n| TxnId { shard: ShardNo(0), ballot: Ballot::ZERO, n };
         let (lines, covered) = (Vec::new(), Vec::new());
         let receipt = Receipt { txn: txn(7), generation: Some(txn(8)), lines, total: Money::ZERO, covered };
-        let mut set = OrderSet::new(Incarnation(1));
+        let mut set = CartSet::new(Incarnation(1));
         let mut fetched = FetchedReceipts::default();
         set.merge(OpId(3), Operation::Created { user: "ann".into() });
         fetched.note(b"b", &set.to_record(0));

@@ -2,7 +2,7 @@
 
 use super::ids::{batch_line_id, line_id};
 use super::set::Line;
-use super::{EditKind, Generation, OrderSet, ReceiptLine};
+use super::{CartSet, EditKind, Generation, ReceiptLine};
 use kassa_contract::money::Money;
 use kassa_contract::request::{ItemId, OrderId, OrderView, Refusal, UserId};
 use kassa_protocols::ids::{Incarnation, OpId};
@@ -22,7 +22,7 @@ pub struct Chunk<'a> {
 
 /// An order as its operations have made it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OrderState<'a> {
+pub struct CartState<'a> {
     pub user: &'a UserId,
     pub incarnation: Incarnation,
     /// The open one, or the one that the standing receipt has closed.
@@ -70,7 +70,7 @@ impl CheckoutLines {
 
 /// Folds a set; `None` if there is no such order: not created (here, yet), or removed.
 #[must_use]
-pub fn fold(set: &OrderSet) -> Option<OrderState<'_>> {
+pub fn fold(set: &CartSet) -> Option<CartState<'_>> {
     let user = set.user().filter(|_| !set.is_closed())?;
     let paid = set.standing().is_some();
     let mut chunks = base(set);
@@ -99,7 +99,7 @@ pub fn fold(set: &OrderSet) -> Option<OrderState<'_>> {
         None => total(&chunks),
     };
     let (incarnation, generation) = (set.incarnation, set.generation());
-    Some(OrderState { user, incarnation, generation, chunks, paid, total, next_position })
+    Some(CartState { user, incarnation, generation, chunks, paid, total, next_position })
 }
 
 /// Takes away what was removed, the first removal first. Two replicas may have removed the same units in a partition: there
@@ -129,7 +129,7 @@ fn take<'a>(chunks: &mut [Chunk<'a>], removals: Vec<(u32, OpId, &ItemId, u64)>) 
 }
 
 /// The lines that the open generation starts from, or those that were charged.
-fn base<'a>(set: &'a OrderSet) -> Vec<Chunk<'a>> {
+fn base<'a>(set: &'a CartSet) -> Vec<Chunk<'a>> {
     if let Some(receipt) = set.receipt() {
         let chunk = |(line, k): (&'a ReceiptLine, u32)| Chunk {
             id: line_id(receipt.txn, k),
@@ -161,7 +161,7 @@ pub(super) fn total(chunks: &[Chunk<'_>]) -> Option<Money> {
     })
 }
 
-impl OrderState<'_> {
+impl CartState<'_> {
     /// As `find` shows it. A total too large for the money type, which only concurrent edits in a
     /// partition can make, shows as the largest amount.
     #[must_use]
@@ -190,7 +190,7 @@ impl OrderState<'_> {
 ///
 /// # Errors
 /// `OrderNotFound` if there is no such order.
-pub fn checkout_lines(set: &OrderSet, order: &OrderId) -> Result<CheckoutLines, Refusal> {
+pub fn checkout_lines(set: &CartSet, order: &OrderId) -> Result<CheckoutLines, Refusal> {
     let state = fold(set).ok_or_else(|| Refusal::OrderNotFound(order.clone()))?;
     let mut lines: Vec<Line> = Vec::with_capacity(state.chunks.len());
     let mut newest: BTreeMap<&ItemId, usize> = BTreeMap::new();

@@ -18,7 +18,7 @@
 //!
 //! # The normal form
 //! Receipts of an order come in the order of their transaction ids, so the newest one says all there is to know of
-//! the generations up to its own. [`OrderSet`] keeps the newest receipt and the edits of generations that it does not
+//! the generations up to its own. [`CartSet`] keeps the newest receipt and the edits of generations that it does not
 //! close. Merging is the union followed by dropping the rest. That is a closure, so merging stays commutative,
 //! associative and idempotent, and an order's record does not grow with its history. No replica waits until all
 //! others hold a receipt: the merge law drops whatever a replica without it still sends.
@@ -27,7 +27,7 @@
 //! idempotency keys, and forgets them with those.
 //!
 //! # Batches
-//! What a batch says of an order is never stored: it is put in when an order is loaded ([`OrderStore`]).
+//! What a batch says of an order is never stored: it is put in when an order is loaded ([`CartStore`]).
 //! Its two additions need no ids in a receipt, since no client's key can repeat them.
 //!
 //! # Layout
@@ -45,10 +45,14 @@ mod tests;
 
 pub use commands::{EDITS_MAX, ITEMS_MAX, add_item, create, remove_item, view};
 pub use fetched::FetchedReceipts;
-pub use fold::{CheckoutLines, Chunk, OrderState, checkout_lines, fold};
+pub use fold::{CartState, CheckoutLines, Chunk, checkout_lines, fold};
 pub use ids::{CLOSE_ID, line_id, mint_id, mint_order_id, parse_order_id, receipt_id, refund_id};
-pub use set::{Line, OrderSet};
-pub use store::{ORDERS, OrderStore, decode_body, derived, item_of};
+pub use set::{CartSet, Line};
+pub use store::{CartStore, ORDERS, decode_body, derived, item_of};
+
+// The names of release 0.2.0.
+#[doc(hidden)]
+pub use {CartSet as OrderSet, CartState as OrderState, CartStore as OrderStore};
 
 use super::receipt::{Generation, Receipt, ReceiptLine};
 use kassa_contract::money::Money;

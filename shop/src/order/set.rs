@@ -17,7 +17,7 @@ const HEADER_BYTES: usize = 9;
 
 /// The operations of one life of one order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OrderSet {
+pub struct CartSet {
     pub incarnation: Incarnation,
     created: Option<(OpId, UserId)>,
     closed: bool,
@@ -47,7 +47,7 @@ pub(super) struct Initial {
     pub lines: Vec<Line>,
 }
 
-impl OrderSet {
+impl CartSet {
     #[must_use]
     pub fn new(incarnation: Incarnation) -> Self {
         Self { incarnation, ..Self::default() }
@@ -213,7 +213,7 @@ impl OrderSet {
     /// The order's life and the charge of its receipt, if the record has one. It decodes only the first fields of both.
     ///
     /// # Panics
-    /// If it is no record of this version, as [`OrderSet::record_digest`].
+    /// If it is no record of this version, as [`CartSet::record_digest`].
     #[must_use]
     pub fn record_receipt(record: &[u8]) -> Option<(Incarnation, TxnId)> {
         let (life, _created, _closed, txn): (_, Option<(OpId, UserId)>, bool, Option<_>) = decode_set(record);
@@ -223,7 +223,7 @@ impl OrderSet {
     /// The set in a record.
     ///
     /// # Panics
-    /// If it is no record of this version, as [`OrderSet::record_digest`].
+    /// If it is no record of this version, as [`CartSet::record_digest`].
     #[must_use]
     pub fn from_record(record: &[u8]) -> Self {
         decode_set(record)

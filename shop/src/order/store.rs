@@ -2,10 +2,10 @@
 
 use super::ids::{receipt_id, refund_id};
 use super::set::{Initial, Line};
-use super::{Operation, OrderSet, Receipt};
+use super::{CartSet, Operation, Receipt};
 use crate::batch::{BatchRecord, Load, newest_covering};
 use crate::machine::{Key, key_in};
-use crate::payment::OrderPayments;
+use crate::payment::CartPayments;
 use bytes::Bytes;
 use kassa_contract::request::{ItemId, OrderId, UserId};
 use kassa_protocols::eventual::{Item, Merged, Sets, bucket_of};
@@ -18,7 +18,7 @@ pub const ORDERS: u8 = b'o';
 const BODY_VERSION: u8 = 1;
 
 /// The orders of one shard.
-pub struct OrderStore<'a> {
+pub struct CartStore<'a> {
     pub records: &'a mut State,
     /// The batches of orders that the shard has logged.
     pub batches: &'a [BatchRecord],
@@ -41,7 +41,7 @@ pub fn item_of(incarnation: Incarnation, id: OpId, operation: &Operation) -> Ite
 }
 
 /// The operations that follow from what payment has committed for an order.
-pub fn derived(record: &OrderPayments) -> impl Iterator<Item = (Incarnation, OpId, Operation)> {
+pub fn derived(record: &CartPayments) -> impl Iterator<Item = (Incarnation, OpId, Operation)> {
     let charges =
         record.payments.iter().filter_map(|payment| Some((payment.receipt.as_ref()?, payment.refunded)));
     let charges = charges.flat_map(|(receipt @ &Receipt { txn, .. }, is_refunded)| {
@@ -63,17 +63,17 @@ pub fn decode_body(body: &[u8]) -> (Incarnation, Operation) {
     postcard::from_bytes(rest).expect("an operation of a known version decodes")
 }
 
-impl OrderStore<'_> {
+impl CartStore<'_> {
     /// The order as this shard knows it: its own record unless a newer batch covers the id, on top of what
     /// its batch says. `None` if neither knows it.
-    pub fn load(&mut self, order: &OrderId) -> Option<OrderSet> {
-        let own = self.records.read(&record_key(order.0.as_bytes()), OrderSet::from_record);
+    pub fn load(&mut self, order: &OrderId) -> Option<CartSet> {
+        let own = self.records.read(&record_key(order.0.as_bytes()), CartSet::from_record);
         let index = order.index();
         let Some((i, batch)) = index.and_then(|i| Some((i, newest_covering(self.batches, i)?))) else {
             return own;
         };
         let own = own.filter(|set| set.incarnation >= batch.incarnation);
-        let mut set = own.unwrap_or_else(|| OrderSet::new(batch.incarnation));
+        let mut set = own.unwrap_or_else(|| CartSet::new(batch.incarnation));
         if set.incarnation == batch.incarnation {
             set.initial = initial(batch, i).map(Box::new);
         }
@@ -89,14 +89,14 @@ impl OrderStore<'_> {
     ) -> Merged {
         let key = record_key(entity);
         let stored = self.records.get(&key);
-        let before = stored.as_deref().map_or(0, OrderSet::record_digest);
-        let mut set = stored.as_deref().map(OrderSet::from_record);
+        let before = stored.as_deref().map_or(0, CartSet::record_digest);
+        let mut set = stored.as_deref().map(CartSet::from_record);
         let mut changed = false;
         for (incarnation, id, operation) in operations {
             let set = match &mut set {
                 Some(set) if set.incarnation > incarnation => continue,
                 Some(set) if set.incarnation == incarnation => set,
-                older => older.insert(OrderSet::new(incarnation)),
+                older => older.insert(CartSet::new(incarnation)),
             };
             changed |= set.merge(id, operation);
         }
@@ -119,7 +119,7 @@ fn initial(batch: &BatchRecord, i: u64) -> Option<Initial> {
     Some(Initial { user: UserId::of_index(user), lines })
 }
 
-impl Sets for OrderStore<'_> {
+impl Sets for CartStore<'_> {
     fn merge(&mut self, entity: &[u8], items: &[Item]) -> Merged {
         let operations = items.iter().map(|item| {
             let (incarnation, operation) = decode_body(&item.body);
@@ -132,11 +132,11 @@ impl Sets for OrderStore<'_> {
         let key = record_key(entity);
         if !set.is_empty() && self.records.get(&key).is_none() {
             // Nearly always so where a replica comes.
-            let after = OrderSet::record_digest(set);
+            let after = CartSet::record_digest(set);
             self.records.set(key, set);
             return Merged { changed: true, before: 0, after };
         }
-        let set = Some(set).filter(|set| !set.is_empty()).map(|set| OrderSet::from_record(set));
+        let set = Some(set).filter(|set| !set.is_empty()).map(|set| CartSet::from_record(set));
         let operations =
             set.iter().flat_map(|set| set.operations().map(|(id, it)| (set.incarnation, id, it)));
         self.merge_operations(entity, operations)
@@ -148,13 +148,13 @@ impl Sets for OrderStore<'_> {
 
     fn items(&mut self, entity: &[u8]) -> Vec<Item> {
         let Some(record) = self.whole(entity) else { return Vec::new() };
-        let set = OrderSet::from_record(&record);
+        let set = CartSet::from_record(&record);
         set.operations().map(|(id, operation)| item_of(set.incarnation, id, &operation)).collect()
     }
 
     fn list(&mut self, bucket: u8) -> Vec<(Bytes, u64)> {
         let records = self.records.scan(&[ORDERS, bucket]);
-        records.into_iter().map(|(key, record)| (key.slice(2..), OrderSet::record_digest(&record))).collect()
+        records.into_iter().map(|(key, record)| (key.slice(2..), CartSet::record_digest(&record))).collect()
     }
 
     fn page(&mut self, bucket: u8, after: &[u8], count: usize, bytes_max: usize) -> Vec<(Bytes, Bytes)> {

@@ -35,15 +35,15 @@ fn order() -> OrderId {
 fn txn(n: u64) -> TxnId {
     TxnId { shard: ShardNo(7), ballot: Ballot::new(3, PodId(1)), n }
 }
-fn created() -> OrderSet {
-    let mut set = OrderSet::new(Incarnation(0));
+fn created() -> CartSet {
+    let mut set = CartSet::new(Incarnation(0));
     set.merge(op(1_000), create(None, &"u".into()).expect("new"));
     set
 }
 
 /// Runs a command as a node does, and checks that what it showed is what its operation makes.
 fn run(
-    set: &mut OrderSet,
+    set: &mut CartSet,
     key: OpId,
     edited: Result<(Option<Operation>, OrderView), Refusal>,
 ) -> Result<OrderView, Refusal> {
@@ -54,11 +54,11 @@ fn run(
     assert_eq!(view(set, &order()), Ok(shown.clone()), "an edit shows the order with it");
     Ok(shown)
 }
-fn add(set: &mut OrderSet, key: u128, name: &str, units: u64, price: u32) -> Result<OrderView, Refusal> {
+fn add(set: &mut CartSet, key: u128, name: &str, units: u64, price: u32) -> Result<OrderView, Refusal> {
     let edited = add_item(set, &order(), op(key), &item(name), units, Money::whole(price));
     run(set, op(key), edited)
 }
-fn take(set: &mut OrderSet, key: u128, name: &str, units: u64) -> Result<OrderView, Refusal> {
+fn take(set: &mut CartSet, key: u128, name: &str, units: u64) -> Result<OrderView, Refusal> {
     let edited = remove_item(set, &order(), op(key), &item(name), units);
     run(set, op(key), edited)
 }
@@ -66,11 +66,11 @@ fn lines(view: &OrderView) -> String {
     let items: Vec<String> = view.items.iter().map(|(item, units)| format!("{units}{item}")).collect();
     format!("{} for {}{}", items.join(" "), view.total_cost, if view.paid { ", paid" } else { "" })
 }
-fn shows(set: &OrderSet) -> String {
+fn shows(set: &CartSet) -> String {
     view(set, &order()).map_or_else(|refusal| format!("{refusal:?}"), |view| lines(&view))
 }
 /// What payment commits when the order is charged as it stands.
-fn receipt(set: &OrderSet, n: u64) -> Receipt {
+fn receipt(set: &CartSet, n: u64) -> Receipt {
     let charge = checkout_lines(set, &order()).expect("an order");
     let line = |line: crate::order::Line| ReceiptLine {
         item: line.item,
@@ -87,11 +87,11 @@ fn receipt(set: &OrderSet, n: u64) -> Receipt {
         covered: charge.covered,
     }
 }
-fn charge(set: &mut OrderSet, n: u64) {
+fn charge(set: &mut CartSet, n: u64) {
     let receipt = receipt(set, n);
     set.merge(receipt_id(txn(n)), Operation::Receipt(receipt));
 }
-fn refund(set: &mut OrderSet, n: u64) {
+fn refund(set: &mut CartSet, n: u64) {
     set.merge(refund_id(txn(n)), Operation::Refunded { txn: txn(n) });
 }
 
@@ -226,12 +226,12 @@ fn a_record_of_an_older_version_is_read() {
     // Behind it are the ids of old edits, and since when they are known.
     let mut record = set.to_record(7).to_vec();
     record.extend(postcard::to_stdvec(&(vec![op(5)], vec![op(6), op(7)], 1_000_u64)).unwrap());
-    assert_eq!((OrderSet::record_digest(&record), &OrderSet::from_record(&record)), (7, &*set));
+    assert_eq!((CartSet::record_digest(&record), &CartSet::from_record(&record)), (7, &*set));
 }
 
 #[test]
 fn a_usual_order_is_small() {
-    let mut set = OrderSet::new(Incarnation(0));
+    let mut set = CartSet::new(Incarnation(0));
     let id = |n: u128| OpId(0x1234_5678_9abc_def0_1234_5678_9abc_def0 ^ n);
     set.merge(id(0), Operation::Created { user: mint_id(id(9)).into() });
     for n in 1..3 {
@@ -243,7 +243,7 @@ fn a_usual_order_is_small() {
     charge(&mut set, 70_000);
     assert!(set.to_record(0).len() < 300, "{} bytes paid", set.to_record(0).len());
     let record = set.to_record(77);
-    assert_eq!((OrderSet::record_digest(&record), OrderSet::from_record(&record)), (77, set));
+    assert_eq!((CartSet::record_digest(&record), CartSet::from_record(&record)), (77, set));
 }
 
 fn batch(incarnation: u64, n: u64) -> BatchRecord {
@@ -255,7 +255,7 @@ fn batch(incarnation: u64, n: u64) -> BatchRecord {
 fn a_batch_order_is_what_its_batch_says_until_it_is_changed() {
     let mut state = State::new(Shard::new(Module::Order, 0), None, Arc::new(()));
     let batches = [batch(4, 10), batch(9, 2)];
-    let mut store = OrderStore { records: &mut state, batches: &batches };
+    let mut store = CartStore { records: &mut state, batches: &batches };
     let (one, five): (OrderId, OrderId) = ("1".into(), "5".into());
     assert_eq!(store.load(&"10".into()), None);
     assert_eq!(store.load(&order()), None);
@@ -272,7 +272,7 @@ fn a_batch_order_is_what_its_batch_says_until_it_is_changed() {
     assert!(
         merged.changed
             && merged.before == 0
-            && merged.after == OrderSet::record_digest(&store.whole(b"5").unwrap())
+            && merged.after == CartSet::record_digest(&store.whole(b"5").unwrap())
     );
     assert_eq!(view(&store.load(&five).unwrap(), &five), Ok(after), "on top of the batch");
     assert!(!store.merge(b"5", std::slice::from_ref(&body)).changed);
@@ -369,14 +369,14 @@ fn fixed_receipt(n: u64) -> Receipt {
     }
 }
 
-fn merged(operations: &[(OpId, Operation)]) -> OrderSet {
-    let mut set = OrderSet::new(Incarnation(0));
+fn merged(operations: &[(OpId, Operation)]) -> CartSet {
+    let mut set = CartSet::new(Incarnation(0));
     for (id, operation) in operations {
         set.merge(*id, operation.clone());
     }
     set
 }
-fn join(mut one: OrderSet, other: &OrderSet) -> OrderSet {
+fn join(mut one: CartSet, other: &CartSet) -> CartSet {
     for (id, operation) in other.operations() {
         one.merge(id, operation);
     }
@@ -413,13 +413,13 @@ proptest! {
 
     #[test]
     fn merging_tells_whether_it_changed_anything(operations in prop::collection::vec(any_operation(), 0..16)) {
-        let mut set = OrderSet::new(Incarnation(0));
+        let mut set = CartSet::new(Incarnation(0));
         for (id, operation) in operations {
             let before = set.clone();
             let changed = set.merge(id, operation);
             prop_assert_eq!(changed, set != before);
         }
         let record = set.to_record(5);
-        prop_assert_eq!(OrderSet::from_record(&record), set);
+        prop_assert_eq!(CartSet::from_record(&record), set);
     }
 }

@@ -3,7 +3,7 @@
 //! In the reserving commit both are one command, whose outcome is the decision. In the blocking two-phase
 //! commit ([`super::prepared`]) the judgement is a vote, and the charge follows once it was decided elsewhere.
 
-use super::records::{KeyAnswer, OrderPayments, OrderRef, Payment, User};
+use super::records::{CartPayments, CartRef, KeyAnswer, Payment, User};
 use super::{Outcome, Payments};
 use crate::ledger::CartEvent;
 use crate::receipt::Receipt;
@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 pub struct Charge {
     /// The answer is stored under it.
     pub key: OpId,
-    pub order: OrderRef,
+    pub order: CartRef,
     pub receipt: Box<Receipt>,
     /// `None` if it is more than the money type holds.
     pub total: Option<Money>,
@@ -29,7 +29,7 @@ pub struct Charge {
 #[derive(Serialize, Deserialize)]
 pub struct Promise {
     key: OpId,
-    pub(super) order: OrderRef,
+    pub(super) order: CartRef,
     pub(super) receipt: Box<Receipt>,
     pub(super) total: Money,
     pub(super) user_incarnation: Incarnation,
@@ -53,7 +53,7 @@ impl Payments {
         &self,
         view: &mut State,
         Charge { key, order, receipt, total }: &Charge,
-    ) -> Result<(Promise, User, OrderPayments), Outcome> {
+    ) -> Result<(Promise, User, CartPayments), Outcome> {
         let Ok(mut payments) = self.order(view, order) else { return Err(Outcome::Aborted) };
         if let Some(total) = Self::checked_out_of(view, &payments, order, *key) {
             return Err(Outcome::AlreadyPaid(total));
@@ -90,7 +90,7 @@ impl Payments {
         view: &mut State,
         Promise { key, order, receipt, total, user_incarnation, .. }: Promise,
         user: Option<User>,
-        payments: Option<OrderPayments>,
+        payments: Option<CartPayments>,
     ) -> Outcome {
         let shards = stock_shards(&receipt);
         if !shards.is_empty() {

@@ -2,7 +2,7 @@
 
 use super::charge::Charge;
 use super::orders::Place;
-use super::records::OrderRef;
+use super::records::CartRef;
 use crate::batch::BatchRecord;
 use crate::receipt::Receipt;
 use kassa_contract::ledger::{DeliveryNo, LedgerTime};
@@ -30,30 +30,30 @@ pub enum Command {
     },
     PayOrder {
         key: OpId,
-        order: OrderRef,
+        order: CartRef,
         amount: Money,
     },
     Cancel {
         key: OpId,
-        order: OrderRef,
+        order: CartRef,
     },
     /// The decision of a checkout.
     Charge(Charge),
     /// A checkout of an order that seems paid: stores its key with the answer if it is.
     Repeat {
         key: OpId,
-        order: OrderRef,
+        order: CartRef,
     },
     /// The order is removed.
     Close {
         key: OpId,
-        order: OrderRef,
+        order: CartRef,
     },
     Finished(Vec<TxnId>),
     Load(BatchRecord),
     /// Never logged, like the next two. They keep their places, since the variants after them are released.
     Find(UserId),
-    Status(OrderRef),
+    Status(CartRef),
     Nothing,
     /// The blocking commit's question whether a `Charge` would be made: a yes is a promise, and a lock.
     Prepare(Charge),
@@ -63,7 +63,7 @@ pub enum Command {
     /// Puts an order's lines in the place of the edits that made them, as a checkout does that is cancelled at once.
     /// Nothing is charged.
     Fold {
-        order: OrderRef,
+        order: CartRef,
         receipt: Box<Receipt>,
     },
     /// Advances the ledger's time. From level 2 on, like the variants after it.

@@ -1,7 +1,7 @@
 //! Stores the users and payments of a converted cluster, as the commands that made them would have.
 
 use super::Payments;
-use super::records::{KeyEntry, OrderPayments, OrderRef, Payment, User, user_key};
+use super::records::{CartPayments, CartRef, KeyEntry, Payment, User, user_key};
 use crate::machine::save;
 use kassa_contract::request::UserId;
 use kassa_protocols::ids::OpId;
@@ -26,14 +26,10 @@ impl Payments {
         save(view, &user_key(id), user);
     }
 
-    pub fn import_order(view: &mut State, order: &OrderRef, history: History) {
+    pub fn import_order(view: &mut State, order: &CartRef, history: History) {
         let History { payments, closed, keys, has_more_keys, void_edits } = history;
-        let mut record = OrderPayments {
-            incarnation: order.incarnation,
-            closed,
-            has_more_keys,
-            ..OrderPayments::default()
-        };
+        let mut record =
+            CartPayments { incarnation: order.incarnation, closed, has_more_keys, ..CartPayments::default() };
         for payment in payments.into_iter().filter(|_| !closed) {
             // A payment is made only where none stands.
             record.drop_unused();

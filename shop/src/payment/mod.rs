@@ -30,8 +30,12 @@ pub use orders::{OrderRecord, Place, placed_before};
 pub use prepared::{Prepared, prepared_key};
 pub use queries::Query;
 pub use records::{
-    KeyAnswer, KeyEntry, OrderPayments, OrderRef, Payment, User, is_overwritten, order_of_key, order_payments,
+    CartPayments, CartRef, KeyAnswer, KeyEntry, Payment, User, is_overwritten, order_of_key, order_payments,
 };
+
+// The names of release 0.2.0.
+#[doc(hidden)]
+pub use {CartPayments as OrderPayments, CartRef as OrderRef};
 
 use super::batch::{BatchRecord, Load, newest_covering};
 use super::context::{Context, View};
@@ -165,22 +169,20 @@ impl Payments {
     }
 
     /// What was paid for this life of the order; `Err` if this shard knows a newer one.
-    pub fn order(&self, view: &mut impl View, order: &OrderRef) -> Result<OrderPayments, Outcome> {
+    pub fn order(&self, view: &mut impl View, order: &CartRef) -> Result<CartPayments, Outcome> {
         if self.order_batch(&order.order).is_some_and(|batch| batch.incarnation > order.incarnation) {
             return Err(Outcome::Overwritten);
         }
-        let own: Option<OrderPayments> = view.record(&order_key(order));
+        let own: Option<CartPayments> = view.record(&order_key(order));
         match own {
             Some(own) if own.incarnation > order.incarnation => Err(Outcome::Overwritten),
             Some(own) if own.incarnation == order.incarnation => Ok(own),
-            Some(_) | None => {
-                Ok(OrderPayments { incarnation: order.incarnation, ..OrderPayments::default() })
-            }
+            Some(_) | None => Ok(CartPayments { incarnation: order.incarnation, ..CartPayments::default() }),
         }
     }
 
     /// What `pay` or `cancel` of the order was told under `key`, if it took effect.
-    pub fn credited(&self, view: &mut State, order: &OrderRef, key: OpId) -> Option<Answer> {
+    pub fn credited(&self, view: &mut State, order: &CartRef, key: OpId) -> Option<Answer> {
         let user = self.user(view, &order.user)?.incarnation;
         let payments = self.order(view, order).ok()?;
         Self::credited_of(view, &payments, order, key, user)
@@ -211,9 +213,9 @@ impl Payments {
     fn save_cart(
         &mut self,
         view: &mut State,
-        order: &OrderRef,
+        order: &CartRef,
         user: &User,
-        payments: &OrderPayments,
+        payments: &CartPayments,
         (event, amount): (CartEvent, Money),
     ) {
         if self.ledger.has_begun() {
@@ -230,12 +232,12 @@ impl Payments {
     }
 
     /// Saves a cart's payments after a change that moved no money.
-    fn save_cart_alone(&mut self, view: &mut State, order: &OrderRef, payments: &OrderPayments) {
+    fn save_cart_alone(&mut self, view: &mut State, order: &CartRef, payments: &CartPayments) {
         self.ledger.append(view, Body::Cart(order.user.clone(), Cart::of(order, payments)));
         Self::save_order(view, order, payments);
     }
 
-    fn save_order(view: &mut State, order: &OrderRef, payments: &OrderPayments) {
+    fn save_order(view: &mut State, order: &CartRef, payments: &CartPayments) {
         save(view, &order_key(order), payments);
     }
 
@@ -280,8 +282,8 @@ impl Payments {
         &self,
         view: &mut State,
         key: OpId,
-        order: &OrderRef,
-    ) -> Result<(User, OrderPayments), Outcome> {
+        order: &CartRef,
+    ) -> Result<(User, CartPayments), Outcome> {
         let user = self.existing(view, &order.user).map_err(Outcome::Refused)?;
         let payments = self.order(view, order)?;
         if let Some(answer) = Self::credited_of(view, &payments, order, key, user.incarnation) {
@@ -293,7 +295,7 @@ impl Payments {
         Ok((user, payments))
     }
 
-    fn pay_order(&mut self, view: &mut State, key: OpId, order: &OrderRef, amount: Money) -> Outcome {
+    fn pay_order(&mut self, view: &mut State, key: OpId, order: &CartRef, amount: Money) -> Outcome {
         let (mut user, mut payments) = match self.open_order(view, key, order) {
             Ok(both) => both,
             Err(outcome) => return outcome,
@@ -317,7 +319,7 @@ impl Payments {
         Outcome::Done(Answer::Credit { user: order.user.clone(), credit: user.credit })
     }
 
-    fn cancel(&mut self, view: &mut State, key: OpId, order: &OrderRef) -> Outcome {
+    fn cancel(&mut self, view: &mut State, key: OpId, order: &CartRef) -> Outcome {
         let (mut user, mut payments) = match self.open_order(view, key, order) {
             Ok(both) => both,
             Err(outcome) => return outcome,
@@ -341,7 +343,7 @@ impl Payments {
         Outcome::Done(Answer::Credit { user: order.user.clone(), credit })
     }
 
-    fn close(&mut self, view: &mut State, key: OpId, order: &OrderRef) -> Outcome {
+    fn close(&mut self, view: &mut State, key: OpId, order: &CartRef) -> Outcome {
         let mut payments = match self.order(view, order) {
             Ok(payments) => payments,
             Err(outcome) => return outcome,
@@ -365,7 +367,7 @@ impl Payments {
     }
 
     /// Puts an order's lines in the place of the edits that made them, unless their generation is closed.
-    fn fold(&mut self, view: &mut State, order: &OrderRef, receipt: &Receipt) -> Outcome {
+    fn fold(&mut self, view: &mut State, order: &CartRef, receipt: &Receipt) -> Outcome {
         let Ok(mut payments) = self.order(view, order) else { return Outcome::Aborted };
         if payments.closed || payments.charge().is_some() || payments.generation() != receipt.generation {
             return Outcome::Aborted;

@@ -1,6 +1,6 @@
 //! What clients read of a payment shard.
 
-use super::{Command, OrderRef, Outcome, Payments, orders};
+use super::{CartRef, Command, Outcome, Payments, orders};
 use crate::batch::{BatchRecord, Load};
 use crate::context::View;
 use crate::ledger::{Ledger, Read, find_adjustment};
@@ -14,7 +14,7 @@ use std::sync::Arc;
 pub enum Query {
     User(UserId),
     /// Whether a payment of the user for the order stands.
-    Status(OrderRef),
+    Status(CartRef),
     Ledger(LedgerOp),
     Adjustment(UserId, AdjustmentId),
     Order(Locator),

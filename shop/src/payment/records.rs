@@ -36,7 +36,7 @@ impl User {
 
 /// The order that a payment is for: its own life of the id.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct OrderRef {
+pub struct CartRef {
     pub user: UserId,
     pub order: OrderId,
     pub incarnation: Incarnation,
@@ -77,7 +77,7 @@ const EDITED: Answer = Answer::PaymentStatus(false);
 /// What one user has paid for one order: the newest charge, refunded or not, or a payment that no checkout has used,
 /// or both.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OrderPayments {
+pub struct CartPayments {
     /// It has to come first: see [`is_overwritten`].
     pub incarnation: Incarnation,
     pub payments: SmallVec<[Payment; 1]>,
@@ -89,7 +89,7 @@ pub struct OrderPayments {
     pub(super) keys: SmallVec<[KeyEntry; 1]>,
 }
 
-impl OrderPayments {
+impl CartPayments {
     /// The payment that stands: not refunded, and not voided by a batch of users.
     pub(super) fn standing(&mut self, user: Incarnation) -> Option<&mut Payment> {
         self.payments
@@ -124,7 +124,7 @@ impl OrderPayments {
     pub(super) fn remember(
         &mut self,
         view: &mut State,
-        order: &OrderRef,
+        order: &CartRef,
         key: OpId,
         user_incarnation: Incarnation,
         answer: KeyAnswer,
@@ -169,7 +169,7 @@ impl OrderPayments {
 impl KeyAnswer {
     /// The answer itself, and the life of order and user that it is of. Batches are numbered, so that the newer
     /// one of two lives tells both; a checkout stands whatever becomes of the user.
-    fn of(self, order: &OrderRef, user_incarnation: Incarnation) -> (Incarnation, Answer) {
+    fn of(self, order: &CartRef, user_incarnation: Incarnation) -> (Incarnation, Answer) {
         match self {
             Self::CheckedOut(total_cost) => {
                 (order.incarnation, Answer::CheckedOut { order: order.order.clone(), total_cost })
@@ -186,7 +186,7 @@ pub(super) fn user_key(user: &UserId) -> Key {
     key_in(USERS, &[user.0.as_bytes()])
 }
 
-pub(super) fn order_key(order: &OrderRef) -> Key {
+pub(super) fn order_key(order: &CartRef) -> Key {
     let length = u8::try_from(order.user.0.len()).expect("an id has at most 128 bytes");
     key_in(ORDERS, &[&[length], order.user.0.as_bytes(), order.order.0.as_bytes()])
 }
@@ -201,7 +201,7 @@ pub fn order_of_key(key: &[u8]) -> Option<(UserId, OrderId)> {
 
 /// What a value of the [`ORDERS`] table says.
 #[must_use]
-pub fn order_payments(stored: &[u8]) -> OrderPayments {
+pub fn order_payments(stored: &[u8]) -> CartPayments {
     decode(stored)
 }
 

@@ -1,7 +1,7 @@
 //! Repeats: what a key was told before, and checkouts of an order that is paid already.
 
 use super::records::{KeyAnswer, KeyEntry};
-use super::{OrderPayments, OrderRef, Outcome, Payments};
+use super::{CartPayments, CartRef, Outcome, Payments};
 use crate::keys;
 use kassa_contract::money::Money;
 use kassa_contract::request::Answer;
@@ -10,15 +10,15 @@ use kassa_protocols::tables::State;
 
 impl Payments {
     /// Whether the order is paid, or a checkout under `key` has taken effect.
-    pub fn is_repeat(&self, view: &mut State, order: &OrderRef, key: OpId) -> bool {
+    pub fn is_repeat(&self, view: &mut State, order: &CartRef, key: OpId) -> bool {
         self.order(view, order)
             .is_ok_and(|it| it.charge().is_some() || Self::checked_out_of(view, &it, order, key).is_some())
     }
 
     pub(super) fn checked_out_of(
         view: &mut State,
-        payments: &OrderPayments,
-        order: &OrderRef,
+        payments: &CartPayments,
+        order: &CartRef,
         key: OpId,
     ) -> Option<Money> {
         if let Some(KeyEntry { answer: KeyAnswer::CheckedOut(total), .. }) = payments.find_key(view.time, key)
@@ -35,8 +35,8 @@ impl Payments {
     /// What `pay` or `cancel` of the order was told under `key`, on this life of the user, if it took effect.
     pub(super) fn credited_of(
         view: &mut State,
-        payments: &OrderPayments,
-        order: &OrderRef,
+        payments: &CartPayments,
+        order: &CartRef,
         key: OpId,
         user: Incarnation,
     ) -> Option<Answer> {
@@ -53,7 +53,7 @@ impl Payments {
     }
 
     /// Whether the edit `key` of the order is part of a charge, or of one before it.
-    pub fn has_edited(&self, view: &mut State, order: &OrderRef, key: OpId) -> bool {
+    pub fn has_edited(&self, view: &mut State, order: &CartRef, key: OpId) -> bool {
         let Ok(payments) = self.order(view, order) else { return false };
         let mut receipts = payments.payments.iter().filter_map(|payment| payment.receipt.as_ref());
         receipts.any(|receipt| receipt.covers(key))
@@ -64,8 +64,8 @@ impl Payments {
     pub(super) fn repeat_paid(
         view: &mut State,
         key: OpId,
-        order: &OrderRef,
-        mut payments: OrderPayments,
+        order: &CartRef,
+        mut payments: CartPayments,
         total: Money,
     ) -> Outcome {
         let answer = Answer::CheckedOut { order: order.order.clone(), total_cost: total };
@@ -77,7 +77,7 @@ impl Payments {
         Outcome::AlreadyPaid(total)
     }
 
-    pub(super) fn repeat(&self, view: &mut State, key: OpId, order: &OrderRef) -> Outcome {
+    pub(super) fn repeat(&self, view: &mut State, key: OpId, order: &CartRef) -> Outcome {
         let payments = match self.order(view, order) {
             Ok(payments) => payments,
             Err(outcome) => return outcome,

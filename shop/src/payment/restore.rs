@@ -2,7 +2,7 @@
 
 use super::holds::Expiries;
 use super::orders::{self, OrderRecord};
-use super::records::{OrderPayments, OrderRef, User, order_key, order_of_key};
+use super::records::{CartPayments, CartRef, User, order_key, order_of_key};
 use super::{BATCHES, ORDERS, Outcome, Payments, Query, USERS, Users};
 use crate::batch::BatchRecord;
 use crate::ledger::{
@@ -23,7 +23,7 @@ use kassa_protocols::tables::State;
 /// Stands for the transaction of each restored order. No leader has this ballot, so it is never unfinished.
 const FINISHED: TxnId = TxnId { shard: ShardNo(0), ballot: Ballot::ZERO, n: 0 };
 
-impl OrderPayments {
+impl CartPayments {
     /// Whether it has a payment that no checkout has used. That may be void: see [`Payments::is_prepaid`].
     #[must_use]
     pub fn has_prepayment(&self) -> bool {
@@ -57,7 +57,7 @@ impl Payments {
     }
 
     /// Whether the payment that stands for a cart is one that no checkout has used. A batch of users makes such a payment void.
-    pub fn is_prepaid(&self, state: &mut State, cart: &OrderRef) -> bool {
+    pub fn is_prepaid(&self, state: &mut State, cart: &CartRef) -> bool {
         let found = self.user(state, &cart.user).zip(self.order(state, cart).ok());
         found.is_some_and(|(user, mut record)| {
             record.standing(user.incarnation).is_some_and(|it| it.receipt.is_none())
@@ -65,11 +65,11 @@ impl Payments {
     }
 
     /// Gives back the prepayment for a cart that is gone, as `cancel` does. Whether there was one to give back.
-    pub fn return_prepayment(&mut self, state: &mut State, cart: &OrderRef) -> bool {
+    pub fn return_prepayment(&mut self, state: &mut State, cart: &CartRef) -> bool {
         self.is_prepaid(state, cart) && matches!(self.cancel(state, OpId(0), cart), Outcome::Done(_))
     }
 
-    pub fn forget_cart(state: &mut State, cart: &OrderRef) {
+    pub fn forget_cart(state: &mut State, cart: &CartRef) {
         state.delete(order_key(cart));
     }
 
@@ -112,8 +112,8 @@ fn import_cart(
     Cart { id, incarnation, closed, payments }: Cart,
     shape: Shape,
 ) {
-    let key = order_key(&OrderRef { user, order: id, incarnation });
-    let record = OrderPayments { incarnation, payments, closed, ..OrderPayments::default() };
+    let key = order_key(&CartRef { user, order: id, incarnation });
+    let record = CartPayments { incarnation, payments, closed, ..CartPayments::default() };
     if shape.keeps_carts || record.has_prepayment() {
         save(state, &key, &record);
     } else if state.peek(&key).is_some() {
@@ -147,9 +147,9 @@ impl Restorable for Payments {
             ADJUSTMENTS => state.install(key, Some(stored)),
             ORDERS => {
                 let (user, order) = order_of_key(&key).expect("the key names a cart");
-                let record: OrderPayments = decode(&stored);
+                let record: CartPayments = decode(&stored);
                 let cart = Cart::of(
-                    &OrderRef { user: user.clone(), order, incarnation: record.incarnation },
+                    &CartRef { user: user.clone(), order, incarnation: record.incarnation },
                     &record,
                 );
                 let round = cart.receipt().map_or(0, |receipt| receipt.txn.ballot.round);

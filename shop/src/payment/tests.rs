@@ -42,8 +42,8 @@ fn ballot(round: u64) -> Ballot {
 fn txn(round: u64, n: u64) -> TxnId {
     TxnId { shard: ShardNo(0), ballot: ballot(round), n }
 }
-fn order() -> OrderRef {
-    OrderRef { user: user(), order: "o".into(), incarnation: Incarnation(0) }
+fn order() -> CartRef {
+    CartRef { user: user(), order: "o".into(), incarnation: Incarnation(0) }
 }
 
 fn already_paid() -> Outcome {
@@ -117,7 +117,7 @@ fn a_cancel_leaves_the_charge_to_be_finished() {
 #[test]
 fn a_key_that_acted_on_two_lives_of_a_user_repeats_its_newest_answer() {
     let mut shop = Shop::new();
-    let order = OrderRef { user: "3".into(), order: "o".into(), incarnation: Incarnation(0) };
+    let order = CartRef { user: "3".into(), order: "o".into(), incarnation: Incarnation(0) };
     let pay = Command::PayOrder { key: OpId(7), order: order.clone(), amount: Money::whole(5) };
     for incarnation in [1, 2] {
         let load = Load::Users { n: 10, credit: Money::whole(20) };
@@ -139,7 +139,7 @@ fn a_user_pays_what_was_promised_though_a_batch_overwrote_the_order_since() {
     let batch = BatchRecord { incarnation: Incarnation(1), key: OpId(90), seed: 0, load: batch };
     for paid_before in [false, true] {
         let mut shop = Shop::new();
-        let order = OrderRef { order: "5".into(), ..order() };
+        let order = CartRef { order: "5".into(), ..order() };
         if paid_before {
             shop.run(&Command::PayOrder { key: OpId(3), order: order.clone(), amount: Money::whole(4) });
         }
@@ -230,7 +230,7 @@ fn a_vote_and_its_lock_outlive_the_leader() {
 #[test]
 fn what_was_promised_before_a_batch_is_charged_as_if_before_it() {
     let mut shop = Shop::new();
-    let order = OrderRef { user: "3".into(), order: "5".into(), incarnation: Incarnation(2) };
+    let order = CartRef { user: "3".into(), order: "5".into(), incarnation: Incarnation(2) };
     let load = |incarnation, load| {
         let key = OpId(u128::from(incarnation) + 90);
         Command::Load(BatchRecord { incarnation: Incarnation(incarnation), key, seed: 0, load })

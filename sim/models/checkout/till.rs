@@ -18,7 +18,7 @@ use kassa_shop::checkout::coordinator::Coordinator;
 use kassa_shop::checkout::step::{Checkout, Step, Subject, Then};
 use kassa_shop::machine::Machine;
 use kassa_shop::order::{CheckoutLines, Line};
-use kassa_shop::payment::{Charge, Command, OrderRef, Outcome, Payments};
+use kassa_shop::payment::{CartRef, Charge, Command, Outcome, Payments};
 use kassa_shop::receipt::Receipt;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -52,9 +52,9 @@ pub struct Till {
     pub proposals: BTreeSet<Proposal>,
 }
 
-fn order_ref(order: u8) -> OrderRef {
+fn order_ref(order: u8) -> CartRef {
     let id = format!("order-{order}");
-    OrderRef { user: "user".into(), order: id.as_str().into(), incarnation: Incarnation(0) }
+    CartRef { user: "user".into(), order: id.as_str().into(), incarnation: Incarnation(0) }
 }
 
 /// What an order wants: the first of both items, the second one that the first wants too.

@@ -13,7 +13,7 @@ use kassa_shop::batch::Load;
 use kassa_shop::delivery::Delivery;
 use kassa_shop::ledger::{Move, MoveKind};
 use kassa_shop::machine::{Machine, Records};
-use kassa_shop::payment::{self, Charge, OrderRef, Payments, Place};
+use kassa_shop::payment::{self, CartRef, Charge, Payments, Place};
 use kassa_shop::stock::{self, Purpose, Stock};
 use ring::digest::{SHA256, digest};
 use serde::Serialize;
@@ -142,7 +142,7 @@ impl Shop {
     }
 
     fn check_out_a_cart(&mut self) {
-        let cart = || OrderRef { user: "ann".into(), order: "cart".into(), incarnation: Incarnation(0) };
+        let cart = || CartRef { user: "ann".into(), order: "cart".into(), incarnation: Incarnation(0) };
         self.payment.apply(payment::Command::PayOrder { key: OpId(8), order: cart(), amount: money("14.5") });
         self.stock.apply(reserve(1, Purpose::Cart("cart".into())));
         let charge = Charge {

@@ -15,8 +15,8 @@ use kassa_protocols::time::ShardTime;
 use kassa_protocols::{eventual, placement};
 use kassa_shop::batch::{BatchRecord, Load};
 use kassa_shop::machine::{self, Machine, Records};
-use kassa_shop::order::{self, Edit, EditKind, Operation, OrderStore};
-use kassa_shop::payment::{self, Charge, OrderRef, Payments};
+use kassa_shop::order::{self, CartStore, Edit, EditKind, Operation};
+use kassa_shop::payment::{self, CartRef, Charge, Payments};
 use kassa_shop::receipt::{Receipt, ReceiptLine};
 use kassa_shop::{cluster, keys, plan::Holding, stock};
 use serde::Serialize;
@@ -152,7 +152,7 @@ fn payment() -> Vec<String> {
     };
     let mut script = Script::<Payments>::new("payment");
     let ann = || "ann".into();
-    let order = |id: &str| OrderRef { user: ann(), order: id.into(), incarnation: Incarnation(0) };
+    let order = |id: &str| CartRef { user: ann(), order: id.into(), incarnation: Incarnation(0) };
     let charge = |id, n: u64, generation| Charge {
         key: OpId(100 + u128::from(n)),
         order: order(id),
@@ -265,7 +265,7 @@ fn orders() -> Vec<String> {
         let (name, body) =
             (variant(&operation), hex::encode(order::item_of(Incarnation(4), id, &operation).body));
         let before = state.scan(&[]).into_iter().collect();
-        OrderStore { records: &mut state, batches: &[] }
+        CartStore { records: &mut state, batches: &[] }
             .merge_operations(b"a", [(Incarnation(4), id, operation)]);
         format!("order {step}\t{name} {body}\t{}", changes(&before, &state.scan(&[]).into_iter().collect()))
     };

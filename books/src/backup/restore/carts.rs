@@ -11,8 +11,8 @@ use kassa_protocols::ids::{Module, OpId, Shard};
 use kassa_protocols::tables::State;
 use kassa_shop::batch::{Load, newest_covering};
 use kassa_shop::context::View;
-use kassa_shop::order::{self, Operation, OrderStore, parse_order_id};
-use kassa_shop::payment::{self, OrderPayments, OrderRef, Payments};
+use kassa_shop::order::{self, CartStore, Operation, parse_order_id};
+use kassa_shop::payment::{self, CartPayments, CartRef, Payments};
 use kassa_shop::restore::Shape;
 
 const PAGE: usize = 4_096;
@@ -38,17 +38,17 @@ pub(super) fn check_scan(moment: &Moment<'_, impl Target>, shape: Shape) -> Resu
 
 /// Whether the shard has a cart that was created under this id. It may be removed.
 fn is_created(carts: &mut State, id: &OrderId) -> bool {
-    OrderStore { records: carts, batches: &[] }.load(id).is_some_and(|set| set.user().is_some())
+    CartStore { records: carts, batches: &[] }.load(id).is_some_and(|set| set.user().is_some())
 }
 
 /// Writes to a cart what payment has committed for it. A cart that the scan has missed is made from that.
-fn merge(carts: &mut State, cart: &OrderRef, record: &OrderPayments) {
+fn merge(carts: &mut State, cart: &CartRef, record: &CartPayments) {
     let mut operations: Vec<_> =
         order::derived(record).filter(|_| !breaks::is("restore-ignores-receipts")).collect();
     if !operations.is_empty() && cart.order.index().is_none() && !is_created(carts, &cart.order) {
         operations.push((cart.incarnation, OpId(0), Operation::Created { user: cart.user.clone() }));
     }
-    OrderStore { records: carts, batches: &[] }.merge_operations(cart.order.0.as_bytes(), operations);
+    CartStore { records: carts, batches: &[] }.merge_operations(cart.order.0.as_bytes(), operations);
 }
 
 impl<T: Target, D: Tables> Work<'_, T, D> {
@@ -71,7 +71,7 @@ impl<T: Target, D: Tables> Work<'_, T, D> {
                     check_stay(moment, self.shape)?;
                     let (user, order) = payment::order_of_key(key).expect("the key names a cart");
                     let record = payment::order_payments(stored);
-                    let cart = OrderRef { user, order, incarnation: record.incarnation };
+                    let cart = CartRef { user, order, incarnation: record.incarnation };
                     if self.shape.keeps_carts {
                         merge(&mut carts, &cart, &record);
                     }
@@ -86,7 +86,7 @@ impl<T: Target, D: Tables> Work<'_, T, D> {
     }
 
     /// Nobody could cancel the prepayment for a cart that is gone. It may be in another shard than the cart, since any user may pay.
-    fn return_prepayments(&self, prepaid: Vec<(usize, OrderRef)>, payment: &mut [Replica<Payments>]) -> u64 {
+    fn return_prepayments(&self, prepaid: Vec<(usize, CartRef)>, payment: &mut [Replica<Payments>]) -> u64 {
         let batches: Vec<_> =
             self.batches.values().filter(|it| matches!(it.load, Load::Orders { .. })).cloned().collect();
         let mut returned = 0;

@@ -8,8 +8,8 @@ use kassa_contract::request::{Answer, OrderId, Outcome, Refusal, UserId};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, OpId};
 use kassa_protocols::time::{ShardTime, Time};
-use kassa_shop::operations::{Edit, OrderOp, PayerOp, Typed};
-use kassa_shop::payment::{Command, OrderPayments, OrderRef};
+use kassa_shop::operations::{CartOp, Edit, PayerOp, Typed};
+use kassa_shop::payment::{CartPayments, CartRef, Command};
 use std::cmp::Ordering;
 
 impl PaymentShard {
@@ -24,19 +24,19 @@ impl PaymentShard {
         &mut self,
         now: Time,
         requester: Requester,
-        (id, op): (&OrderId, OrderOp),
+        (id, op): (&OrderId, CartOp),
         operation: &Operation,
         deadline: Time,
     ) {
         let key = operation.request.key;
         let Some(order) = self.order_even_removed(requester, id, operation.incarnation) else { return };
         match op {
-            OrderOp::Find | OrderOp::Edit(_) if self.is_removed(&order) => self.refuse_unknown(requester, id),
-            OrderOp::Find => self.after_read_index(Pending::Find(requester, order)),
-            OrderOp::Edit(_) if self.is_settling(id) || self.is_cut_off_owner() => {
+            CartOp::Find | CartOp::Edit(_) if self.is_removed(&order) => self.refuse_unknown(requester, id),
+            CartOp::Find => self.after_read_index(Pending::Find(requester, order)),
+            CartOp::Edit(_) if self.is_settling(id) || self.is_cut_off_owner() => {
                 self.service.ask_again(requester)
             }
-            OrderOp::Edit(edit) => match self.edit(now, requester, &order, (operation, &edit)) {
+            CartOp::Edit(edit) => match self.edit(now, requester, &order, (operation, &edit)) {
                 Ok(()) => {}
                 Err(NotTaken::Unfolded) => {
                     self.fold(&order);
@@ -46,12 +46,12 @@ impl PaymentShard {
                 Err(NotTaken::Overloaded) => self.service.reply(requester, Outcome::Overloaded),
             },
             // The order may be removed already, and the key of its removal be known.
-            OrderOp::Remove => self.submit_for(Command::Close { key, order }, Waiter::Requester(requester)),
-            OrderOp::Checkout if self.is_in_doubt(id) => self.service.ask_again(requester),
-            OrderOp::Checkout => self.checkout(now, requester, order, deadline),
-            OrderOp::OfPayer(user, op) => {
+            CartOp::Remove => self.submit_for(Command::Close { key, order }, Waiter::Requester(requester)),
+            CartOp::Checkout if self.is_in_doubt(id) => self.service.ask_again(requester),
+            CartOp::Checkout => self.checkout(now, requester, order, deadline),
+            CartOp::OfPayer(user, op) => {
                 let removed = self.is_removed(&order);
-                self.serve_payer(requester, key, op, OrderRef { user, ..order }, removed);
+                self.serve_payer(requester, key, op, CartRef { user, ..order }, removed);
             }
         }
     }
@@ -63,7 +63,7 @@ impl PaymentShard {
         requester: Requester,
         key: OpId,
         op: PayerOp,
-        order: OrderRef,
+        order: CartRef,
         removed: bool,
     ) {
         if !removed || matches!(op, PayerOp::Cancel) {
@@ -80,7 +80,7 @@ impl PaymentShard {
         &mut self,
         now: Time,
         requester: Requester,
-        order: &OrderRef,
+        order: &CartRef,
         edit: (&Operation, &Edit),
     ) -> Result<(), NotTaken> {
         let is_known =
@@ -91,7 +91,7 @@ impl PaymentShard {
     /// Sends the refusal of an edit, after its read-index round.
     ///
     /// If the payment was cancelled meanwhile, the edit is judged anew. An earlier attempt may still arrive and take effect, so
-    /// the refusal would be untrue. See [`OrderPayments::may_edit`].
+    /// the refusal would be untrue. See [`CartPayments::may_edit`].
     pub(super) fn refuse_edit(&mut self, requester: Requester, refusal: Refusal) {
         if matches!(&refusal, Refusal::OrderPaid(order) if !self.is_paid(order)) {
             return self.service.ask_again(requester);
@@ -100,7 +100,7 @@ impl PaymentShard {
     }
 
     /// Shows an order, after the read-index round of a `find`. A batch or a removal may have been applied during the round.
-    pub(super) fn show_order(&mut self, requester: Requester, order: &OrderRef) {
+    pub(super) fn show_order(&mut self, requester: Requester, order: &CartRef) {
         let Some(order) = self.order_even_removed(requester, &order.order, order.incarnation) else { return };
         if self.is_removed(&order) {
             return self.refuse_unknown(requester, &order.order);
@@ -120,7 +120,7 @@ impl PaymentShard {
     }
 
     /// What payment has applied for the order, unless a newer batch covers the order.
-    pub(super) fn payments_of(&mut self, order: &OrderRef) -> Option<OrderPayments> {
+    pub(super) fn payments_of(&mut self, order: &CartRef) -> Option<CartPayments> {
         self.service.look(|payments, view| payments.order(view, order).ok())
     }
 
@@ -129,14 +129,14 @@ impl PaymentShard {
         payments.is_some_and(|payments| payments.charge().is_some())
     }
 
-    pub(super) fn is_removed(&mut self, order: &OrderRef) -> bool {
+    pub(super) fn is_removed(&mut self, order: &CartRef) -> bool {
         self.payments_of(order).is_some_and(|payments| payments.closed)
     }
 
     /// The order in the newest incarnation that this shard knows, removed or not.
-    fn local_order(&mut self, id: &OrderId) -> Option<OrderRef> {
+    fn local_order(&mut self, id: &OrderId) -> Option<CartRef> {
         let user = self.orders.owner(id, self.batch_of(id).as_ref())?;
-        Some(OrderRef { user, order: id.clone(), incarnation: self.incarnation_of(id) })
+        Some(CartRef { user, order: id.clone(), incarnation: self.incarnation_of(id) })
     }
 
     fn incarnation_of(&self, id: &OrderId) -> Incarnation {
@@ -149,7 +149,7 @@ impl PaymentShard {
         requester: Requester,
         id: &OrderId,
         incarnation: Incarnation,
-    ) -> Option<OrderRef> {
+    ) -> Option<CartRef> {
         match self.incarnation_of(id).cmp(&incarnation) {
             Ordering::Greater => self.service.respond(requester, Response::Overwritten(self.batch_of(id))),
             // This shard's leader is about to log the requester's batch.
@@ -173,8 +173,8 @@ impl PaymentShard {
         let request = &operation.request;
         let (id, edit) = match Typed::of(&request.op, request.key, self.shards) {
             Typed::CreateOrder(user) => return self.create_order(now, requester, request.key, &user),
-            Typed::Order(id, OrderOp::Find) => (id, None),
-            Typed::Order(id, OrderOp::Edit(edit)) => (id, Some(edit)),
+            Typed::Order(id, CartOp::Find) => (id, None),
+            Typed::Order(id, CartOp::Edit(edit)) => (id, Some(edit)),
             Typed::Order(..)
             | Typed::Purchase(..)
             | Typed::Stock(..)

@@ -18,7 +18,7 @@ use kassa_shop::checkout::coordinator::Coordinator;
 use kassa_shop::checkout::outgoing::ToStock;
 use kassa_shop::checkout::step::{Checkout, Step, Subject, Then};
 use kassa_shop::machine::Sharded;
-use kassa_shop::payment::{self, Charge, Command, OrderRef};
+use kassa_shop::payment::{self, CartRef, Charge, Command};
 
 impl PaymentShard {
     /// `Lead(ballot)` is applied: this pod coordinates, and finishes what its predecessors charged.
@@ -42,7 +42,7 @@ impl PaymentShard {
         self.folding.clear();
     }
 
-    pub(super) fn checkout(&mut self, now: Time, requester: Requester, order: OrderRef, deadline: Time) {
+    pub(super) fn checkout(&mut self, now: Time, requester: Requester, order: CartRef, deadline: Time) {
         let key = requester.key.expect("a checkout is a mutation");
         if self.coordinator.as_ref().is_some_and(|coordinator| coordinator.is_active(&order.order)) {
             return self.service.ask_again(requester);
@@ -60,7 +60,7 @@ impl PaymentShard {
 
     /// Reserves what the order holds now.
     pub(super) fn attempt(&mut self, now: Time, checkout: Checkout<Requester>, in_turn: bool) {
-        let Some(OrderRef { order: id, incarnation, .. }) = checkout.subject.cart() else {
+        let Some(CartRef { order: id, incarnation, .. }) = checkout.subject.cart() else {
             self.mark_attempt(checkout.requester);
             return self.coordinate(now, |c| c.begin_purchase(now, checkout, in_turn));
         };

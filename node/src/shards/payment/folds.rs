@@ -9,7 +9,7 @@ use kassa_contract::request::OrderId;
 use kassa_protocols::ids::Incarnation;
 use kassa_protocols::placement::shard_of;
 use kassa_shop::order::Line;
-use kassa_shop::payment::{Command, OrderRef, Outcome};
+use kassa_shop::payment::{CartRef, Command, Outcome};
 use kassa_shop::receipt::{Receipt, ReceiptLine};
 
 impl PaymentShard {
@@ -25,7 +25,7 @@ impl PaymentShard {
     }
 
     /// Has payment put the order's lines in the place of its edits, unless that is under way.
-    pub(super) fn fold(&mut self, order: &OrderRef) {
+    pub(super) fn fold(&mut self, order: &CartRef) {
         let id = &order.order;
         if !self.folding.insert(id.clone()) {
             return;

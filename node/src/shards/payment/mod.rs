@@ -16,7 +16,7 @@ mod purchases;
 pub use expiry::ExpiryPacer;
 
 use super::clock::ClusterTime;
-use super::orders::{Held, OrderShard};
+use super::orders::{CartShard, Held};
 use crate::config::{Commit, Config};
 use crate::group::{Group, Output, Replicated, Requester, Service, Waiter};
 use crate::io::message::{Call, CallKind, Message, Operation, Response};
@@ -34,8 +34,8 @@ use kassa_shop::checkout::coordinator::Coordinator;
 use kassa_shop::checkout::courier::Courier;
 use kassa_shop::checkout::outgoing::{Outgoing, Timing};
 use kassa_shop::checkout::step::Checkout;
-use kassa_shop::operations::{Access, OrderOp, Typed};
-use kassa_shop::payment::{self, Command, OrderRef, Payments};
+use kassa_shop::operations::{Access, CartOp, Typed};
+use kassa_shop::payment::{self, CartRef, Command, Payments};
 use overwritten::Overwritten;
 use std::collections::BTreeSet;
 
@@ -47,7 +47,7 @@ pub enum Pending {
     /// The decision of the blocking commit.
     Concluded(TxnId, Decision),
     /// A checkout of an order that seems paid. The client waits until that time.
-    Repeat(Requester, OrderRef, Time),
+    Repeat(Requester, CartRef, Time),
     Finished(Vec<TxnId>),
     Fold(OrderId),
     Place(TxnId),
@@ -56,11 +56,11 @@ pub enum Pending {
     /// A batch that the cluster group holds, or the end of deliveries.
     Unattended,
     // The rest wait for a read-index round.
-    Find(Requester, OrderRef),
+    Find(Requester, CartRef),
     /// So many carts after this key, for a backup.
     Scan(Requester, Bytes, u16),
     /// A call for the owner of an order, and whether the order is removed.
-    Owner(Requester, OrderRef, bool),
+    Owner(Requester, CartRef, bool),
     /// A refused edit.
     Judged(Requester, Refusal),
     /// A checkout that was refused without a charge. If the order was paid meanwhile, that is the answer.
@@ -74,7 +74,7 @@ pub struct PaymentShard {
     /// The number of shards of each module.
     shards: u16,
     pub service: Service<Payments, Pending>,
-    pub orders: OrderShard,
+    pub orders: CartShard,
     /// While this pod leads.
     coordinator: Option<Coordinator<Requester>>,
     outgoing: Outgoing,
@@ -94,7 +94,7 @@ impl PaymentShard {
     pub fn new(
         no: ShardNo,
         group: Group<Payments, Waiter<Pending>>,
-        orders: OrderShard,
+        orders: CartShard,
         config: &Config,
     ) -> Self {
         let blocking =
@@ -153,7 +153,7 @@ impl PaymentShard {
     }
 
     /// The order shard, once it knows payment's newest promise.
-    pub fn orders_under_ballot(&mut self) -> &mut OrderShard {
+    pub fn orders_under_ballot(&mut self) -> &mut CartShard {
         self.orders.follow(self.ballot());
         &mut self.orders
     }
@@ -201,7 +201,7 @@ impl PaymentShard {
                 }
             }
             CallKind::OfOrder { request, order, removed } => {
-                if let Typed::Order(_, OrderOp::OfPayer(_, op)) =
+                if let Typed::Order(_, CartOp::OfPayer(_, op)) =
                     Typed::of(&request.op, request.key, self.shards)
                     && let Some(requester) = self.service.admit(requester, call.stamp, request)
                 {

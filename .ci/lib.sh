@@ -14,7 +14,10 @@ step() {
 export CARGO_INCREMENTAL=0
 # A panic names its line without debug information, too.
 export CARGO_PROFILE_DEV_DEBUG=false CARGO_PROFILE_RELEASE_DEBUG=false
+# A test that lacks a program, such as nginx, then fails instead of skipping its checks.
+export CI=true
 PATH=$PATH:/usr/sbin
+mkdir -p target
 
 as_root=()
 [ "$(id -u)" = 0 ] || as_root=(sudo)
@@ -22,6 +25,7 @@ missing=()
 command -v nginx >/dev/null || missing+=(nginx-light)
 command -v strace >/dev/null || missing+=(strace)
 command -v prometheus >/dev/null || missing+=(prometheus)
+command -v curl >/dev/null || missing+=(curl)
 command -v jq >/dev/null || missing+=(jq)
 command -v shellcheck >/dev/null || missing+=(shellcheck)
 command -v chromium >/dev/null || missing+=(chromium fonts-dejavu-core)

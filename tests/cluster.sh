@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# A real cluster behind nginx: it keeps the contract and its OpenAPI document, is verified in peace and while each pod is
+# A real cluster behind nginx: it keeps its OpenAPI document, is verified in peace and while each pod is
 # killed, and is measured. `cluster.sh [KASSA [PORT]]`
 cd "$(dirname "$0")/.." || exit
 export KASSA_CLUSTER_LEADERS=gathered
@@ -8,8 +8,8 @@ export KASSA_CLUSTER_LEADERS=gathered
 
 start_behind_nginx
 cat "$work/up"
-# The longest of these tests wait for time-outs, so more threads than cores end sooner.
-KASSA_URLS=$shop env -u KASSA_CLUSTER_LEADERS cargo test --test contract -- --test-threads 5
+# `cargo test` checks the contract at the pods. With LONG set, the same tests also go through nginx.
+if [ -n "${LONG:-}" ]; then KASSA_URLS=$shop env -u KASSA_CLUSTER_LEADERS cargo test --test processes contract::; fi
 tests/openapi.sh "http://127.0.0.1:$port" "$shop"
 "$kassa" verify --url "$shop" --orders 5000
 tests/clients.sh "$shop"

@@ -45,7 +45,7 @@ for configuration in "${configurations[@]}"; do
     [ "$(curl -s -o /dev/null -w '%{http_code}' "${pods%% *}/v1/items")" = 501 ]
   fi
   # shellcheck disable=SC2086 # one URL each
-  KASSA_URLS=$(printf '%s,' $pods | sed 's/,$//') cargo test -q --test contract -- "${skipped[@]}" >"$work/contract" 2>&1 ||
+  KASSA_URLS=$(printf '%s,' $pods | sed 's/,$//') cargo test -q --test processes contract:: -- "${skipped[@]}" >"$work/contract" 2>&1 ||
     { cat "$work/contract"; exit 1; }
   grep 'test result' "$work/contract"
   "$kassa" verify --url "http://127.0.0.1:$((port - 100))" --orders 2000

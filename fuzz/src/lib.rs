@@ -1,7 +1,7 @@
 //! One function for each way in which bytes of others come into kassa. Each takes anything, and panics only if
 //! kassa did what it must not: a crash, a limit passed, or a value that does not survive being written again.
 //!
-//! `fuzz_targets` feeds them from libFuzzer; `tests/hostile.rs`, in every `cargo test`, from `corpus`.
+//! `fuzz_targets` feeds them from libFuzzer; `tests/repository/hostile.rs`, in every `cargo test`, from `corpus`.
 
 use axum::body::Body;
 use bytes::BytesMut;

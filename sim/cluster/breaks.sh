@@ -12,36 +12,33 @@ export PROPTEST_DISABLE_FAILURE_PERSISTENCE=1 PROPTEST_MAX_SHRINK_ITERS=0 RUST_B
 
 row='^| `\([a-z-]*\)` |.*| \(sim [0-9]*\|blocking [0-9]*\|sluggish\|stopped\|torn\|held\|joined\|leaving\|rerouted\|quiet\|copied\|late\|promised\|restored\|recovered\|forks\|folds\|growth\|upgrade\|outage\|clocks\|expiries\|ownerless\|frame\|store\|filter\|compaction\|books\|import\|backup\|decisions\|level\|modules\|paxos\|eventual\|checkout\) |$'
 sed -n "s/$row/\1 \2/p" "$readme" >"$logs/table"
-grep -rhoE 'breaks::is\("[a-z-]+"\)' src contract/src protocols/src storage/src | sed 's/.*"\(.*\)".*/\1/' | sort -u >"$logs/placed"
+grep -rhoE 'breaks::is\("[a-z-]+"\)' src ./*/src | sed 's/.*"\(.*\)".*/\1/' | sort -u >"$logs/placed"
 if ! diff <(cut -d' ' -f1 "$logs/table" | sort -u) "$logs/placed"; then
   echo "the table in $readme (<) is not what the code has (>)"
   exit 1
 fi
 
-cargo test --lib \
-  --test sim --test eventual --test paxos --test operators --no-run 2>&1 | tee "$logs/build"
-program() { sed -n "s|.*Executable $1 (\(.*\))|\1|p" "$logs/build" | head -1; }
-unit=$(sed -n 's|.*unittests src/lib.rs (\(.*/kassa-[0-9a-f]*\))|\1|p' "$logs/build")
-storage=$(sed -n 's|.*unittests src/lib.rs (\(.*/kassa_storage-[0-9a-f]*\))|\1|p' "$logs/build")
-declare -A programs=(
-  [sim]=$(program sim/cluster/main.rs) [modules]=$unit [checkout]=$unit [frame]=$unit [books]=$unit [decisions]=$unit [level]=$unit
-  [store]=$storage [filter]=$storage [compaction]=$storage
-  [import]=$(program tests/operators/main.rs) [backup]=$(program tests/operators/main.rs)
-  [paxos]=$(program tests/paxos/main.rs)
-  [eventual]=$(program tests/eventual/main.rs)
-)
-# Runs the tests of `$1` as cargo does: in the folder of their package.
+cargo test --lib --test sim --test replicas --test processes --no-run 2>&1 | tee "$logs/build"
+# program NAME: the test programs whose names match this pattern.
+program() { sed -n "s|.*Executable .* (\(.*/$1-[0-9a-f]*\))|\1|p" "$logs/build" | xargs realpath; }
+sim=$(program sim)
+
+# Runs the tests that the table calls `$1`. Those that read files run in the folder of their package, as under Cargo.
 tests_of() {
-  local program
-  program=$(realpath "${programs[$1]:-${programs[sim]}}")
+  local unit
   case $1 in
     # The scripts notice most breaks within a second. The random runs take half a minute.
-    paxos | eventual) (cd protocols && "$program" --skip random:: && "$program" random::) ;;
-    *) "$program" "$1::" ;;
+    paxos | eventual) (unit=$(program replicas) && cd protocols && "$unit" "$1::" --skip random:: && LONG=1 "$unit" "$1::random::") ;;
+    import | backup) "$(program processes)" "operators::$1::" ;;
+    modules) (unit=$(program kassa_shop) && cd shop && "$unit") ;;
+    checkout) (unit=$(program kassa_shop) && cd shop && "$unit" checkout::) && "$(program kassa_node)" checkout:: ;;
+    books) "$(program kassa_books)" ;;
+    store | filter | compaction) "$(program kassa_storage)" "$1::" ;;
+    frame | decisions | level) while read -r unit; do "$unit" "$1::" </dev/null || return; done < <(program 'kassa_[a-z]*') ;;
+    *) "$sim" "$1::" ;;
   esac
 }
 for which in modules books import backup decisions level checkout sluggish stopped torn held joined leaving rerouted quiet copied late promised restored recovered forks folds growth upgrade outage clocks expiries ownerless frame store filter compaction eventual paxos; do
-  [ -x "${programs[$which]:-${programs[sim]}}" ] || { echo "no program for $which"; exit 1; }
   if ! tests_of "$which" >"$logs/out" 2>&1; then
     cat "$logs/out"
     echo "$which fails though nothing is broken"
@@ -58,7 +55,7 @@ while read -r name where bound; do
     blocking) config=commit=blocking ;;
   esac
   if [ -n "$config" ]; then
-    if BREAK=$name CONFIG=$config SEEDS=$bound "${programs[sim]}" --exact seeds::seeds_hold --nocapture >"$logs/out" 2>&1; then
+    if BREAK=$name CONFIG=$config SEEDS=$bound "$sim" --exact seeds::seeds_hold --nocapture >"$logs/out" 2>&1; then
       grep -A1 ': noticed after' "$logs/out" | cut -c1-200
       continue
     fi

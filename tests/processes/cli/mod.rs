@@ -1,0 +1,10 @@
+//! The commands as people start them: messages, exit codes, and children that never outlive their parent.
+
+mod bench;
+mod books;
+mod compare;
+mod injection;
+mod nginx;
+mod serve;
+mod torture;
+mod up;

@@ -1,0 +1,29 @@
+//! The REST contract, sentence by sentence, against a running cluster.
+//!
+//! A black box: all that is used of kassa is its binary and HTTP, and requests go to the pods in turn.
+//! One cluster of three pods serves all tests of a run; each test takes users, items and orders of its
+//! own, and those that load batches (which overwrite the ids from 0 up) take turns. With
+//! `KASSA_URLS=http://host:port,…` the same tests run against what listens there instead, such as an
+//! nginx in front of a cluster.
+//!
+//! # Layout
+//! [`shop`] starts the cluster and knows the contract's
+//! shapes: whatever is answered to whatever test, it checks that the answer carries its key and is
+//! JSON or a complete problem. The others are the tests, by topic.
+
+mod amounts;
+mod batches;
+mod checkout;
+mod ids;
+mod keys;
+mod ledger;
+mod limits;
+mod many;
+mod orders;
+mod payment;
+mod proxy;
+mod purchases;
+mod races;
+mod rows;
+mod shop;
+mod stock;

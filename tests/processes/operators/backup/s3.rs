@@ -1,0 +1,141 @@
+//! S3 as providers have it.
+
+use super::Shop;
+use super::bucket::{Bucket, PRECONDITION_FAILED, Refusal, header};
+use crate::operators::certificates::self_signed;
+use axum::http::Method;
+use axum::http::request::Parts;
+use kassa_testkit::{Process, eventually, expect, kassa};
+use std::fs;
+use std::process::Command;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+
+fn at(bucket: &Bucket, mut command: Command) -> Command {
+    command.envs([("AWS_ACCESS_KEY_ID", "hidden-id"), ("AWS_SECRET_ACCESS_KEY", "hidden-secret")]);
+    command.env("AWS_ENDPOINT_URL", format!("http://127.0.0.1:{}", bucket.port)).env("NO_PROXY", "127.0.0.1");
+    command
+}
+
+fn backup(shop: &Shop, bucket: &Bucket, flags: &[&str]) -> Command {
+    at(bucket, shop.operate(&[&["backup", "s3://shop/a"], flags].concat()))
+}
+
+fn audit(shop: &Shop, bucket: &Bucket) -> Command {
+    let mut command = at(bucket, kassa());
+    command.args(["audit", "s3://shop/a"]).env("TMPDIR", shop.dir.path());
+    command
+}
+
+fn ceph(request: &Parts) -> Option<Refusal> {
+    header(request, "if-match")?.contains('"').then_some(PRECONDITION_FAILED)
+}
+
+fn r2(request: &Parts) -> Option<Refusal> {
+    (!header(request, "if-match")?.contains('"')).then_some((400, "InvalidArgument", "An ETag needs quotes"))
+}
+
+fn object_lock(request: &Parts) -> Option<Refusal> {
+    let lacks_checksum = request.method == Method::PUT && header(request, "x-amz-checksum-sha256").is_none();
+    lacks_checksum.then_some((400, "InvalidRequest", "Object Lock needs a checksum header"))
+}
+
+fn without_checksums(request: &Parts) -> Option<Refusal> {
+    header(request, "x-amz-checksum-sha256").map(|_| (400, "InvalidArgument", "Unsupported header"))
+}
+
+#[test]
+fn a_backup_needs_no_setting_for_the_quotes_of_etags_or_for_object_lock() {
+    let shop = Shop::start(1);
+    let providers: [fn(&Parts) -> Option<Refusal>; 3] = [
+        ceph,
+        |request| r2(request).or(without_checksums(request)),
+        |request| object_lock(request).or(ceph(request)),
+    ];
+    for (sold, quirk) in (1..).zip(providers) {
+        let bucket = Bucket::start(None);
+        bucket.refuse(quirk);
+        expect(0, &mut backup(&shop, &bucket, &[]));
+        shop.buy(&sold.to_string());
+        assert!(!expect(0, &mut backup(&shop, &bucket, &[])).contains("warning"));
+        assert!(expect(0, &mut audit(&shop, &bucket)).contains(&format!("with {sold} checkouts")));
+    }
+}
+
+#[test]
+fn an_error_has_the_explanation_of_the_server_and_the_setting_that_helps() {
+    let (shop, bucket) = (Shop::start(1), Bucket::start(None));
+    for (refusal @ (.., message), advice) in [
+        ((403, "SignatureDoesNotMatch", "The signature differs"), "AWS_SECRET_ACCESS_KEY"),
+        ((400, "AuthorizationHeaderMalformed", "Expecting eu-west-1"), "AWS_REGION"),
+        ((403, "AccessDenied", "No policy allows this"), "s3:PutObject"),
+        ((404, "NoSuchBucket", "There is no such bucket"), "create the bucket"),
+    ] {
+        bucket.refuse(move |_| Some(refusal));
+        let told = expect(3, &mut backup(&shop, &bucket, &[]));
+        assert!(told.contains(message) && told.contains(advice), "{told}");
+    }
+    bucket.refuse(|_| Some((403, "InvalidAccessKeyId", "hidden-id is unknown")));
+    assert!(!expect(3, &mut backup(&shop, &bucket, &[])).contains("hidden"));
+
+    for refusal @ (.., message) in [PRECONDITION_FAILED, (501, "NotImplemented", "No conditions here")] {
+        bucket.refuse(move |request| header(request, "if-match").map(|_| refusal));
+        let told = expect(3, &mut backup(&shop, &bucket, &[]));
+        assert!(told.contains(message) && told.contains("AWS_CONDITIONAL_PUT=disabled"), "{told}");
+        assert!(!told.contains("another `kassa backup`"), "{told}");
+        expect(0, backup(&shop, &bucket, &[]).env("AWS_CONDITIONAL_PUT", "disabled"));
+    }
+}
+
+#[test]
+fn a_backup_outlasts_more_than_ten_failures_in_a_row_and_warns_of_expiry_and_versions() {
+    let (shop, bucket) = (Shop::start(1), Bucket::start(None));
+    let mut failures = 0..11;
+    bucket.refuse(move |_| failures.next().map(|_| (503, "SlowDown", "")));
+    bucket.state().upload_headers = vec![
+        ("x-amz-expiration", "expiry-date=\"Wed, 01 Apr 2026 00:00:00 GMT\", rule-id=\"monthly\""),
+        ("x-amz-version-id", "7"),
+    ];
+    let told = expect(0, &mut backup(&shop, &bucket, &[]));
+    assert_eq!([told.matches("monthly").count(), told.matches("keeps versions").count()], [1, 1], "{told}");
+}
+
+#[test]
+fn runs_that_cannot_replace_the_manifest_leave_no_further_files() {
+    let (shop, bucket) = (Shop::start(1), Bucket::start(None));
+    let refused = Arc::new(AtomicU32::new(0));
+    let count = refused.clone();
+    bucket.refuse(move |request| {
+        header(request, "if-match")?;
+        count.fetch_add(1, Ordering::Relaxed);
+        Some((403, "AccessDenied", ""))
+    });
+    let follower = Process::start(backup(&shop, &bucket, &["--follow"]), 0);
+    follower.wait_line("falls behind");
+    let (objects, before) = (bucket.state().objects.len(), refused.load(Ordering::Relaxed));
+    shop.buy("1");
+    eventually("another run fails", || refused.load(Ordering::Relaxed) > before);
+    assert_eq!(bucket.state().objects.len(), objects);
+
+    bucket.refuse(|_| None);
+    assert_eq!(follower.terminate().0, Some(0));
+    assert!(expect(0, &mut audit(&shop, &bucket)).contains("with 1 checkouts"));
+}
+
+#[test]
+fn a_self_signed_certificate_works_once_it_is_named() {
+    let ((pem, tls), (other, _)) = (self_signed("127.0.0.1"), self_signed("127.0.0.1"));
+    let (shop, bucket) = (Shop::start(1), Bucket::start(Some(tls)));
+    fs::write(shop.path("own.pem"), pem).unwrap();
+    fs::write(shop.path("other.pem"), other).unwrap();
+    for (code, file, text) in [
+        (3, "other.pem", "self-signed certificate, in SSL_CERT_FILE"),
+        (3, "none.pem", "none.pem cannot be read"),
+        (0, "own.pem", "can be restored"),
+    ] {
+        let mut command = backup(&shop, &bucket, &[]);
+        command.env("AWS_ENDPOINT_URL", format!("https://127.0.0.1:{}", bucket.port));
+        let told = expect(code, command.env("SSL_CERT_FILE", shop.path(file)));
+        assert!(told.contains(text), "{told}");
+    }
+}

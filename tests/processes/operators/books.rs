@@ -1,0 +1,127 @@
+//! `kassa audit`, `report` and `export` on running pods.
+
+use crate::operators::FEW_SHARDS;
+use kassa_testkit::{Plan, Process, ask, eventually, exchange, field, good, kassa, printed, scratch, told};
+use serde_json::{Value, json};
+
+#[test]
+fn the_books_are_audited_summed_and_exported_while_a_pod_is_dead() {
+    let dir = scratch();
+    let plan = Plan::new(dir.path(), 3, &[FEW_SHARDS]);
+    let mut pods = plan.start_all();
+    let post = |path: String| good(plan.http(0), "POST", &path);
+    let user = field(&post("/payment/create_user".to_owned()), "user_id");
+    let item = field(&post("/stock/item/create/2.000000000000000001".to_owned()), "item_id");
+    post(format!("/payment/add_funds/{user}/10"));
+    post(format!("/stock/add/{item}/5"));
+    let carts = [1, 2].map(|units| {
+        let cart = field(&post(format!("/orders/create/{user}")), "order_id");
+        post(format!("/orders/addItem/{cart}/{item}/{units}"));
+        post(format!("/orders/checkout/{cart}"));
+        cart
+    });
+    post(format!("/payment/cancel/{user}/{}", carts[0]));
+    eventually("the metrics have the sales and the ledger", || {
+        let sum = |name: &str| {
+            let page = |pod| good(plan.operator(pod), "GET", "/metrics");
+            (0..3)
+                .filter_map(|pod| {
+                    page(pod).lines().find_map(|line| line.strip_prefix(name)?.parse::<f64>().ok())
+                })
+                .sum::<f64>()
+        };
+        sum("kassa_sold_total ") > 5.9 && sum("kassa_sold_total ") < 6.1 && sum("kassa_ledger_bytes ") > 0.0
+    });
+    pods[2].kill();
+    let run = |arguments: &[&str]| {
+        let (code, text) = printed(&mut plan.operate(1, arguments));
+        assert_eq!(code, Some(0), "{arguments:?}: {text}");
+        text
+    };
+    let parse = |text: &str| serde_json::from_str::<Value>(text).unwrap();
+
+    let audit = run(&["audit"]);
+    assert!(
+        audit.starts_with(
+            "read 9 entries of 1 items and 1 customers, with 2 checkouts\nthe books balance as of 20"
+        ),
+        "{audit}"
+    );
+    assert_eq!(parse(&run(&["audit", "--json"]))["balanced"], true);
+
+    let orders: Vec<Value> = run(&["export", "orders", "--format", "jsonl"]).lines().map(parse).collect();
+    let shown: Vec<_> = orders.iter().map(|it| json!([it["id"], it["total"], it["refunded"]])).collect();
+    let (one, two) = ("2.000000000000000001", "4.000000000000000002");
+    assert_eq!(shown, [json!([carts[0], one, one]), json!([carts[1], two, "0"])]);
+    let customers = run(&["export", "customers"]);
+    let start = format!("\u{feff}customer,balance,version,id_check\r\n{user},5.999999999999999998,5,x");
+    assert!(customers.starts_with(&start) && customers.lines().count() == 2, "{customers}");
+    assert!(run(&["export", "items"]).contains(&format!("\r\n{item},{one},2,0,0,2,")));
+    assert_eq!(run(&["export", "entries"]).lines().count(), 10);
+
+    // In this zone it is about noon, so that the test crosses no midnight.
+    let hour: i32 = orders[0]["created_at"].as_str().unwrap()[11..13].parse().unwrap();
+    let report = parse(&run(&["report", "--json", "--zone", &format!("Etc/GMT{:+}", hour - 12)]));
+    let sums = ["sales", "sold", "units", "refunds", "refunded", "funds_added", "complete"]
+        .map(|name| &report[name]);
+    assert_eq!(json!(sums), json!([2, "6.000000000000000003", "3", 1, one, "10", false]));
+    let past = run(&["report", "--day", "2020-01-01"]);
+    assert!(past.contains(" 0 in 0 checkouts") && past.contains("incomplete: the ledger began at"), "{past}");
+
+    let (code, said) = told(&mut plan.operate(2, &["audit"]));
+    assert!(code == Some(3) && said.contains("no cluster at"), "{said}");
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "a release build has no deliberate breaks")]
+fn the_audit_names_an_item_that_has_lost_a_unit() {
+    let dir = scratch();
+    let plan = Plan::new(dir.path(), 1, &[FEW_SHARDS]);
+    let mut command = plan.command(0);
+    command.env("BREAK", "lost-unit");
+    let pod = Process::start(command, plan.http(0));
+    pod.wait_ready();
+    for path in
+        ["stock/batch_init/1/1000000/1", "payment/batch_init/50/1000000", "orders/batch_init/20000/1/50/1"]
+    {
+        good(plan.http(0), "POST", &format!("/{path}"));
+    }
+    // One checkout in a thousand loses a unit.
+    let text = (0..20_000).step_by(100).find_map(|first| {
+        let orders: Vec<String> = (first..first + 100).map(|order| order.to_string()).collect();
+        good(plan.http(0), "POST", &format!("/orders/checkout_many/{}", orders.join(",")));
+        let (code, text) = printed(&mut plan.operate(0, &["audit"]));
+        assert!(matches!(code, Some(0 | 1)), "{text}");
+        (code == Some(1)).then_some(text)
+    });
+    let text = text.expect("the audit never fails");
+    assert!(
+        text.starts_with("item \"0\": its entry of version")
+            && text.contains("do NOT balance: 1 account is wrong"),
+        "{text}"
+    );
+}
+
+#[test]
+fn a_benchmark_spends_nothing_of_a_customer_of_v1() {
+    let dir = scratch();
+    let plan = Plan::new(dir.path(), 1, &[FEW_SHARDS]);
+    let _pods = plan.start_all();
+    let rows = br#"{"rows": [{"id": "3", "adjustment": {"id": "1", "delta": "9", "reason": "gift"}}]}"#;
+    exchange(plan.http(0), "POST /v1/customers HTTP/1.1\r\nHost: localhost\r\n", rows);
+    let url = format!("127.0.0.1:{}", plan.http(0));
+    let (code, said) = told(kassa().args(["bench", "--overwrite", "--items=5", "--users=5", "--url", &url]));
+    assert!(code == Some(3) && said.contains("cannot replace user 3"), "{said}");
+    assert_eq!(field(&good(plan.http(0), "GET", "/v1/customers/3"), "balance"), "9");
+}
+
+#[test]
+fn the_blocking_commit_has_no_ledger() {
+    let dir = scratch();
+    let plan = Plan::new(dir.path(), 1, &[FEW_SHARDS, "--set=checkout.commit=blocking"]);
+    let _pods = plan.start_all();
+    let (status, body) = ask(plan.http(0), "GET", "/v1/events").unwrap();
+    assert_eq!((status, field(&body, "code").as_str()), (501, "not_supported"));
+    let (code, said) = told(&mut plan.operate(0, &["audit"]));
+    assert!(code == Some(3) && said.contains("has no ledger"), "{said}");
+}

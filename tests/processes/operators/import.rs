@@ -1,0 +1,331 @@
+//! `kassa import` into a running pod.
+
+use crate::operators::FEW_SHARDS;
+use kassa_testkit::{Plan, Process, ask, exchange, field, good, kassa, output, printed, scratch};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::io::{BufRead, BufReader, Read, Write};
+use std::net::TcpListener;
+use std::sync::{Arc, Mutex};
+
+struct Shop {
+    _pods: Vec<Process>,
+    plan: Plan,
+    dir: tempfile::TempDir,
+}
+
+impl Shop {
+    fn start() -> Self {
+        let dir = scratch();
+        let plan = Plan::new(dir.path(), 1, &[FEW_SHARDS]);
+        Self { _pods: plan.start_all(), plan, dir }
+    }
+
+    fn port(&self) -> u16 {
+        self.plan.http(0)
+    }
+
+    /// The exit code, the summary, and all other messages. Flags may follow the name, as in `opening --force-counts`.
+    fn import_at(&self, port: u16, name: &str, text: &str) -> (i32, String, String) {
+        let file = self.dir.path().join("file.csv");
+        std::fs::write(&file, text).unwrap();
+        let mut words = name.split(" --");
+        let mut command = kassa();
+        command.arg("import").arg(file).args([
+            "--id",
+            words.next().unwrap(),
+            "--url",
+            &format!("127.0.0.1:{port}"),
+        ]);
+        let output = output(command.args(words.map(|flag| format!("--{flag}"))));
+        let [summary, said] = [output.stdout, output.stderr].map(|text| String::from_utf8(text).unwrap());
+        (output.status.code().unwrap(), summary.trim_end().to_owned(), said)
+    }
+
+    /// Gives the messages of an import that must end with this code and summary.
+    #[track_caller]
+    fn import(&self, name: &str, text: &str, code: i32, summary: &str) -> String {
+        let ended = self.import_at(self.port(), name, text);
+        assert_eq!((ended.0, ended.1.as_str()), (code, summary), "{}", ended.2);
+        ended.2
+    }
+
+    fn get(&self, account: &str, name: &str) -> String {
+        field(&good(self.port(), "GET", &format!("/v1/{account}")), name)
+    }
+
+    fn put(&self, path: &str, body: &str) {
+        put(self.port(), path, body);
+    }
+
+    /// An item's price and its units on hand.
+    fn item(&self, sku: &str) -> [String; 2] {
+        ["price", "on_hand"].map(|name| self.get(&format!("items/{sku}"), name))
+    }
+
+    fn export_csv(&self, what: &str) -> String {
+        printed(&mut self.plan.operate(0, &["export", what])).1
+    }
+
+    /// The records of `kassa export`, in order, without their versions.
+    fn export(&self, what: &str) -> Vec<Value> {
+        let (_, text) = printed(&mut self.plan.operate(0, &["export", what, "--format", "jsonl"]));
+        let mut records: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+        records.iter_mut().for_each(|record| drop(record["version"].take()));
+        records.sort_by_key(Value::to_string);
+        records
+    }
+}
+
+fn put(port: u16, path: &str, body: &str) {
+    let head = format!("PUT /v1/{path} HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n");
+    let answer = exchange(port, &head, body.as_bytes());
+    assert!(answer.starts_with("HTTP/1.1 200"), "{answer}");
+}
+
+/// Sells one unit, and waits until the unit has left the stock: the answer to a capture waits for that.
+fn sell(port: u16, order: &str, sku: &str) {
+    let path = format!("customers/buyer/orders/{order}");
+    let lines = format!(r#"[{{"sku": "{sku}", "quantity": 1}}]"#);
+    put(port, &path, &format!(r#"{{"lines": {lines}, "payment": "external", "hold_seconds": 900}}"#));
+    good(port, "POST", &format!("/v1/{path}/capture"));
+}
+
+#[test]
+fn a_rerun_with_one_corrected_row_leaves_the_other_rows_alone() {
+    let shop = Shop::start();
+    shop.import("opening", "sku,price,stock\nMUG,7.25,10\nCUP,3,5\nPOT,x,1\n", 1, "");
+    assert_eq!(ask(shop.port(), "GET", "/v1/items/MUG").unwrap().0, 404);
+    shop.import("opening", "sku,price,stock\nMUG,7.25,10\nCUP,3,5\n", 0, "imported 2 items (2 new)");
+    shop.put("items/MUG/adjustments/broken", r#"{"delta": -2, "reason": "dropped"}"#);
+
+    shop.import(
+        "opening",
+        "sku,price,stock\nMUG,7.25,10\nCUP,3.5,5\nPOT,9,1\n",
+        0,
+        "imported 3 items (1 new)",
+    );
+    assert_eq!(shop.get("items/MUG", "on_hand"), "8");
+    assert_eq!([shop.get("items/CUP", "price"), shop.get("items/POT", "on_hand")], ["3.5", "1"]);
+
+    let recount = "sku,price,stock\nMUG,7.25,10\nCUP,4,6\n";
+    let said = shop.import("opening", recount, 1, "imported 1 item (0 new); 1 row not imported");
+    assert!(
+        said.contains("row 3: item \"CUP\" is unchanged (id_reused)") && said.contains("a new --id"),
+        "{said}"
+    );
+    assert_eq!([shop.get("items/CUP", "price"), shop.get("items/CUP", "on_hand")], ["3.5", "5"]);
+    shop.import("recount", "sku,price,stock\nCUP,4,6\n", 0, "imported 1 item (0 new)");
+    assert_eq!([shop.get("items/CUP", "price"), shop.get("items/CUP", "on_hand")], ["4", "6"]);
+}
+
+#[test]
+fn a_balance_opens_only_new_customers() {
+    let shop = Shop::start();
+    let (name, file) = ("old shop/1", "customer,balance\nann+a/b %,10.50\nbob,0\ncy,\n");
+    shop.import(name, file, 0, "imported 3 customers (3 new)");
+    let ann = "customers/ann%2Ba%2Fb%20%25";
+    let line = r#"{"sku": "POST", "quantity": 1, "unit_price": "4", "stock": false}"#;
+    shop.put(&format!("{ann}/orders/1"), &format!(r#"{{"lines": [{line}], "payment": "wallet"}}"#));
+    shop.put("customers/bob/adjustments/gift", r#"{"delta": "2", "reason": "gift"}"#);
+    shop.import(name, file, 0, "imported 0 customers (0 new); 3 existed already");
+
+    let file = "customer,balance\nann+a/b %,11\ncy,5\ndee,1\n";
+    let said = shop.import(name, file, 1, "imported 1 customer (1 new); 2 rows not imported");
+    assert!(
+        said.contains("row 2: customer \"ann+a/b %\" got 10.5 under the name \"old shop/1\", not 11"),
+        "{said}"
+    );
+    assert!(said.contains("row 3: customer \"cy\" exists with a balance of 0, not 5"), "{said}");
+    shop.import("another", "customer,balance\ndee,1\n", 0, "imported 0 customers (0 new); 1 existed already");
+    let balances = [ann, "customers/bob", "customers/cy", "customers/dee"].map(|it| shop.get(it, "balance"));
+    assert_eq!(balances, ["6.5", "2", "0", "1"]);
+}
+
+#[test]
+fn an_export_of_one_cluster_fills_another() {
+    let (first, second) = (Shop::start(), Shop::start());
+    let odd = ["=1+1", "'quoted", "007", "\"a,\"\"b\"", "чай"].map(str::to_owned);
+    // The ids of one request are far too long for one URI.
+    let ids: Vec<String> = (0..130).map(|n| format!("{}{n}", "é".repeat(62))).chain(odd).collect();
+    for (what, header, values) in
+        [("items", "sku,price,stock", "0.125,3"), ("customers", "customer,balance", "1234.567")]
+    {
+        let rows: String = ids.iter().map(|id| format!("{id},{values}\n")).collect();
+        let summary = format!("imported 135 {what} (135 new)");
+        first.import("a", &format!("{header}\n{rows}"), 0, &summary);
+        second.import("b", &first.export_csv(what), 0, &summary);
+        let copied = second.export(what);
+        assert_eq!((copied.len(), copied), (135, first.export(what)));
+    }
+}
+
+#[test]
+fn an_export_with_new_prices_does_not_undo_sales() {
+    let shop = Shop::start();
+    shop.import("opening", "sku,price,stock\nLAMP,5,3\nMUG,2,8\n", 0, "imported 2 items (2 new)");
+    let edited =
+        shop.export_csv("items").replace("LAMP,5,", "LAMP,6,").replace("MUG,2,8,0,0,8,", "MUG,3,8,0,0,9,");
+    let file = edited + "POT,9,,,,4\r\n";
+    sell(shop.port(), "1", "LAMP");
+    let said = shop.import("prices", &file, 1, "imported 2 items (1 new); 1 item without the count");
+    assert!(
+        said.contains("the count of item \"LAMP\" is left out") && said.contains("--force-counts"),
+        "{said}"
+    );
+    let items = || ["LAMP", "MUG", "POT"].map(|sku| shop.item(sku));
+    assert_eq!(items(), [["6", "2"], ["3", "9"], ["9", "4"]]);
+
+    // This import has counted the mug, so its new version is no reason to name it, even when its price is corrected.
+    sell(shop.port(), "2", "MUG");
+    let file = file.replace("MUG,3,", "MUG,4,");
+    shop.import("prices", &file, 1, "imported 2 items (0 new); 1 item without the count");
+    assert_eq!(items(), [["6", "2"], ["4", "8"], ["9", "4"]]);
+
+    shop.import("prices --force-counts", &file, 0, "imported 3 items (0 new)");
+    assert_eq!(items(), [["6", "3"], ["4", "8"], ["9", "4"]]);
+}
+
+#[test]
+fn a_file_may_have_only_prices_or_only_counts() {
+    let shop = Shop::start();
+    shop.import("opening", "sku,price,stock\nLAMP,5,3\nMUG,2,8\n", 0, "imported 2 items (2 new)");
+    shop.import("prices", "sku,price\nLAMP,6\n", 0, "imported 1 item (0 new)");
+    assert_eq!(shop.item("LAMP"), ["6", "3"]);
+
+    let counts = "sku,stock\nLAMP,7\nMUG,\nLMAP,1\n";
+    let said = shop.import("stocktake", counts, 1, "imported 1 item (0 new); 1 row not imported");
+    assert!(said.contains("row 4: item \"LMAP\" does not exist"), "{said}");
+    assert_eq!(ask(shop.port(), "GET", "/v1/items/LMAP").unwrap().0, 404);
+    assert_eq!([shop.item("LAMP"), shop.item("MUG")], [["6", "7"], ["2", "8"]]);
+
+    sell(shop.port(), "1", "LAMP");
+    let counts = "sku,stock\nLAMP,7\nMUG,some\n";
+    let said =
+        shop.import("stocktake --skip-bad-rows", counts, 1, "imported 1 item (0 new); 1 bad row skipped");
+    assert!(said.contains("skipped row 3, column \"stock\""), "{said}");
+    shop.import(
+        "old",
+        "sku,on_hand,version\nLAMP,3,2\n",
+        1,
+        "imported 0 items (0 new); 1 item without the count",
+    );
+    assert_eq!([shop.item("LAMP"), shop.item("MUG")], [["6", "6"], ["2", "8"]]);
+}
+
+#[test]
+fn a_change_between_the_lookup_and_the_write_is_not_undone() {
+    let shop = Shop::start();
+    let pod = shop.port();
+    shop.import("opening", "sku,price,stock\nLAMP,5,3\n", 0, "imported 1 item (1 new)");
+    let file = shop.export_csv("items").replace("LAMP,5,", "LAMP,6,");
+    let (port, _) = proxy_with(pod, move || sell(pod, "1", "LAMP"), |_, _| None);
+    let (code, _, said) = shop.import_at(port, "prices", &file);
+    assert!(code == 1 && said.contains("is left out"), "{said}");
+    assert_eq!(shop.item("LAMP"), ["6", "2"]);
+
+    let (port, _) = proxy_with(pod, move || put(pod, "items/LAMP", r#"{"price": "8"}"#), |_, _| None);
+    let (code, _, said) = shop.import_at(port, "stocktake", "sku,stock\nLAMP,7\n");
+    assert_eq!((code, shop.item("LAMP")), (0, ["8", "7"].map(str::to_owned)), "{said}");
+}
+
+#[test]
+fn an_export_of_customers_neither_doubles_nor_refills_a_wallet() {
+    let shop = Shop::start();
+    shop.import("opening", "customer,balance\n0042,20.5\n", 0, "imported 1 customer (1 new)");
+    let file = shop.export_csv("customers");
+    let said = shop.import("again", &file.replace("\n0042,", "\n42,"), 1, "");
+    assert!(said.contains("\"42\" does not match its id_check, which is that of \"0042\""), "{said}");
+
+    shop.put("customers/0042/adjustments/spent", r#"{"delta": "-20", "reason": "payout"}"#);
+    shop.import("again --force-counts", &file, 1, "imported 0 customers (0 new); 1 row not imported");
+    let customers = shop.export("customers");
+    assert!(customers.len() == 1 && customers[0]["balance"] == "0.5", "{customers:?}");
+}
+
+/// The idempotency keys under which each body was posted.
+type Posts = Arc<Mutex<BTreeMap<Vec<u8>, Vec<String>>>>;
+
+/// Stands before a pod, and lets it do each request. `spoil` may replace the answer to a POST. It is told how many different
+/// bodies have arrived, and how often this one has.
+fn proxy(pod: u16, spoil: fn(usize, usize) -> Option<&'static str>) -> (u16, Posts) {
+    proxy_with(pod, || {}, spoil)
+}
+
+/// Also calls `before_post` before it passes a POST on.
+fn proxy_with(
+    pod: u16,
+    before_post: impl Fn() + Send + 'static,
+    spoil: fn(usize, usize) -> Option<&'static str>,
+) -> (u16, Posts) {
+    let (listener, posts) = (TcpListener::bind("127.0.0.1:0").unwrap(), Posts::default());
+    let ends = (listener.local_addr().unwrap().port(), posts.clone());
+    std::thread::spawn(move || {
+        for stream in listener.incoming() {
+            let mut stream = BufReader::new(stream.unwrap());
+            let mut lines: Vec<String> =
+                stream.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
+            let header = |name| lines.iter().find_map(|line| line.strip_prefix(name)).map(str::to_owned);
+            let (length, key) = (header("Content-Length: "), header("Idempotency-Key: "));
+            let mut body = vec![0; length.map_or(0, |length| length.parse().unwrap())];
+            if lines.is_empty() || stream.read_exact(&mut body).is_err() {
+                continue;
+            }
+            if lines[0].starts_with("POST") {
+                before_post();
+            }
+            lines.retain(|line| !line.starts_with("Content-Length"));
+            let answer = exchange(pod, &(lines.join("\r\n") + "\r\n"), &body);
+            let spoilt = key.and_then(|key| {
+                let mut posts = posts.lock().unwrap();
+                posts.entry(body.clone()).or_default().push(key);
+                spoil(posts.len(), posts[&body].len())
+            });
+            // The command may have ended.
+            let _ = stream.get_mut().write_all(spoilt.unwrap_or(&answer).as_bytes());
+        }
+    });
+    ends
+}
+
+fn customers(count: usize) -> String {
+    (0..count).fold("customer,balance\n".to_owned(), |file, n| file + &format!("c{n},5\n"))
+}
+
+#[test]
+fn a_request_without_a_final_answer_is_repeated_under_its_key() {
+    let shop = Shop::start();
+    let (port, posts) = proxy(shop.port(), |_, attempt| {
+        ["", "HTTP/1.1 504 \r\n\r\n", "HTTP/1.1 429 \r\n\r\n", "HTTP/1.1 503 \r\n\r\n"]
+            .get(attempt - 1)
+            .copied()
+    });
+    let (code, summary, said) = shop.import_at(port, "a", &customers(130));
+    assert_eq!((code, summary.as_str()), (0, "imported 130 customers (130 new)"), "{said}");
+    let keys: Vec<Vec<String>> = posts.lock().unwrap().values().cloned().collect();
+    assert!(keys.len() == 2 && keys[0][0] != keys[1][0], "{keys:?}");
+    assert!(keys.iter().all(|keys| keys.len() >= 5 && keys.iter().all(|key| *key == keys[0])), "{keys:?}");
+    assert!(shop.export("customers").iter().all(|customer| customer["balance"] == "5"));
+}
+
+#[test]
+fn the_same_command_finishes_an_import_that_was_interrupted() {
+    let shop = Shop::start();
+    let (port, _) = proxy(shop.port(), |bodies, _| {
+        (bodies > 1).then_some("HTTP/1.1 401 \r\n\r\n{\"detail\": \"revoked\"}")
+    });
+    // More rows than are ever in flight, so that some are not sent.
+    let file = customers(1300);
+    let (code, _, said) = shop.import_at(port, "a", &file);
+    assert!(
+        code == 3 && said.contains("KASSA_TOKEN") && said.contains("the same command finishes"),
+        "{said}"
+    );
+    let (code, summary, said) = shop.import_at(shop.port(), "a", &file);
+    assert!(
+        code == 0 && summary.ends_with("existed already") && !summary.starts_with("imported 0"),
+        "{summary} {said}"
+    );
+    let customers = shop.export("customers");
+    assert!(customers.len() == 1300 && customers.iter().all(|customer| customer["balance"] == "5"));
+}

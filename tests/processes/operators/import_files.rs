@@ -1,0 +1,453 @@
+//! How `kassa import` reads files. No test here needs a cluster.
+
+use clap::Parser;
+use expect_test::expect;
+use kassa::cli::import::{Options, Row, read};
+use kassa_testkit::{kassa, output, printed, scratch, spawn, told};
+use proptest::prelude::*;
+use std::io::{Read, Write};
+use std::process::Stdio;
+
+#[derive(Parser)]
+struct Flags {
+    #[command(flatten)]
+    options: Options,
+}
+
+/// A line for each row, or for each fault.
+fn read_with(flags: &str, file: impl AsRef<[u8]>) -> String {
+    let Flags { options } = Flags::parse_from(["import"].into_iter().chain(flags.split_whitespace()));
+    let line = |row: &Row| {
+        let numbers = [row.amount.map(|it| it.to_string()), row.stock.map(|it| it.to_string())];
+        format!("{}|{}\n", row.id, numbers.map(Option::unwrap_or_default).join("|"))
+    };
+    match read(file.as_ref(), &options) {
+        Ok((_, rows)) => rows.iter().map(line).collect(),
+        Err(faults) => faults.first().iter().map(|fault| format!("{fault}\n")).collect(),
+    }
+}
+
+/// All that a dry run prints, with its exit code.
+fn dry_run(flags: &str, text: &str) -> String {
+    let dir = scratch();
+    std::fs::write(dir.path().join("file.csv"), text).unwrap();
+    let args = ["import", "file.csv", "--dry-run", "--print"].into_iter().chain(flags.split_whitespace());
+    let output = output(kassa().current_dir(dir.path()).args(args));
+    let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    format!("{printed}exit {}\n", output.status.code().unwrap())
+}
+
+fn shown(file: impl AsRef<[u8]>) -> String {
+    read_with("", file)
+}
+
+#[test]
+fn files_as_people_save_them_read_like_a_clean_one() {
+    let clean = "sku,price,stock\n007,7.25,1200\nCafé,1234.5,0\n";
+    let texts = [
+        clean,
+        "\u{feff}sku,price,stock\r\n007,7.25,1200\r\nCafé,1234.5,0",
+        "sku,price,stock\r007,7.25,1200\rCafe\u{301},1234.5,0\r\u{1a}",
+        "sep=;\nSKU ; Price ; STOCK\n007;7,25 €;1.200\nCafé;1.234,50 €;0\n;;\n;;\n",
+        "sku\tprice\tstock\n007\t7,25\t1\u{a0}200\nCafé\t1 234,5\t0,0\n",
+        "Customer\n\n# Exported, at noon\nstock,name,price,sku\n\n1200,\"Deluxe\" 12\" mug,7.25,007\n  \n0,\"a,\n\"\"b\",1234.5,Café\n",
+        "sku, price, stock\n=\"007\", $7.25, \"1,200\",\n \"Café\" , \"$1,234.50\", 0,\n",
+        "sku|Price (€)|On Hand\n007|7.25E+00|1.2e3\nCafé|1'234.50|-0\n",
+    ];
+    let utf16 = |text: &str, bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect();
+    let marked = format!("\u{feff}{clean}");
+    let encoded: [Vec<u8>; 5] = [
+        utf16(&marked, u16::to_le_bytes),
+        utf16(&marked, u16::to_be_bytes),
+        utf16(clean, u16::to_le_bytes),
+        utf16(clean, u16::to_be_bytes),
+        b"sku;price;stock\n007;7,25 \x80;1200\nCaf\xe9;1234,5;0\n".to_vec(),
+    ];
+    for file in texts.map(Vec::from).into_iter().chain(encoded) {
+        assert_eq!(shown(&file), "007|7.25|1200\nCafé|1234.5|0\n", "{}", String::from_utf8_lossy(&file));
+    }
+}
+
+#[test]
+fn the_whole_file_decides_its_encoding() {
+    // Characters of three bytes straddle the chunks in which the file is read.
+    let start = format!("sku,price,name\nA,1,{}\n", "€".repeat(70_000));
+    assert_eq!(shown(format!("{start}Café,2\n")), "A|1|\nCafé|2|\n");
+    let ascii = start.replace('€', "e");
+    assert_eq!(shown([ascii.as_bytes(), b"Gr\xf6\xdfe,2\n"].concat()), "A|1|\nGröße|2|\n");
+}
+
+#[test]
+fn a_flag_settles_what_is_ambiguous() {
+    let cases: [(&[u8], &str, &str, &str); 14] = [
+        (
+            b"sku,price\nA,1.234\nB,7.25",
+            "--decimal point if it means 1.234",
+            "--decimal point",
+            "A|1.234|\nB|7.25|\n",
+        ),
+        (b"sku;price\nA;1.234", "--decimal comma if it means 1234", "--decimal comma", "A|1234|\n"),
+        (b"sku;price;stock\nA;5;1.200", "is ambiguous", "--decimal comma", "A|5|1200\n"),
+        (b"sku;price;stock\nA;5,5;1.000", "is ambiguous", "--decimal comma", "A|5.5|1000\n"),
+        (
+            b"Variant SKU;Variant Price\nA;1.200\nB;7,25",
+            "is ambiguous",
+            "--decimal comma",
+            "A|1200|\nB|7.25|\n",
+        ),
+        (b"sku,price\n\xf7\xe0\xe9-1,2", "--encoding", "--encoding windows-1251", "чай-1|2|\n"),
+        (b"sku,price\nCaf\x8e,2", "--encoding", "--encoding macintosh", "Café|2|\n"),
+        (b"sku,price,name\nCaf\xc3\xa9,2,\xe9", "--encoding", "--encoding utf-8", "Café|2|\n"),
+        (b"sku,price\nTotal,2", "--verbatim-ids", "--verbatim-ids", "Total|2|\n"),
+        (b"sku,price\na\xc2\xa0b,2", "no-break space", "--verbatim-ids", "a\u{a0}b|2|\n"),
+        (b"Nr,Preis\nA,2", "--column sku=NAME", "--column sku=nr --column price=Preis", "A|2|\n"),
+        (
+            b"sku,price,customer,balance\nA,2,ann,3",
+            "--column customer=",
+            "--column customer=customer",
+            "ann|3|\n",
+        ),
+        (b"sku,unit_price,stock\nA,3,4", "--column stock=\"stock\"", "--column stock=stock", "A||4\n"),
+        (b"customer,sku,unit_price\nann,A,3", "--column price=NAME", "--column price=unit_price", "A|3|\n"),
+    ];
+    for (file, advice, flags, rows) in cases {
+        let refusal = shown(file);
+        assert!(refusal.starts_with("row ") && refusal.contains(advice), "{advice}: {refusal}");
+        assert_eq!(read_with(flags, file), rows);
+    }
+}
+
+#[test]
+fn each_fault_is_named_with_its_row_and_column() {
+    let file = format!(
+        "sku,price,stock,name\r\nA,1,1,\"two\r\nlines\"\r\n\r\nA,,-1\r\n,n/a,1.5\r\nB,7,25,3,mug\r\nC,7,25,3,\r\na/../b,-2\r\n\
+         \u{1b}[2JD,$1\r\n4.00638E+12,2 €\r\n{},1e20\r\nsku,1\r\nE,1,1,\"12 inch\r\nF,1,1,\"13 inch\r\n",
+        "é".repeat(65)
+    );
+    expect![[r#"
+        row 4, column "sku": "A" is also in row 2; keep one of the rows
+        row 4, column "price": the item has no price; fill it in, or delete the row
+        row 4, column "stock": "-1" is negative, but the stock is a count of units
+        row 5, column "sku": the item has no id; fill it in, or delete the row
+        row 5, column "price": "n/a" is not a number such as 7.25
+        row 5, column "stock": "1.5" is not a whole number
+        row 6: the row has 5 cells, but the header has 4; put quotes around a value that contains ",", or remove the surplus
+        row 7: the row has 5 cells, but the header has 4; put quotes around a value that contains ",", or remove the surplus
+        row 8, column "sku": "a/../b" is or has `.` or `..` between slashes, which proxies and clients resolve: send another id
+        row 8, column "price": "-2" is negative, which no price or balance can be
+        row 9, column "sku": "\u001b[2JD" has a control character: send an id without one
+        row 10, column "sku": "4.00638E+12" is a long number that a spreadsheet has rounded; format the column as text and fill it again, or give --verbatim-ids if the id is right
+        row 10, column "price": "2 €" is in €, but an earlier row is in $; convert all amounts to one currency
+        row 11, column "sku": "é…" is over 128 bytes long: send a shorter id
+        row 11, column "price": "1e20" has more than 15 digits before the point
+        row 12, column "sku": "sku" repeats the header; delete the row, or give --verbatim-ids if the id is right
+        row 13: a cell begins with a quote that is not closed; close the quote or remove it
+    "#]].assert_eq(&shown(file).replace(&"é".repeat(65), "é…"));
+}
+
+#[test]
+fn a_file_that_is_no_table_is_told_so() {
+    let files: [&[u8]; 6] = [
+        b"",
+        b"PK\x03\x04\x14\0",
+        b"sku,price\n",
+        b"A,7.25\nB,3\n",
+        b"sku,price,Price\nA,1,2\n",
+        b"customer\n\"ann\nbob\n",
+    ];
+    expect![[r#"
+        the file is empty, or begins with a quote that is not closed
+        the file is a workbook or a zip archive; save the sheet as CSV, or unpack the archive
+        row 1: no item follows the header
+        row 1: there is no column "sku" among "A", "7.25"; a header has sku and price, or customer; add one, or name the columns as in --column sku=NAME
+        row 1: several columns are called "price"; rename all but the right one
+        row 2: a cell begins with a quote that is not closed; close the quote or remove it
+    "#]].assert_eq(&files.map(shown).concat());
+}
+
+const SHOPIFY: &str = "\
+Handle,Title,Body (HTML),Variant SKU,Variant Inventory Qty,Variant Price,Variant Compare At Price,Image Src,Price / India
+mug,Mug,\"<p>Blue,\nlarge</p>\",'0042,5,1.250,9.00,a.jpg,600
+mug,,,MUG-XL,-2,8.00,,,
+mug,,,,,,,b.jpg,
+card,Card,,'tis,,25.00,,,
+";
+
+#[test]
+fn exports_are_read_as_they_are() {
+    assert_eq!(shown(SHOPIFY), "0042|1.25|5\nMUG-XL|8|0\n'tis|25|\n");
+    let newer = "Title,URL handle,SKU,Price,Inventory quantity,Product image URL\nMug,mug,M,7.25,3,a.jpg\n,mug,,,,b.jpg\n";
+    assert_eq!(shown(newer), "M|7.25|3\n");
+    let without_sku = shown("Handle,Variant SKU,Variant Price\nmug,,7.25\n");
+    assert!(without_sku.starts_with("row 2, column \"Variant SKU\": the item has no id"), "{without_sku}");
+
+    let woocommerce = "\u{feff}ID,Type,SKU,\"In stock?\",Stock,\"Sale price\",\"Regular price\",Parent\n\
+        1,variable,tee,1,40,,,\n2,variation,tee-s,1,parent,9,\"12,50\",tee\n3,\"variation, virtual\",'-tee,0,'-3,,13,tee\n\
+        4,grouped,set,1,,,20,\n5,simple,draft,1,,,,\n6,simple,'007,1,4,,2,\n";
+    assert_eq!(shown(woocommerce), "tee-s|12.5|\n-tee|13|0\n'007|2|4\n");
+
+    let kassa = "\u{feff}sku,price,available,reserved,held,on_hand,version\r\n'=1,1.234,1,2,3,6,9\r\n''a,1,0,0,0,0,1\r\n e\u{301} ,1,0,0,0,0,1\r\n";
+    assert_eq!(shown(kassa), "=1|1.234|6\n'a|1|0\n e\u{301} |1|0\n");
+    assert_eq!(shown("customer,balance,version\n'+49,0.5,2\n'ann,0,1\n"), "+49|0.5|\n'ann|0|\n");
+    assert_eq!(shown("customer,balance\n'+49,0.5\nann,\n"), "'+49|0.5|\nann||\n");
+}
+
+/// The checks are written out, since exports that exist must stay readable.
+#[test]
+fn an_id_must_match_its_check() {
+    let exported = "customer,balance,version,id_check\n0042,1,2,xf3d4897c\n1E5,2,2,x216a0884\n3-4,3,2,x834ae0af\n\
+        12345678901234567,4,2,xe4c4d5cf\n'+49,5,2,xe3b19fb2\n''=1,6,2,x1587cb2b\n Total ,7,2,x3dc5dcf8\n";
+    let rows = "0042|1|\n1E5|2|\n3-4|3|\n12345678901234567|4|\n+49|5|\n'=1|6|\n Total |7|\n";
+    assert_eq!(shown(exported), rows);
+    // A spreadsheet may drop the export's apostrophes, and a user may delete a column and add a row.
+    let edited = exported.replace("\n'", "\n").replace(",version,", ",").replace(",2,x", ",x") + " ann ,8\n";
+    assert_eq!(shown(edited), format!("{rows}ann|8|\n"));
+
+    let changes =
+        [("0042,", "42,"), ("1E5,", "100000,"), ("3-4,", "04-Mar,"), ("4567,", "4500,"), ("'+49,", "49,")];
+    let saved = changes.iter().fold(exported.to_owned(), |file, (from, to)| file.replace(from, to));
+    expect![[r#"
+        row 2, column "customer": "42" does not match its id_check, which is that of "0042"; format the column as text and put the zeros back
+        row 3, column "customer": "100000" does not match its id_check, so a spreadsheet may have changed it; take the id from the export again, or empty the id_check if you have typed a new id
+        row 4, column "customer": "04-Mar" does not match its id_check, so a spreadsheet may have changed it; take the id from the export again, or empty the id_check if you have typed a new id
+        row 5, column "customer": "12345678901234500" does not match its id_check, so a spreadsheet may have changed it; take the id from the export again, or empty the id_check if you have typed a new id
+        row 6, column "customer": "49" does not match its id_check, so a spreadsheet may have changed it; take the id from the export again, or empty the id_check if you have typed a new id
+    "#]].assert_eq(&read_with("--verbatim-ids", &saved));
+    assert_eq!(read_with("--skip-bad-rows", &saved), "'=1|6|\n Total |7|\n");
+
+    // These columns of somebody's own table are not those of an export.
+    assert_eq!(shown("customer,balance,ID check\nann,1,passed\n"), "ann|1|\n");
+    assert_eq!(shown("sku,price,stock,version\nA,1,2,1.0.3\n"), "A|1|2\n");
+}
+
+const SHOPIFY_WITHOUT_SKUS: &str = "\
+Handle,Option1 Value,Option2 Value,Variant SKU,Variant Inventory Qty,Variant Price
+hat,Blue,XL,HAT,4,9
+hat,Red,XL,HAT,2,9
+hat,,,,,
+wrap,Default Title,,,0,2
+map,Default Title,,MAP,1,5
+";
+
+#[test]
+fn a_refusal_of_a_shopify_export_names_the_flags_that_get_past_it() {
+    expect![[r#"
+        kassa: row 3, column "Variant SKU": "HAT" is also in row 2; keep one of the rows, or make ids from handle and options with --ids-from-handles all
+        kassa: row 5, column "Variant SKU": the item has no id; fill it in, or delete the row, or make ids from handle and options with --ids-from-handles missing
+        kassa: nothing was imported: file.csv has 2 faults; --skip-bad-rows imports the other rows
+        exit 1
+    "#]].assert_eq(&dry_run("", SHOPIFY_WITHOUT_SKUS));
+    expect![[r#"
+        {"sku":"wrap","price":"2","stock":0}
+        {"sku":"MAP","price":"5","stock":1}
+        kassa: skipped row 2, column "Variant SKU": "HAT" is also in row 3; keep one of the rows, or make ids from handle and options with --ids-from-handles all
+        kassa: skipped row 3, column "Variant SKU": "HAT" is also in row 2; keep one of the rows, or make ids from handle and options with --ids-from-handles all
+        kassa: reading items of a Shopify export: sku from "Variant SKU", price from "Variant Price", stock from "Variant Inventory Qty"
+        kassa: 1 row with only an image, skipped; the first is row 4
+        kassa: 1 row with an id that is made from the handle and the options; the first is row 5
+        kassa: the file has 2 items and 2 bad rows; nothing was imported
+        exit 1
+    "#]].assert_eq(&dry_run("--skip-bad-rows --ids-from-handles missing", SHOPIFY_WITHOUT_SKUS));
+    let made = read_with("--ids-from-handles all", SHOPIFY_WITHOUT_SKUS);
+    assert_eq!(made, "hat:Blue:XL|9|4\nhat:Red:XL|9|2\nwrap|2|0\nmap|5|1\n");
+
+    let no_column = "Handle,Option1 Value,Variant Price\nhat,Blue,9\nhat,,\n";
+    assert!(shown(no_column).contains("--ids-from-handles all"), "{}", shown(no_column));
+    assert_eq!(read_with("--ids-from-handles missing", no_column), "hat:Blue|9|\n");
+    assert!(read_with("--ids-from-handles all", "sku,price\nA,1\n").contains("needs items with a column"));
+}
+
+#[test]
+fn all_bad_rows_are_skipped_and_listed() {
+    let skipping = |file: &str| read_with("--skip-bad-rows", file);
+    // Only a later row shows that the first row is wrong.
+    assert_eq!(skipping("sku,price,stock\nA,7,25,\nB,1,2\n"), "B|1|2\n");
+    assert_eq!(skipping("Variant SKU;Variant Price\nA;1.200\nB;7,25\n"), "B|7.25|\n");
+    assert_eq!(skipping("customer,balance\nann,1\nbob,2\nann,3\n"), "bob|2|\n");
+    // Nothing tells how many rows an open quote has swallowed.
+    assert!(skipping("sku,price\nA,1\n\"B,2\nC,3\n").starts_with("row 3: a cell begins with a quote"));
+    assert!(skipping("sku,price\nA,1\nA,2\n").starts_with("row 2, column \"sku\": \"A\" is also in row 3"));
+
+    let said = dry_run("--skip-bad-rows", &format!("sku,price\nA,1\n{}", ",1\n".repeat(60)));
+    assert_eq!(said.matches("skipped row ").count(), 60, "{said}");
+}
+
+#[test]
+fn woocommerce_columns_that_change_a_meaning_are_named_and_used_only_with_a_flag() {
+    let file = "\
+ID,Type,SKU,Published,Date sale price starts,Date sale price ends,In stock?,Stock,Backorders allowed?,Sale price,Regular price,Parent
+1,simple,on-sale,1,,,1,4,0,15,20,
+2,simple,running,1,2001-01-01 0:00:00,2999-01-01 23:59:59,1,4,notify,15,20,
+3,simple,over,1,,2001-01-01 23:59:59,1,4,0,15,20,
+4,simple,coming,1,2999-01-01,,1,4,0,15,20,
+5,simple,dearer,1,,,0,0,0,25,20,
+6,simple,gone,1.0,,,0.0,,0,,20,
+7,simple,endless,1,,,1,,0,,20,
+8,simple,draft,'-1,,,1,4,0,,20,
+9,variable,,0,,,1,,0,,,
+10,variation,private,1,,,1,4,0,,20,id:9
+11,external,elsewhere,1,,,1,4,0,,20,
+";
+    expect![[r#"
+        {"sku":"on-sale","price":"20","stock":4}
+        {"sku":"running","price":"20","stock":4}
+        {"sku":"over","price":"20","stock":4}
+        {"sku":"coming","price":"20","stock":4}
+        {"sku":"dearer","price":"20","stock":0}
+        {"sku":"gone","price":"20","stock":null}
+        {"sku":"endless","price":"20","stock":null}
+        {"sku":"draft","price":"20","stock":4}
+        {"sku":"private","price":"20","stock":4}
+        {"sku":"elsewhere","price":"20","stock":4}
+        kassa: reading items of a WooCommerce export: sku from "SKU", price from "Regular price", stock from "Stock"
+        kassa: 1 row with a parent product, skipped; the first is row 10
+        kassa: 2 rows without a stock, so only the price is set; the first is row 7
+        kassa: column "Sale price" has a sale price in 5 rows (rows 2-6); the regular price is imported, unless you give --sale-prices
+        kassa: column "Published" marks a product that the online shop does not sell in 2 rows (rows 9, 11); the product is imported for sale, unless you give --published-only
+        kassa: column "Type" marks a product that the online shop does not sell in 1 row (row 12); the product is imported for sale, unless you give --published-only
+        kassa: column "In stock?" marks a product as out of stock without a count of 0 in 1 row (row 7); the mark is ignored, unless you give --stock-status
+        kassa: column "In stock?" marks a product as in stock without a count of its own in 1 row (row 8); a new item has no units to sell
+        kassa: column "Backorders allowed?" allows sales beyond the stock in 1 row (row 3); kassa stops selling when no unit is left
+        kassa: the file has 10 items and no fault; nothing was imported
+        exit 0
+    "#]].assert_eq(&dry_run("", file));
+    expect![[r#"
+        {"sku":"on-sale","price":"15","stock":4}
+        {"sku":"running","price":"15","stock":4}
+        {"sku":"over","price":"20","stock":4}
+        {"sku":"coming","price":"20","stock":4}
+        {"sku":"dearer","price":"20","stock":0}
+        {"sku":"gone","price":"20","stock":0}
+        {"sku":"endless","price":"20","stock":null}
+        kassa: reading items of a WooCommerce export: sku from "SKU", price from "Regular price", stock from "Stock"
+        kassa: 1 row with a parent product, skipped; the first is row 10
+        kassa: 1 row without a stock, so only the price is set; the first is row 8
+        kassa: column "Sale price" has a sale price in 2 rows (rows 2-3); the sale price is imported, and stays until you set another price
+        kassa: column "Sale price" has a sale price that is not lower or does not apply today in 3 rows (rows 4-6); the regular price is imported
+        kassa: column "Published" marks a product that the online shop does not sell in 2 rows (rows 9, 11); the product is skipped
+        kassa: column "Type" marks a product that the online shop does not sell in 1 row (row 12); the product is skipped
+        kassa: column "In stock?" marks a product as out of stock without a count of 0 in 1 row (row 7); the product is counted as 0
+        kassa: column "In stock?" marks a product as in stock without a count of its own in 1 row (row 8); a new item has no units to sell
+        kassa: column "Backorders allowed?" allows sales beyond the stock in 1 row (row 3); kassa stops selling when no unit is left
+        kassa: the file has 7 items and no fault; nothing was imported
+        exit 0
+    "#]].assert_eq(&dry_run("--sale-prices --stock-status --published-only", file));
+
+    let saved = file.replace("2999-01-01,", "01/02/2999,");
+    assert_eq!(shown(&saved), shown(file));
+    let refusal = read_with("--sale-prices", &saved);
+    assert!(
+        refusal.starts_with("row 5, column \"Date sale price starts\": \"01/02/2999\" is not a date"),
+        "{refusal}"
+    );
+}
+
+#[test]
+fn shopify_columns_that_change_a_meaning_are_named_and_used_only_with_a_flag() {
+    let rows = "\
+mug,TRUE,active,MUG,shopify,4,continue,9,12,FALSE
+tea,TRUE,draft,TEA-S,shopify,4,deny,3,,FALSE
+tea,,,TEA-L,shopify,4,deny,5,,
+pot,FALSCH,active,POT,shopify,4,deny,20,,FALSE
+card,TRUE,active,CARD,,-3,deny,25,,TRUE
+";
+    let old = "Handle,Published,Status,Variant SKU,Variant Inventory Tracker,Variant Inventory Qty,\
+        Variant Inventory Policy,Variant Price,Variant Compare At Price,Gift Card";
+    let new = "URL handle,Published on online store,Status,SKU,Inventory tracker,Inventory quantity,\
+        Continue selling when out of stock,Price,Compare-at price,Gift card";
+    expect![[r#"
+        {"sku":"MUG","price":"9","stock":4}
+        {"sku":"TEA-S","price":"3","stock":4}
+        {"sku":"TEA-L","price":"5","stock":4}
+        {"sku":"POT","price":"20","stock":4}
+        {"sku":"CARD","price":"25","stock":0}
+        kassa: reading items of a Shopify export: sku from "Variant SKU", price from "Variant Price", stock from "Variant Inventory Qty"
+        kassa: 1 row with a negative stock, which is counted as 0; the first is row 6
+        kassa: column "Gift Card" marks a gift card in 1 row (row 6); it is imported as an item whose sale fills no wallet
+        kassa: column "Published" marks a product that the online shop does not sell in 1 row (row 5); the product is imported for sale, unless you give --published-only
+        kassa: column "Status" marks a product that the online shop does not sell in 2 rows (rows 3-4); the product is imported for sale, unless you give --published-only
+        kassa: column "Variant Inventory Tracker" says that the shop does not track the quantity in 1 row (row 6); the quantity is imported as a count, unless you give --stock-status
+        kassa: column "Variant Inventory Policy" allows sales beyond the stock in 1 row (row 2); kassa stops selling when no unit is left
+        kassa: the file has 5 items and no fault; nothing was imported
+        exit 0
+    "#]].assert_eq(&dry_run("", &format!("{old}\n{rows}")));
+    for header in [old, new] {
+        assert_eq!(
+            read_with("--stock-status --published-only", format!("{header}\n{rows}")),
+            "MUG|9|4\nCARD|25|\n"
+        );
+    }
+}
+
+#[test]
+fn a_dry_run_shows_what_it_has_read_even_from_a_pipe() {
+    let mut child =
+        spawn(kassa().args(["import", "/dev/stdin", "--dry-run", "--print"]).stdin(Stdio::piped()));
+    child.stdin.take().unwrap().write_all(SHOPIFY.as_bytes()).unwrap();
+    let output = child.wait_with_output().unwrap();
+    expect![[r#"
+        {"sku":"0042","price":"1.25","stock":5}
+        {"sku":"MUG-XL","price":"8","stock":0}
+        {"sku":"'tis","price":"25","stock":null}
+        kassa: reading items of a Shopify export: sku from "Variant SKU", price from "Variant Price", stock from "Variant Inventory Qty"
+        kassa: 1 row with only an image, skipped; the first is row 4
+        kassa: 1 row without a stock, so only the price is set; the first is row 5
+        kassa: 1 row with a negative stock, which is counted as 0; the first is row 3
+        kassa: column "Price / India" has the price of another market in 1 row (row 2); that price is not imported, unless --column price=NAME names it
+        kassa: the file has 3 items and no fault; nothing was imported
+    "#]].assert_eq(&String::from_utf8([output.stdout, output.stderr].concat()).unwrap());
+    assert!(output.status.success());
+}
+
+#[test]
+fn the_command_tells_a_wrong_file_from_wrong_use() {
+    let dir = scratch();
+    let file = dir.path().join("items.csv");
+    let import = |flags: &[&str]| {
+        let mut command = kassa();
+        command.arg("import").arg(&file).args(flags);
+        command
+    };
+    assert_eq!(told(&mut import(&["--dry-run"])).0, Some(2));
+    std::fs::write(&file, "sku,price\nA,1\n").unwrap();
+    let summary = "the file has 1 item and no fault; nothing was imported\n";
+    assert_eq!(printed(&mut import(&["--dry-run"])), (Some(0), summary.to_owned()));
+    for flags in [&["--dry-run", "--id", ".."][..], &["--dry-run", "--column", "name=x"]] {
+        assert_eq!(output(&mut import(flags)).status.code(), Some(2), "{flags:?}");
+    }
+    std::fs::write(&file, format!("sku,price\n{}", ",1\n".repeat(60))).unwrap();
+    let (code, said) = told(&mut import(&["--dry-run"]));
+    assert_eq!((code, said.lines().count()), (Some(1), 51));
+    assert!(said.ends_with("has 60 faults, of which 50 are shown\n"), "{said}");
+}
+
+#[test]
+fn a_file_that_changes_after_its_check_is_read_no_further() {
+    let dir = scratch();
+    let file = dir.path().join("items.csv");
+    // The output is far more than a pipe holds, so the command waits in the middle of the file.
+    let rows: String = (0..2000).map(|n| format!("{n:0100},1\n")).collect();
+    std::fs::write(&file, format!("sku,price\n{rows}")).unwrap();
+    let mut child = spawn(kassa().arg("import").arg(&file).args(["--dry-run", "--print"]));
+    child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+    std::fs::write(&file, format!("sku,price\n{rows}late,1\n")).unwrap();
+    let output = child.wait_with_output().unwrap();
+    let said = String::from_utf8(output.stderr).unwrap();
+    assert!(output.status.code() == Some(3) && said.contains("was changed during the import"), "{said}");
+}
+
+proptest! {
+    #[test]
+    fn what_the_csv_crate_writes_is_read_back(
+        names in prop::collection::vec("[a\"',;\t\r\n é]{0,6}", 1..5),
+        separator in prop::sample::select(b",;\t|".to_vec()),
+    ) {
+        let mut writer = csv::WriterBuilder::new().delimiter(separator).from_writer(Vec::new());
+        writer.write_record(["sku", "name", "price"]).unwrap();
+        for (n, name) in names.iter().enumerate() {
+            writer.write_record([&format!("a\";,{n}"), name, "7,25"]).unwrap();
+        }
+        let rows: String = (0..names.len()).map(|n| format!("a\";,{n}|7.25|\n")).collect();
+        prop_assert_eq!(shown(writer.into_inner().unwrap()), rows);
+    }
+}

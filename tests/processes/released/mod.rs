@@ -1,0 +1,7 @@
+//! What the releases stored and offered to programs still works in this build. tests/released/README.md tells how it was recorded.
+
+mod cluster;
+mod data;
+mod purchases;
+mod readers;
+mod surface;

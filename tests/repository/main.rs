@@ -1,0 +1,14 @@
+//! Quick checks of the repository's own files, for which no cluster runs: sources, manifests, formats and the corpus of the fuzzer.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod deploy;
+mod formats;
+mod hostile;
+mod tidy;
+
+use kassa_testkit::released as json;
+mod release {
+    pub use kassa_testkit::released::{assert_kept, recorded};
+    pub use kassa_testkit::{files, project, read};
+}

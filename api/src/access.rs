@@ -102,7 +102,7 @@ pub struct Grants {
     pub by_name: BTreeMap<String, Grant>,
     /// Why a file does not count.
     pub problem: Option<String>,
-    /// Names whose files are there, and could not be read.
+    /// PathIds whose files are there, and could not be read.
     unread: Vec<String>,
 }
 
@@ -139,10 +139,10 @@ impl Grants {
 
 /// Lets requests in, by their tokens. Clones are the same gate.
 #[derive(Clone, Debug)]
-pub struct Gate(Option<Arc<Lock>>);
+pub struct Gate(Option<Arc<TokenFiles>>);
 
 #[derive(Debug)]
-struct Lock {
+struct TokenFiles {
     dir: PathBuf,
     grants: RwLock<Grants>,
 }
@@ -163,35 +163,35 @@ impl Gate {
         if grants.by_name.is_empty() {
             return Err(format!("{} holds no token", dir.display()));
         }
-        Ok(Self(Some(Arc::new(Lock { dir: dir.to_owned(), grants: RwLock::new(grants) }))))
+        Ok(Self(Some(Arc::new(TokenFiles { dir: dir.to_owned(), grants: RwLock::new(grants) }))))
     }
 
     /// The tokens that count now; `None` if the gate is open.
     #[must_use]
     pub fn grants(&self) -> Option<Grants> {
-        self.0.as_ref().map(|lock| lock.grants.read().clone())
+        self.0.as_ref().map(|files| files.grants.read().clone())
     }
 
     /// Reads the files again and again.
     pub async fn follow(self) {
-        while let Some(lock) = self.0.clone() {
+        while let Some(files) = self.0.clone() {
             tokio::time::sleep(READ_EVERY).await;
             // An error means that the process ends.
-            let _ = tokio::task::spawn_blocking(move || lock.read_again()).await;
+            let _ = tokio::task::spawn_blocking(move || files.read_again()).await;
         }
     }
 
     /// # Errors
     /// 401 without a token that counts, 403 if it lacks the right.
     pub fn check(&self, headers: &HeaderMap, needed: Right) -> Result<(), Problem> {
-        let Some(lock) = &self.0 else { return Ok(()) };
+        let Some(files) = &self.0 else { return Ok(()) };
         let Some(token) = bearer(headers) else {
             let detail = format!(
                 "send a token with the right `{needed}`, in one header `Authorization: Bearer TOKEN`"
             );
             return Err(Problem::new(Code::Unauthorized, detail));
         };
-        let (hash, grants) = (words(&hash(token)), lock.grants.read());
+        let (hash, grants) = (words(&hash(token)), files.grants.read());
         let (mut is_known, mut may) = (false, false);
         for grant in grants.by_name.values() {
             let is_it = bool::from(words(&grant.sha256).ct_eq(&hash));
@@ -210,7 +210,7 @@ impl Gate {
     }
 }
 
-impl Lock {
+impl TokenFiles {
     /// A directory that is gone revokes all tokens. What cannot be read just now stays as it was.
     fn read_again(&self) {
         let old = self.grants.read().clone();

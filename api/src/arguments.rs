@@ -1,6 +1,7 @@
 //! Extractors for what a path holds: ids, money and counts.
 
 use super::problem::{Code, Problem};
+use axum::extract::rejection::RawPathParamsRejection;
 use axum::extract::{FromRequestParts, RawPathParams};
 use hyper::http::request::Parts;
 use kassa_contract::money::{Money, TEXT_BYTES_MAX};
@@ -32,15 +33,15 @@ impl<A: Arguments, S: Send + Sync> FromRequestParts<S> for Args<A> {
     type Rejection = Problem;
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Problem> {
-        match RawPathParams::from_request_parts(parts, state).await {
-            Ok(path) => A::parse(&mut path.iter()).map(Self),
-            // Only text that is not UTF-8 ends here, and the message names the parameter.
-            Err(error) => {
-                let detail = error.body_text();
-                let code = if detail.contains("_id") { Code::BadId } else { Code::BadAmount };
-                Err(Problem::new(code, detail))
-            }
-        }
+        A::parse(&mut RawPathParams::from_request_parts(parts, state).await?.iter()).map(Self)
+    }
+}
+
+/// axum rejects only a parameter that is not UTF-8. Its message names the parameter.
+impl From<RawPathParamsRejection> for Problem {
+    fn from(error: RawPathParamsRejection) -> Self {
+        let detail = error.body_text();
+        Self::new(if detail.contains("_id") { Code::BadId } else { Code::BadAmount }, detail)
     }
 }
 

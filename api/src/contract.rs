@@ -5,9 +5,9 @@ use super::answers::{
     CheckedOut, Credit, Funds, Item, ItemNamed, Loaded, Order, OrderNamed, PaymentStatus, Stock, UserNamed,
 };
 use super::arguments::{Args, Arguments, BatchSize, OrderIds, Quantity, Units};
+use super::bulk::Checkouts;
 use super::document::{Document, Operation};
 use super::key::Key;
-use super::many::Checkouts;
 use super::problem::Code::{
     InsufficientCredit, ItemNotFound, OrderFull, OrderNotFound, OrderPaid, OutOfStock, PaymentMismatch,
     PaymentNotFound, UserNotFound,
@@ -15,8 +15,9 @@ use super::problem::Code::{
 use super::problem::Problem;
 use super::shop::Shop;
 use super::v1::{self, lists};
-use super::{outcome, tally};
-use axum::extract::{Request, State};
+use super::{outcome, request_metrics};
+use axum::extract::rejection::RawPathParamsRejection;
+use axum::extract::{RawPathParams, Request, State};
 use axum::response::IntoResponse;
 use axum::routing::{MethodFilter, on};
 use axum::{Json, Router};
@@ -25,7 +26,7 @@ use kassa_contract::request::Op::{self, *};
 use kassa_contract::request::OpKind;
 use std::sync::Arc;
 use strum::IntoEnumIterator;
-use utoipa::openapi::{HttpMethod, OpenApi};
+use utoipa::openapi::{HttpMethod, Object, OpenApi};
 
 /// The routes, and what they do.
 #[derive(Default)]
@@ -141,33 +142,51 @@ pub fn document() -> OpenApi {
     contract().document.finish()
 }
 
-type Taken<T> = Result<T, Problem>;
+/// Makes an operation from a path's parameters. As a trait object, it lets all routes share one compiled handler.
+type Parse = dyn Fn(&RawPathParams) -> Result<Op, Problem> + Sync;
+
+/// The table's closures capture nothing, so the leaked box takes no memory.
+fn parser<A: Arguments>(op: impl Fn(A) -> Op + Sync + 'static) -> &'static Parse {
+    Box::leak(Box::new(move |path: &RawPathParams| A::parse(&mut path.iter()).map(&op)))
+}
 
 impl Contract {
-    fn get<A: Arguments + Send>(&mut self, path: &'static str, op: fn(A) -> Op) -> Operation<'_> {
-        self.on(MethodFilter::GET, HttpMethod::Get, path, op)
+    fn get<A: Arguments>(
+        &mut self,
+        path: &'static str,
+        op: impl Fn(A) -> Op + Sync + 'static,
+    ) -> Operation<'_> {
+        self.on(MethodFilter::GET, HttpMethod::Get, path, parser(op), A::schemas())
     }
 
-    fn post<A: Arguments + Send>(&mut self, path: &'static str, op: fn(A) -> Op) -> Operation<'_> {
-        self.on(MethodFilter::POST, HttpMethod::Post, path, op)
+    fn post<A: Arguments>(
+        &mut self,
+        path: &'static str,
+        op: impl Fn(A) -> Op + Sync + 'static,
+    ) -> Operation<'_> {
+        self.on(MethodFilter::POST, HttpMethod::Post, path, parser(op), A::schemas())
     }
 
-    fn delete<A: Arguments + Send>(&mut self, path: &'static str, op: fn(A) -> Op) -> Operation<'_> {
-        self.on(MethodFilter::DELETE, HttpMethod::Delete, path, op)
+    fn delete<A: Arguments>(
+        &mut self,
+        path: &'static str,
+        op: impl Fn(A) -> Op + Sync + 'static,
+    ) -> Operation<'_> {
+        self.on(MethodFilter::DELETE, HttpMethod::Delete, path, parser(op), A::schemas())
     }
 
     fn get_ledger(&mut self, path: &'static str, read: lists::Read, name: &str) {
         let answer = async move |State(shop): State<Arc<Shop>>,
                                  headers: HeaderMap,
-                                 key: Taken<Key>,
+                                 key: Result<Key, Problem>,
                                  taken: lists::Taken| {
-            let asked = shop.tally().begin(path);
+            let timer = shop.tally().begin(path);
             let served = match shop.gate.check(&headers, Right::View).and(key) {
                 Ok(_) => shop.readers.serve(|| read.answer(&shop.handle, taken)).await,
                 Err(problem) => Some(Err(problem)),
             };
             let answer = served.unwrap_or_else(|| Err(outcome::overloaded())).into_response();
-            asked.answered(answer.status());
+            timer.answered(answer.status());
             answer
         };
         self.routes = std::mem::take(&mut self.routes).route(path, on(MethodFilter::GET, answer));
@@ -176,43 +195,47 @@ impl Contract {
 
     fn post_checkouts(&mut self, path: &'static str) -> Operation<'_> {
         let answer = async |State(shop): State<Arc<Shop>>,
-                            args: Taken<Args<OrderIds>>,
+                            args: Result<Args<OrderIds>, Problem>,
                             headers: HeaderMap| {
             let args = shop.gate.check(&headers, Right::Shop).and(args);
             let (keys, orders) = args
                 .and_then(|Args(OrderIds(orders))| Ok((Key::of_checkouts(&headers, &orders)?, orders)))
-                .inspect_err(|problem| shop.tally().begin(tally::CHECKOUT).answered(problem.code.status()))?;
+                .inspect_err(|problem| {
+                    shop.tally().begin(request_metrics::CHECKOUT).answered(problem.code.status())
+                })?;
             shop.check_out(&orders, keys).await.map(Json)
         };
         self.routes = std::mem::take(&mut self.routes).route(path, on(MethodFilter::POST, answer));
         self.document.operation(HttpMethod::Post, path, OrderIds::schemas())
     }
 
-    fn on<A: Arguments + Send>(
+    fn on(
         &mut self,
         filter: MethodFilter,
         method: HttpMethod,
         path: &'static str,
-        op: fn(A) -> Op,
+        parse: &'static Parse,
+        schemas: Vec<Object>,
     ) -> Operation<'_> {
-        let route = tally::route(path);
+        let route = request_metrics::route(path);
         let right = if route.ends_with("/batch_init") { Right::Load } else { Right::Shop };
         let answer = async move |State(shop): State<Arc<Shop>>,
-                                 key: Taken<Key>,
-                                 args: Taken<Args<A>>,
+                                 key: Result<Key, Problem>,
+                                 args: Result<RawPathParams, RawPathParamsRejection>,
                                  request: Request| {
-            let asked = shop.tally().begin(route);
+            let timer = shop.tally().begin(route);
             let key = shop.gate.check(request.headers(), right).and(key);
             drop(request);
-            let answer = match (key, args) {
-                (Ok(key), Ok(Args(args))) => shop.ask(op(args), key).await.into_response(),
+            let op = args.map_err(Problem::from).and_then(|args| parse(&args));
+            let answer = match (key, op) {
+                (Ok(key), Ok(op)) => shop.ask(op, key).await.into_response(),
                 (Err(problem), _) | (_, Err(problem)) => problem.into_response(),
             };
-            asked.answered(answer.status());
+            timer.answered(answer.status());
             answer
         };
         self.routes = std::mem::take(&mut self.routes).route(path, on(filter, answer));
-        self.document.operation(method, path, A::schemas())
+        self.document.operation(method, path, schemas)
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::problem::{Code, PROBLEM_JSON, Problem, ProblemDetails};
 use std::collections::BTreeMap;
+use utoipa::ToSchema;
 use utoipa::openapi::example::ExampleBuilder;
 use utoipa::openapi::path::{OperationBuilder, Parameter, ParameterBuilder, ParameterIn};
 use utoipa::openapi::request_body::{RequestBody, RequestBodyBuilder};
@@ -11,9 +12,8 @@ use utoipa::openapi::schema::{
 use utoipa::openapi::security::{HttpAuthScheme, HttpBuilder, SecurityRequirement, SecurityScheme};
 use utoipa::openapi::{
     Components, Content, ContentBuilder, Header, HeaderBuilder, HttpMethod, InfoBuilder, OpenApi,
-    OpenApiBuilder, Paths, Ref, Required, Response, ResponseBuilder,
+    OpenApiBuilder, Paths, Ref, RefOr, Required, Response, ResponseBuilder,
 };
-use utoipa::{PartialSchema, ToSchema};
 
 const ABOUT: &str = "Orders, stock and payments of a shop. Begin with the routes under `/v1`, which take the shop's own ids. \
     The others work on the same accounts. A 2xx answer means that the change is durable. A 4xx, 429 or 503 means that nothing changed. After a 504 \
@@ -80,13 +80,12 @@ impl Document {
         }
     }
 
-    /// Adds the schema of a body, and gives a reference to it.
-    fn content<B: ToSchema>(&mut self) -> Content {
-        let mut schemas = vec![(B::name().into_owned(), B::schema())];
-        B::schemas(&mut schemas);
-        schemas.push((ProblemDetails::name().into_owned(), ProblemDetails::schema()));
+    /// Adds the [`schemas`] of a body to the document, and returns a reference to the first.
+    fn content(&mut self, schemas: Schemas) -> Content {
+        let reference = Ref::from_schema_name(&schemas[0].0);
         self.components.schemas.extend(schemas);
-        ContentBuilder::new().schema(Some(Ref::from_schema_name(B::name()))).build()
+        self.components.schemas.extend(self::schemas::<ProblemDetails<'_>>());
+        ContentBuilder::new().schema(Some(reference)).build()
     }
 
     #[must_use]
@@ -125,16 +124,24 @@ impl Operation<'_> {
         self
     }
 
-    pub fn takes<B: ToSchema>(mut self, is_required: bool) -> Self {
-        let body = RequestBodyBuilder::new().content("application/json", self.document.content::<B>());
+    pub fn takes<B: ToSchema>(self, is_required: bool) -> Self {
+        self.with_body(schemas::<B>(), is_required)
+    }
+
+    fn with_body(mut self, schemas: Schemas, is_required: bool) -> Self {
+        let body = RequestBodyBuilder::new().content("application/json", self.document.content(schemas));
         self.body =
             Some(body.required(Some(if is_required { Required::True } else { Required::False })).build());
         self.may_refuse(&[Code::BadBody])
     }
 
     /// It answers with a `B`, or with a problem: one of `refusals`, or of those that any operation may have.
-    pub fn gives<B: ToSchema>(mut self, summary: &str, refusals: &[Code]) {
-        let body = self.document.content::<B>();
+    pub fn gives<B: ToSchema>(self, summary: &str, refusals: &[Code]) {
+        self.finish(schemas::<B>(), summary, refusals);
+    }
+
+    fn finish(mut self, schemas: Schemas, summary: &str, refusals: &[Code]) {
+        let body = self.document.content(schemas);
         let done = ResponseBuilder::new().description("Done.").content("application/json", body);
         let is_read = self.method == HttpMethod::Get || self.path.starts_with("/payment/status/");
         let unknown = (!is_read).then_some(Code::OutcomeUnknown);
@@ -168,6 +175,16 @@ impl Operation<'_> {
     }
 }
 
+type Schemas = Vec<(String, RefOr<Schema>)>;
+
+/// The name and schema of `B`, followed by those of the types in `B`. Only this step is compiled for each type of body.
+#[inline(never)]
+fn schemas<B: ToSchema>() -> Schemas {
+    let mut schemas = vec![(B::name().into_owned(), B::schema())];
+    B::schemas(&mut schemas);
+    schemas
+}
+
 /// The lines of an order. A derived schema closes a pair with `"items": false`, which generators of clients cannot read.
 #[must_use]
 pub fn order_lines() -> Array {
@@ -185,7 +202,7 @@ fn problem(codes: &[Code]) -> Response {
     let titles: Vec<&str> = codes.iter().map(|code| code.title()).collect();
     let examples = codes.iter().map(|&code| {
         let body = Problem::new(code, "What is wrong with this request, and what to do about it.").body();
-        let value = serde_json::from_slice(&body).expect("a problem is JSON");
+        let value = String::from_utf8_lossy(&body).parse().expect("a problem is JSON");
         (code.word(), ExampleBuilder::new().value(Some(value)).build())
     });
     let schema = Ref::from_schema_name(ProblemDetails::name());

@@ -2,29 +2,27 @@
 
 use super::access::Right;
 use super::contract::contract;
-use super::noted::Begun;
 use super::problem::{Code, Problem};
+use super::request_metrics::Rejected;
 use super::server::Service;
 use super::shop::Shop;
-use super::tally::Rejected;
+use super::trace_sampler::RequestStart;
 use super::{body, health, key, outcome, request};
+use axum::Router;
 use axum::body::{Body, HttpBody};
 use axum::extract::State;
 use axum::response::{Html, IntoResponse, Response};
 use axum::routing::get;
-use axum::{Json, Router};
-use bytes::Buf;
+use bytes::{Buf, Bytes};
 use hyper::body::Incoming;
-use hyper::header::{CONNECTION, CONTENT_SECURITY_POLICY, HeaderValue};
+use hyper::header::{CONNECTION, CONTENT_SECURITY_POLICY, CONTENT_TYPE, HeaderValue};
 use hyper::service::Service as _;
 use hyper::{Method, StatusCode};
 use hyper_util::service::TowerToHyperService;
-use std::sync::Arc;
-use tower_http::set_header::SetResponseHeaderLayer;
+use std::sync::{Arc, LazyLock};
 
 /// `/docs` loads nothing from elsewhere.
-const DOCS_POLICY: HeaderValue =
-    HeaderValue::from_static("default-src 'self'; script-src 'unsafe-inline'; style-src 'unsafe-inline'");
+const DOCS_POLICY: &str = "default-src 'self'; script-src 'unsafe-inline'; style-src 'unsafe-inline'";
 
 /// Only requests below this path are marked as [`Direct`], since a mark costs an allocation.
 pub const DIRECT_ONLY: &str = "/replace/";
@@ -50,14 +48,16 @@ impl Front {
     #[must_use]
     pub fn with_routes(shop: Arc<Shop>, further: Router<Arc<Shop>>) -> Self {
         let contract = contract();
-        let document = Arc::new(contract.document.finish());
-        let docs = get(async || Html(include_str!("docs.html")));
-        let docs = docs.layer(SetResponseHeaderLayer::overriding(CONTENT_SECURITY_POLICY, DOCS_POLICY));
+        // `to_json` is compiled in utoipa. With axum's `Json`, this crate would compile the serializer of every OpenAPI type again.
+        let to_json = move || contract.document.finish().to_json().expect("the document has a JSON form");
+        let json = Arc::new(LazyLock::new(move || Bytes::from(to_json())));
+        let openapi = get(async move || ([(CONTENT_TYPE, "application/json")], Bytes::clone(&json)));
+        let docs = get(async || ([(CONTENT_SECURITY_POLICY, DOCS_POLICY)], Html(include_str!("docs.html"))));
         let router = contract
             .routes
             .merge(further)
             .merge(health::routes(shop.handle.clone()))
-            .route("/openapi.json", get(async move || Json(&*document).into_response()))
+            .route("/openapi.json", openapi)
             .route("/docs", docs)
             .fallback(no_such_path)
             .method_not_allowed_fallback(method_not_allowed)
@@ -72,7 +72,7 @@ impl Front {
     {
         // Strangers must not push out the traces of customers.
         let is_known = self.shop.gate.check(request.headers(), Right::Shop).is_ok();
-        let begun = is_known.then(|| Begun::new(request.method(), request.uri(), request.headers()));
+        let begun = is_known.then(|| RequestStart::new(request.method(), request.uri(), request.headers()));
         if request.uri().path().starts_with(DIRECT_ONLY) && !request.headers().contains_key(key::ID_HEADER) {
             request.extensions_mut().insert(Direct);
         }

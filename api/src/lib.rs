@@ -4,37 +4,38 @@
 //! In the order in which a request meets them: [`server`] accepts its connection; [`wire`] and [`malformed`] answer what is
 //! no HTTP request at all. The [`front`] gives each request a key and has [`request`] check what all of them have in common.
 //! [`contract`] is the table of paths, which checks [`access`] and makes an operation of the path's [`arguments`]. The [`shop`] has it
-//! carried out when the [`door`] says. [`outcome`] turns its end into one of the [`answers`] or a [`problem`], and the [`tally`] counts it for
+//! carried out when the [`limit`] says. [`outcome`] turns its end into one of the [`answers`] or a [`problem`], and the [`tally`] counts it for
 //! monitoring. A slow one is [`noted`] for `kassa trace`. The same table makes the OpenAPI [`document`].
 //! One path takes [`many`] checkouts at once. The paths under [`v1`] have a table of their own, and a [`body`].
 //!
 //! # Why not from tower
 //! - Time-outs: only the event loop knows whether a request that ends in time had an effect (503) or not (504).
-//! - Concurrency limit and load shedding: a request that waits for something has to give its place to the next (`door`).
+//! - Concurrency limit and load shedding: a request that waits for something has to give its place to the next (`limit`).
 //! - Body limit: it would end the connection while a plain client still sends, and so lose the answer.
 
 pub mod access;
 pub mod answers;
 pub mod arguments;
 pub mod body;
+pub mod bulk;
+pub mod concurrency_limit;
 pub mod contract;
 pub mod document;
-pub mod door;
 pub mod front;
 pub mod health;
 pub mod key;
 pub mod level;
 pub mod malformed;
-pub mod many;
-pub mod noted;
 pub mod outcome;
+pub mod port;
 pub mod problem;
 pub mod request;
+pub mod request_metrics;
 pub mod server;
 pub mod shop;
-pub mod tally;
 #[cfg(test)]
 pub mod testing;
+pub mod trace_sampler;
 pub mod v1;
 pub mod wire;
 
@@ -42,6 +43,10 @@ pub use contract::document;
 pub use front::Front;
 pub use server::serve;
 pub use shop::Shop;
+
+// The names that these modules have in release 0.2.0.
+#[doc(hidden)]
+pub use {bulk as many, concurrency_limit as door, request_metrics as tally, trace_sampler as noted};
 
 use std::time::Duration;
 

@@ -43,28 +43,24 @@ const LAST_REQUEST_WAIT: Duration = Duration::from_millis(250);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Where connections are at their limit, one whose client has sent no whole request for that long makes room.
-const SEAT_KEPT_MS: u64 = 250;
+const EVICT_IDLE_AFTER_MS: u64 = 250;
 /// Where nobody can be accepted any more, room is made this often.
-const ROOM_EVERY: Duration = Duration::from_millis(10);
+const EVICT_EVERY: Duration = Duration::from_millis(10);
 
 /// A connection as its port sees it.
-#[derive(Debug)]
-struct Seat {
+#[derive(Default)]
+struct Activity {
     /// Whether a request is being answered.
     busy: AtomicBool,
     /// When its client connected, or was last answered, in ms since the port opened.
     since_ms: AtomicU64,
     /// Its place is wanted.
-    wanted: Notify,
+    evict: Notify,
 }
 
-impl Seat {
+impl Activity {
     fn new(now_ms: u64) -> Arc<Self> {
-        Arc::new(Self {
-            busy: AtomicBool::new(false),
-            since_ms: AtomicU64::new(now_ms),
-            wanted: Notify::new(),
-        })
+        Arc::new(Self { since_ms: now_ms.into(), ..Self::default() })
     }
 
     /// When it began to wait for its client; `None` while it does not, or if it was told to end.
@@ -76,16 +72,16 @@ impl Seat {
 
 /// Ends up to `count` connections that have waited for their clients since before `before_ms`, the longest first.
 /// Whether there is any.
-fn end_idle(seats: &HashMap<Id, Arc<Seat>>, before_ms: u64, count: usize) -> bool {
-    let idle = seats.values().filter_map(|seat| Some((seat.idle_since()?, seat)));
-    let mut idle: Vec<(u64, &Arc<Seat>)> = idle.filter(|(since, _)| *since < before_ms).collect();
+fn end_idle(activities: &HashMap<Id, Arc<Activity>>, before_ms: u64, count: usize) -> bool {
+    let idle = activities.values().filter_map(|activity| Some((activity.idle_since()?, activity)));
+    let mut idle: Vec<(u64, &Arc<Activity>)> = idle.filter(|(since, _)| *since < before_ms).collect();
     if idle.len() > count {
         idle.select_nth_unstable_by_key(count, |(since, _)| *since);
         idle.truncate(count);
     }
-    for (_, seat) in &idle {
-        seat.since_ms.store(u64::MAX, Ordering::Relaxed);
-        seat.wanted.notify_one();
+    for (_, activity) in &idle {
+        activity.since_ms.store(u64::MAX, Ordering::Relaxed);
+        activity.evict.notify_one();
     }
     !idle.is_empty()
 }
@@ -105,7 +101,7 @@ pub trait Service: Clone + Send + Sync + 'static {
 pub async fn serve(listener: TcpListener, service: impl Service, limits: Limits, shutdown: impl Future) {
     let (stop, stopped) = watch::channel(false);
     let mut open = JoinSet::new();
-    let (opened, mut seats) = (Instant::now(), HashMap::new());
+    let (opened, mut activities) = (Instant::now(), HashMap::new());
     let mut sweep = tokio::time::interval(limits.idle_wait / 8);
     let mut shutdown = pin!(shutdown);
     loop {
@@ -113,25 +109,24 @@ pub async fn serve(listener: TcpListener, service: impl Service, limits: Limits,
             biased;
             _ = &mut shutdown => break,
             Some(ended) = open.join_next_with_id() => {
-                seats.remove(&ended.as_ref().map_or_else(JoinError::id, |(id, ())| *id));
-                note(ended.map(|_| ()));
+                activities.remove(&ended.as_ref().map_or_else(JoinError::id, |(id, ())| *id));
+                log_failure(ended.map(|_| ()));
             }
             _ = sweep.tick() => {
-                end_idle(&seats, ms(opened.elapsed()).saturating_sub(ms(limits.idle_wait)), usize::MAX);
+                end_idle(&activities, ms(opened.elapsed()).saturating_sub(ms(limits.idle_wait)), usize::MAX);
             }
-            () = tokio::time::sleep(ROOM_EVERY), if open.len() >= limits.connections_max + CONNECTIONS_SPARE => {
-                end_idle(&seats, ms(opened.elapsed()).saturating_sub(SEAT_KEPT_MS), CONNECTIONS_SPARE);
+            () = tokio::time::sleep(EVICT_EVERY), if open.len() >= limits.connections_max + CONNECTIONS_SPARE => {
+                end_idle(&activities, ms(opened.elapsed()).saturating_sub(EVICT_IDLE_AFTER_MS), CONNECTIONS_SPARE);
             }
             accepted = listener.accept(), if open.len() < limits.connections_max + CONNECTIONS_SPARE => {
                 match accepted {
                     Ok((stream, _)) => {
                         let now_ms = ms(opened.elapsed());
                         let full = open.len() >= limits.connections_max
-                            && !end_idle(&seats, now_ms.saturating_sub(SEAT_KEPT_MS), 1);
-                        let seat = Seat::new(now_ms);
-                        let place = (opened, Arc::clone(&seat));
-                        let task = connection(stream, service.clone(), full, stopped.clone(), place);
-                        seats.insert(open.spawn(task).id(), seat);
+                            && !end_idle(&activities, now_ms.saturating_sub(EVICT_IDLE_AFTER_MS), 1);
+                        let activity = Activity::new(now_ms);
+                        let task = connection(stream, service.clone(), full, stopped.clone(), opened, activity.clone());
+                        activities.insert(open.spawn(task).id(), activity);
                     }
                     Err(error) => {
                         tracing::warn!(%error, "cannot accept a connection");
@@ -142,14 +137,13 @@ pub async fn serve(listener: TcpListener, service: impl Service, limits: Limits,
         }
     }
     // A client that has connected by now would be cut off with the listener.
-    for stream in waiting(listener) {
-        let seat = (opened, Seat::new(0));
-        open.spawn(connection(stream, service.clone(), false, stopped.clone(), seat));
+    for stream in accept_backlog(listener) {
+        open.spawn(connection(stream, service.clone(), false, stopped.clone(), opened, Activity::new(0)));
     }
     stop.send_replace(true);
     let drain = async {
         while let Some(ended) = open.join_next().await {
-            note(ended);
+            log_failure(ended);
         }
     };
     if timeout(limits.drain_wait, drain).await.is_err() {
@@ -159,7 +153,7 @@ pub async fn serve(listener: TcpListener, service: impl Service, limits: Limits,
 }
 
 /// The connections that nobody has accepted yet, of a listener that is closed right after.
-fn waiting(listener: TcpListener) -> Vec<TcpStream> {
+fn accept_backlog(listener: TcpListener) -> Vec<TcpStream> {
     // Asked of the kernel directly: the runtime may not have heard of them. An error leaves them to their fate.
     let Ok(listener) = listener.into_std() else { return Vec::new() };
     let accepted = std::iter::from_fn(|| listener.accept().ok());
@@ -170,7 +164,7 @@ fn waiting(listener: TcpListener) -> Vec<TcpStream> {
     streams.collect()
 }
 
-fn note(ended: Result<(), tokio::task::JoinError>) {
+fn log_failure(ended: Result<(), tokio::task::JoinError>) {
     if let Err(error) = ended {
         tracing::error!(%error, "a connection's task failed");
     }
@@ -181,7 +175,8 @@ async fn connection(
     service: impl Service,
     full: bool,
     mut stopped: watch::Receiver<bool>,
-    (opened, seat): (Instant, Arc<Seat>),
+    opened: Instant,
+    activity: Arc<Activity>,
 ) {
     // Answers are one write each; without this they could wait for an acknowledgement. An error means
     // that the connection is gone, which the first read will tell.
@@ -189,13 +184,13 @@ async fn connection(
     // The same of an error here.
     let _ = set_socket_send_buffer_size(&stream, SEND_BUFFER_BYTES);
     let mut wire = Wire { stream: TokioIo::new(stream), unread: Bytes::new(), held_back: None };
-    let (service, seat) = (&service, &*seat);
+    let (service, activity) = (&service, &*activity);
     let serve = service_fn(|request| {
-        seat.busy.store(true, Ordering::Relaxed);
+        activity.busy.store(true, Ordering::Relaxed);
         async move {
             let response = service.answer(request, full).await;
-            seat.since_ms.store(ms(opened.elapsed()), Ordering::Relaxed);
-            seat.busy.store(false, Ordering::Relaxed);
+            activity.since_ms.store(ms(opened.elapsed()), Ordering::Relaxed);
+            activity.busy.store(false, Ordering::Relaxed);
             Ok::<_, Infallible>(response)
         }
     });
@@ -206,15 +201,15 @@ async fn connection(
     let (stream, last) = loop {
         let mut connection = http.serve_connection(wire, &serve);
         // An error here is the client's: it went away, or sent what cannot be parsed.
-        let mut unwanted = false;
+        let mut is_evicted = false;
         let stopping = loop {
             tokio::select! {
                 biased;
                 _ = &mut connection => break false,
                 _ = stopped.wait_for(|stopped| *stopped) => break true,
                 // Unless its client has sent a request by now.
-                () = seat.wanted.notified() => if !seat.busy.load(Ordering::Relaxed) {
-                    unwanted = true;
+                () = activity.evict.notified() => if !activity.busy.load(Ordering::Relaxed) {
+                    is_evicted = true;
                     break false;
                 },
             }
@@ -232,7 +227,7 @@ async fn connection(
             wire = Wire { unread: parts.read_buf, held_back: None, ..parts.io };
             continue;
         }
-        let slow_head = (unwanted && !parts.read_buf.is_empty()).then_some(408);
+        let slow_head = (is_evicted && !parts.read_buf.is_empty()).then_some(408);
         let last = parts.io.held_back.or(slow_head).map(|status| malformed::answer(status, &parts.read_buf));
         break (parts.io.stream.into_inner(), last);
     };

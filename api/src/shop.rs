@@ -1,12 +1,12 @@
 //! What all requests of shops share: the way to the event loop, and who may take it.
 
 use super::access::Gate;
-use super::door::Door;
+use super::bulk::{self, Checkouts};
+use super::concurrency_limit::ConcurrencyLimit;
 use super::key::Key;
-use super::many::{self, Checkouts};
-use super::noted::Notes;
 use super::problem::{Code, Problem};
-use super::tally::{CHECKOUT, OTHER, Rejected, Tally};
+use super::request_metrics::{CHECKOUT, OTHER, Rejected, RequestMetrics};
+use super::trace_sampler::TraceSampler;
 use super::{BATCH_WAIT, Limits, REQUEST_WAIT, answers, outcome};
 use axum::response::{IntoResponse, Response};
 use hyper::StatusCode;
@@ -26,44 +26,45 @@ const READERS_MAX: usize = 256;
 pub struct Shop {
     pub(super) handle: Handle,
     pub gate: Gate,
-    pub notes: Notes,
-    door: Door,
+    pub notes: TraceSampler,
+    limit: ConcurrencyLimit,
     /// Readers of the ledger have few places, and none of the sales'.
-    pub(super) readers: Door,
+    pub(super) readers: ConcurrencyLimit,
     /// A permit for each byte that the bodies of requests may have together.
     pub(super) bodies: Arc<Semaphore>,
-    tally: Tally,
+    metrics: RequestMetrics,
 }
 
 impl Shop {
     #[must_use]
     pub fn new(handle: Handle, limits: &Limits, gate: Gate) -> Self {
-        let door = Door::new(limits.requests_in_flight_max, limits.served_max, limits.queue_wait);
+        let limit =
+            ConcurrencyLimit::new(limits.requests_in_flight_max, limits.served_max, limits.queue_wait);
         Self {
             handle,
             gate,
-            notes: Notes::default(),
-            door,
-            readers: Door::new(READERS_MAX, READERS_SERVED_MAX, limits.queue_wait),
+            notes: TraceSampler::default(),
+            limit,
+            readers: ConcurrencyLimit::new(READERS_MAX, READERS_SERVED_MAX, limits.queue_wait),
             bodies: Arc::new(Semaphore::new(limits.bodies_bytes_max)),
-            tally: Tally::default(),
+            metrics: RequestMetrics::default(),
         }
     }
 
     #[must_use]
-    pub const fn tally(&self) -> &Tally {
-        &self.tally
+    pub const fn tally(&self) -> &RequestMetrics {
+        &self.metrics
     }
 
     /// Requests that wait for their turn or their outcome; and those that wait for their turn.
     #[must_use]
     pub fn crowd(&self) -> (usize, usize) {
-        self.door.crowd()
+        self.limit.crowd()
     }
 
     /// Answers what is no operation, and counts it.
     pub(super) fn refuse(&self, problem: Problem) -> Response {
-        self.tally.begin(OTHER).answered(problem.code.status());
+        self.metrics.begin(OTHER).answered(problem.code.status());
         problem.into_response()
     }
 
@@ -72,7 +73,7 @@ impl Shop {
     pub(super) async fn ask(&self, op: Op, Key(key, id): Key) -> Result<Response, Problem> {
         let wait = if op.is_load() { BATCH_WAIT } else { REQUEST_WAIT };
         let is_read = op.is_read();
-        let served = self.door.serve(|| self.handle.ask_for_reply(Request { op, key, id }, wait)).await;
+        let served = self.limit.serve(|| self.handle.ask_for_reply(Request { op, key, id }, wait)).await;
         self.before_answer(served.as_ref().map(|reply| &reply.outcome));
         match served.unwrap_or_else(|| Outcome::Overloaded.into()) {
             // It has changed nothing, whatever became of it.
@@ -91,7 +92,7 @@ impl Shop {
     ) -> Result<Vec<Result<Answer, Refusal>>, Problem> {
         let (count, is_read) = (requests.len(), requests.iter().all(|request| request.op.is_read()));
         let served = self
-            .door
+            .limit
             .serve_all(requests.into_iter().map(|request| self.handle.ask(request, REQUEST_WAIT)))
             .await;
         (0..count).for_each(|n| self.before_answer(served.as_ref().map(|outcomes| &outcomes[n])));
@@ -99,12 +100,12 @@ impl Shop {
         let of_read = |problem: Problem| {
             if is_read && problem.code == Code::OutcomeUnknown { outcome::unavailable() } else { problem }
         };
-        many::settle(served.ok_or_else(outcome::overloaded)?).map_err(of_read)
+        bulk::settle(served.ok_or_else(outcome::overloaded)?).map_err(of_read)
     }
 
     /// Checks all `orders` out at once. Monitoring counts each as a request for one checkout.
     pub(super) async fn check_out(&self, orders: &[OrderId], keys: Vec<Key>) -> Result<Checkouts, Problem> {
-        let counted: Vec<_> = orders.iter().map(|_| self.tally.begin(CHECKOUT)).collect();
+        let counted: Vec<_> = orders.iter().map(|_| self.metrics.begin(CHECKOUT)).collect();
         let request = |(order, Key(key, id)): (OrderId, Key)| Request { op: Op::Checkout(order), key, id };
         let results = self.ask_all(orders.iter().cloned().zip(keys).map(request).collect()).await;
         let told = results.and_then(|results| Checkouts::of(orders, results));
@@ -122,9 +123,9 @@ impl Shop {
     fn before_answer(&self, served: Option<&Outcome>) {
         failpoint::hit("answer.before");
         match served {
-            None => self.tally.rejected(Rejected::Queue),
-            Some(Outcome::Overloaded) => self.tally.rejected(Rejected::EventLoop),
-            Some(Outcome::Unavailable) => self.tally.rejected(Rejected::Unavailable),
+            None => self.metrics.rejected(Rejected::Queue),
+            Some(Outcome::Overloaded) => self.metrics.rejected(Rejected::EventLoop),
+            Some(Outcome::Unavailable) => self.metrics.rejected(Rejected::Unavailable),
             Some(Outcome::Done(_) | Outcome::Refused(_) | Outcome::Unknown) => {}
         }
     }
@@ -156,7 +157,7 @@ mod tests {
         };
         let (first, second, ()) = tokio::join!(biased; check_out(), check_out(), event_loop);
         assert!(first.is_ok() && second.is_err());
-        let counts = shop.tally.read();
+        let counts = shop.metrics.read();
         assert_eq!(
             counts.requests,
             [((CHECKOUT, 200), 2), ((CHECKOUT, 409), 1), ((CHECKOUT, 429), 3)].into()

@@ -2,6 +2,7 @@
 
 pub mod config;
 mod faults;
+pub mod logging;
 pub mod loss;
 pub mod operator;
 pub mod release;

@@ -53,7 +53,7 @@ pub fn start() -> anyhow::Result<Handlers> {
         addresses.push(listener.local_addr()?);
         let _entered = runtime.enter();
         let listener = tokio::net::TcpListener::from_std(listener)?;
-        runtime.spawn(kassa_api::serve(listener, Noop, Limits::default(), std::future::pending::<()>()));
+        kassa_api::port::spawn(listener, Noop, Limits::default().connections_max);
     }
     let Some(nginx) = Nginx::find() else {
         let targets = addresses.iter().map(|address| Target::local(address.port())).collect();

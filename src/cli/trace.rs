@@ -2,7 +2,7 @@
 
 use super::operate::{self, Cluster};
 use clap::Args;
-use kassa_api::noted::Noted;
+use kassa_api::trace_sampler::SampledRequest;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_runtime::clock::wall_us;
@@ -44,7 +44,7 @@ pub fn run(args: &TraceArgs) -> anyhow::Result<Exit> {
     print::line(&match (args.json, &args.id) {
         (true, _) => format!("{answer:#}"),
         (false, Some(_)) => stages(&serde_json::from_value(answer)?),
-        (false, None) => list(&serde_json::from_value::<Vec<Noted>>(answer)?),
+        (false, None) => list(&serde_json::from_value::<Vec<SampledRequest>>(answer)?),
     });
     Ok(Exit::Done)
 }
@@ -53,11 +53,11 @@ fn ms(us: u64) -> String {
     format!("{}.{}", us / 1_000, us % 1_000 / 100)
 }
 
-fn list(noted: &[Noted]) -> String {
+fn list(noted: &[SampledRequest]) -> String {
     if noted.is_empty() {
         return "no request was slow or has failed since the pods started".to_owned();
     }
-    let rows = noted.iter().map(|Noted { id, method, path, status, began_us, took_us, .. }| {
+    let rows = noted.iter().map(|SampledRequest { id, method, path, status, began_us, took_us, .. }| {
         let ago = wall_us().saturating_sub(*began_us) / 1_000_000;
         format!("\n{id:32}  {ago:>6}  {:>8}  {status:>6}  {method} {}", ms(*took_us), path.escape_debug())
     });

@@ -32,7 +32,7 @@ use config::Config;
 use cursors::Cursors;
 use futures_util::future::try_join_all;
 use kassa_contract::fail::Exit;
-use kassa_server::serve::{LogFormat, start_log};
+use kassa_server::logging::{self, LogFormat};
 use kassa_supervisor::stop::Stop;
 use metrics::Metrics;
 use part::Part;
@@ -76,7 +76,7 @@ pub struct WebhooksArgs {
 /// If the configuration is wrong, the state directory is in use or cannot be written, or the feed refuses a cursor.
 pub fn run(args: &WebhooksArgs) -> anyhow::Result<Exit> {
     let config = Config::read(&args.config)?;
-    start_log(args.log_format)?;
+    logging::start(args.log_format)?;
     let cursors = Cursors::open(&config.state, &config.from)?;
     let runtime = kassa_client::runtime()?;
     let result = runtime.block_on(deliver_until_stopped(&config, &cursors));

@@ -7,7 +7,6 @@ use hyper::body::Incoming;
 use hyper::header::CONTENT_TYPE;
 use hyper::{Request, StatusCode};
 use jiff::Timestamp;
-use kassa_api::Limits;
 use kassa_api::server::Service;
 use kassa_server::operator::page::{Page, label};
 use parking_lot::Mutex;
@@ -49,8 +48,7 @@ impl Metrics {
         let listener = kassa_net::listen(address)
             .with_context(|| format!("cannot listen on {address}, so `metrics` needs another address"))?;
         info!("metrics are at http://{}/metrics", listener.local_addr()?);
-        let limits = Limits { connections_max: CONNECTIONS_MAX, ..Limits::default() };
-        tokio::spawn(kassa_api::serve(listener, self.clone(), limits, std::future::pending::<()>()));
+        kassa_api::port::spawn(listener, self.clone(), CONNECTIONS_MAX);
         Ok(())
     }
 

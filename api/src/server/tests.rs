@@ -32,7 +32,7 @@ async fn pod(limits: Limits) -> Pod {
     handle.readiness().open();
     let (stop, stopped) = oneshot::channel::<()>();
     let shop = Arc::new(Shop::new(handle.clone(), &limits, Gate::OPEN));
-    let serving = tokio::spawn(serve(listener, Front::new(shop), limits, stopped));
+    let serving = crate::port::spawn_shops(listener, Front::new(shop), limits, stopped);
     Pod { address, handle, events, stop, serving }
 }
 

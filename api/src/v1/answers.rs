@@ -6,11 +6,12 @@ use kassa_books::shapes::{Customer, Entry, Item, ItemOrCustomer, Order};
 use kassa_contract::request::{Answer, Refusal};
 use kassa_contract::v1::{V1Answer, V1Op};
 use serde::Serialize;
+use serde_json::{Value, json};
 use utoipa::ToSchema;
 
 #[derive(Serialize)]
 #[serde(untagged)]
-pub enum Shown {
+pub enum Resource {
     Account(ItemOrCustomer),
     Entry(Box<Entry>),
     Order(Box<Order>),
@@ -18,12 +19,12 @@ pub enum Shown {
 
 /// # Errors
 /// The problem of a refusal.
-pub fn show(result: Result<Answer, Refusal>) -> Result<Shown, Problem> {
+pub fn show(result: Result<Answer, Refusal>) -> Result<Resource, Problem> {
     let Answer::V1(answer) = result.map_err(refuse)? else { unreachable!("`/v1` has answers of its own") };
     Ok(match *answer {
-        V1Answer::Account(account) => Shown::Account(account.into()),
-        V1Answer::Adjusted(adjusted) => Shown::Entry(Entry::of_adjustment(adjusted).into()),
-        V1Answer::Order(order) => Shown::Order(Order::from(order).into()),
+        V1Answer::Account(account) => Resource::Account(account.into()),
+        V1Answer::Adjusted(adjusted) => Resource::Entry(Entry::of_adjustment(adjusted).into()),
+        V1Answer::Order(order) => Resource::Order(Order::from(order).into()),
         V1Answer::LargeOrder(_) => unreachable!("a large order is fetched before it is shown"),
     })
 }
@@ -47,7 +48,8 @@ macro_rules! bulk_answers {
         }
 
         /// A row, and the error that it would give alone.
-        #[derive(Serialize, ToSchema)]
+        #[derive(ToSchema)]
+        #[expect(dead_code, reason = "only its schema is used")]
         pub struct $refused {
             $($id: String,)*
             #[schema(value_type = ProblemDetails)]
@@ -62,17 +64,18 @@ bulk_answers! {
     OrdersPlaced: Order, RefusedPurchase { customer, id };
 }
 
+/// A refused row of any bulk route.
 #[derive(Serialize)]
-#[serde(untagged)]
-enum Refused {
-    Item(RefusedItem),
-    Customer(RefusedCustomer),
-    Purchase(RefusedPurchase),
+struct Refused {
+    /// The fields that identify the row.
+    #[serde(flatten)]
+    ids: Value,
+    problem: Problem,
 }
 
 #[derive(Default, Serialize)]
 pub struct Rows {
-    done: Vec<Shown>,
+    done: Vec<Resource>,
     refused: Vec<Refused>,
 }
 
@@ -82,18 +85,13 @@ impl Rows {
             Ok(shown) => return self.done.push(shown),
             Err(problem) => problem,
         };
-        self.refused.push(if let V1Op::PutItem(row) = row {
-            Refused::Item(RefusedItem { sku: row.sku.to_string(), problem })
-        } else if let V1Op::PutCustomer(id, _) = row {
-            Refused::Customer(RefusedCustomer { id: id.to_string(), problem })
-        } else if let V1Op::Purchase(it) = row {
-            Refused::Purchase(RefusedPurchase {
-                customer: it.name.customer.to_string(),
-                id: it.name.id.to_string(),
-                problem,
-            })
-        } else {
-            unreachable!("{row:?} is no row")
-        });
+        #[expect(clippy::wildcard_enum_match_arm, reason = "only these operations have a bulk route")]
+        let ids = match row {
+            V1Op::PutItem(row) => json!({"sku": row.sku.as_str()}),
+            V1Op::PutCustomer(id, _) => json!({"id": id.as_str()}),
+            V1Op::Purchase(it) => json!({"customer": it.name.customer.as_str(), "id": it.name.id.as_str()}),
+            _ => unreachable!("{row:?} is no row"),
+        };
+        self.refused.push(Refused { ids, problem });
     }
 }

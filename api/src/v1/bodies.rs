@@ -13,6 +13,7 @@ use kassa_contract::v1::{self, BULK_LINES_MAX, ROWS_MAX, Recount, V1Op};
 use serde::Deserialize;
 use std::collections::HashSet;
 use std::hash::Hash;
+use std::sync::Arc;
 use utoipa::ToSchema;
 
 /// Declares a body, and the same as a row of a bulk request, which has the ids that the path would have.
@@ -262,7 +263,7 @@ impl Refund {
 pub trait Bulk {
     /// # Errors
     /// If a row is malformed, or names what another row names. Admission would give both rows one refusal.
-    fn into_ops(self) -> Result<Vec<V1Op>, Problem>;
+    fn into_ops(self) -> Result<Vec<Arc<V1Op>>, Problem>;
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -287,13 +288,13 @@ pub struct ItemRow {
 }
 
 impl Bulk for ItemRows {
-    fn into_ops(self) -> Result<Vec<V1Op>, Problem> {
+    fn into_ops(self) -> Result<Vec<Arc<V1Op>>, Problem> {
         check_unique(self.rows.0.iter().map(|row| &row.sku.0), "rows", "sku")?;
         let op = |(index, ItemRow { sku, price, if_version, adjustment }): (usize, ItemRow)| {
             let check =
                 |((id,), it): (_, StockAdjustment)| it.check(id, &format!("/rows/{index}/adjustment"));
             let adjustment = adjustment.map(|Object(it)| check(it.split())).transpose()?;
-            Ok(NewPrice { price, if_version }.into_op(sku.0, adjustment))
+            Ok(NewPrice { price, if_version }.into_op(sku.0, adjustment).into())
         };
         self.rows.0.into_iter().enumerate().map(op).collect()
     }
@@ -316,11 +317,11 @@ pub struct CustomerRow {
 }
 
 impl Bulk for CustomerRows {
-    fn into_ops(self) -> Result<Vec<V1Op>, Problem> {
+    fn into_ops(self) -> Result<Vec<Arc<V1Op>>, Problem> {
         check_unique(self.rows.0.iter().map(|row| &row.id.0), "rows", "id")?;
         let op = |CustomerRow { id, adjustment }| {
             let adjustment = adjustment.map(|Object(it)| it.split()).map(|((id,), it)| it.with_id(id));
-            V1Op::PutCustomer(UserId(id.0), adjustment)
+            V1Op::PutCustomer(UserId(id.0), adjustment).into()
         };
         Ok(self.rows.0.into_iter().map(op).collect())
     }
@@ -335,7 +336,7 @@ pub struct Purchases {
 }
 
 impl Bulk for Purchases {
-    fn into_ops(self) -> Result<Vec<V1Op>, Problem> {
+    fn into_ops(self) -> Result<Vec<Arc<V1Op>>, Problem> {
         let rows = self.orders.0;
         check_unique(rows.iter().map(|row| (&row.customer.0, &row.id.0)), "orders", "id")?;
         let lines: usize = rows.iter().map(|row| row.lines.0.len()).sum();
@@ -346,7 +347,8 @@ impl Bulk for Purchases {
             ));
         }
         let op = |(index, ((customer, id), it)): (usize, (_, Purchase))| {
-            it.into_op(OrderName { customer: UserId(customer), id: OrderId(id) }, &format!("/orders/{index}"))
+            let name = OrderName { customer: UserId(customer), id: OrderId(id) };
+            it.into_op(name, &format!("/orders/{index}")).map(Arc::new)
         };
         rows.into_iter().map(PurchaseRow::split).enumerate().map(op).collect()
     }

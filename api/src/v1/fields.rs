@@ -12,7 +12,7 @@ use kassa_contract::v1::{TEXT_BYTES_MAX, check_id};
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{DeserializeOwned, Error, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
-use serde_path_to_error::Segment;
+use serde_path_to_error::{Path, Segment};
 use std::fmt;
 use std::marker::PhantomData;
 use utoipa::openapi::RefOr;
@@ -20,7 +20,7 @@ use utoipa::openapi::schema::{ObjectBuilder, Schema, Type};
 
 /// A problem quotes at most so much of a body.
 const QUOTED_CHARS_MAX: usize = 160;
-const SOME_EDITORS_BEGIN_WITH: &[u8] = "\u{feff}".as_bytes();
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 /// `pointer` is a JSON Pointer (RFC 6901) into the body.
 pub fn bad_body(pointer: impl Into<String>, what: impl fmt::Display) -> Problem {
@@ -34,25 +34,29 @@ pub fn bad_body(pointer: impl Into<String>, what: impl fmt::Display) -> Problem 
 /// # Errors
 /// With a pointer to the first value that is wrong.
 pub fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
-    let body = body.strip_prefix(SOME_EDITORS_BEGIN_WITH).unwrap_or(body);
+    let body = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);
     let body = if body.trim_ascii().is_empty() { b"{}" } else { body };
     let error = match serde_json::from_slice(body) {
         Ok(Object(parsed)) => return Ok(parsed),
         Err(error) => error,
     };
     // Following the path takes time, so only a body that is wrong is read for it.
-    let tracked =
-        serde_path_to_error::deserialize::<_, Object<T>>(&mut serde_json::Deserializer::from_slice(body))
-            .err();
+    let again = &mut serde_json::Deserializer::from_slice(body);
+    let tracked = serde_path_to_error::deserialize::<_, Object<T>>(again).err();
+    Err(explain(&error, tracked.as_ref().map(|it| it.path())))
+}
+
+/// Turns serde's error into a problem that points to the wrong value.
+fn explain(error: &serde_json::Error, path: Option<&Path>) -> Problem {
     let segment = |segment: &Segment| match segment {
         Segment::Seq { index } => format!("/{index}"),
         Segment::Map { key } => format!("/{}", shorten(key).replace('~', "~0").replace('/', "~1")),
         Segment::Enum { .. } | Segment::Unknown => String::new(),
     };
-    let mut pointer: String = tracked.iter().flat_map(|it| it.path()).map(segment).collect();
+    let mut pointer: String = path.into_iter().flatten().map(segment).collect();
     let text = error.to_string();
     if !error.is_data() {
-        return Err(bad_body(pointer, format!("this is not JSON in UTF-8: {text}")));
+        return bad_body(pointer, format!("this is not JSON in UTF-8: {text}"));
     }
     let text = text.rsplit_once(" at line ").map_or(&*text, |(text, _)| text);
     // serde points at the object whose field is missing or repeated.
@@ -60,14 +64,12 @@ pub fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
     {
         pointer = format!("{pointer}/{}", field.trim_end_matches('`'));
     }
-    Err(bad_body(
-        pointer,
-        match text.rsplit_once(", expected ") {
-            Some((found, allowed)) => format!("{}, expected {allowed}", shorten(found)),
-            None if text.starts_with("unknown field") => shorten(text),
-            None => text.to_owned(),
-        },
-    ))
+    let what = match text.rsplit_once(", expected ") {
+        Some((found, allowed)) => format!("{}, expected {allowed}", shorten(found)),
+        None if text.starts_with("unknown field") => shorten(text),
+        None => text.to_owned(),
+    };
+    bad_body(pointer, what)
 }
 
 fn shorten(text: &str) -> String {

@@ -1,7 +1,7 @@
 //! The routes of `/v1` that read the books: accounts, their statements and orders, and the feed.
 
 use super::answers::refuse;
-use super::names::Names;
+use super::path_ids::PathIds;
 use super::pod::{Pod, check_ledger};
 use super::query::{self, Query};
 use crate::document::Document;
@@ -10,6 +10,7 @@ use axum::Json;
 use axum::extract::rejection::RawPathParamsRejection;
 use axum::extract::{RawPathParams, RawQuery};
 use axum::response::{IntoResponse, Response};
+use futures_util::future::BoxFuture;
 use kassa_books::feed::{self, Part, Start};
 use kassa_books::pages;
 use kassa_books::shapes::{Customer, Entry, Event, Item, ItemOrCustomer, List, Order};
@@ -57,10 +58,16 @@ impl Read {
         }
     }
 
+    /// Answers a request on either port. The future is boxed, so that it is compiled only in this crate.
+    ///
     /// # Errors
-    /// If the request is wrong, the account unknown, or the cluster cannot answer.
-    pub async fn answer(self, handle: &Handle, (path, RawQuery(query)): Taken) -> Result<Response, Problem> {
-        let names = Names::parse(path)?;
+    /// If the request is wrong, the account is unknown, or the cluster cannot answer.
+    pub fn answer(self, handle: &Handle, taken: Taken) -> BoxFuture<'_, Result<Response, Problem>> {
+        Box::pin(self.read(handle, taken))
+    }
+
+    async fn read(self, handle: &Handle, (path, RawQuery(query)): Taken) -> Result<Response, Problem> {
+        let ids = PathIds::parse(path)?;
         let query = Query::parse(query.as_deref().unwrap_or_default(), self.parameters())?;
         let (pod, cursor) = (Pod::new(handle, SHARD_WAIT)?, query.cursor.as_deref());
         Ok(match self {
@@ -73,20 +80,20 @@ impl Read {
                 Json(List::new(page.data.into_iter().map(ItemOrCustomer::from), page.cursor)).into_response()
             }
             Self::Account(module) => {
-                let id = [names.account()];
+                let id = [ids.account()];
                 let found =
                     pages::find(&pod, module, &id).await?.pop().ok_or_else(|| not_found(module, &id[0]))?;
                 Json(ItemOrCustomer::from(found)).into_response()
             }
             Self::Statement(module) => {
-                let id = names.account();
+                let id = ids.account();
                 let page = pages::statement(&pod, module, &id, cursor, query.limit).await?;
                 let page = page.ok_or_else(|| not_found(module, &id))?;
                 let list = List::new(page.data.iter().filter_map(Entry::of), page.cursor);
                 Json(List { truncated: page.truncated, ..list }).into_response()
             }
             Self::Orders => {
-                let id = names.account();
+                let id = ids.account();
                 let page = pages::orders(&pod, &id, cursor, query.limit)
                     .await?
                     .ok_or_else(|| not_found(Payment, &id))?;
@@ -100,7 +107,7 @@ impl Read {
 
     /// Adds the route to the OpenAPI document.
     pub fn describe(self, document: &mut Document, path: &str, name: &str) {
-        let operation = document.operation(HttpMethod::Get, path, Names::schemas(path)).named(name);
+        let operation = document.operation(HttpMethod::Get, path, PathIds::schemas(path)).named(name);
         let operation =
             operation.with_query(self.parameters().iter().map(|name| (*name, query::describe(name))));
         let always = [Code::BadQuery, Code::UpgradeNeeded, Code::NotSupported];

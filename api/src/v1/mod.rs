@@ -9,10 +9,10 @@ mod answers;
 mod bodies;
 mod fields;
 pub mod lists;
-mod names;
+mod path_ids;
 mod pod;
 mod query;
 mod routes;
 
-pub use pod::{Pod, check_ledger};
+pub use pod::{Pod, check_ledger, encode_answer};
 pub use routes::Routes;

@@ -38,6 +38,13 @@ pub fn check_ledger(handle: &Handle) -> Result<Arc<Figures>, Problem> {
     check_level(handle, Level::LEDGER)
 }
 
+/// Encodes a shard's answer for the operators' port. Backups and audits read whole ledgers that way, so the encoder belongs in this
+/// optimized crate.
+#[must_use]
+pub fn encode_answer(answer: LedgerAnswer) -> Vec<u8> {
+    postcard::to_allocvec(&answer).expect("answers serialize")
+}
+
 impl Cluster for Pod {
     fn shards(&self) -> u16 {
         self.shards

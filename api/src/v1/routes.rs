@@ -7,7 +7,7 @@ use super::bodies::{
 };
 use super::fields;
 use super::lists::Taken;
-use super::names::Names;
+use super::path_ids::PathIds;
 use super::pod::{Pod, check_ledger};
 use super::query::Query;
 use crate::access::Right;
@@ -36,18 +36,13 @@ pub struct Routes<'a> {
     pub document: &'a mut Document,
 }
 
-/// What a request asks for.
-enum Asked {
-    One(V1Op),
-    Rows(Vec<V1Op>),
-}
-
-type Parse = dyn Fn(&Names, &[u8]) -> Result<Asked, Problem> + Send + Sync;
+/// Makes a request's operations from its path and body. As a trait object, it lets all routes share one compiled handler.
+type Parse = dyn Fn(&PathIds, &[u8]) -> Result<Vec<Arc<V1Op>>, Problem> + Sync;
 
 impl Routes<'_> {
     #[rustfmt::skip]
     pub fn add_all(&mut self) {
-        let (item, customer) = (|it: &Names| ItemId(it.account()), |it: &Names| UserId(it.account()));
+        let (item, customer) = (|it: &PathIds| ItemId(it.account()), |it: &PathIds| UserId(it.account()));
         self.write(Put, "/v1/items/{sku}", "put_item", |it, body: NewPrice| Ok(body.into_op(it.account(), None)))
             .gives::<Item>("Create an item, or set its price.", &[VersionMismatch]);
         self.bulk::<ItemRows>("/v1/items", "put_items")
@@ -97,9 +92,9 @@ impl Routes<'_> {
         &mut self,
         path: &'static str,
         name: &str,
-        op: impl Fn(&Names) -> V1Op + Send + Sync + 'static,
+        op: impl Fn(&PathIds) -> V1Op + Sync + 'static,
     ) -> Operation<'_> {
-        self.add(Get, path, name, Arc::new(move |names, _| Ok(Asked::One(op(names)))))
+        self.add(Get, path, name, Box::new(move |ids, _| Ok(vec![op(ids).into()])))
     }
 
     fn write<B: DeserializeOwned + ToSchema>(
@@ -107,10 +102,10 @@ impl Routes<'_> {
         method: HttpMethod,
         path: &'static str,
         name: &str,
-        op: impl Fn(&Names, B) -> Result<V1Op, Problem> + Send + Sync + 'static,
+        op: impl Fn(&PathIds, B) -> Result<V1Op, Problem> + Sync + 'static,
     ) -> Operation<'_> {
-        let parse = move |names: &Names, body: &[u8]| op(names, fields::parse(body)?).map(Asked::One);
-        self.add(method, path, name, Arc::new(parse)).takes::<B>(fields::parse::<B>(b"").is_err())
+        let parse = move |ids: &PathIds, body: &[u8]| Ok(vec![op(ids, fields::parse(body)?)?.into()]);
+        self.add(method, path, name, Box::new(parse)).takes::<B>(fields::parse::<B>(b"").is_err())
     }
 
     fn bulk<B: Bulk + DeserializeOwned + ToSchema>(
@@ -118,8 +113,7 @@ impl Routes<'_> {
         path: &'static str,
         name: &str,
     ) -> Operation<'_> {
-        self.add(Post, path, name, Arc::new(|_, body| fields::parse::<B>(body)?.into_ops().map(Asked::Rows)))
-            .takes::<B>(true)
+        self.add(Post, path, name, Box::new(|_, body| fields::parse::<B>(body)?.into_ops())).takes::<B>(true)
     }
 
     fn add(
@@ -127,30 +121,34 @@ impl Routes<'_> {
         method: HttpMethod,
         path: &'static str,
         name: &str,
-        parse: Arc<Parse>,
+        parse: Box<Parse>,
     ) -> Operation<'_> {
         let (filter, right) = if method == Get {
             (MethodFilter::GET, Right::View)
         } else {
             (if method == Put { MethodFilter::PUT } else { MethodFilter::POST }, Right::Shop)
         };
+        // The table's closures capture no data, so the leaked box takes no memory.
+        let parse: &Parse = Box::leak(parse);
+        // A bulk request has its ids in its rows, and none in its path.
+        let is_bulk = !path.contains('{');
         let is_purchase = matches!(name, "place_order" | "place_orders");
         let answer = async move |State(shop): State<Arc<Shop>>,
                                  key: Result<Key, Problem>,
                                  taken: Taken,
                                  request: Request| {
-            let asked =
+            let timer =
                 if is_purchase { shop.tally().begin_purchase(path) } else { shop.tally().begin(path) };
             let key = shop.gate.check(request.headers(), right).and(key);
             let body = request.into_parts().0.extensions.remove::<Arc<Received>>().unwrap_or_default();
             let answer =
-                async { serve(&shop, key?, taken, &body.bytes, &*parse).await }.await.into_response();
-            asked.answered(answer.status());
+                async { serve(&shop, key?, taken, &body.bytes, parse, is_bulk).await }.await.into_response();
+            timer.answered(answer.status());
             answer
         };
         *self.router = std::mem::take(self.router).route(path, on(filter, answer));
         let always: &[Code] = &[BadQuery, UpgradeNeeded, NotSupported];
-        self.document.operation(method, path, Names::schemas(path)).named(name).may_refuse(always)
+        self.document.operation(method, path, PathIds::schemas(path)).named(name).may_refuse(always)
     }
 }
 
@@ -160,19 +158,16 @@ async fn serve(
     (path, RawQuery(query)): Taken,
     body: &[u8],
     parse: &Parse,
+    is_bulk: bool,
 ) -> Result<Response, Problem> {
     Query::parse(query.as_deref().unwrap_or_default(), &[])?;
-    let asked = parse(&Names::parse(path)?, body)?;
+    let ops = parse(&PathIds::parse(path)?, body)?;
     check_ledger(&shop.handle)?;
     // Only the first row has the request's own id, so a trace shows one row.
     let request = |n: u64, op: Arc<V1Op>| kassa_contract::request::Request {
         key: op.key(key),
         op: Op::V1(op),
         id: RequestId(id.0.wrapping_add(n)),
-    };
-    let (ops, is_bulk): (Vec<Arc<V1Op>>, _) = match asked {
-        Asked::One(op) => (vec![op.into()], false),
-        Asked::Rows(ops) => (ops.into_iter().map(Arc::new).collect(), true),
     };
     let mut results =
         shop.ask_all((0..).zip(&ops).map(|(n, op)| request(n, Arc::clone(op))).collect()).await?;

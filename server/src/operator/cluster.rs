@@ -9,7 +9,7 @@ use super::vitals::Vitals;
 use futures_util::future::join_all;
 use hyper::Uri;
 use kassa_api::key::hash_id;
-use kassa_api::noted::Noted;
+use kassa_api::trace_sampler::SampledRequest;
 use kassa_contract::level::Level;
 use kassa_node::Node;
 use kassa_node::lookup::{Entity, Located};
@@ -183,11 +183,11 @@ impl Cluster {
     }
 
     /// The latest requests whose traces are kept, the newest first.
-    pub async fn traced(&self) -> Vec<Noted> {
-        let mut noted = self.ask_all::<Vec<Noted>>(Question::Traced).await.concat();
-        noted.sort_by_key(|noted| Reverse(noted.began_us));
-        noted.truncate(LISTED_MAX);
-        noted
+    pub async fn traced(&self) -> Vec<SampledRequest> {
+        let mut sampled = self.ask_all::<Vec<SampledRequest>>(Question::Traced).await.concat();
+        sampled.sort_by_key(|sampled| Reverse(sampled.began_us));
+        sampled.truncate(LISTED_MAX);
+        sampled
     }
 
     /// The one that was kept last, which has the steps of earlier attempts too. Else what the pods' marks still show.
@@ -214,25 +214,25 @@ impl Cluster {
 
     async fn keep_traces(&self, collector: Option<Uri>) {
         let exporter = collector.as_ref().map(otlp::Exporter::start);
-        let subject = |noted: &Noted| hash_id(noted.id.as_bytes()).0;
+        let subject = |sampled: &SampledRequest| hash_id(sampled.id.as_bytes()).0;
         loop {
             self.sources.shop.notes.wait().await;
             tokio::time::sleep(GATHER_EVERY).await;
-            let noted = self.sources.shop.notes.take();
-            let Some(oldest) = noted.iter().map(|noted| noted.began_us).min() else { continue };
+            let sampled = self.sources.shop.notes.take();
+            let Some(oldest) = sampled.iter().map(|sampled| sampled.began_us).min() else { continue };
             let marks =
-                self.marks(noted.iter().map(subject).collect(), oldest.saturating_sub(EARLIER_US)).await;
-            let trace = |noted: Noted| {
-                let steps = steps_of(subject(&noted), &marks);
-                Trace::new(self.peers.me, noted, steps)
+                self.marks(sampled.iter().map(subject).collect(), oldest.saturating_sub(EARLIER_US)).await;
+            let trace = |sampled: SampledRequest| {
+                let steps = steps_of(subject(&sampled), &marks);
+                Trace::new(self.peers.me, sampled, steps)
             };
-            let traces: Vec<Trace> = noted.into_iter().map(trace).collect();
+            let traces: Vec<Trace> = sampled.into_iter().map(trace).collect();
             if let Some(exporter) = &exporter {
                 exporter.export(&traces);
             }
             let mut kept = self.kept.lock();
             for trace in traces {
-                let ring = &mut kept[usize::from(trace.request.as_ref().is_some_and(Noted::is_bad))];
+                let ring = &mut kept[usize::from(trace.request.as_ref().is_some_and(SampledRequest::is_bad))];
                 if ring.len() == KEPT_MAX {
                     ring.pop_front();
                 }

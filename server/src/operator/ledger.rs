@@ -7,7 +7,7 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use kassa_api::REQUEST_WAIT;
 use kassa_api::problem::{Code, Problem};
-use kassa_api::v1::{Pod, check_ledger, lists};
+use kassa_api::v1::{Pod, check_ledger, encode_answer, lists};
 use kassa_books::backup::levels;
 use kassa_books::{Cluster, all_shards, report, shapes};
 use kassa_contract::ledger::{LedgerOp, LedgerTime, Sales};
@@ -88,9 +88,9 @@ async fn ask(State(handle): State<Handle>, Path(question): Path<String>) -> Resu
         )
     };
     let (shard, op) = question.filter(is_allowed).ok_or_else(wrong)?;
-    Ok(encode(&pod.ask(shard, op).await?))
+    Ok(encode_answer(pod.ask(shard, op).await?))
 }
 
 fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_allocvec(value).expect("cuts and answers serialize")
+    postcard::to_allocvec(value).expect("cuts and origins serialize")
 }

@@ -40,7 +40,6 @@ pub use metrics::Sources;
 pub use otlp::retry_after;
 pub use peers::Letter;
 
-use kassa_api::Limits;
 use kassa_protocols::ids::PodId;
 use kassa_runtime::faults::SlowDisk;
 use std::collections::BTreeMap;
@@ -81,18 +80,12 @@ pub fn start(listener: Option<TcpListener>, sources: Sources, setup: Setup) -> i
     let cluster = Arc::new(Cluster::new(setup.pod, sources, vitals));
     let shared = cluster.clone();
     let serve = async move {
-        let limits = Limits { connections_max: CONNECTIONS_MAX, ..Limits::default() };
         tokio::spawn(cluster.clone().run(setup.collector));
-        let Some(listener) = listener else { return std::future::pending().await };
-        let listener = tokio::net::TcpListener::from_std(listener)?;
-        kassa_api::serve(
-            listener,
-            guard.around(routes::operators(cluster)),
-            limits,
-            std::future::pending::<()>(),
-        )
-        .await;
-        io::Result::Ok(())
+        if let Some(listener) = listener {
+            let listener = tokio::net::TcpListener::from_std(listener)?;
+            kassa_api::port::spawn(listener, guard.around(routes::operators(cluster)), CONNECTIONS_MAX);
+        }
+        std::future::pending::<io::Result<()>>().await
     };
     let run = move || {
         if let Err(error) = runtime.block_on(serve) {

@@ -24,11 +24,11 @@ struct Pod {
     pod: u8,
     state: &'static str,
     /// Of a pod that answers.
-    figures: Option<Figures>,
+    figures: Option<PodDetails>,
 }
 
 #[derive(Debug, Serialize)]
-struct Figures {
+struct PodDetails {
     /// The name of each shard, and what the replica here does.
     shards: Vec<(String, &'static str)>,
     build: String,
@@ -45,7 +45,7 @@ impl Overview {
         let answering = reports.iter().map(|report @ Report { status, .. }| {
             let is_alone = !status.peers.is_empty() && status.peers.iter().all(|peer| !peer.up);
             let state = if is_alone { "cut off" } else { status.state(&plan) };
-            Pod { pod: status.pod, state, figures: Some(Figures::new(report)) }
+            Pod { pod: status.pod, state, figures: Some(PodDetails::new(report)) }
         });
         let silent = silent(&statuses).into_iter().map(|pod| {
             let is_empty =
@@ -67,7 +67,7 @@ impl Overview {
     }
 }
 
-impl Figures {
+impl PodDetails {
     fn new(Report { status, lag, disk, memory, .. }: &Report) -> Self {
         let shards = status.shards.iter().filter(|shard| shard.module != "cluster").map(|shard| {
             let role = match shard.leader {

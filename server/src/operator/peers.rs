@@ -31,9 +31,9 @@ pub struct Letter {
 }
 
 /// A question of another pod, and the link on which it came.
-pub struct Asked(Letter, PodId);
+pub struct ReceivedQuestion(Letter, PodId);
 
-impl Asked {
+impl ReceivedQuestion {
     /// `None` if it is of a newer version of kassa.
     pub fn question<Q: DeserializeOwned>(&self) -> Option<Q> {
         serde_json::from_str(self.0.body.get()).ok()
@@ -81,20 +81,20 @@ impl Peers {
     }
 
     /// Takes what came on the link of `by`. Gives it back if it is a question for this pod.
-    pub fn receive(&self, by: PodId, bytes: &[u8]) -> Option<Asked> {
+    pub fn receive(&self, by: PodId, bytes: &[u8]) -> Option<ReceivedQuestion> {
         let letter: Letter = serde_json::from_slice(bytes).ok()?;
         if letter.to != self.me {
             self.send(letter.to, &letter);
         } else if letter.is_answer {
             self.waiting.lock().remove(&letter.id)?.send(letter.body).ok()?;
         } else {
-            return Some(Asked(letter, by));
+            return Some(ReceivedQuestion(letter, by));
         }
         None
     }
 
     /// The answer goes back the way that the question came.
-    pub fn answer(&self, Asked(letter, by): Asked, body: Json) {
+    pub fn answer(&self, ReceivedQuestion(letter, by): ReceivedQuestion, body: Json) {
         self.send(by, &Letter { id: letter.id, from: self.me, to: letter.from, is_answer: true, body });
     }
 

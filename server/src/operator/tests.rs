@@ -2,8 +2,8 @@
 
 use super::*;
 use crossbeam_channel::Receiver;
-use kassa_api::Shop;
 use kassa_api::access::Gate;
+use kassa_api::{Limits, Shop};
 use kassa_contract::request::{Answer, Op, Outcome, Request};
 use kassa_contract::status::Status;
 use kassa_node::counts::{Counts, Histogram};

@@ -3,7 +3,7 @@
 //! Each pod has the marks of its latest requests (`node/io/trace`), which last some seconds under heavy load. So the pod that answered
 //! a slow or failed request gathers its marks from all pods at once, and keeps them.
 
-use kassa_api::noted::Noted;
+use kassa_api::trace_sampler::SampledRequest;
 use kassa_node::trace::{Mark, Stage};
 use kassa_protocols::ids::PodId;
 use kassa_protocols::time::Time;
@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 pub struct Trace {
     pub id: String,
     /// If the trace was kept.
-    pub request: Option<Noted>,
+    pub request: Option<SampledRequest>,
     pub steps: Vec<Step>,
 }
 
@@ -62,7 +62,7 @@ pub(super) fn steps_of(subject: u64, marks: &[Marked]) -> Vec<Step> {
 
 impl Trace {
     /// Of a request that `pod` has answered.
-    pub(super) fn new(pod: PodId, request: Noted, mut steps: Vec<Step>) -> Self {
+    pub(super) fn new(pod: PodId, request: SampledRequest, mut steps: Vec<Step>) -> Self {
         let step = |at_us, what| Step { at_us, pod: pod.0, what };
         steps.insert(0, step(request.began_us, "reads the request".to_owned()));
         steps.push(step(request.began_us + request.took_us, format!("answers {}", request.status)));

@@ -3,7 +3,7 @@
 use super::metrics::Sources;
 use super::process;
 use super::report::{Contact, Disk, HISTORY_S, Report, Sales, Usage};
-use kassa_api::noted::is_failure;
+use kassa_api::trace_sampler::is_failure;
 use kassa_runtime::clock::{span, wall_us};
 use kassa_runtime::faults::SlowDisk;
 use parking_lot::Mutex;

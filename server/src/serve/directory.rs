@@ -18,13 +18,13 @@ use std::time::Duration;
 const COMMIT_STALL: Duration = Duration::from_secs(10);
 
 /// A pod's directory, opened and found whole.
-pub struct Pod {
+pub struct OpenDirectory {
     pub identity: Identity,
     pub stores: Stores,
     pub lock: File,
 }
 
-impl Pod {
+impl OpenDirectory {
     pub fn open(config: &Config) -> anyhow::Result<Self> {
         let data = &config.data;
         let shown = data.display();

@@ -12,7 +12,6 @@ use axum::routing::post;
 use futures_util::future::join_all;
 use hyper::header::CONTENT_TYPE;
 use hyper::{Method, StatusCode, Uri};
-use kassa_api::Limits;
 use kassa_api::problem::{Code, PROBLEM_JSON, Problem};
 use kassa_lab::http::{Connection, Target};
 use kassa_lab::trial::{Fault, Trial};
@@ -51,8 +50,7 @@ pub async fn start(first_port: u16, config: &Config, trial: Arc<Trial>) -> anyho
         .fallback(pass_on)
         .with_state(local);
     let guarded = Guard::new(access::gate(config)?, config.hosts()).around(routes);
-    let limits = Limits { connections_max: 128, ..Limits::default() };
-    tokio::spawn(kassa_api::serve(listener, guarded, limits, std::future::pending::<()>()));
+    kassa_api::port::spawn(listener, guarded, 128);
     Ok(())
 }
 

@@ -6,7 +6,7 @@
 use super::qualified::Qualified;
 use kassa::node::{self, log, lookup, message};
 use kassa::operator::{self, report, trace};
-use kassa_api::noted;
+use kassa_api::trace_sampler;
 use kassa_books::{cursor, cut};
 use kassa_contract::ledger::{Balance, Chain, Head, LedgerAnswer, LedgerOp};
 use kassa_contract::{money, orders, request, v1};
@@ -133,8 +133,8 @@ fn of_operators() -> Vec<Type> {
             "Letter",
             r#"{"id":1,"from":2,"to":3,"is_answer":true,"body":{"Drain":true}}"#,
         ),
-        example::<noted::Parent>("Parent", PARENT),
-        example::<noted::Noted>(
+        example::<trace_sampler::Parent>("Parent", PARENT),
+        example::<trace_sampler::SampledRequest>(
             "Noted",
             r#"{"id":"a","method":"POST","path":"/b","status":200,"began_us":1,"took_us":2,"parent":null}"#,
         ),

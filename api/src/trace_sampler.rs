@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 use tokio::sync::Notify;
 
+#[doc(hidden)]
+pub use {SampledRequest as Noted, TraceSampler as Notes};
+
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 const SLOW: Duration = Duration::from_millis(250);
 /// So many wait until their traces are gathered. Half of the places are for slow and failed requests alone.
@@ -22,7 +25,7 @@ const PATH_CHARS_MAX: usize = 400;
 
 /// A request that has been answered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Noted {
+pub struct SampledRequest {
     pub id: String,
     pub method: String,
     pub path: String,
@@ -33,7 +36,7 @@ pub struct Noted {
     pub parent: Option<Parent>,
 }
 
-impl Noted {
+impl SampledRequest {
     /// Whether it was slow, or has failed.
     #[must_use]
     pub fn is_bad(&self) -> bool {
@@ -83,14 +86,14 @@ impl Parent {
 }
 
 /// A request that is being answered.
-pub(super) struct Begun {
+pub(super) struct RequestStart {
     at: Instant,
     method: Method,
     uri: Uri,
     parent: Option<Parent>,
 }
 
-impl Begun {
+impl RequestStart {
     pub fn new(method: &Method, uri: &Uri, headers: &HeaderMap) -> Self {
         let parent = headers.get(TRACEPARENT).and_then(|value| Parent::parse(value.to_str().ok()?));
         Self { at: Instant::now(), method: method.clone(), uri: uri.clone(), parent }
@@ -99,12 +102,12 @@ impl Begun {
 
 /// Limits the requests of one kind. Places become free in lumps, so that their traces are gathered together.
 #[derive(Debug, Default)]
-struct Allowance {
+struct RateLimit {
     used: usize,
     period_began: Option<Instant>,
 }
 
-impl Allowance {
+impl RateLimit {
     fn admits(&mut self, now: Instant) -> bool {
         let began = self.period_began.get_or_insert(now);
         let periods = now.saturating_duration_since(*began).as_secs() / SAMPLE_EVERY.as_secs();
@@ -120,17 +123,17 @@ impl Allowance {
 }
 
 #[derive(Debug, Default)]
-pub struct Notes {
-    waiting: Mutex<Vec<Noted>>,
-    slow: Mutex<Allowance>,
-    failed: Mutex<Allowance>,
+pub struct TraceSampler {
+    waiting: Mutex<Vec<SampledRequest>>,
+    slow: Mutex<RateLimit>,
+    failed: Mutex<RateLimit>,
     added: Notify,
 }
 
-impl Notes {
+impl TraceSampler {
     pub(super) fn answered(
         &self,
-        Begun { at, method, uri, parent }: Begun,
+        RequestStart { at, method, uri, parent }: RequestStart,
         id: &HeaderValue,
         status: StatusCode,
     ) {
@@ -140,14 +143,14 @@ impl Notes {
         if !(is_bad || is_asked_for) || health::PATHS.contains(&uri.path()) {
             return;
         }
-        let allowance = if is_failure(status.as_u16()) { &self.failed } else { &self.slow };
-        if !is_asked_for && !allowance.lock().admits(at + took) {
+        let rate_limit = if is_failure(status.as_u16()) { &self.failed } else { &self.slow };
+        if !is_asked_for && !rate_limit.lock().admits(at + took) {
             return;
         }
         let mut waiting = self.waiting.lock();
         if waiting.len() < if is_bad { WAITING_MAX } else { WAITING_MAX / 2 } {
             let took_us = span(took).0;
-            waiting.push(Noted {
+            waiting.push(SampledRequest {
                 id: id.to_str().unwrap_or_default().to_owned(),
                 method: method.as_str().chars().take(16).collect(),
                 path: uri.path().chars().take(PATH_CHARS_MAX).collect(),
@@ -167,7 +170,7 @@ impl Notes {
 
     /// Those that were noted since the last call.
     #[must_use]
-    pub fn take(&self) -> Vec<Noted> {
+    pub fn take(&self) -> Vec<SampledRequest> {
         std::mem::take(&mut self.waiting.lock())
     }
 }
@@ -196,10 +199,14 @@ mod tests {
 
     #[test]
     fn only_slow_and_failed_requests_are_noted_and_not_too_many() {
-        let notes = Notes::default();
+        let notes = TraceSampler::default();
         let note = |path: &str, took, status| {
-            let begun = Begun::new(&Method::GET, &path.parse().unwrap(), &HeaderMap::new());
-            notes.answered(Begun { at: begun.at - took, ..begun }, &HeaderValue::from_static("id"), status);
+            let begun = RequestStart::new(&Method::GET, &path.parse().unwrap(), &HeaderMap::new());
+            notes.answered(
+                RequestStart { at: begun.at - took, ..begun },
+                &HeaderValue::from_static("id"),
+                status,
+            );
         };
         note("/slow?secret", SLOW, StatusCode::OK);
         note("/readyz", SLOW, StatusCode::SERVICE_UNAVAILABLE);
@@ -210,21 +217,25 @@ mod tests {
 
     #[test]
     fn a_burst_is_noted_whole_and_a_lasting_overload_is_sampled() {
-        let (mut allowance, start) = (Allowance::default(), Instant::now());
+        let (mut rate_limit, start) = (RateLimit::default(), Instant::now());
         let mut admitted = |seconds| {
             let now = start + Duration::from_secs(seconds);
-            (0..1_000).filter(|_| allowance.admits(now)).count()
+            (0..1_000).filter(|_| rate_limit.admits(now)).count()
         };
         assert_eq!([0, 1, 2, 3, 4, 60].map(&mut admitted), [WAITING_MAX, 0, SAMPLE, 0, SAMPLE, WAITING_MAX]);
     }
 
     #[test]
     fn slow_requests_leave_room_for_failed_ones_and_for_those_that_clients_ask_for() {
-        let (notes, plain) = (Notes::default(), HeaderMap::new());
+        let (notes, plain) = (TraceSampler::default(), HeaderMap::new());
         let parent = HeaderValue::from_static("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01");
         let is_noted = |headers: &HeaderMap, status| {
-            let begun = Begun::new(&Method::GET, &Uri::from_static("/slow"), headers);
-            notes.answered(Begun { at: begun.at - SLOW, ..begun }, &HeaderValue::from_static("id"), status);
+            let begun = RequestStart::new(&Method::GET, &Uri::from_static("/slow"), headers);
+            notes.answered(
+                RequestStart { at: begun.at - SLOW, ..begun },
+                &HeaderValue::from_static("id"),
+                status,
+            );
             !notes.take().is_empty()
         };
         assert!((0..100 * WAITING_MAX).any(|_| !is_noted(&plain, StatusCode::OK)));

@@ -16,12 +16,12 @@ const REF: &str = "ref";
 
 /// A path's parameters, checked and in their order.
 #[derive(Default)]
-pub struct Names {
+pub struct PathIds {
     ids: SmallVec<[AccountId; 3]>,
     order: Option<Ref>,
 }
 
-impl Names {
+impl PathIds {
     /// # Errors
     /// For the first parameter that is wrong.
     pub fn parse(path: Result<RawPathParams, RawPathParamsRejection>) -> Result<Self, Problem> {

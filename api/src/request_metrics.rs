@@ -7,6 +7,9 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+#[doc(hidden)]
+pub use {RequestMetrics as Tally, RequestTimer as Asked};
+
 /// Every checkout is counted under it, also one of many in a request.
 pub const CHECKOUT: &str = "/orders/checkout";
 /// Whatever is no operation is counted under it.
@@ -34,7 +37,7 @@ pub enum Rejected {
 }
 
 #[derive(Debug, Default)]
-pub struct Tally(Mutex<Counts>);
+pub struct RequestMetrics(Mutex<Counts>);
 
 #[derive(Clone, Debug)]
 pub struct Counts {
@@ -62,19 +65,25 @@ impl Default for Counts {
     }
 }
 
-impl Tally {
+impl RequestMetrics {
     /// A request has come.
     #[must_use]
-    pub fn begin(&self, route: &'static str) -> Asked<'_> {
-        Asked { tally: self, route, is_sale: route == CHECKOUT, status: CLIENT_GONE, began: Instant::now() }
+    pub fn begin(&self, route: &'static str) -> RequestTimer<'_> {
+        RequestTimer {
+            metrics: self,
+            route,
+            is_sale: route == CHECKOUT,
+            status: CLIENT_GONE,
+            began: Instant::now(),
+        }
     }
 
     /// A request for one or many purchases of `/v1` has come.
     #[must_use]
-    pub fn begin_purchase(&self, route: &'static str) -> Asked<'_> {
-        let mut asked = self.begin(route);
-        asked.is_sale = true;
-        asked
+    pub fn begin_purchase(&self, route: &'static str) -> RequestTimer<'_> {
+        let mut timer = self.begin(route);
+        timer.is_sale = true;
+        timer
     }
 
     pub fn rejected(&self, why: Rejected) {
@@ -89,24 +98,24 @@ impl Tally {
 
 /// A request that is counted when it is answered, or when its client has gone.
 #[derive(Debug)]
-pub struct Asked<'a> {
-    tally: &'a Tally,
+pub struct RequestTimer<'a> {
+    metrics: &'a RequestMetrics,
     route: &'static str,
     is_sale: bool,
     status: u16,
     began: Instant,
 }
 
-impl Asked<'_> {
+impl RequestTimer<'_> {
     pub fn answered(mut self, status: StatusCode) {
         self.status = status.as_u16();
     }
 }
 
-impl Drop for Asked<'_> {
+impl Drop for RequestTimer<'_> {
     fn drop(&mut self) {
         let took = span(self.began.elapsed());
-        let mut counts = self.tally.0.lock();
+        let mut counts = self.metrics.0.lock();
         *counts.requests.entry((self.route, self.status)).or_default() += 1;
         // Strangers must not change the percentiles of customers.
         if !matches!(self.status, 401 | 403) {
@@ -131,15 +140,15 @@ mod tests {
 
     #[test]
     fn what_was_asked_is_told_by_path_and_status() {
-        let tally = Tally::default();
-        let checkout = || tally.begin("/orders/checkout");
+        let metrics = RequestMetrics::default();
+        let checkout = || metrics.begin("/orders/checkout");
         checkout().answered(StatusCode::OK);
         checkout().answered(StatusCode::OK);
         drop(checkout());
         checkout().answered(StatusCode::UNAUTHORIZED);
-        tally.begin(OTHER).answered(StatusCode::NOT_FOUND);
-        tally.rejected(Rejected::Queue);
-        let counts = tally.read();
+        metrics.begin(OTHER).answered(StatusCode::NOT_FOUND);
+        metrics.rejected(Rejected::Queue);
+        let counts = metrics.read();
         let checkout = "/orders/checkout";
         let requests =
             [((checkout, 200), 2), ((checkout, 401), 1), ((checkout, CLIENT_GONE), 1), ((OTHER, 404), 1)];

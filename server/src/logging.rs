@@ -1,0 +1,126 @@
+//! Starts the log of a process, filtered by `KASSA_LOG`.
+//!
+//! A filter selects lines by their target, which is the path of the module that logs. Up to release 0.2.0 these modules were all in the
+//! crate `kassa`. Filters with those paths still work: `kassa::fabric=debug` means `kassa_fabric=debug`.
+
+use clap::ValueEnum;
+use kassa_contract::fail;
+use std::io::IsTerminal;
+use tracing_subscriber::EnvFilter;
+
+/// The released path and the current path of each module that logs. A row also covers the submodules.
+const MOVED: &[(&str, &str)] = &[
+    ("kassa::api", "kassa_api"),
+    ("kassa::cli::faults", "kassa_server::faults"),
+    ("kassa::cli::serve", "kassa_server::serve"),
+    ("kassa::cli::stop", "kassa_supervisor::stop"),
+    ("kassa::cli::webhooks", "kassa_webhooks"),
+    ("kassa::fabric", "kassa_fabric"),
+    ("kassa::net", "kassa_net"),
+    ("kassa::operator", "kassa_server::operator"),
+    ("kassa::runtime", "kassa_runtime"),
+    ("kassa::runtime::news", "kassa_runtime::event_log"),
+];
+
+/// Of the storage engine only what goes wrong: it tells why a write in the background failed. We report a failed merge ourselves.
+const LOG_DEFAULT: &str = "info,fjall=error,lsm_tree=error,lsm_tree::compaction=off";
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub enum LogFormat {
+    Text,
+    Json,
+}
+
+/// Sends the log to standard error.
+///
+/// # Errors
+/// If `KASSA_LOG` is malformed.
+pub fn start(format: LogFormat) -> anyhow::Result<()> {
+    let wanted = std::env::var("KASSA_LOG").unwrap_or_else(|_| LOG_DEFAULT.to_owned());
+    let filter = EnvFilter::try_new(translate(&wanted))
+        .map_err(|error| fail::usage(format!("KASSA_LOG={wanted}: {error}; try info,kassa::fabric=debug")))?;
+    let ansi = std::io::stderr().is_terminal();
+    // A line that cannot be written, as on a full disk, is lost; telling of that would fail as well.
+    let builder = tracing_subscriber::fmt()
+        .with_writer(std::io::stderr)
+        .with_env_filter(filter)
+        .with_ansi(ansi)
+        .log_internal_errors(false);
+    let started = match format {
+        LogFormat::Text => builder.try_init(),
+        LogFormat::Json => builder.json().try_init(),
+    };
+    started.map_err(|error| anyhow::anyhow!("the log cannot be started: {error}"))
+}
+
+/// Adds directives with current paths for each directive of `filter` that has a released path.
+fn translate(filter: &str) -> String {
+    let released = filter.split(',').filter(|directive| directive.starts_with("kassa:"));
+    let mut released: Vec<_> =
+        released.map(|it| it.split_at(it.find(['[', '=']).unwrap_or(it.len()))).collect();
+    // Two targets may translate to the same path, and then the later directive wins. So the more specific one goes last.
+    released.sort_by_key(|(target, _)| target.len());
+    let mut added = String::new();
+    for (target, rest) in released {
+        for (old, new) in MOVED {
+            // A target is a prefix: it may select something within the module, or the whole module among others.
+            if let Some(within) = target.strip_prefix(old).or(old.starts_with(target).then_some("")) {
+                added.extend([new, within, rest, ","]);
+            }
+        }
+    }
+    added + filter
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The targets whose debug lines pass `filter`, of a sample with one for each row of [`MOVED`].
+    fn passing(filter: &str) -> Vec<&'static str> {
+        macro_rules! enabled {
+            ($($target:literal),*) => {
+                [$(tracing::enabled!(target: $target, tracing::Level::DEBUG).then_some($target)),*]
+            };
+        }
+        let filter = EnvFilter::try_new(translate(filter)).unwrap();
+        let _guard =
+            tracing::subscriber::set_default(tracing_subscriber::fmt().with_env_filter(filter).finish());
+        let targets = enabled!(
+            "kassa_api::server",
+            "kassa_fabric",
+            "kassa_fabric::tls",
+            "kassa_net",
+            "kassa_runtime::event_log",
+            "kassa_runtime::event_loop",
+            "kassa_server::faults",
+            "kassa_server::operator::otlp",
+            "kassa_server::serve::start",
+            "kassa_storage::store",
+            "kassa_supervisor::stop",
+            "kassa_webhooks::part"
+        );
+        targets.into_iter().flatten().collect()
+    }
+
+    #[test]
+    fn released_filters_select_the_same_modules() {
+        for (filter, expected) in [
+            ("info", ""),
+            ("info,kassa::fabric=debug", "kassa_fabric kassa_fabric::tls"),
+            ("info,kassa_fabric=debug", "kassa_fabric kassa_fabric::tls"),
+            ("kassa::fabric::tls=off,kassa::fab", "kassa_fabric"),
+            ("kassa::api::server,kassa::net=trace", "kassa_api::server kassa_net"),
+            ("kassa::operator=debug", "kassa_server::operator::otlp"),
+            ("kassa::runtime::news=debug", "kassa_runtime::event_log"),
+            ("kassa::runtime::news=off,kassa::runtime=debug", "kassa_runtime::event_loop"),
+            ("kassa::cli::serve=debug,kassa::cli=off", "kassa_server::serve::start"),
+            ("kassa::cli,kassa::cli::s=off", "kassa_server::faults kassa_webhooks::part"),
+            ("kassa::cli::stop=debug", "kassa_supervisor::stop"),
+            ("kassa=debug,kassa::=off", "kassa_storage::store"),
+        ] {
+            assert_eq!(passing(filter).join(" "), expected, "{filter}");
+        }
+        assert!(EnvFilter::try_new(translate("kassa::fabric=loud")).is_err());
+    }
+}

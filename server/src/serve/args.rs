@@ -1,0 +1,109 @@
+//! The arguments of `kassa serve`, and how they combine with the configuration file and the environment.
+
+use super::memory;
+use crate::config::{self, Environment, Setting, Settings};
+use crate::logging::LogFormat;
+use clap::Args;
+use kassa_contract::exit::say;
+use kassa_contract::fail;
+use std::path::PathBuf;
+
+#[derive(Args, Debug)]
+#[command(after_help = "\
+Example:
+  kassa serve --print-config > pod.toml      every key, its default and what it means
+  kassa serve --config pod.toml --print-config      checks the file, and shows the settings in effect
+  kassa serve --config pod.toml --set http=127.0.0.1:9000
+
+Later ones win: the file, the environment (KASSA_HTTP, KASSA_TIMING_ELECTION_MS), flags.
+Logs go to stderr; KASSA_LOG=info,kassa::fabric=debug chooses what. Ctrl-C or TERM stops it: others\ntake over what it leads, and it finishes what it was asked.")]
+pub struct ServeArgs {
+    /// The configuration file
+    #[arg(long, env = "KASSA_CONFIG")]
+    pub(super) config: Option<PathBuf>,
+    /// This pod's number
+    #[arg(long)]
+    pod: Option<String>,
+    /// Every pod's number and fabric address: 0=HOST:PORT,1=HOST:PORT
+    #[arg(long)]
+    peers: Option<String>,
+    /// Where shops are served
+    #[arg(long)]
+    http: Option<String>,
+    /// Where operators are served
+    #[arg(long)]
+    operator: Option<String>,
+    /// Where the other pods connect
+    #[arg(long)]
+    fabric: Option<String>,
+    /// This pod's directory
+    #[arg(long)]
+    data: Option<String>,
+    /// Any key of the configuration; may be given more than once
+    #[arg(long = "set", value_name = "KEY=VALUE")]
+    set: Vec<String>,
+    /// Show every key with its default, unit and meaning, and end. With --config: check the file, and show the settings in effect
+    #[arg(long)]
+    pub(super) print_config: bool,
+    /// How log lines are written
+    #[arg(long, value_enum, default_value_t = LogFormat::Text)]
+    pub(super) log_format: LogFormat,
+    /// The process whose end is this one's end
+    #[arg(long, hide = true)]
+    pub(super) with_parent: Option<u32>,
+    /// Be made ill as the lines on standard input say, for `kassa torture` and the console of `kassa up`
+    #[arg(long, hide = true)]
+    pub(super) faults_from_stdin: bool,
+}
+
+impl ServeArgs {
+    /// Only `kassa up`, and the commands that start a cluster as it does, give both of these hidden flags.
+    pub(super) const fn is_run_by_up(&self) -> bool {
+        self.with_parent.is_some() && self.faults_from_stdin
+    }
+}
+
+/// Checks all that needs no other file, since the configuration may be meant for another machine.
+pub(super) fn settings_in_effect(args: &ServeArgs) -> anyhow::Result<String> {
+    let settings = read_settings(args, say)?;
+    let missing = settings.missing();
+    if !missing.is_empty() {
+        // The file may be one that all pods share.
+        say(&format!(
+            "a pod also needs `{}`; until then each value is only checked by itself",
+            missing.join("`, `")
+        ));
+        return Ok(config::print_in_effect(&settings, None));
+    }
+    let config = settings.config()?;
+    if config.memory_mib > 0 {
+        memory::limits(&config)?;
+    }
+    Ok(config::print_in_effect(&settings, Some(&config)))
+}
+
+pub(super) fn read_settings(args: &ServeArgs, warn: impl Fn(&str)) -> anyhow::Result<Settings> {
+    let mut settings = args.config.as_deref().map(config::read_file).transpose()?.unwrap_or_default();
+    let environment = Environment::of_process();
+    environment.warnings.iter().for_each(|warning| warn(warning));
+    settings.extend(environment.settings);
+    let named = [
+        ("pod", &args.pod),
+        ("peers", &args.peers),
+        ("http", &args.http),
+        ("operator", &args.operator),
+        ("fabric", &args.fabric),
+        ("data", &args.data),
+    ];
+    let named = named.into_iter().filter_map(|(key, text)| Some((key, text.as_ref()?)));
+    settings.extend(named.map(|(key, text)| Setting::new(format!("--{key}"), key, text)));
+    for set in &args.set {
+        let (key, text) = set
+            .split_once('=')
+            .ok_or_else(|| fail::usage(format!("--set {set}: write it as KEY=VALUE, such as pod=0")))?;
+        settings.push(Setting::new(format!("--set {key}"), key, text));
+    }
+    let settings = Settings::check(settings)?;
+    settings.warnings().for_each(|warning| warn(warning));
+    Ok(settings)
+}

@@ -1,0 +1,182 @@
+//! Starts a pod, from opening its directory to running its event loop.
+//!
+//! The order ensures that a pod never votes with data that may be incomplete:
+//! 1. Lock the directory, read or create the pod's identity, and open the stores.
+//! 2. Form the cluster, if this is the first start.
+//! 3. Replay the log.
+//! 4. Hold a roll call: ask the other pods whether this disk has lost writes that they know of.
+//! 5. Start the links and the event loop.
+
+use super::directory::{OpenDirectory, identity_failure};
+use super::memory::Limits;
+use super::terms;
+use crate::config::Config;
+use anyhow::Context;
+use crossbeam_channel::Receiver;
+use kassa_contract::fail;
+use kassa_contract::level::Level;
+use kassa_fabric::Network;
+use kassa_fabric::formation::Forming;
+use kassa_fabric::formed::Formed;
+use kassa_fabric::hello::{Hello, Refusal};
+use kassa_fabric::identity::{self, Identity};
+use kassa_fabric::meeting::meet;
+use kassa_fabric::roll_call::{Heard, RollCall};
+use kassa_protocols::ids::PodId;
+use kassa_protocols::timeline::Timelines;
+use kassa_runtime::Handle;
+use kassa_runtime::clock::span;
+use kassa_runtime::event_loop::Directory;
+use kassa_runtime::failpoint;
+use kassa_runtime::faults::Faults;
+use kassa_runtime::handle::Event;
+use kassa_runtime::recovered::Recovered;
+use std::thread::JoinHandle;
+use std::time::Duration;
+use tokio::net::TcpListener;
+use tracing::info;
+
+/// What a pod starts with.
+pub struct Start {
+    pub config: Config,
+    pub limits: Limits,
+    pub handle: Handle,
+    pub inbox: Receiver<Event>,
+    pub fabric: TcpListener,
+    pub network: Network,
+    pub faults: Faults,
+}
+
+impl Start {
+    /// Everything up to the running loop. See the module's top for the order.
+    pub async fn run(self) -> anyhow::Result<JoinHandle<()>> {
+        let config = self.config.clone();
+        let mut pod = tokio::task::spawn_blocking(move || OpenDirectory::open(&config))
+            .await
+            .context("the pod's directory could not be opened")??;
+        failpoint::hit("start.opened");
+        let config = &self.config;
+        let hello = Hello {
+            pod: config.pod,
+            disk: pod.identity.disk,
+            boot: rand::random(),
+            dial: 0,
+            terms: terms::of(config).at(pod.identity.level),
+            formed: pod.identity.formed.clone(),
+            timelines: Timelines::default(),
+            takes_part: false,
+        };
+        info!(
+            pod = config.pod.0, http = %config.http, operator = %config.operator, fabric = %config.fabric, data = %config.data.display(),
+            disk = %hello.disk, "start"
+        );
+        let formed = match hello.formed.clone() {
+            Some(formed) => formed,
+            None => self.form(&hello, &mut pod.identity).await?,
+        };
+        let founding_level = Level::of_founders(formed.disks.values());
+        pod.identity.mark(&config.data, founding_level).map_err(identity_failure)?;
+        let (node_config, clock) = (node_config(config, &formed, self.limits.node), self.handle.clock());
+        let mut recovered =
+            tokio::task::spawn_blocking(move || Recovered::read(node_config, pod.stores, &clock))
+                .await
+                .context("the pod's logs could not be read back")?
+                .map_err(|error| fail::refused(error.to_string()))?;
+        failpoint::hit("start.recovered");
+        let (replaced, is_replaced) = recovered.replaced();
+        if is_replaced {
+            let why = Refusal::Replaced { pod: hello.pod, disk: hello.disk };
+            return Err(fail::refused(why.to_string()).into());
+        }
+        let hello = Hello {
+            terms: hello.terms.at(pod.identity.level),
+            formed: Some(Formed { replaced, ..formed }),
+            timelines: recovered.timelines(),
+            ..hello
+        };
+        let heard = self.call_the_roll(&hello, &recovered.peers()).await?;
+        // Before any link: a pod that joins a raised cluster stores that level's formats from the first frame on.
+        pod.identity.mark(&config.data, heard.level).map_err(identity_failure)?;
+        let timelines = recovered.take_part(self.handle.clock().now(), &heard.timelines);
+        let terms = hello.terms.at(pod.identity.level);
+        let hello = Hello { terms, formed: heard.formed, timelines, takes_part: true, ..hello };
+
+        let Self { config, handle, inbox, fabric, network, faults, .. } = self;
+        let inlet = handle.clone();
+        let deliver = Box::new(move |event| inlet.deliver(event));
+        let links = kassa_fabric::start(fabric, hello, network, faults.links, deliver);
+        links.refuse(heard.refused);
+        let directory =
+            Directory { path: config.data, identity: pod.identity, disk: faults.disk, lock: pod.lock };
+        recovered.start(handle, inbox, links, directory).context("the event loop cannot be started")
+    }
+
+    /// Waits until the pods know each other's disks, and writes them down.
+    async fn form(&self, hello: &Hello, identity: &mut Identity) -> anyhow::Result<Formed> {
+        let config = &self.config;
+        let forming = Forming::new(hello.clone(), config.first_pods(), replace_lost_after(config))
+            .sparing(config.further_peers.keys().copied().collect());
+        let formed = meet(&self.fabric, forming, self.network.clone(), report(&self.handle)).await;
+        identity.formed = Some(formed.clone());
+        identity.persist(&config.data).map_err(identity_failure)?;
+        failpoint::hit("start.formed");
+        info!(cluster = %formed.cluster, "{}", formed.news(config.pod));
+        Ok(formed)
+    }
+
+    /// Asks the others whether they know more of this disk than it holds.
+    async fn call_the_roll(&self, hello: &Hello, peers: &[PodId]) -> anyhow::Result<Heard> {
+        let formed = hello.formed.as_ref();
+        let mut network = self.network.clone();
+        network.peers.retain(|&pod, _| formed.is_some_and(|formed| formed.disk_of(pod).is_some()));
+        let others = network.peers.keys().copied().filter(|pod| peers.contains(pod));
+        let roll_call = RollCall::new(hello.clone(), others, self.config.replicas);
+        let heard = meet(&self.fabric, roll_call, network, report(&self.handle)).await;
+        Ok(heard.map_err(|why| {
+            identity::refuse(&self.config.data, &why.to_string());
+            fail::refused(why.to_string())
+        })?)
+    }
+}
+
+/// Tells health checks what a pod waits for.
+fn report(handle: &Handle) -> impl Fn(String) + Send + Sync + 'static {
+    let handle = handle.clone();
+    move |waits_for| handle.readiness().publish(vec![waits_for])
+}
+
+pub fn node_config(
+    config: &Config,
+    formed: &Formed,
+    limits: kassa_node::config::Limits,
+) -> kassa_node::Config {
+    let protocol = |name: &str| name.parse().expect("read as one of them");
+    kassa_node::Config {
+        me: config.pod,
+        pods: formed.disks.keys().copied().collect(),
+        pods_max: config.addresses().map(|(pod, _)| pod.0 + 1).max().unwrap_or_default(),
+        disks: formed.disks.clone(),
+        replaced: formed.replaced.clone(),
+        shards: config.shards,
+        replicas: config.replicas,
+        payment_pods: config.payment_pods,
+        stock_pods: config.stock_pods,
+        payment: protocol(&config.payment_protocol),
+        stock: protocol(&config.stock_protocol),
+        write_quorum: config.write_quorum,
+        commit: config.commit.parse().expect("read as one of them"),
+        gathered: config.gathered,
+        timing: kassa_node::config::Timing {
+            election: span(config.election),
+            replace_lost_after: replace_lost_after(config).map(span),
+            ..kassa_node::config::Timing::default()
+        },
+        limits,
+        seed: rand::random(),
+    }
+}
+
+/// How long an empty pod waits until the others refill it unasked.
+fn replace_lost_after(config: &Config) -> Option<Duration> {
+    Some(config.replace_lost_after).filter(|wait| !wait.is_zero())
+}

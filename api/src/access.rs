@@ -19,8 +19,8 @@ use std::{fmt, fs, io};
 use subtle::ConstantTimeEq;
 use tracing::{info, warn};
 
-/// Of the files in the directory only those count. Release 502ec2a reads only the first kind, and does not start if one of those has
-/// a right that it does not know.
+/// The extensions of token files. Release 502ec2a reads only `.token` files, and refuses to start if one has an unknown right. So
+/// a token with a newer right gets `.token2`.
 pub const EXTENSIONS: [&str; 2] = ["token", "token2"];
 const PREFIX: &str = "kassa_";
 const READ_EVERY: Duration = Duration::from_secs(1);
@@ -56,7 +56,7 @@ impl fmt::Display for Right {
     }
 }
 
-/// What is stored of a token.
+/// The content of a token's file: the token's rights and its hash.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Grant {
@@ -66,7 +66,7 @@ pub struct Grant {
 }
 
 impl Grant {
-    /// A new token, and what is stored of it.
+    /// Creates a random token. Returns the token and the grant to store for it.
     #[must_use]
     pub fn new(rights: Vec<Right>) -> (String, Self) {
         let token = format!("{PREFIX}{}", hex::encode(rand::random::<[u8; 32]>()));
@@ -74,14 +74,14 @@ impl Grant {
         (token, Self { rights, sha256 })
     }
 
-    /// The extension of its file.
+    /// The extension of this grant's file.
     #[must_use]
     pub fn extension(&self) -> &'static str {
         EXTENSIONS[usize::from(self.rights.contains(&Right::View))]
     }
 }
 
-/// Whether there is a token in `text`, which must not be printed then.
+/// Whether `text` contains a token, and so must not be printed.
 #[must_use]
 pub fn has_token(text: &str) -> bool {
     text.split(PREFIX).skip(1).any(|rest| rest.bytes().take_while(u8::is_ascii_hexdigit).count() == 64)
@@ -91,18 +91,18 @@ fn hash(token: &str) -> [u8; 32] {
     digest(&SHA256, token.as_bytes()).as_ref().try_into().expect("SHA-256 has 32 bytes")
 }
 
-/// A comparison in constant time costs a call for each element.
+/// Splits a hash into four words. A constant-time comparison costs one call per element, so words are faster than bytes.
 fn words(hash: &[u8; 32]) -> [u64; 4] {
     std::array::from_fn(|n| u64::from_le_bytes(hash.as_chunks().0[n]))
 }
 
-/// What a directory of tokens holds.
+/// The grants in a directory of token files.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Grants {
     pub by_name: BTreeMap<String, Grant>,
-    /// Why a file does not count.
+    /// The last error from reading or parsing a file.
     pub problem: Option<String>,
-    /// PathIds whose files are there, and could not be read.
+    /// The names of tokens whose files exist but could not be read.
     unread: Vec<String>,
 }
 
@@ -124,7 +124,7 @@ impl Grants {
                 Ok(Err(_)) => {
                     "it must have `rights` and `sha256`, as `kassa token new` writes them".to_owned()
                 }
-                // It was revoked just now.
+                // The token was revoked after the directory was listed.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 Err(error) => {
                     grants.unread.push(name.to_string_lossy().into_owned());
@@ -137,7 +137,7 @@ impl Grants {
     }
 }
 
-/// Lets requests in, by their tokens. Clones are the same gate.
+/// Checks the token of each request. Clones share the same tokens.
 #[derive(Clone, Debug)]
 pub struct Gate(Option<Arc<TokenFiles>>);
 
@@ -148,13 +148,13 @@ struct TokenFiles {
 }
 
 impl Gate {
-    /// Asks for no token.
+    /// A gate that requires no token.
     pub const OPEN: Self = Self(None);
 
-    /// Asks for one of the tokens in `dir`.
+    /// A gate that requires one of the tokens in `dir`.
     ///
     /// # Errors
-    /// If there is none, or a file is wrong.
+    /// If the directory has no token, or a file is unreadable or malformed.
     pub fn locked(dir: &Path) -> Result<Self, String> {
         let grants = Grants::read(dir).map_err(|error| format!("{}: {error}", dir.display()))?;
         if let Some(problem) = grants.problem {
@@ -166,23 +166,25 @@ impl Gate {
         Ok(Self(Some(Arc::new(TokenFiles { dir: dir.to_owned(), grants: RwLock::new(grants) }))))
     }
 
-    /// The tokens that count now; `None` if the gate is open.
+    /// The tokens that are valid now, or `None` if the gate is open.
     #[must_use]
     pub fn grants(&self) -> Option<Grants> {
         self.0.as_ref().map(|files| files.grants.read().clone())
     }
 
-    /// Reads the files again and again.
+    /// Reloads the token files every second, for ever.
     pub async fn follow(self) {
         while let Some(files) = self.0.clone() {
             tokio::time::sleep(READ_EVERY).await;
-            // An error means that the process ends.
+            // An error means that the process is exiting.
             let _ = tokio::task::spawn_blocking(move || files.read_again()).await;
         }
     }
 
+    /// Checks that the request's token has the `needed` right.
+    ///
     /// # Errors
-    /// 401 without a token that counts, 403 if it lacks the right.
+    /// 401 without a valid token, and 403 if the token lacks the right.
     pub fn check(&self, headers: &HeaderMap, needed: Right) -> Result<(), Problem> {
         let Some(files) = &self.0 else { return Ok(()) };
         let Some(token) = bearer(headers) else {
@@ -211,7 +213,7 @@ impl Gate {
 }
 
 impl TokenFiles {
-    /// A directory that is gone revokes all tokens. What cannot be read just now stays as it was.
+    /// Reloads the files. Deleting the directory revokes all tokens. After any other read error, the affected tokens stay valid.
     fn read_again(&self) {
         let old = self.grants.read().clone();
         let mut new = Grants::read(&self.dir).unwrap_or_else(|error| Grants {
@@ -234,7 +236,7 @@ impl TokenFiles {
     }
 }
 
-/// RFC 6750, section 2.1.
+/// Extracts the bearer token (RFC 6750, section 2.1).
 fn bearer(headers: &HeaderMap) -> Option<&str> {
     let mut values = headers.get_all(AUTHORIZATION).iter();
     let (Some(value), None) = (values.next(), values.next()) else { return None };

@@ -1,4 +1,4 @@
-//! The bodies of successes.
+//! The JSON bodies of successful answers, for all routes outside `/v1`.
 
 use axum::Json;
 use axum::response::{IntoResponse, Response};
@@ -83,7 +83,7 @@ impl CheckedOut {
     }
 }
 
-/// The response that shows an order. It is `stale` if it may have been given without the order's owner.
+/// The response that shows a cart. `stale` means that a replica may have answered in place of the cart's owner.
 #[must_use]
 pub fn order(OrderView { order, user, paid, items, total_cost }: OrderView, stale: bool) -> Response {
     let items = items.into_iter().map(|(item, units)| (item.0.into(), units)).collect();
@@ -91,7 +91,7 @@ pub fn order(OrderView { order, user, paid, items, total_cost }: OrderView, stal
     Json(Order { order_id, paid, items, user_id, total_cost: Decimal(total_cost), stale }).into_response()
 }
 
-/// The response that tells it.
+/// Converts a successful answer to its JSON response.
 #[must_use]
 pub fn response(answer: Answer) -> Response {
     match answer {

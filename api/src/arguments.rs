@@ -1,4 +1,4 @@
-//! Extractors for what a path holds: ids, money and counts.
+//! Parses the parameters in a path: ids, money and counts.
 
 use super::problem::{Code, Problem};
 use axum::extract::rejection::RawPathParamsRejection;
@@ -12,16 +12,16 @@ use utoipa::openapi::schema::{Object, ObjectBuilder, Type};
 /// One parameter of a path.
 pub trait Argument: Sized {
     /// # Errors
-    /// What is wrong with the text, and what to send instead.
+    /// A code, and a message that says what is wrong and what to send instead.
     fn parse(text: &str) -> Result<Self, (Code, String)>;
-    /// What the OpenAPI document says of it.
+    /// The parameter's schema in the OpenAPI document.
     fn schema() -> Object;
 }
 
 /// All parameters of a path, in their order.
 pub trait Arguments: Sized + 'static {
     /// # Errors
-    /// For the first one that is wrong.
+    /// The problem with the first invalid parameter.
     fn parse<'a>(path: &mut impl Iterator<Item = (&'a str, &'a str)>) -> Result<Self, Problem>;
     fn schemas() -> Vec<Object>;
 }
@@ -179,7 +179,7 @@ fn count(text: &str, min: u64, max: u64) -> Result<u64, (Code, String)> {
     match text.parse() {
         Ok(count) if count < min => wrong("is too small"),
         Ok(count) if count <= max => Ok(count),
-        // What does not fit into 64 bits is too large as well.
+        // The text has only digits, so a parse error means that the number overflows 64 bits.
         Ok(_) | Err(_) => wrong("is too large"),
     }
 }

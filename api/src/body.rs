@@ -1,4 +1,4 @@
-//! Receives the bodies of requests. Those of `/v1` are kept, within a budget for the whole pod. The other routes need none.
+//! Receives request bodies. Bodies for `/v1` are kept, within a memory budget for the whole pod. All others are discarded.
 
 use super::problem::{Code, Problem};
 use super::{BODY_BYTES_MAX, BODY_READ_AWAY_BYTES_MAX, V1_BODY_BYTES_MAX, outcome};
@@ -11,10 +11,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// For a body to arrive: long enough for what is read away at 5 Mbit/s.
+/// How long a body may take to arrive. That is enough for [`BODY_READ_AWAY_BYTES_MAX`] at 5 Mbit/s.
 const BODY_WAIT: Duration = Duration::from_secs(30);
 
-/// A body that is kept. Its share of the budget also stands for what it is parsed into, so keep it until the request is answered.
+/// A received body and its share of the memory budget. The share also covers the parsed form, so keep this value until the
+/// request is answered.
 #[derive(Debug, Default)]
 pub struct Received {
     pub bytes: Vec<u8>,
@@ -31,10 +32,10 @@ impl Received {
     }
 }
 
-/// Reads a body to its end. It is kept if there is a `budget`, which has a permit for each byte.
+/// Reads a body to its end. `budget` has one permit per byte. Without a budget, the body is discarded.
 ///
 /// # Errors
-/// If it is too long, does not come, or finds no room.
+/// If the body is too long, is malformed, arrives too late, or exceeds the budget.
 pub async fn receive<B>(
     head: &Parts,
     mut body: B,
@@ -50,7 +51,7 @@ where
     };
     let is_too_large = body.size_hint().lower() > bytes_max;
     if is_too_large && head.headers.contains_key(EXPECT) {
-        // This client reads before it sends.
+        // A client that sends `Expect` waits for our answer before it sends the body, so there is nothing to discard.
         return Err(Problem::new(Code::BodyTooLarge, too_large));
     }
     let (mut bytes, mut received) = (0_u64, Some(Received::default()));

@@ -53,7 +53,7 @@ pub(super) fn settle(outcomes: Vec<Outcome>) -> Result<Vec<Result<Answer, Refusa
             Outcome::Done(answer) => results.push(Ok(answer)),
             Outcome::Refused(refusal) => results.push(Err(refusal)),
             Outcome::Overloaded => not_done = not_done.or(Some(outcome::overloaded())),
-            // It wins over 429, because nginx then asks another pod.
+            // 503 takes precedence over 429, because nginx then tries another pod.
             Outcome::Unavailable => not_done = Some(outcome::unavailable()),
             Outcome::Unknown => return Err(outcome::unknown()),
         }

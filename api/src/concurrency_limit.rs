@@ -1,8 +1,8 @@
-//! Limits how many requests are served at a time; the others wait in line.
+//! Limits how many requests are served at a time. Each takes a slot, and the others wait in a queue.
 //!
-//! More concurrency than a pod can use only makes every request wait longer. A request that waits here has done nothing
-//! yet, so after a time-out it is refused, and its client can safely try again. A request that is being served may have to
-//! wait for units or for a leader. It costs memory then, not time, so after a moment the next one gets its slot.
+//! More concurrency than a pod can use only makes every request slower. A queued request has had no effect yet, so after a
+//! time-out it is refused, and its client can safely retry. A request with a slot may block, waiting for stock or for a leader.
+//! It then uses no processor time, so after a moment its slot goes to the next request.
 
 use futures_util::future::join_all;
 use std::future::Future;
@@ -15,12 +15,12 @@ use tokio::time::timeout;
 #[doc(hidden)]
 pub use ConcurrencyLimit as Door;
 
-/// A request that takes longer waits for something: several times what one takes at a busy pod.
+/// How long a request may hold its slot. This is several times the latency of a busy pod, so a slower request must be blocked.
 const SLOT_HELD_MAX: Duration = Duration::from_millis(250);
 
 #[derive(Debug)]
 pub struct ConcurrencyLimit {
-    /// Room for all that wait for a slot or an outcome.
+    /// One permit for each operation in progress, whether queued or running.
     room: Semaphore,
     slots: Semaphore,
     queue_wait: Duration,
@@ -58,19 +58,19 @@ impl ConcurrencyLimit {
         }
     }
 
-    /// How many are in, or wait for their turn; and how many wait.
+    /// Returns the number of operations in progress, and how many of them are still queued.
     #[must_use]
     pub fn crowd(&self) -> (usize, usize) {
         (self.room_max - self.room.available_permits(), self.waiting.load(Ordering::Relaxed))
     }
 
-    /// Begins `work` when there is a slot for it. `None` if there is no room, or no slot in time: then it never began.
+    /// Runs `work` once a slot is free. Returns `None`, without starting the work, if the queue is full or the wait times out.
     pub async fn serve<F: Future>(&self, work: impl FnOnce() -> F) -> Option<F::Output> {
         let (room, slot) = self.enter(1).await?;
         Some(hold(room, Some(slot), work()).await)
     }
 
-    /// Begins all of `works` or none. Each gives its slot back when it ends, so a slow one holds only its own.
+    /// Starts all of `works` or none. Each frees its slot when it ends, so a slow one holds only its own slot.
     pub async fn serve_all<F: Future>(
         &self,
         works: impl ExactSizeIterator<Item = F>,
@@ -82,7 +82,7 @@ impl ConcurrencyLimit {
         Some(all.await)
     }
 
-    /// Room and slots for `count` operations. More operations than there are slots share all slots.
+    /// Acquires room and slots for `count` operations. If `count` exceeds the number of slots, the operations share all slots.
     async fn enter(&self, count: usize) -> Option<(SemaphorePermit<'_>, SemaphorePermit<'_>)> {
         let room = self.room.try_acquire_many(count.try_into().ok()?).ok()?;
         let permits = count.min(self.slots_max.max(1)).try_into().ok()?;
@@ -148,7 +148,7 @@ mod tests {
         assert_eq!(limit.crowd(), (1, 0));
         assert!(timeout(Duration::from_millis(100), &mut next).await.is_err());
         assert_eq!(limit.crowd(), (2, 1));
-        // The first is looked at again once its slot is due.
+        // Poll the first request again when it is due to give up its slot.
         let (_, got) = tokio::join!(timeout(SLOT_HELD_MAX, &mut inside), next);
         assert_eq!(got, Some(1));
         assert_eq!(limit.crowd(), (1, 0));

@@ -1,4 +1,4 @@
-//! The contract's table: each line is a route of the server and an operation of the OpenAPI document.
+//! The table of routes for shops. Each row adds a route to the server and an operation to the OpenAPI document.
 
 use super::access::Right;
 use super::answers::{
@@ -28,7 +28,7 @@ use std::sync::Arc;
 use strum::IntoEnumIterator;
 use utoipa::openapi::{HttpMethod, Object, OpenApi};
 
-/// The routes, and what they do.
+/// The routes for shops, and the document that describes them.
 #[derive(Default)]
 pub struct Contract {
     pub routes: Router<Arc<Shop>>,

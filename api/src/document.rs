@@ -1,4 +1,4 @@
-//! The OpenAPI document, which grows with the contract's table.
+//! Builds the OpenAPI document. Each row in the tables of routes adds one operation.
 
 use super::problem::{Code, PROBLEM_JSON, Problem, ProblemDetails};
 use std::collections::BTreeMap;
@@ -26,7 +26,7 @@ const TRACEPARENT_ABOUT: &str = "The caller's span, as W3C Trace Context writes 
 const REQUEST_ID_ABOUT: &str = "Log it: `kassa trace` explains a request by this id.";
 const TOKEN_ABOUT: &str = "Needed unless the cluster is open. A GET under `/v1` needs the right `view` or `shop`, `batch_init` needs `load`, and all else `shop`.";
 
-/// What every operation may answer, whatever it does.
+/// The errors that any operation may return.
 const ALWAYS: &[Code] = &[
     Code::BadRequest,
     Code::BadId,
@@ -54,7 +54,7 @@ pub struct Operation<'a> {
     document: &'a mut Document,
     method: HttpMethod,
     path: String,
-    /// The operation's id, unless the path gives it.
+    /// The operation's id. By default the id is derived from the path.
     name: Option<String>,
     parameters: Vec<Parameter>,
     body: Option<RequestBody>,
@@ -62,7 +62,7 @@ pub struct Operation<'a> {
 }
 
 impl Document {
-    /// `schemas` are of the parameters in `path`, in their order.
+    /// Starts to describe an operation. `schemas` has one schema for each parameter in `path`, in order.
     pub fn operation(&mut self, method: HttpMethod, path: &str, schemas: Vec<Object>) -> Operation<'_> {
         let names = path.split('/').filter_map(|segment| segment.strip_prefix('{')?.strip_suffix('}'));
         let parameters = names.zip(schemas).map(|(name, schema)| {
@@ -94,7 +94,7 @@ impl Document {
             InfoBuilder::new().title("kassa").version(env!("CARGO_PKG_VERSION")).description(Some(ABOUT));
         let bearer = HttpBuilder::new().scheme(HttpAuthScheme::Bearer).description(Some(TOKEN_ABOUT));
         self.components.add_security_scheme("token", SecurityScheme::Http(bearer.build()));
-        // The empty requirement is that of a cluster that is open.
+        // The empty requirement makes the token optional, because an open cluster needs none.
         let security = [SecurityRequirement::new("token", [""; 0]), SecurityRequirement::default()];
         OpenApiBuilder::new()
             .info(info)
@@ -135,7 +135,8 @@ impl Operation<'_> {
         self.may_refuse(&[Code::BadBody])
     }
 
-    /// It answers with a `B`, or with a problem: one of `refusals`, or of those that any operation may have.
+    /// Adds the operation to the document. A success has a body of type `B`. A failure has one of `refusals`, or an error that
+    /// any operation may return.
     pub fn gives<B: ToSchema>(self, summary: &str, refusals: &[Code]) {
         self.finish(schemas::<B>(), summary, refusals);
     }
@@ -155,7 +156,7 @@ impl Operation<'_> {
         if self.document.paths.get_path_item(&self.path).is_some() {
             name.push_str("_post");
         }
-        // Some generators make positional arguments of parameters, so new ones go last.
+        // Some client generators turn parameters into positional arguments, so new parameters go last.
         self.parameters.push(header_parameter(
             "traceparent",
             TRACEPARENT_ABOUT,
@@ -197,7 +198,7 @@ pub fn order_lines() -> Array {
     ArrayBuilder::new().items(pair.min_items(Some(2)).max_items(Some(2))).description(Some(about)).build()
 }
 
-/// An answer with one of several codes, each with an example.
+/// Describes an error response that has one of `codes`, with an example for each code.
 fn problem(codes: &[Code]) -> Response {
     let titles: Vec<&str> = codes.iter().map(|code| code.title()).collect();
     let examples = codes.iter().map(|&code| {

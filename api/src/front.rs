@@ -1,4 +1,4 @@
-//! The shops' port: the contract's routes, and what holds for every request.
+//! The entry point of the shops' port: applies the checks and headers that all requests share, and calls the router.
 
 use super::access::Right;
 use super::contract::contract;
@@ -21,7 +21,7 @@ use hyper::{Method, StatusCode};
 use hyper_util::service::TowerToHyperService;
 use std::sync::{Arc, LazyLock};
 
-/// `/docs` loads nothing from elsewhere.
+/// The content security policy of `/docs`: the page loads nothing from other origins.
 const DOCS_POLICY: &str = "default-src 'self'; script-src 'unsafe-inline'; style-src 'unsafe-inline'";
 
 /// Only requests below this path are marked as [`Direct`], since a mark costs an allocation.
@@ -44,7 +44,7 @@ impl Front {
         Self::with_routes(shop, Router::new())
     }
 
-    /// The port with further routes, which are no part of the contract and check their callers themselves.
+    /// Like [`Self::new`], with extra routes. These are not in the OpenAPI document, and must check tokens themselves.
     #[must_use]
     pub fn with_routes(shop: Arc<Shop>, further: Router<Arc<Shop>>) -> Self {
         let contract = contract();
@@ -65,12 +65,12 @@ impl Front {
         Self { shop, router: TowerToHyperService::new(router) }
     }
 
-    /// Answers a request that may be anything.
+    /// Checks and answers a request. `full` means that the connection is beyond the port's limit.
     pub async fn answer<B>(&self, mut request: hyper::Request<B>, full: bool) -> Response
     where
         B: HttpBody<Data: Buf, Error: std::error::Error> + Unpin,
     {
-        // Strangers must not push out the traces of customers.
+        // Only authorized requests are traced, so that strangers cannot displace the traces of customers.
         let is_known = self.shop.gate.check(request.headers(), Right::Shop).is_ok();
         let begun = is_known.then(|| RequestStart::new(request.method(), request.uri(), request.headers()));
         if request.uri().path().starts_with(DIRECT_ONLY) && !request.headers().contains_key(key::ID_HEADER) {
@@ -84,9 +84,9 @@ impl Front {
         let (mut head, body) = request.into_parts();
         let mut checked = request::check(&head);
         if !body.is_end_stream() && checked.is_ok() {
-            // Strangers must not use up the room for bodies.
+            // Only authorized requests may use the memory budget for bodies.
             let budget = Some(&self.shop.bodies).filter(|_| is_known && head.uri.path().starts_with("/v1/"));
-            // On the heap, since this future is moved several times, and the old routes have no body.
+            // Boxing keeps the outer future small. That future is moved several times, and the old routes have no body.
             let received = Box::pin(body::receive(&head, body, budget)).await;
             checked = received.map(|received| _ = head.extensions.insert(Arc::new(received)));
         }
@@ -107,7 +107,7 @@ impl Front {
         response.headers_mut().insert(key::HEADER, key);
         response.headers_mut().insert(key::ID_HEADER, id);
         if self.shop.handle.is_stopping() {
-            // The next request goes to another pod, or at least on a connection that is not about to close.
+            // Close the connection now, so that the client does not send its next request just as the pod exits.
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         response

@@ -1,4 +1,4 @@
-//! What both ports tell health checks.
+//! The health checks, which both ports serve.
 
 use super::problem::{Code, Problem};
 use axum::routing::get;
@@ -6,10 +6,11 @@ use axum::{Json, Router};
 use kassa_runtime::Handle;
 use serde_json::json;
 
-/// They are answered even on connections beyond the limit of a port.
+/// These paths are answered even on connections beyond a port's limit.
 pub const PATHS: [&str; 2] = ["/healthz", "/readyz"];
 
-/// `/healthz`: the process lives, which is true whenever it can be said. `/readyz`: the pod can answer shops, or why not.
+/// `/healthz` always succeeds, and shows that the process is alive. `/readyz` says whether the pod can serve shops, and if not,
+/// why.
 pub fn routes<S: Clone + Send + Sync + 'static>(handle: Handle) -> Router<S> {
     let ready = async move || match handle.ready() {
         Ok(()) => Ok(Json(json!({"status": "ready"}))),

@@ -1,4 +1,4 @@
-//! The idempotency key of a request, and the operation id made of it.
+//! A request's idempotency key, and the operation id that is derived from the key.
 
 use super::problem::{Code, Problem};
 use axum::extract::FromRequestParts;
@@ -10,16 +10,16 @@ use kassa_protocols::ids::OpId;
 use percent_encoding::percent_decode_str;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
-/// The header, of requests and of every answer.
+/// The header with the idempotency key. Every answer carries it too.
 pub const HEADER: HeaderName = HeaderName::from_static("idempotency-key");
-/// What nginx calls a request, or else the pod. It stays the same when nginx asks another pod, and is the key of a request without
-/// one. Every answer has it, for `kassa trace`.
+/// The header with the request id, set by nginx or else by the pod. The id stays the same when nginx retries at another pod, so
+/// it serves as the key of a request that has none. Every answer carries the id, for `kassa trace`.
 pub const ID_HEADER: HeaderName = HeaderName::from_static("kassa-request-id");
 
 /// The longest key in bytes.
 const KEY_BYTES_MAX: usize = 255;
 
-/// The extractor of what a request is known by.
+/// Identifies a request: the operation id detects repeats, and the request id finds the trace.
 pub struct Key(pub OpId, pub RequestId);
 
 impl<S: Send + Sync> FromRequestParts<S> for Key {
@@ -69,14 +69,14 @@ pub fn fresh() -> HeaderValue {
     HeaderValue::from_bytes(text.as_flattened()).expect("hex digits are visible ASCII")
 }
 
-/// The key that an answer carries: the client's if it is a good one, else nginx's, else a new one.
+/// The key for the answer: the client's key, or without one the request id. A missing or invalid value is replaced by a new key.
 #[must_use]
 pub fn of_headers(headers: &HeaderMap) -> HeaderValue {
     let key = headers.get(&HEADER).or_else(|| headers.get(&ID_HEADER));
     key.filter(|key| is_good(key)).cloned().unwrap_or_else(fresh)
 }
 
-/// The id of a request. One that has none is given one.
+/// Returns the request id. A missing or invalid id is first replaced by a new one.
 pub fn identify(headers: &mut HeaderMap) -> HeaderValue {
     let id = headers.entry(ID_HEADER).or_insert_with(fresh);
     if !is_good(id) {
@@ -85,7 +85,7 @@ pub fn identify(headers: &mut HeaderMap) -> HeaderValue {
     id.clone()
 }
 
-/// The id as the node knows it.
+/// Hashes a request id to the number that the node records in traces.
 #[must_use]
 pub fn hash_id(id: &[u8]) -> RequestId {
     RequestId(xxh3_64(id))
@@ -95,12 +95,11 @@ fn request_id(headers: &HeaderMap) -> RequestId {
     headers.get(&ID_HEADER).map_or_else(|| RequestId(rand::random()), |id| hash_id(id.as_bytes()))
 }
 
-/// The identity under which a request takes effect once: a hash of key, method and path.
+/// Hashes the key, the method and the path. Requests with the same hash take effect only once.
 ///
-/// The path counts as decoded, segment by segment: a retry may come through another proxy, which may
-/// encode the same path in another way, and must not take effect a second time. No key, method or
-/// decoded segment of a good request has a NUL in it, so one after each keeps them apart. The text of
-/// an amount counts as it is, so `5` and `5.0` are two requests, as are the one-unit path and `…/1`.
+/// Each path segment is decoded first, because a retry may pass through a proxy that encodes the path differently. NUL bytes
+/// separate the parts, since no valid part contains one. Nothing else is normalized: the amounts `5` and `5.0` make different
+/// requests, and so do a path without a quantity and the same path with `/1`.
 #[must_use]
 fn op_id(key: &HeaderValue, head: &Parts) -> OpId {
     hash(key, &head.method, head.uri.path().split('/').map(percent_decode_str))

@@ -7,11 +7,12 @@ use kassa_runtime::Handle;
 use kassa_runtime::figures::Figures;
 use std::sync::Arc;
 
-/// Gives what the pod last said of itself, if the cluster is at the `needed` level.
+/// Returns the event loop's latest metrics, if the cluster has reached the `needed` level.
 ///
 /// # Errors
-/// 409 only while this pod's disk is unmarked. Once it is marked, another pod may know the level already, so the answer is 503. This
-/// forbids: one pod takes a change and dies, and nginx's retry hears "nothing changed" from a slower pod.
+/// 409 if this pod's disk is not marked with that level. Once the disk is marked, the answer is 503, because another pod may
+/// already be at the level. Otherwise one pod could apply a change and die, and a slower pod would tell nginx's retry that
+/// nothing had changed.
 pub fn check_level(handle: &Handle, needed: Level) -> Result<Arc<Figures>, Problem> {
     let starting = || Problem::new(Code::Unavailable, "this pod is starting: try again soon");
     let (_, figures) = handle.board().newest().ok_or_else(starting)?;

@@ -1,17 +1,19 @@
-//! The REST contract over HTTP/1.1: parse, ask the runtime, answer. The only place that knows HTTP.
+//! The HTTP API for shops. This crate parses a request into an operation, hands the operation to the pod's event loop, and turns
+//! the outcome into a response. The rules of the shop are elsewhere, in `kassa-shop`.
 //!
-//! # Layout
-//! In the order in which a request meets them: [`server`] accepts its connection; [`wire`] and [`malformed`] answer what is
-//! no HTTP request at all. The [`front`] gives each request a key and has [`request`] check what all of them have in common.
-//! [`contract`] is the table of paths, which checks [`access`] and makes an operation of the path's [`arguments`]. The [`shop`] has it
-//! carried out when the [`limit`] says. [`outcome`] turns its end into one of the [`answers`] or a [`problem`], and the [`tally`] counts it for
-//! monitoring. A slow one is [`noted`] for `kassa trace`. The same table makes the OpenAPI [`document`].
-//! One path takes [`many`] checkouts at once. The paths under [`v1`] have a table of their own, and a [`body`].
+//! # The path of a request
+//! 1. [`port`] starts a [`server`], which accepts the connection. [`wire`] and [`malformed`] answer input that is not valid HTTP.
+//! 2. [`front`] assigns the idempotency [`key`], checks the head ([`request`]) and receives the [`body`].
+//! 3. A route checks the token ([`access`]) and builds the operation. [`v1`] has the routes under `/v1`. [`contract`] has the old
+//!    routes, which take all their [`arguments`] from the path. Both tables also generate the OpenAPI [`mod@document`].
+//! 4. [`shop`] waits for the [`concurrency_limit`], and sends the operation to the event loop.
+//! 5. [`outcome`] turns the result into one of the [`answers`], or into a [`problem`]. [`bulk`] combines many results.
+//! 6. [`request_metrics`] counts the request, and the [`trace_sampler`] decides whether to keep its trace.
 //!
-//! # Why not from tower
-//! - Time-outs: only the event loop knows whether a request that ends in time had an effect (503) or not (504).
-//! - Concurrency limit and load shedding: a request that waits for something has to give its place to the next (`limit`).
-//! - Body limit: it would end the connection while a plain client still sends, and so lose the answer.
+//! # Why not tower's middleware
+//! - Time-outs: only the event loop knows whether a request that timed out had no effect (503) or may still have one (504).
+//! - Concurrency limit: a request that is blocked must pass its slot to the next request.
+//! - Body limit: tower would close the connection while the client is still sending, and the client would lose the answer.
 
 pub mod access;
 pub mod answers;
@@ -52,39 +54,39 @@ use std::time::Duration;
 
 /// How long a client waits for the outcome of a request.
 pub const REQUEST_WAIT: Duration = Duration::from_secs(10);
-/// The same for a `batch_init`.
+/// How long a client waits for the outcome of a `batch_init`.
 pub const BATCH_WAIT: Duration = Duration::from_secs(60);
 /// The longest URI in bytes.
 pub const URI_BYTES_MAX: usize = 8 * 1024;
-/// The most headers of a request in bytes: names, values, and four for each line's punctuation.
+/// The largest total size of a request's headers: names, values, and four bytes for each line's punctuation.
 pub const HEADERS_BYTES_MAX: usize = 16 * 1024;
-/// The most lines of headers, without those that proxies add or drop.
+/// The most header lines in a request, not counting those that proxies add or drop.
 pub const HEADERS_MAX: usize = 128;
-/// The longest body in bytes: of `/v1`, and of the other routes, which need none.
+/// The longest body under `/v1`, in bytes.
 pub const V1_BODY_BYTES_MAX: u64 = 1024 * 1024;
+/// The longest body on the other routes, which need none.
 pub const BODY_BYTES_MAX: u64 = 64 * 1024;
-/// How much of a longer body is read away, so that a client that sends before it reads gets to read
-/// the answer.
+/// How much of an oversized body is read and discarded. Many clients read the answer only after they have sent the whole body.
 pub const BODY_READ_AWAY_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
-/// What clients may take of a pod.
+/// Limits on the resources that clients may use on one port.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// Connections beyond this are told to come back later. Each takes a file descriptor and, while
     /// it sends, a buffer of up to 32 KiB.
     pub connections_max: usize,
-    /// Requests beyond this that wait for their outcome are shed.
+    /// The most requests in progress. Further requests get 429.
     pub requests_in_flight_max: usize,
-    /// Bytes of bodies beyond this, of all requests that are not answered yet, are shed.
+    /// The most bytes in the bodies of all unanswered requests. Further requests with a body get 429.
     pub bodies_bytes_max: usize,
-    /// Requests that are served at a time; those beyond wait for their turn ...
+    /// The most requests that are served at a time. The others wait in a queue.
     pub served_max: usize,
-    /// ... and are shed if it has not come after this.
+    /// How long a request may wait in the queue before it gets 429.
     pub queue_wait: Duration,
-    /// For the next request on a connection, up to the end of its head; less where connections run short. Above nginx's 60 s for idle upstream connections, so that
-    /// it is nginx that closes, and never sends a request into a connection that closes.
+    /// How long a connection may take to send the head of its next request, unless connections run short. nginx closes idle
+    /// connections sooner, after 60 s, so it never sends a request on a connection that the pod is closing.
     pub idle_wait: Duration,
-    /// For the requests in flight when the pod stops.
+    /// How long requests in progress may take to finish when the pod stops.
     pub drain_wait: Duration,
 }
 

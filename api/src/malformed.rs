@@ -1,10 +1,11 @@
-//! The answer to what cannot be parsed as a request at all; the connection ends with it.
+//! Answers input that cannot be parsed as an HTTP request. The connection is closed afterwards.
 
 use super::problem::{Code, PROBLEM_JSON, Problem};
 use super::{URI_BYTES_MAX, key};
 use hyper::header::{HeaderMap, HeaderValue};
 
-/// A whole HTTP answer for a head that was given up with this status; `head` is as much of it as is still there.
+/// Builds the complete HTTP answer for a request head that was rejected with `status`. `head` is the part that is still in the
+/// buffer.
 #[must_use]
 pub fn answer(status: u16, head: &[u8]) -> Vec<u8> {
     let problem = diagnose(status, head);
@@ -50,7 +51,7 @@ fn diagnose(status: u16, head: &[u8]) -> Problem {
     )
 }
 
-/// The key of the request, if it can be made out; else a new one.
+/// Finds the idempotency key in a malformed head, or makes a new key.
 fn key_in(head: &[u8]) -> HeaderValue {
     let mut headers = HeaderMap::new();
     // The last line may be cut short.
@@ -95,7 +96,7 @@ mod tests {
         let answer = String::from_utf8(answer(400, head)).unwrap();
         assert!(answer.contains("\r\nidempotency-key: k-1\r\n"), "{answer}");
         assert!(answer.starts_with("HTTP/1.1 400 Bad Request\r\ncontent-type: application/problem+json\r\n"));
-        // One that is cut short is not the client's key.
+        // A key on an unfinished line may be truncated, so a new key is made.
         assert_eq!(key_in(b"GET / HTTP/1.1\r\nIdempotency-Key: k-1").len(), 32);
     }
 }

@@ -1,4 +1,4 @@
-//! From the outcome of a request to what its client is told.
+//! Converts the outcome of an operation to a response or a problem.
 
 use super::answers;
 use super::problem::{Code, Problem};
@@ -8,8 +8,10 @@ use kassa_contract::request::{ItemId, NotReplaced, Outcome, Refusal};
 use kassa_contract::v1::Declined;
 use kassa_shop::order::ITEMS_MAX;
 
+/// Converts a successful outcome to its response.
+///
 /// # Errors
-/// Every outcome but success.
+/// The problem that describes any other outcome.
 pub fn tell(outcome: Outcome) -> Result<Response, Problem> {
     match outcome {
         Outcome::Done(answer) => Ok(answers::response(answer)),
@@ -35,7 +37,7 @@ pub(super) fn unknown() -> Problem {
     )
 }
 
-/// Shed, having done nothing.
+/// The problem for a request that was shed before it had any effect.
 #[must_use]
 pub fn overloaded() -> Problem {
     Problem::new(

@@ -1,4 +1,4 @@
-//! What a client is told when its request was not done: one stable code each, as problem details (RFC 9457).
+//! Error responses, as problem details (RFC 9457). Each kind of error has a stable code.
 
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
@@ -8,7 +8,7 @@ use serde::{Serialize, Serializer};
 use std::borrow::Cow;
 use utoipa::ToSchema;
 
-/// When a client that was put off may come back; a shard's failover is over by then.
+/// The seconds after which a client should retry. A shard's failover is over by then.
 const RETRY_AFTER_S: HeaderValue = HeaderValue::from_static("1");
 /// The media type of every error.
 pub const PROBLEM_JSON: &str = "application/problem+json";
@@ -27,7 +27,7 @@ macro_rules! codes {
             pub const fn status(self) -> StatusCode {
                 match self { $(Self::$name => StatusCode::$status),* }
             }
-            /// The stable word that programs match.
+            /// The `code` field of the response. Programs match this text, so it never changes.
             #[must_use]
             pub const fn word(self) -> &'static str {
                 match self { $(Self::$name => $word),* }
@@ -104,7 +104,7 @@ impl Code {
 pub struct Problem {
     pub code: Code,
     pub detail: Cow<'static, str>,
-    /// These are explained in [`ProblemDetails`].
+    /// This field and the next two are explained in [`ProblemDetails`].
     pub item: Option<Box<str>>,
     pub held: Option<u64>,
     pub pointer: Option<Box<str>>,
@@ -171,7 +171,7 @@ impl IntoResponse for Problem {
             headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"kassa\""));
         }
         if matches!(self.code, Code::BadRequest | Code::BodyTooLarge | Code::RequestTimeout) {
-            // Some of the body may not have been read: what follows it is no request.
+            // Part of the body may be unread, so the start of the next request cannot be found.
             headers.insert(CONNECTION, HeaderValue::from_static("close"));
         }
         response

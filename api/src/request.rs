@@ -1,4 +1,4 @@
-//! What holds for the head of every request, whatever its path: HTTP's own rules, and sizes.
+//! Checks the head of every request against the rules of HTTP and the size limits.
 
 use super::problem::{Code, Problem};
 use super::{HEADERS_BYTES_MAX, HEADERS_MAX, URI_BYTES_MAX};
@@ -7,18 +7,19 @@ use hyper::http::request::Parts;
 use hyper::http::uri::Authority;
 use hyper::{HeaderMap, Uri, Version};
 
-/// Headers that a proxy adds, drops or replaces: they do not count, so that a request is judged the same behind one.
+/// Headers that a proxy adds, drops or replaces. They do not count towards [`HEADERS_MAX`], so the limit is the same behind a
+/// proxy.
 const PROXY_HEADERS: [&str; 4] = ["host", "connection", "kassa-request-id", "idempotency-key"];
 
 /// # Errors
-/// What is wrong with the head.
+/// If the head is too large, or has an invalid `Host` or path.
 pub fn check(head: &Parts) -> Result<(), Problem> {
     check_sizes(&head.uri, &head.headers)?;
     check_host(head.version, &head.headers)?;
     check_path(head.uri.path())
 }
 
-/// RFC 9112, section 3.2.
+/// Requires one valid `Host` header (RFC 9112, section 3.2).
 fn check_host(version: Version, headers: &HeaderMap) -> Result<(), Problem> {
     let wrong = |detail| Err(Problem::new(Code::BadRequest, detail));
     let mut hosts = headers.get_all(HOST).iter();
@@ -59,7 +60,7 @@ pub fn headers_too_large() -> Problem {
     Problem::new(Code::HeadersTooLarge, "the headers are over 16 KiB or more than 128 lines: send fewer")
 }
 
-/// What proxies refuse, no pod may take: a retry through another way would end differently.
+/// Rejects the paths that proxies reject, so that a request has the same outcome with and without a proxy.
 fn check_path(path: &str) -> Result<(), Problem> {
     if !path.starts_with('/') {
         return Err(Problem::new(

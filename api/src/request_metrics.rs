@@ -1,4 +1,4 @@
-//! What shops asked for and were told since the pod started, for monitoring.
+//! Counts and times the requests of shops since the pod started, for monitoring.
 
 use hyper::StatusCode;
 use kassa_node::counts::Histogram;
@@ -10,27 +10,27 @@ use std::time::Instant;
 #[doc(hidden)]
 pub use {RequestMetrics as Tally, RequestTimer as Asked};
 
-/// Every checkout is counted under it, also one of many in a request.
+/// The route label of every checkout, including each checkout of a bulk request.
 pub const CHECKOUT: &str = "/orders/checkout";
-/// Whatever is no operation is counted under it.
+/// The route label of requests that reach no route.
 pub const OTHER: &str = "other";
-/// Of a request whose client went away before it was answered: what nginx calls it, too.
+/// The status that is counted when a client disconnects before the answer. nginx logs the same number.
 const CLIENT_GONE: u16 = 499;
 
-/// An operation's path without its parameters: it is counted under that.
+/// The route label for `path`: the part before the first parameter.
 #[must_use]
 pub fn route(path: &'static str) -> &'static str {
     path.split("/{").next().unwrap_or(path)
 }
 
-/// Why a request was not begun, or came to nothing.
+/// Why a request was rejected without any effect.
 #[derive(Clone, Copy, Debug)]
 pub enum Rejected {
     /// There were too many connections.
     Connections,
-    /// It had no turn in time.
+    /// The queue of the concurrency limit was full, or the wait timed out.
     Queue,
-    /// The event loop had as much to do as it may take on.
+    /// The event loop was overloaded.
     EventLoop,
     /// This pod cannot serve now, or no majority could be reached.
     Unavailable,
@@ -41,13 +41,14 @@ pub struct RequestMetrics(Mutex<Counts>);
 
 #[derive(Clone, Debug)]
 pub struct Counts {
-    /// By route and status.
+    /// The number of requests, by route and status.
     pub requests: BTreeMap<(&'static str, u16), u64>,
-    /// By route.
+    /// Latencies, by route.
     pub durations: BTreeMap<&'static str, Histogram>,
-    /// By reason, in the order of [`Rejected`].
+    /// The number of rejected requests for each reason, in the order of [`Rejected`].
     pub rejected: [(&'static str, u64); 4],
-    /// Requests for a checkout or a purchase, by status. The route does not tell these, since a GET has a purchase's path too.
+    /// The number of checkout and purchase requests, by status. `requests` cannot show this, because reading an order has the
+    /// same path as a purchase.
     pub sales: BTreeMap<u16, u64>,
     pub sale_durations: Histogram,
 }
@@ -66,7 +67,7 @@ impl Default for Counts {
 }
 
 impl RequestMetrics {
-    /// A request has come.
+    /// Starts to time a request.
     #[must_use]
     pub fn begin(&self, route: &'static str) -> RequestTimer<'_> {
         RequestTimer {
@@ -78,7 +79,7 @@ impl RequestMetrics {
         }
     }
 
-    /// A request for one or many purchases of `/v1` has come.
+    /// Starts to time a request for one or many purchases of `/v1`.
     #[must_use]
     pub fn begin_purchase(&self, route: &'static str) -> RequestTimer<'_> {
         let mut timer = self.begin(route);
@@ -96,7 +97,7 @@ impl RequestMetrics {
     }
 }
 
-/// A request that is counted when it is answered, or when its client has gone.
+/// Times a request, and counts it when dropped: after the answer, or when the client disconnects.
 #[derive(Debug)]
 pub struct RequestTimer<'a> {
     metrics: &'a RequestMetrics,
@@ -117,7 +118,7 @@ impl Drop for RequestTimer<'_> {
         let took = span(self.began.elapsed());
         let mut counts = self.metrics.0.lock();
         *counts.requests.entry((self.route, self.status)).or_default() += 1;
-        // Strangers must not change the percentiles of customers.
+        // Unauthorized requests must not distort the latency percentiles.
         if !matches!(self.status, 401 | 403) {
             counts.durations.entry(self.route).or_default().record(took);
             if self.is_sale {

@@ -1,4 +1,4 @@
-//! Accepts connections, serves each, and ends them all within bounds.
+//! Accepts and serves HTTP connections, evicts idle ones, and drains them when the pod stops.
 
 use super::wire::Wire;
 use super::{BODY_READ_AWAY_BYTES_MAX, HEADERS_MAX, Limits, malformed};
@@ -23,38 +23,37 @@ use tokio::sync::{Notify, watch};
 use tokio::task::{Id, JoinError, JoinSet};
 use tokio::time::{Instant, timeout, timeout_at};
 
-/// Connections beyond the limit on which health checks are still answered, and others told to come
-/// back. Beyond these, connections wait in the kernel's backlog.
+/// How many connections are accepted beyond the limit. On these, health checks are answered and other requests get 429. Any
+/// further connections wait in the kernel's backlog.
 const CONNECTIONS_SPARE: usize = 64;
-/// hyper's buffer for a head: what the contract allows, and as much again so that most heads that are
-/// too large still get an answer that knows their key.
+/// The size of hyper's buffer for a request head. This is twice the allowed size, so that the answer to most oversized heads can
+/// still carry their idempotency key.
 const HEAD_BUFFER_BYTES: usize = 48 * 1024;
-/// What the kernel keeps of answers that a client does not read: by default that is megabytes, enough to have
-/// it served thousands of requests that it never looks at.
+/// The size of the kernel's send buffer. With the default of several megabytes, the pod would serve thousands of requests to a
+/// client that reads no answers.
 const SEND_BUFFER_BYTES: usize = 64 * 1024;
-/// For a client to finish sending and close, once it has been answered and the connection is at its
-/// end: closing earlier would reset the connection and might destroy the answer on its way.
+/// How long a client may take to finish sending and close, after the last answer. Closing earlier would reset the connection, and
+/// the client might lose the answer.
 const LINGER: Duration = Duration::from_secs(2);
-/// For the request of a client that has connected just before the pod stops listening, or sends on a connection
-/// that was idle until then. Long after this an idle connection is closed without harm: all that were
-/// used since the pod was told to stop are closed already.
+/// How long a stopping pod waits for one last request on a new or idle connection. Busy connections are closed already, because
+/// each answer since the stop signal has carried `Connection: close`.
 const LAST_REQUEST_WAIT: Duration = Duration::from_millis(250);
-/// Before accepting again when there are no file descriptors left.
+/// The pause after a failed `accept`, as when no file descriptors are left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
-/// Where connections are at their limit, one whose client has sent no whole request for that long makes room.
+/// At the connection limit, a connection that has sent no complete request for this long may be closed to make room.
 const EVICT_IDLE_AFTER_MS: u64 = 250;
-/// Where nobody can be accepted any more, room is made this often.
+/// How often idle connections are evicted while even the spare connections are taken.
 const EVICT_EVERY: Duration = Duration::from_millis(10);
 
-/// A connection as its port sees it.
+/// The state that a connection shares with the accept loop, so that the loop can evict idle connections.
 #[derive(Default)]
 struct Activity {
     /// Whether a request is being answered.
     busy: AtomicBool,
-    /// When its client connected, or was last answered, in ms since the port opened.
+    /// When the client connected or got its last answer, in ms since the port opened. `u64::MAX` after an eviction.
     since_ms: AtomicU64,
-    /// Its place is wanted.
+    /// Tells the connection's task to close the connection.
     evict: Notify,
 }
 
@@ -63,15 +62,14 @@ impl Activity {
         Arc::new(Self { since_ms: now_ms.into(), ..Self::default() })
     }
 
-    /// When it began to wait for its client; `None` while it does not, or if it was told to end.
+    /// When the connection became idle, or `None` if it is busy or already evicted.
     fn idle_since(&self) -> Option<u64> {
         let since = self.since_ms.load(Ordering::Relaxed);
         (!self.busy.load(Ordering::Relaxed) && since < u64::MAX).then_some(since)
     }
 }
 
-/// Ends up to `count` connections that have waited for their clients since before `before_ms`, the longest first.
-/// Whether there is any.
+/// Evicts up to `count` connections that have been idle since before `before_ms`, oldest first. Returns whether any was evicted.
 fn end_idle(activities: &HashMap<Id, Arc<Activity>>, before_ms: u64, count: usize) -> bool {
     let idle = activities.values().filter_map(|activity| Some((activity.idle_since()?, activity)));
     let mut idle: Vec<(u64, &Arc<Activity>)> = idle.filter(|(since, _)| *since < before_ms).collect();
@@ -90,14 +88,14 @@ fn ms(span: Duration) -> u64 {
     u64::try_from(span.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// What answers the requests of a port.
+/// Answers the requests of a port.
 pub trait Service: Clone + Send + Sync + 'static {
-    /// On a connection beyond the port's limit (`full`), only health checks are answered, and others are to come back.
+    /// `full` means that the connection is beyond the port's limit. The service should then answer only health checks.
     fn answer(&self, request: Request<Incoming>, full: bool) -> impl Future<Output = Response<Body>> + Send;
 }
 
-/// Serves `listener` until `shutdown` resolves; then lets the requests in flight end, for as long as
-/// `limits.drain_wait` allows.
+/// Serves `listener` until `shutdown` resolves, then gives the requests in progress `limits.drain_wait` to finish. Start a port
+/// with [`crate::port`], which compiles this function only once.
 pub async fn serve(listener: TcpListener, service: impl Service, limits: Limits, shutdown: impl Future) {
     let (stop, stopped) = watch::channel(false);
     let mut open = JoinSet::new();
@@ -136,7 +134,7 @@ pub async fn serve(listener: TcpListener, service: impl Service, limits: Limits,
             }
         }
     }
-    // A client that has connected by now would be cut off with the listener.
+    // Closing the listener would reset the connections in its backlog, so serve those too.
     for stream in accept_backlog(listener) {
         open.spawn(connection(stream, service.clone(), false, stopped.clone(), opened, Activity::new(0)));
     }
@@ -152,9 +150,9 @@ pub async fn serve(listener: TcpListener, service: impl Service, limits: Limits,
     }
 }
 
-/// The connections that nobody has accepted yet, of a listener that is closed right after.
+/// Accepts the connections in the kernel's backlog, and closes the listener.
 fn accept_backlog(listener: TcpListener) -> Vec<TcpStream> {
-    // Asked of the kernel directly: the runtime may not have heard of them. An error leaves them to their fate.
+    // Ask the kernel directly, because tokio may not have seen these connections yet. After an error they are dropped.
     let Ok(listener) = listener.into_std() else { return Vec::new() };
     let accepted = std::iter::from_fn(|| listener.accept().ok());
     let streams = accepted.take(CONNECTIONS_SPARE).filter_map(|(stream, _)| {
@@ -178,10 +176,9 @@ async fn connection(
     opened: Instant,
     activity: Arc<Activity>,
 ) {
-    // Answers are one write each; without this they could wait for an acknowledgement. An error means
-    // that the connection is gone, which the first read will tell.
+    // Each answer is one write, which Nagle's algorithm would only delay. An error from this call or the next means that the
+    // connection is gone, and the first read will report that.
     let _ = stream.set_nodelay(true);
-    // The same of an error here.
     let _ = set_socket_send_buffer_size(&stream, SEND_BUFFER_BYTES);
     let mut wire = Wire { stream: TokioIo::new(stream), unread: Bytes::new(), held_back: None };
     let (service, activity) = (&service, &*activity);
@@ -200,14 +197,14 @@ async fn connection(
     let mut may_have_many_headers = false;
     let (stream, last) = loop {
         let mut connection = http.serve_connection(wire, &serve);
-        // An error here is the client's: it went away, or sent what cannot be parsed.
+        // hyper's errors are ignored below: they mean that the client disconnected or sent invalid HTTP.
         let mut is_evicted = false;
         let stopping = loop {
             tokio::select! {
                 biased;
                 _ = &mut connection => break false,
                 _ = stopped.wait_for(|stopped| *stopped) => break true,
-                // Unless its client has sent a request by now.
+                // Ignore the eviction if a request has arrived meanwhile.
                 () = activity.evict.notified() => if !activity.busy.load(Ordering::Relaxed) {
                     is_evicted = true;
                     break false;
@@ -220,8 +217,8 @@ async fn connection(
         }
         let parts = connection.into_parts();
         if parts.io.held_back == Some(431) && !may_have_many_headers {
-            // hyper parses up to 100 headers on the stack. A limit of our own would cost every request two allocations
-            // of 5 KiB (4 % of the CPU of a read), so only a client that needs more gets one. Proxies add some.
+            // hyper parses up to 100 headers on the stack. A higher limit costs every request two allocations of 5 KiB (4 % of
+            // the processor time of a read), so it is raised only for a connection that needs it. The extra 32 are for proxies.
             may_have_many_headers = true;
             http.max_headers(HEADERS_MAX + 32);
             wire = Wire { unread: parts.read_buf, held_back: None, ..parts.io };
@@ -231,19 +228,19 @@ async fn connection(
         let last = parts.io.held_back.or(slow_head).map(|status| malformed::answer(status, &parts.read_buf));
         break (parts.io.stream.into_inner(), last);
     };
-    // Whether the client takes it or not, the connection is over.
+    // The connection is over, whether or not the client receives the last answer.
     let _ = close(stream, last).await;
 }
 
-/// Sends the `last` answer, if there is one, and our end of the stream; then reads away what the client
-/// still sends, within bounds, until it closes its own end.
+/// Sends the `last` answer, if any, and closes our side. Then discards input until the client closes too, or a limit of time or
+/// bytes is reached.
 async fn close(mut stream: TcpStream, last: Option<Vec<u8>>) -> std::io::Result<()> {
     let deadline = Instant::now() + LINGER;
     if let Some(last) = last {
         timeout_at(deadline, stream.write_all(&last)).await??;
     }
     stream.shutdown().await?;
-    // On the heap, since most connections' tasks never need it.
+    // On the heap, because an array would enlarge the task of every connection.
     let mut scratch = vec![0; 16 * 1024];
     let mut bytes = 0_u64;
     while bytes <= BODY_READ_AWAY_BYTES_MAX {

@@ -1,4 +1,4 @@
-//! What all requests of shops share: the way to the event loop, and who may take it.
+//! Sends the operations of shops to the event loop, within the concurrency limit.
 
 use super::access::Gate;
 use super::bulk::{self, Checkouts};
@@ -17,20 +17,21 @@ use kassa_runtime::failpoint;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
-/// Requests that read the ledger at a time, and those that may wait for their turn.
+/// The most requests that read the ledger at a time.
 const READERS_SERVED_MAX: usize = 4;
+/// The most reads of the ledger in progress, including queued ones.
 const READERS_MAX: usize = 256;
 
-/// What all requests of shops share.
+/// The state that all requests on the shops' port share.
 #[derive(Debug)]
 pub struct Shop {
     pub(super) handle: Handle,
     pub gate: Gate,
     pub notes: TraceSampler,
     limit: ConcurrencyLimit,
-    /// Readers of the ledger have few places, and none of the sales'.
+    /// A separate, small limit for reads of the ledger, so that they take no slots from sales.
     pub(super) readers: ConcurrencyLimit,
-    /// A permit for each byte that the bodies of requests may have together.
+    /// The memory budget for request bodies, with one permit per byte.
     pub(super) bodies: Arc<Semaphore>,
     metrics: RequestMetrics,
 }
@@ -56,27 +57,27 @@ impl Shop {
         &self.metrics
     }
 
-    /// Requests that wait for their turn or their outcome; and those that wait for their turn.
+    /// Returns the number of operations in progress, and how many of them are still queued.
     #[must_use]
     pub fn crowd(&self) -> (usize, usize) {
         self.limit.crowd()
     }
 
-    /// Answers what is no operation, and counts it.
+    /// Counts and answers a request that reaches no route.
     pub(super) fn refuse(&self, problem: Problem) -> Response {
         self.metrics.begin(OTHER).answered(problem.code.status());
         problem.into_response()
     }
 
-    /// Has an operation carried out. If the client goes away this future is dropped: the operation is handed over in one
-    /// step, so it is then either not begun or finished without the client.
+    /// Runs one operation. This future is dropped if the client disconnects. That is safe, because the operation is handed over
+    /// in one step: it either never starts, or finishes without the client.
     pub(super) async fn ask(&self, op: Op, Key(key, id): Key) -> Result<Response, Problem> {
         let wait = if op.is_load() { BATCH_WAIT } else { REQUEST_WAIT };
         let is_read = op.is_read();
         let served = self.limit.serve(|| self.handle.ask_for_reply(Request { op, key, id }, wait)).await;
         self.before_answer(served.as_ref().map(|reply| &reply.outcome));
         match served.unwrap_or_else(|| Outcome::Overloaded.into()) {
-            // It has changed nothing, whatever became of it.
+            // A read changes nothing, so an unknown outcome is reported as 503.
             Reply { outcome: Outcome::Unknown, .. } if is_read => Err(outcome::unavailable()),
             Reply { outcome: Outcome::Done(Answer::Order(view)), is_stale } => {
                 Ok(answers::order(view, is_stale))
@@ -85,7 +86,7 @@ impl Shop {
         }
     }
 
-    /// Has operations carried out at once, each by itself. They have their turn together, or none begins.
+    /// Runs independent operations concurrently. They pass the concurrency limit together, or none starts.
     pub(super) async fn ask_all(
         &self,
         requests: Vec<Request>,
@@ -96,7 +97,7 @@ impl Shop {
             .serve_all(requests.into_iter().map(|request| self.handle.ask(request, REQUEST_WAIT)))
             .await;
         (0..count).for_each(|n| self.before_answer(served.as_ref().map(|outcomes| &outcomes[n])));
-        // A read has changed nothing, whatever became of it.
+        // A read changes nothing, so an unknown outcome is reported as 503.
         let of_read = |problem: Problem| {
             if is_read && problem.code == Code::OutcomeUnknown { outcome::unavailable() } else { problem }
         };
@@ -119,7 +120,7 @@ impl Shop {
         told
     }
 
-    /// Counts an operation if it was rejected. `None` is one that had no turn.
+    /// Counts an operation if it was rejected. `None` means that the concurrency limit rejected it.
     fn before_answer(&self, served: Option<&Outcome>) {
         failpoint::hit("answer.before");
         match served {

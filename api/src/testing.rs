@@ -20,10 +20,10 @@ pub struct Pod {
     events: Receiver<Event>,
 }
 
-/// What became of a request.
+/// The response to a request, and the operation that the request caused.
 #[derive(Debug)]
 pub struct Told {
-    /// What the event loop was asked, if it was.
+    /// The operation that reached the event loop, if any.
     pub op: Option<Op>,
     pub head: Parts,
     pub body: String,
@@ -43,11 +43,11 @@ impl Pod {
         self.send(request.body(Body::empty()).expect("a request"), outcome).await
     }
 
-    /// The same for a request that may have headers and a body.
+    /// Like [`Self::ask`], for a request with headers or a body.
     pub async fn send(&self, request: Request<Body>, outcome: Outcome) -> Told {
         let (method, path) = (request.method().clone(), request.uri().clone());
         let mut answer = pin!(self.front.answer(request, false));
-        // An operation is handed over before anything is waited for.
+        // The first poll is enough to hand the operation to the event loop.
         let first = poll_fn(|context| Poll::Ready(answer.as_mut().poll(context))).await;
         let (op, response) = match first {
             Poll::Ready(response) => (None, response),

@@ -1,4 +1,4 @@
-//! Requests whose trace is worth keeping: slow ones, failed ones, and those whose client asks for it.
+//! Selects the requests whose traces are kept: slow ones, failed ones, and those with a sampled `traceparent` header.
 
 use super::health;
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
@@ -14,30 +14,30 @@ pub use {SampledRequest as Noted, TraceSampler as Notes};
 
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 const SLOW: Duration = Duration::from_millis(250);
-/// So many wait until their traces are gathered. Half of the places are for slow and failed requests alone.
+/// The most sampled requests that wait for their traces to be gathered. Half of this is reserved for slow and failed requests.
 const WAITING_MAX: usize = 256;
-/// After a burst of [`WAITING_MAX`], so many slow requests are noted in each period, and so many failed ones. Every pod searches its
-/// marks for each batch of traces. In an overloaded cluster all requests are slow, and tracing them all would take a fifth of its time.
+/// How many slow requests are sampled per period, after a first burst of [`WAITING_MAX`]. Failed requests have the same limit. In
+/// an overloaded cluster all requests are slow, and tracing them all would take a fifth of the cluster's time.
 const SAMPLE: usize = 32;
 const SAMPLE_EVERY: Duration = Duration::from_secs(2);
-/// Only a path with many orders has more.
+/// Longer paths are truncated. Only a bulk checkout has such a path.
 const PATH_CHARS_MAX: usize = 400;
 
-/// A request that has been answered.
+/// An answered request whose trace is to be kept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SampledRequest {
     pub id: String,
     pub method: String,
     pub path: String,
     pub status: u16,
-    /// Since 1970.
+    /// When the request arrived, in microseconds since 1970.
     pub began_us: u64,
     pub took_us: u64,
     pub parent: Option<Parent>,
 }
 
 impl SampledRequest {
-    /// Whether it was slow, or has failed.
+    /// Whether the request was slow or failed.
     #[must_use]
     pub fn is_bad(&self) -> bool {
         is_bad(Duration::from_micros(self.took_us), self.status)
@@ -65,7 +65,7 @@ pub struct Parent {
 }
 
 impl Parent {
-    /// A header that is wrong is ignored, as the standard says.
+    /// Parses a `traceparent` header. A malformed header is ignored, as the standard requires.
     fn parse(text: &str) -> Option<Self> {
         fn bytes<const N: usize>(part: &str) -> Option<[u8; N]> {
             let mut bytes = [0; N];
@@ -85,7 +85,7 @@ impl Parent {
     }
 }
 
-/// A request that is being answered.
+/// The details of a request that are saved on arrival, in case the request is sampled later.
 pub(super) struct RequestStart {
     at: Instant,
     method: Method,
@@ -100,7 +100,8 @@ impl RequestStart {
     }
 }
 
-/// Limits the requests of one kind. Places become free in lumps, so that their traces are gathered together.
+/// Limits how many slow or failed requests are sampled. The quota is refilled once per period, so that traces are gathered in
+/// batches.
 #[derive(Debug, Default)]
 struct RateLimit {
     used: usize,
@@ -163,12 +164,12 @@ impl TraceSampler {
         }
     }
 
-    /// Waits until a request was noted since the last call.
+    /// Waits until a request has been sampled since the last call.
     pub async fn wait(&self) {
         self.added.notified().await;
     }
 
-    /// Those that were noted since the last call.
+    /// Removes and returns the requests that were sampled since the last call.
     #[must_use]
     pub fn take(&self) -> Vec<SampledRequest> {
         std::mem::take(&mut self.waiting.lock())

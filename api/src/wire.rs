@@ -1,8 +1,8 @@
-//! A client's connection underneath hyper: no bare answers.
+//! Wraps a client's connection to intercept hyper's own error responses.
 //!
-//! hyper answers what it cannot parse by itself, with a status and an empty body, where the contract promises problem
-//! details on every error. Each error of ours has a content type and hyper's own have none; so [`Wire`] holds back a head
-//! without one, and `server` sends a proper answer in its place.
+//! hyper answers invalid HTTP by itself, with an empty body, but the API promises problem details with every error. Our errors
+//! have a content type and hyper's have none. So [`Wire`] holds back an error without a content type, and `server` sends a proper
+//! answer instead.
 
 use bytes::Bytes;
 use hyper::rt::{Read, ReadBufCursor, Write};
@@ -17,9 +17,9 @@ use tokio::net::TcpStream;
 #[derive(Debug)]
 pub struct Wire {
     pub stream: TokioIo<TcpStream>,
-    /// What was read before, and is to be read again first.
+    /// Bytes that hyper must parse again. They are delivered before any new input.
     pub unread: Bytes,
-    /// The status of an answer that hyper wanted to make by itself: its last word on this connection.
+    /// The status of hyper's own error response, if one was held back. hyper writes nothing after that response.
     pub held_back: Option<u16>,
 }
 
@@ -63,19 +63,19 @@ impl Write for Wire {
         Pin::new(&mut self.stream).poll_flush(context)
     }
 
-    /// Leaves the stream open: an answer may have to follow, and the close lingers.
+    /// Leaves the stream open, because the server may still send a last answer before it closes the stream itself.
     fn poll_shutdown(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         Poll::Ready(Ok(()))
     }
 
-    /// hyper then puts head and body into one buffer and one write: answers are small.
+    /// Without vectored writes, hyper copies the head and the body into one buffer, which suits small answers.
     fn is_write_vectored(&self) -> bool {
         false
     }
 }
 
-/// Where in `written` an answer of hyper's own begins, and its status. It is always the last thing
-/// that hyper writes and has no body, so whatever ends otherwise costs four bytes' comparison.
+/// Finds hyper's own error response in `written`, and returns its offset and status. Such a response comes last and has no body,
+/// so the last four bytes rule out almost every other write.
 fn bare_answer(written: &[u8]) -> Option<(usize, u16)> {
     if !written.ends_with(b"\r\n\r\n") {
         return None;
@@ -85,7 +85,7 @@ fn bare_answer(written: &[u8]) -> Option<(usize, u16)> {
     let head = &written[start..];
     let status = std::str::from_utf8(head.get(9..12)?).ok()?.parse().ok()?;
     const TYPE: &[u8] = b"\r\ncontent-type:";
-    // Others are ours: an answer without a body, or the leave to go on with one.
+    // Any other head is passed on: one of our answers without a body, or `100 Continue`.
     let is_bare = status >= 400 && !head.windows(TYPE.len()).any(|window| window == TYPE);
     is_bare.then_some((start, status))
 }

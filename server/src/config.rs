@@ -1,8 +1,8 @@
-//! A pod's configuration: a TOML file, the environment, flags; later ones win.
+//! A pod's configuration. Flags override the environment, which overrides the TOML file.
 //!
-//! Whatever is unknown, mistyped or out of range is refused with its place: a key that is silently
-//! left out is a setting that somebody believes in. Two things only get a warning: what an earlier release accepted and is
-//! now `retired`, and unknown `KASSA_` variables, which may be meant for another program.
+//! An unknown key or an invalid value is an error that names its source, because an operator would otherwise rely on a setting
+//! that has no effect. Two cases get only a warning: `retired` settings that an earlier release accepted, and unknown `KASSA_`
+//! variables, which may be meant for another program.
 
 mod file;
 mod keys;
@@ -22,10 +22,10 @@ use kassa_protocols::ids::PodId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 
-/// A value as somebody wrote it.
+/// A key and its unparsed value.
 #[derive(Clone, Debug)]
 pub struct Setting {
-    /// File and line, variable, or flag.
+    /// Where the setting comes from: a file and line, a variable, or a flag.
     place: String,
     key: String,
     text: String,
@@ -56,7 +56,7 @@ impl Setting {
     }
 }
 
-/// Variables that are no keys.
+/// Environment variables that kassa reads but that are not configuration keys.
 const NOT_KEYS: [&str; 5] = ["KASSA_CONFIG", "KASSA_TOKEN", "KASSA_LOG", "KASSA_FAILPOINT", "KASSA_URLS"];
 /// Kubernetes sets variables with these in their names, for each service whose name begins with `kassa`.
 const OF_SERVICES: [&str; 3] = ["_SERVICE_HOST", "_SERVICE_PORT", "_PORT_"];
@@ -66,11 +66,11 @@ fn variable(key: &str) -> String {
     format!("KASSA_{}", key.replace('.', "_").to_uppercase())
 }
 
-/// What the environment says.
+/// The settings from environment variables.
 #[derive(Debug, Default)]
 pub struct Environment {
     pub settings: Vec<Setting>,
-    /// One for each variable that looks like a key and is none.
+    /// One warning for each `KASSA_` variable that matches no key.
     pub warnings: Vec<String>,
 }
 
@@ -124,11 +124,11 @@ fn nearest_key(name: &str) -> String {
     keys.max_by(|one, other| likeness(one).total_cmp(&likeness(other))).unwrap_or_default().to_owned()
 }
 
-/// The last setting of each key. Each is right by itself.
+/// The last setting of each key. Each value is valid by itself, but the combination is not yet checked.
 #[derive(Debug, Default)]
 pub struct Settings {
     by_key: BTreeMap<String, Setting>,
-    /// At most one for a key, however often it was set.
+    /// At most one warning per key, however often the key was set.
     warnings: BTreeMap<String, String>,
 }
 
@@ -136,7 +136,7 @@ impl Settings {
     /// Checks `settings` one by one; later ones win.
     ///
     /// # Errors
-    /// The first thing that is wrong, with its place.
+    /// The first invalid setting, with its source.
     pub fn check(settings: impl IntoIterator<Item = Setting>) -> Result<Self, Failure> {
         let command = Config::command();
         let mut checked = Self::default();
@@ -198,7 +198,7 @@ impl Settings {
         self.by_key.values()
     }
 
-    /// About retired keys, and values that were replaced.
+    /// Warnings about retired keys, and about values that were replaced.
     pub fn warnings(&self) -> impl Iterator<Item = &String> {
         self.warnings.values()
     }
@@ -213,7 +213,7 @@ impl Settings {
     }
 
     /// # Errors
-    /// If a key is missing, or some do not go together.
+    /// If a required key is missing, or settings contradict each other.
     pub fn config(&self) -> Result<Config, Failure> {
         if let Some(key) = self.missing().first() {
             let variable = variable(key);
@@ -228,10 +228,10 @@ impl Settings {
 }
 
 impl Config {
-    /// The configuration that `settings` make; later ones win.
+    /// Builds the configuration from `settings`. A later setting overrides an earlier one.
     ///
     /// # Errors
-    /// The first thing that is wrong, with its place.
+    /// The first invalid setting, with its source.
     pub fn read(settings: impl IntoIterator<Item = Setting>) -> Result<Self, Failure> {
         Settings::check(settings)?.config()
     }
@@ -242,7 +242,7 @@ impl Config {
         self.peers.keys().copied().take(self.pods).collect()
     }
 
-    /// Every pod that there is or may be, with its fabric address.
+    /// Every current or possible future pod, with its fabric address.
     pub fn addresses(&self) -> impl Iterator<Item = (PodId, &String)> {
         self.peers.iter().chain(&self.further_peers).map(|(&pod, address)| (pod, address))
     }
@@ -255,7 +255,7 @@ impl Config {
         of_peers.chain(further).map(str::to_owned).collect()
     }
 
-    /// Gives numbers to what depends on the number of pods, and refuses what does not go together.
+    /// Resolves the values that depend on the number of pods, and rejects settings that contradict each other.
     fn check(&mut self, found: &BTreeMap<String, Setting>) -> Result<(), Failure> {
         let refuse = |key: &str, why: String| {
             let by_default = Setting::new("by default", key, "");
@@ -317,7 +317,7 @@ impl Config {
         self.check_access(refuse)
     }
 
-    /// Refuses ports that strangers could use.
+    /// Rejects a port beyond loopback that lacks TLS or tokens.
     fn check_access(&self, refuse: impl Fn(&str, String) -> Result<(), Failure>) -> Result<(), Failure> {
         let tls = [("tls.ca", &self.tls_ca), ("tls.cert", &self.tls_cert), ("tls.key", &self.tls_key)];
         let (set, missing): (Vec<_>, Vec<_>) = tls.into_iter().partition(|(_, file)| file.is_some());
@@ -348,10 +348,10 @@ impl Config {
     }
 }
 
-/// What is wrong with a value by itself.
+/// Validates one value, regardless of other keys. Returns the error message, if any.
 fn wrong(setting: &Setting) -> Option<String> {
     let error = Config::try_parse_from([setting.as_flag()]).err()?;
-    // Without a source it is of the keys that are not there.
+    // An error without a source only says that other required keys are missing.
     error.source().map(ToString::to_string)
 }
 

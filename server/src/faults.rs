@@ -1,4 +1,4 @@
-//! The one way in which a pod can be made ill on purpose: its standard input, if it was started so.
+//! Fault injection. A pod accepts faults only on its standard input, and only if it was started with `--faults-from-stdin`.
 
 use crate::config::Config;
 use anyhow::Context;
@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tracing::info;
 
-/// Does from now on what each line on standard input says; its end changes nothing.
+/// Starts a thread that injects the fault on each line of standard input. At the end of input, the faults stay in effect.
 ///
 /// # Errors
 /// If the pod could be reached from another machine.
@@ -31,7 +31,7 @@ pub fn obey_stdin(faults: Faults, config: &Config) -> anyhow::Result<()> {
     let obey = move || {
         for line in std::io::stdin().lines() {
             let Ok(line) = line else { return };
-            match line.parse().and_then(|fault| give(&faults, fault)) {
+            match line.parse().and_then(|fault| inject(&faults, fault)) {
                 Ok(()) => info!("fault: {line}"),
                 Err(error) => {
                     say(&format!("--faults-from-stdin: {error}"));
@@ -47,11 +47,11 @@ pub fn obey_stdin(faults: Faults, config: &Config) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The rate of a clock that is right.
+/// The rate of a clock that runs at normal speed.
 const RATE_PERCENT: u64 = 100;
 
-/// Makes the pod ill, or heals it. Nothing is changed where there is no such peer.
-fn give(faults: &Faults, fault: PodFault) -> Result<(), String> {
+/// Injects a fault, or heals all faults. A fault that names an unknown peer is an error, and changes nothing.
+fn inject(faults: &Faults, fault: PodFault) -> Result<(), String> {
     let pod = |peer: u16| PodId(u8::try_from(peer).unwrap_or(u8::MAX));
     let mut is_known = true;
     match fault {

@@ -22,7 +22,8 @@ const MOVED: &[(&str, &str)] = &[
     ("kassa::runtime::news", "kassa_runtime::event_log"),
 ];
 
-/// Of the storage engine only what goes wrong: it tells why a write in the background failed. We report a failed merge ourselves.
+/// The default filter. The storage engine logs only errors, which explain why a background write failed. kassa reports a failed
+/// compaction itself.
 const LOG_DEFAULT: &str = "info,fjall=error,lsm_tree=error,lsm_tree::compaction=off";
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -40,7 +41,7 @@ pub fn start(format: LogFormat) -> anyhow::Result<()> {
     let filter = EnvFilter::try_new(translate(&wanted))
         .map_err(|error| fail::usage(format!("KASSA_LOG={wanted}: {error}; try info,kassa::fabric=debug")))?;
     let ansi = std::io::stderr().is_terminal();
-    // A line that cannot be written, as on a full disk, is lost; telling of that would fail as well.
+    // A line that cannot be written, as on a full disk, is dropped silently, because reporting the error would fail too.
     let builder = tracing_subscriber::fmt()
         .with_writer(std::io::stderr)
         .with_env_filter(filter)

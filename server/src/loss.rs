@@ -1,6 +1,6 @@
-//! What is said of a cluster that stops with any one of its pods.
+//! The warning for a cluster that cannot survive the loss of a pod.
 
-/// What to say of a cluster with so many copies of each shard; nothing where it bears the loss of a pod.
+/// The warning for a cluster with this many replicas of each shard, or `None` if the cluster survives the loss of a pod.
 #[must_use]
 pub const fn warning(replicas: usize) -> Option<&'static str> {
     match replicas {

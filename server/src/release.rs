@@ -21,7 +21,8 @@ pub enum OtherRelease {
     Unknown(String),
 }
 
-/// Looks at the identity and at the format of each store. A directory that is empty or damaged passes: opening it says more.
+/// Checks the versions of the identity file and of each store. An empty or damaged directory passes, because opening it gives a
+/// better error.
 ///
 /// # Errors
 /// If another release wrote the directory.
@@ -36,7 +37,7 @@ pub fn require_current(pod: &Path) -> Result<(), OtherRelease> {
     }
 }
 
-/// Also reads the log, for the version of its newest record.
+/// Like [`require_current`], and also checks the version of the log's newest record.
 ///
 /// # Errors
 /// As [`require_current`].

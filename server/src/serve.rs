@@ -45,10 +45,10 @@ use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tracing::{info, warn};
 
-/// Events that wait for the event loop. Clients may fill half of it.
+/// The capacity of the event loop's inbox. Requests of clients may fill half of it.
 const INBOX_EVENTS_MAX: usize = 32_768;
 
-/// Serves until it is told to stop.
+/// Runs the pod until it gets a stop signal.
 ///
 /// # Errors
 /// If the configuration is wrong, a port is taken, or the disk cannot be trusted.
@@ -75,17 +75,17 @@ pub fn run(args: &ServeArgs) -> anyhow::Result<Exit> {
     let runtime = port::runtime(config.retired.io_threads.unwrap_or_else(io_threads))
         .context("the threads that serve cannot be started")?;
     let served = runtime.block_on(serve(config, limits, args));
-    // What is still running holds nothing that needs an orderly end.
+    // The remaining tasks hold nothing that needs a clean shutdown.
     runtime.shutdown_background();
     served.map(|()| Exit::Done)
 }
 
-/// Threads that serve clients and links, beside the event loop's own: half as many as processors.
+/// The number of threads for clients and links: half the processors, from 1 to 4. The event loop has its own thread.
 fn io_threads() -> usize {
     std::thread::available_parallelism().map_or(1, |processors| (processors.get() / 2).clamp(1, 4))
 }
 
-/// Each client is an open file, and the usual soft limit is far below what the hard one allows.
+/// Raises the soft limit of open files to the hard limit, because each connection needs a file descriptor.
 fn raise_open_files() {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
@@ -136,14 +136,14 @@ async fn serve(config: Config, limits: Limits, args: &ServeArgs) -> anyhow::Resu
         let statefulset = statefulset.as_ref();
         Stop { handle: &handle, cluster: &cluster, statefulset, delay, hold_max }.leave(&signals).await;
         following.inspect(|it| it.abort());
-        // The loop serves on until the requests in flight have been answered.
+        // Drain the connections first, because the requests in progress need the event loop.
         drop(close);
         let _ = clients.await;
         let ended = tokio::task::spawn_blocking(move || {
             handle.stop();
             event_loop.join()
         });
-        // An error is a panic, which has ended the process.
+        // This fails only on a panic, which ends the process anyway.
         let _ = ended.await;
     }
     info!("stopped");
@@ -154,7 +154,8 @@ fn listen(key: &str, address: SocketAddr) -> anyhow::Result<TcpListener> {
     kassa_net::listen(address).map_err(|error| cannot_listen(key, address, &error))
 }
 
-/// The first release had no operators' port, so its configurations for several pods on one machine name none.
+/// Opens the operators' port. A default port that is taken causes only a warning: configurations from the first release have no
+/// `operator` key, and may run several pods on one machine.
 fn listen_to_operators(config: &Config) -> anyhow::Result<Option<std::net::TcpListener>> {
     match kassa_net::listen(config.operator).and_then(TcpListener::into_std) {
         Ok(listener) => Ok(Some(listener)),

@@ -13,7 +13,7 @@ use std::convert::Infallible;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-/// What is answered is of no meaning here.
+/// The outcome for tests that do not look at the answer.
 const DONE: Outcome = Outcome::Done(Answer::PaymentStatus(true));
 
 async fn op(pod: &Pod, method: &str, path: &str) -> Op {
@@ -74,7 +74,7 @@ async fn ids_are_decoded() {
     }
     let longest = "x".repeat(ID_BYTES_MAX);
     assert_eq!(op(&pod, "GET", &format!("/stock/find/{longest}")).await, Op::FindItem(longest.into()));
-    // 128 bytes are judged after decoding.
+    // The limit of 128 bytes applies after percent-decoding.
     let encoded = "%C3%A9".repeat(64);
     assert_eq!(op(&pod, "GET", &format!("/stock/find/{encoded}")).await, Op::FindItem("é".repeat(64).into()));
 }
@@ -238,7 +238,7 @@ async fn a_read_is_never_of_unknown_outcome() {
     }
 }
 
-/// A body that says that it is longer than what comes of it.
+/// A body that announces more bytes than it delivers.
 struct Stalled;
 
 impl HttpBody for Stalled {
@@ -260,7 +260,7 @@ async fn a_body_that_never_ends() {
     assert_eq!(answer.status(), 408);
 }
 
-/// Whatever the document lists is there, and nothing else.
+/// The router has exactly the routes that the OpenAPI document lists.
 #[tokio::test]
 async fn the_openapi_document_is_of_these_routes() {
     let pod = Pod::start();
@@ -285,7 +285,7 @@ async fn the_openapi_document_is_of_these_routes() {
                     "{path}"
                 );
             } else if path.starts_with("/v1/") {
-                // These routes check their arguments, and then ask the pod for its level, which this one does not tell.
+                // These routes check their arguments and then need the cluster level, which the test's pod does not publish.
                 let asked = asked.replace("/v1/orders/7", &format!("/v1/orders/{}", "A".repeat(32)));
                 let needs_body = methods[method]["requestBody"]["required"] == true;
                 let code = pod.ask(&method.to_uppercase(), &asked, DONE).await.code();

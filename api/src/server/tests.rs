@@ -14,7 +14,7 @@ use std::net::SocketAddr;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-/// Longer than anything here takes: a test that waits for this fails.
+/// A time-out that only a failing test reaches.
 const PATIENCE: Duration = Duration::from_secs(20);
 
 struct Pod {
@@ -98,7 +98,7 @@ impl Client {
     async fn more(&mut self) -> bool {
         timeout(PATIENCE, self.stream.read_buf(&mut self.read)).await.unwrap().unwrap() > 0
     }
-    /// The server ends the connection, and in good order.
+    /// Whether the server closes the connection cleanly.
     async fn is_closed(&mut self) -> bool {
         !self.more().await
     }
@@ -115,7 +115,7 @@ impl Reply {
             key.eq_ignore_ascii_case(name).then_some(value.trim())
         })
     }
-    /// The code of a problem; checks that it is one in full.
+    /// Checks that the body is a complete problem, and returns its code.
     fn code(&self) -> String {
         assert_eq!(self.header("content-type"), Some("application/problem+json"), "{self:?}");
         assert!(self.header("idempotency-key").is_some_and(|key| !key.is_empty()), "{self:?}");
@@ -145,7 +145,7 @@ async fn a_request_is_asked_and_its_outcome_answered() {
     assert_eq!(reply.header("content-type"), Some("application/json"));
     assert_eq!(reply.header("idempotency-key"), Some("k"));
 
-    // The same again, on the same connection, is the same request.
+    // A repeat on the same connection gets the same operation id.
     client.send(text).await;
     let refusal = Outcome::Refused(Refusal::OutOfStock("i".into()));
     assert_eq!(pod.answer(refusal).await.key, first.key);
@@ -153,7 +153,7 @@ async fn a_request_is_asked_and_its_outcome_answered() {
     assert_eq!((reply.status, reply.code()), (409, "out_of_stock".to_owned()));
     assert_eq!(reply.header("idempotency-key"), Some("k"));
 
-    // Without a key it is another one each time, and the answer says under which key.
+    // Without a key, each request is a new operation, and the answer carries the generated key.
     for outcome in [Outcome::Unknown, Outcome::Unavailable, Outcome::Overloaded] {
         client.send("POST /orders/checkout/o HTTP/1.1\r\nHost: x\r\n\r\n").await;
         assert_ne!(pod.answer(outcome.clone()).await.key, first.key);
@@ -284,7 +284,7 @@ async fn a_body_is_read_away_and_a_long_one_refused() {
         ))
         .await;
     assert_eq!(client.reply().await.code(), "body_too_large");
-    // A careful one waits to be asked for it.
+    // A client that sends `Expect` waits for permission to send the body.
     let mut client = pod.client().await;
     client.send(format!("{head}Expect: 100-continue\r\nContent-Length: 65537\r\n\r\n")).await;
     assert_eq!(client.reply().await.code(), "body_too_large");
@@ -364,7 +364,7 @@ async fn who_keeps_a_full_pod_waiting_makes_room() {
     asking.send("POST /orders/checkout/o HTTP/1.1\r\nHost: x\r\n\r\n").await;
     let (_, _, reply) = pod.asked().await;
     idle.send("GET /heal").await;
-    // Told to come back until the other has had its time.
+    // New clients get 429 until the idle connection is old enough to be evicted.
     let served = async { while pod.client().await.get("/stock/find").await.code() == "overloaded" {} };
     timeout(PATIENCE, served).await.unwrap();
     assert_eq!(idle.reply().await.status, 408);
@@ -393,7 +393,7 @@ async fn a_request_may_take_longer_than_an_idle_client() {
     let mut client = pod.client().await;
     client.send("POST /orders/checkout/o HTTP/1.1\r\nHost: x\r\n\r\n").await;
     let (_, _, reply) = pod.asked().await;
-    // A second connection shows that both waits have passed by.
+    // Once a second connection has timed out, the first one's time-out has passed too.
     assert!(pod.client().await.is_closed().await);
     reply.send(paid().into()).unwrap();
     assert_eq!(client.reply().await.status, 200);

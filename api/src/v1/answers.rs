@@ -1,4 +1,4 @@
-//! What `/v1` answers to one operation, and to the rows of a bulk request.
+//! The JSON answers of `/v1`, for a single operation and for the rows of a bulk request.
 
 use crate::outcome;
 use crate::problem::{Problem, ProblemDetails};
@@ -17,8 +17,10 @@ pub enum Resource {
     Order(Box<Order>),
 }
 
+/// Converts an operation's result to the resource that the client sees.
+///
 /// # Errors
-/// The problem of a refusal.
+/// If the operation was refused.
 pub fn show(result: Result<Answer, Refusal>) -> Result<Resource, Problem> {
     let Answer::V1(answer) = result.map_err(refuse)? else { unreachable!("`/v1` has answers of its own") };
     Ok(match *answer {
@@ -29,14 +31,14 @@ pub fn show(result: Result<Answer, Refusal>) -> Result<Resource, Problem> {
     })
 }
 
-/// A purchase has many items, so a problem names the one that is unknown.
+/// Converts a refusal to a problem. An unknown item is named in `item_id`, because a purchase has many items.
 pub fn refuse(refusal: Refusal) -> Problem {
     let item = if let Refusal::ItemNotFound(item) = &refusal { Some(item.as_str().into()) } else { None };
     let problem = outcome::refuse(refusal);
     Problem { item: item.or(problem.item), ..problem }
 }
 
-/// Declares the answer of a bulk route, and its refused row.
+/// Declares the OpenAPI schemas of a bulk route's answer and of its refused row. [`Rows`] is the type that is serialized.
 macro_rules! bulk_answers {
     ($($answer:ident: $done:ident, $refused:ident { $($id:ident),* };)*) => {$(
         /// Each row of the request is in one of the two lists, in the order of the request.

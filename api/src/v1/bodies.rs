@@ -1,4 +1,5 @@
-//! The bodies of `/v1`, and the operations that they ask for. Their comments are also those of the OpenAPI document.
+//! The request bodies of `/v1`, and their conversion to operations. The doc comments of the bodies appear in the OpenAPI
+//! document.
 
 use super::fields::{
     Amount, Count, Delta, HoldSeconds, Id, List, Note, Object, PaidBy, Quantity, SignedAmount, bad_body,
@@ -16,7 +17,7 @@ use std::hash::Hash;
 use std::sync::Arc;
 use utoipa::ToSchema;
 
-/// Declares a body, and the same as a row of a bulk request, which has the ids that the path would have.
+/// Declares a body, and its form as a row of a bulk request. The row also has the ids that a single request has in its path.
 macro_rules! with_row {
     ($(#[$doc:meta])* $body:ident { $($(#[$about:meta])* $field:ident: $type:ty,)* } $row:ident { $($id:ident),* }) => {
         $(#[$doc])*
@@ -89,7 +90,7 @@ with_row! {
 }
 
 impl StockAdjustment {
-    /// `at` points to this object in its body, here and below.
+    /// Validates the adjustment. `at` is this object's JSON Pointer within the body, for error messages.
     pub fn check(self, id: AccountId, at: &str) -> Result<v1::StockAdjustment, Problem> {
         let units = match (self.delta, self.count) {
             (Some(Delta(delta)), None) => Recount::By(delta),
@@ -259,10 +260,10 @@ impl Refund {
     }
 }
 
-/// A request whose rows are carried out one by one.
+/// A request whose rows succeed or fail independently.
 pub trait Bulk {
     /// # Errors
-    /// If a row is malformed, or names what another row names. Admission would give both rows one refusal.
+    /// If a row is malformed, or has the same id as another row. A shard would give two such rows the same refusal.
     fn into_ops(self) -> Result<Vec<Arc<V1Op>>, Problem>;
 }
 

@@ -1,6 +1,6 @@
-//! The values in the bodies of `/v1`. Each checks itself while it is read, and says what is allowed.
+//! The types of the fields in `/v1` bodies. Each type validates its value during parsing, and its error says what is allowed.
 //!
-//! No value is built that is larger or deeper than its type allows, so a body past a limit is refused where it passes the limit.
+//! Parsing stops at the first value that exceeds a limit, so no oversized or deeply nested value is ever built.
 
 use crate::arguments::Argument;
 use crate::problem::{Code, Problem};
@@ -18,7 +18,7 @@ use std::marker::PhantomData;
 use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::{ObjectBuilder, Schema, Type};
 
-/// A problem quotes at most so much of a body.
+/// The most characters of a client's text that an error message quotes.
 const QUOTED_CHARS_MAX: usize = 160;
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
@@ -40,7 +40,7 @@ pub fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
         Ok(Object(parsed)) => return Ok(parsed),
         Err(error) => error,
     };
-    // Following the path takes time, so only a body that is wrong is read for it.
+    // Tracking the path slows parsing down, so only an invalid body is parsed a second time, with tracking.
     let again = &mut serde_json::Deserializer::from_slice(body);
     let tracked = serde_path_to_error::deserialize::<_, Object<T>>(again).err();
     Err(explain(&error, tracked.as_ref().map(|it| it.path())))
@@ -78,7 +78,7 @@ fn shorten(text: &str) -> String {
         .map_or_else(|| text.to_owned(), |(at, _)| format!("{}…", &text[..at]))
 }
 
-/// A struct that is written as an object. serde would also take a list of its fields.
+/// A struct that must be written as a JSON object. By default serde would also accept an array of the fields.
 pub struct Object<T>(pub T);
 
 impl<'de, T: Deserialize<'de>> Deserialize<'de> for Object<T> {
@@ -129,7 +129,7 @@ impl<'de, T: Deserialize<'de>, const MAX: usize> Deserialize<'de> for List<T, MA
     }
 }
 
-/// Reads a string with `parse`. `allowed` says what a value of another type should have been.
+/// Reads a string with `parse`. `allowed` describes the expected value, for the error when the value is not a string.
 struct Text<T> {
     allowed: &'static str,
     parse: fn(&str) -> Result<T, String>,
@@ -234,7 +234,7 @@ fn payment(text: &str) -> Result<Payment, String> {
         .map_err(|_| format!("\"{}\" is no way to pay: send \"wallet\" or \"external\"", shorten(text)))
 }
 
-/// Only the plain form is an amount, so that a float which a client has printed as `1e-7` is noticed.
+/// Accepts only plain decimals, so that a float which a client printed as `1e-7` is rejected.
 fn amount(text: &str) -> Result<Money, String> {
     let (whole, fraction) = text.split_once('.').unwrap_or((text, "0"));
     let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());

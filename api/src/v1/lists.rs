@@ -21,7 +21,7 @@ use kassa_runtime::Handle;
 use std::time::Duration;
 use utoipa::openapi::HttpMethod;
 
-/// How long a shard is waited for. It outlasts a failover, and leaves time to answer before nginx asks another pod.
+/// How long to wait for a shard. This outlasts a failover, and leaves time to answer before nginx tries another pod.
 const SHARD_WAIT: Duration = Duration::from_millis(1_200);
 
 #[derive(Clone, Copy, Debug)]
@@ -33,7 +33,7 @@ pub enum Read {
     Feed,
 }
 
-/// Each path with what a GET of it reads, and its operation's id.
+/// Each GET route: its path, the data that it reads, and its OpenAPI operation id.
 pub const ROUTES: [(&str, Read, &str); 8] = [
     ("/v1/items", Read::Accounts(Stock), "list_items"),
     ("/v1/items/{sku}", Read::Account(Stock), "get_item"),
@@ -45,7 +45,7 @@ pub const ROUTES: [(&str, Read, &str); 8] = [
     ("/v1/events", Read::Feed, "list_events"),
 ];
 
-/// What a route takes of a request.
+/// A request's path parameters and query string, not yet validated.
 pub type Taken = (Result<RawPathParams, RawPathParamsRejection>, RawQuery);
 
 impl Read {
@@ -134,7 +134,8 @@ impl Read {
     }
 }
 
-/// The schemas of [`List`]. A generic type would have one name for all its instances, and its elements would have none.
+/// Declares an OpenAPI schema for each kind of [`List`]. With a generic type, utoipa would give all lists one name, and their
+/// elements none.
 macro_rules! lists {
     ($($name:ident: $element:ident),*) => {$(
         #[derive(utoipa::ToSchema)]

@@ -1,9 +1,10 @@
 //! The routes under `/v1`.
 //!
 //! # Layout
-//! [`lists`] reads accounts, statements and the feed, by way of this [`Pod`] and with the parameters of a `query`. The operators'
-//! port has those routes too, for the console. `routes` is the table of all others. It makes operations of the `names` in a path and
-//! of the `bodies`, whose `fields` check themselves, and gives the `answers`.
+//! - `routes` has all writes, and the reads of one order or adjustment. A route builds an operation from `path_ids` and one of
+//!   the `bodies`, whose `fields` validate themselves. `answers` converts the result to JSON.
+//! - [`lists`] reads accounts, statements and the feed, with the parameters in `query`. It reaches the shards through [`Pod`].
+//!   The operators' port serves these routes too, for the console.
 
 mod answers;
 mod bodies;

@@ -11,7 +11,7 @@ use kassa_contract::v1::check_id;
 use smallvec::SmallVec;
 use utoipa::openapi::schema::{Object, ObjectBuilder, Type};
 
-/// The name of the one parameter that is no id of the shop's own.
+/// The parameter that holds an order's ref, which kassa assigns. All other parameters are ids that the shop chooses.
 const REF: &str = "ref";
 
 /// A path's parameters, checked and in their order.
@@ -23,7 +23,7 @@ pub struct PathIds {
 
 impl PathIds {
     /// # Errors
-    /// For the first parameter that is wrong.
+    /// The problem with the first invalid parameter.
     pub fn parse(path: Result<RawPathParams, RawPathParamsRejection>) -> Result<Self, Problem> {
         let mut names = Self::default();
         for (name, text) in &path.map_err(|error| Problem::new(Code::BadId, error.body_text()))? {
@@ -41,7 +41,7 @@ impl PathIds {
         Ok(names)
     }
 
-    /// What the OpenAPI document says of the parameters of a path.
+    /// The OpenAPI schemas of the parameters in `path`.
     pub fn schemas(path: &str) -> Vec<Object> {
         let of_ref =
             || ObjectBuilder::new().schema_type(Type::String).pattern(Some("^[A-Za-z0-9_-]{32}$")).build();
@@ -49,7 +49,7 @@ impl PathIds {
         names.map(|name| if name == REF { of_ref() } else { ItemId::schema() }).collect()
     }
 
-    /// The item or the customer.
+    /// The first id in the path, which names the item or the customer.
     pub fn account(&self) -> AccountId {
         self.ids[0].clone()
     }

@@ -1,4 +1,4 @@
-//! This pod as the way to the ledgers of all shards.
+//! Lets `kassa_books` query the ledger of any shard, through this pod's event loop.
 
 use crate::level::check_level;
 use crate::problem::{Code, Problem};

@@ -1,4 +1,4 @@
-//! The query parameters of lists. A bad one gets a problem that names it.
+//! The query parameters of lists. An error names the invalid parameter.
 
 use crate::arguments::Argument;
 use crate::problem::{Code, Problem};
@@ -10,7 +10,7 @@ use utoipa::openapi::schema::{ArrayBuilder, ObjectBuilder, Schema, Type};
 
 const LIMIT_DEFAULT: u16 = 100;
 const LIMIT_MAX: u16 = 1_000;
-/// Each id is a call to a shard.
+/// The most `id` parameters in a query. Each costs one call to a shard.
 const IDS_MAX: usize = 128;
 
 #[derive(Debug)]
@@ -49,7 +49,7 @@ impl Query {
             query.take(&name, &value).map_err(|what| bad(&name, &what))?;
             seen.push(name);
         }
-        // `limit` goes with `id`, because generated clients send a parameter's default with every request.
+        // `limit` is allowed together with `id`, because generated clients send a parameter's default with every request.
         let conflict = [("cursor", "from"), ("id", "cursor")]
             .into_iter()
             .find(|(one, other)| [one, other].iter().all(|name| seen.iter().any(|it| it == *name)));
@@ -93,7 +93,7 @@ impl Query {
     }
 }
 
-/// What the OpenAPI document says of a parameter.
+/// A parameter's description and schema for the OpenAPI document.
 pub fn describe(name: &str) -> (&'static str, Schema) {
     let text = || ObjectBuilder::new().schema_type(Type::String);
     match name {

@@ -1,4 +1,4 @@
-//! The table of `/v1`, but for its lists. Each row is a route of the server and an operation of the OpenAPI document.
+//! The table of `/v1` routes, except for the lists. Each row adds a route to the server and an operation to the OpenAPI document.
 
 use super::answers::{self, CustomersPut, ItemsPut, OrdersPlaced, Rows};
 use super::bodies::{
@@ -184,7 +184,8 @@ async fn serve(
     Ok(Json(rows).into_response())
 }
 
-/// Puts the order into an answer that only names it. The readers' few places bound what such orders take of the links.
+/// A shard answers with only the name of an order that is large. This function fetches such an order into `answer`. The readers'
+/// concurrency limit keeps these fetches from flooding the links between pods.
 async fn fetch_large_order(shop: &Shop, answer: &mut Answer) -> Result<(), Problem> {
     if let Answer::V1(answer) = answer
         && let V1Answer::LargeOrder(name) = &**answer

@@ -38,10 +38,10 @@ fn line_at(bytes: &[u8], offset: usize) -> usize {
     bytes.iter().take(offset).filter(|byte| **byte == b'\n').count() + 1
 }
 
-/// What a file says; `path` is for messages.
+/// Parses the text of a configuration file. `path` is used only in messages.
 ///
 /// # Errors
-/// If it is no TOML.
+/// If the text is not valid TOML.
 pub fn in_file(path: &Path, text: &str) -> Result<Vec<Setting>, Failure> {
     let place = |at: usize| format!("{}, line {}", path.display(), line_at(text.as_bytes(), at));
     let table = DeTable::parse(text).map_err(|error| {
@@ -62,7 +62,7 @@ pub fn in_file(path: &Path, text: &str) -> Result<Vec<Setting>, Failure> {
     Ok(settings)
 }
 
-/// A value of a file as flags have it.
+/// Converts a TOML value to the text that a flag would have.
 fn written(value: &Spanned<DeValue<'_>>, file: &str) -> String {
     let peer = |peer: &Spanned<DeValue<'_>>| {
         let peer = peer.get_ref();

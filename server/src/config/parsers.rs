@@ -1,4 +1,5 @@
-//! What the values of keys may be. Each parser gives the value, or what is wrong with the text, behind the text.
+//! Parsers for the values of configuration keys. An error is a phrase such as "is not a path", which the caller prints after the
+//! value.
 
 use kassa_protocols::ids::PodId;
 use std::collections::BTreeMap;
@@ -7,12 +8,12 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The most pods: a handshake names them all, and each holds a link to each.
+/// The most pods in a cluster. The number is limited because a handshake lists all pods, and every pair has a link.
 pub const PODS_MAX: u8 = 64;
-/// What the number of a pod may be instead.
+/// The value of `pod` that takes the pod's number from the host name.
 const HOSTNAME: &str = "hostname";
 const HOSTNAME_FILE: &str = "/proc/sys/kernel/hostname";
-/// What a number of pods or replicas may be instead: no number reaches its value.
+/// The word for all pods or all replicas. It is parsed as `usize::MAX`.
 pub const ALL: &str = "all";
 
 pub fn number<N: TryFrom<u64>>(
@@ -66,7 +67,7 @@ pub fn names(text: &str) -> Result<String, &'static str> {
     }
 }
 
-/// As Kubernetes allows them (RFC 1123).
+/// Parses the name of a Kubernetes object (RFC 1123).
 pub fn object_name(text: &str) -> Result<String, &'static str> {
     let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "-.".contains(c);
     let is_name = !text.is_empty() && text.chars().all(is_allowed);
@@ -78,7 +79,7 @@ pub fn address(text: &str) -> Result<SocketAddr, &'static str> {
 }
 
 pub fn url(text: &str) -> Result<hyper::Uri, &'static str> {
-    // The parser takes any digits for a port, and then reports none.
+    // `Uri` accepts a port that is out of range, and then reports that there is no port.
     let is_reachable = |url: &hyper::Uri| {
         let (Some(host), Some(authority)) = (url.host(), url.authority()) else { return false };
         let has_no_port = authority.as_str().trim_end_matches(':') == host;
@@ -105,7 +106,7 @@ pub fn pod(text: &str) -> Result<PodId, String> {
     pod_on(host.trim())
 }
 
-/// The pod that runs on a host of that name.
+/// Takes a pod's number from the digits at the end of a host name.
 pub fn pod_on(host: &str) -> Result<PodId, String> {
     let digits = &host[host.trim_end_matches(|c: char| c.is_ascii_digit()).len()..];
     let number = digits.parse().ok().filter(|&number| number < PODS_MAX);

@@ -11,7 +11,7 @@ pub fn print() -> String {
                   # environment (KASSA_CLUSTER_SHARDS) or by a flag (--set cluster.shards=24).\n";
     by_section(header, |key, path, name| {
         let help = key.get_help().filter(|_| !key.is_hide_set())?;
-        // Whatever a value may not be says what it may be.
+        // The parser's error for an invalid value describes the valid values.
         let allowed = wrong(&Setting::new("", path, "?")).unwrap_or_default().replace("is not ", "");
         let line = default(key).map_or_else(|| unset(key, name), |text| assignment(name, &text));
         Some(format!("# {help}\n# {allowed}\n{line}"))
@@ -47,7 +47,8 @@ const DERIVED: [(&str, Derive); 6] = [
     ("stock.write_quorum", |config| config.write_quorum),
 ];
 
-/// Puts what `entry` says of each key under the key's section. `entry` also gets the key's path, and its name in the section.
+/// Groups the keys by TOML section. `entry` formats one key, given its definition, its full name, and its name within the
+/// section.
 fn by_section(header: &str, entry: impl Fn(&Arg, &str, &str) -> Option<String>) -> String {
     let command = Config::command();
     let mut sections: Vec<(&str, String)> = vec![("", header.to_owned())];

@@ -1,22 +1,22 @@
-//! Keys and values of the first release that a new configuration has no use for. A pod still starts with them, and warns.
+//! Keys and values of the first release that are now obsolete. A pod still starts with them, and warns.
 
 use super::parsers::{millis, number};
 use clap::Args;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// A request may wait this long for its turn. After a longer wait it could take effect when nginx has told its client otherwise.
+/// The allowed waits in the queue. After a longer wait, a request could take effect when nginx has already reported a failure.
 const QUEUE_WAIT_MS: RangeInclusive<u64> = 0..=600;
 /// A shorter wait would end connections before their first request has arrived.
 const IDLE_WAIT_MS: RangeInclusive<u64> = 1_000..=86_400_000;
-/// The storage engine itself pauses commits, in steps of 100 ms.
+/// The lower bound leaves room for the storage engine's own pauses, which come in steps of 100 ms.
 const COMMIT_STALL_MS: RangeInclusive<u64> = 2_000..=600_000;
 /// Two heartbeats at least, or healthy leaders would be deposed.
 pub const ELECTION_MS: RangeInclusive<u64> = 100..=600_000;
-/// No less than the pause before the second attempt.
+/// The lower bound is the pause before the second attempt to connect.
 pub const DIAL_MAX_MS: RangeInclusive<u64> = 20..=600_000;
 
-/// Retired keys that people rely on as limits, and that therefore still count.
+/// Retired keys that still take effect, because operators rely on them as limits.
 #[derive(Args, Clone, Debug)]
 pub struct RetiredLimits {
     /// connections of clients

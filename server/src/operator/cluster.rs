@@ -1,4 +1,4 @@
-//! The whole cluster as one pod shows it to operators: what it asks all pods, and what it answers when another one asks.
+//! Gives operators a view of the whole cluster: sends questions to all pods, and answers the questions of other pods.
 
 use super::metrics::Sources;
 use super::otlp;
@@ -25,16 +25,16 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// For this pod's own event loop.
+/// How long to wait for an answer from this pod's own event loop.
 const OWN_WAIT: Duration = Duration::from_millis(1_200);
 const INSPECT_PAUSE: Duration = Duration::from_millis(10);
 const GATHER_EVERY: Duration = Duration::from_millis(250);
-/// nginx may have asked another pod for so long before it asked this one.
+/// How far before a request's arrival to search for trace marks, because nginx may have tried another pod first.
 const EARLIER_US: u64 = 2_500_000;
-/// A pod keeps so many traces of either kind, and lists so many of the latest.
+/// The most traces in each of the two queues of [`Cluster::kept`].
 const KEPT_MAX: usize = 1_024;
 const LISTED_MAX: usize = 20;
-/// A pod tells so many marks at a time, the latest ones.
+/// The most trace marks in one answer. The newest marks are sent.
 const MARKS_MAX: usize = 8_192;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -53,7 +53,8 @@ pub struct Cluster {
     pub sources: Sources,
     pub vitals: Vitals,
     peers: Peers,
-    /// Those that clients asked for, and those of slow or failed requests: the first must not push out the second.
+    /// Two queues of traces: those that clients asked for, and those of slow or failed requests. They are separate so that the
+    /// first kind cannot displace the second.
     kept: Mutex<[VecDeque<Trace>; 2]>,
     inspecting: tokio::sync::Mutex<()>,
 }
@@ -69,7 +70,7 @@ impl Cluster {
         }
     }
 
-    /// All its work in the background, for ever.
+    /// Runs for ever: answers other pods, gathers traces, and samples this pod's vitals.
     pub async fn run(self: Arc<Self>, collector: Option<Uri>) {
         tokio::join!(self.answer_peers(), self.keep_traces(collector), self.vitals.follow());
     }
@@ -86,7 +87,7 @@ impl Cluster {
         }
     }
 
-    /// One at a time and with a pause, so that no number of operators keeps the event loop from customers.
+    /// Runs `look` on the event loop. Calls run one at a time and with a pause, so that operators cannot starve sales.
     async fn inspect<R: Send + 'static>(
         &self,
         look: impl FnOnce(&mut Node, Time) -> R + Send + Sync + 'static,
@@ -124,7 +125,7 @@ impl Cluster {
         })
     }
 
-    /// `None` if the pod does not answer, or has nothing.
+    /// Asks one pod. Returns `None` if the pod does not answer, or answers `null`.
     async fn ask<A: DeserializeOwned>(&self, pod: PodId, question: &Question) -> Option<A> {
         let answer = if pod == self.peers.me {
             tokio::time::timeout(OWN_WAIT, self.answer(question.clone())).await.ok()??
@@ -143,7 +144,7 @@ impl Cluster {
     }
 
     async fn ask_all<A: DeserializeOwned>(&self, question: Question) -> Vec<A> {
-        // Marks are overwritten while a dead pod is waited for.
+        // Ask only linked pods for trace marks, because the marks would be overwritten during the wait for a dead pod.
         let pods = self.pods(matches!(question, Question::Marks { .. }));
         join_all(pods.into_iter().map(|pod| self.ask(pod, &question))).await.into_iter().flatten().collect()
     }
@@ -157,18 +158,19 @@ impl Cluster {
         self.ask_all(Question::Report { seconds }).await
     }
 
-    /// As the replica tells it that is furthest, and among those the one that remembers the most.
+    /// Finds where an entity is stored. Uses the answer of the most up-to-date replica, and in a tie the one with the longest
+    /// history.
     pub async fn locate(&self, entity: Entity) -> Option<Located> {
         let told: Vec<Located> = self.ask_all(Question::Locate(entity)).await;
         told.into_iter().max_by_key(|it| (it.applied, it.history.len()))
     }
 
-    /// Whether the pod has taken the order.
+    /// Tells `pod` to give up leading shards, or to resume. Returns whether the pod confirmed.
     pub async fn drain(&self, pod: PodId, drained: bool) -> bool {
         self.ask(pod, &Question::Drain(drained)).await == Some(true)
     }
 
-    /// Has these pods mark their disks with `level`. Gives the disks of those that have confirmed.
+    /// Tells `pods` to mark their disks with `level`. Returns the disks of the pods that confirmed.
     pub async fn mark(&self, pods: &[PodId], level: Level) -> BTreeMap<PodId, DiskId> {
         let mark = async |&pod| Some((pod, self.ask(pod, &Question::Mark(level)).await?));
         join_all(pods.iter().map(mark)).await.into_iter().flatten().collect()
@@ -190,7 +192,8 @@ impl Cluster {
         sampled
     }
 
-    /// The one that was kept last, which has the steps of earlier attempts too. Else what the pods' marks still show.
+    /// Finds a request's trace. Prefers the newest kept trace, which includes earlier attempts. Otherwise builds a trace from the
+    /// marks that the pods still have.
     pub async fn trace(&self, id: String) -> Option<Trace> {
         let kept: Vec<Trace> = self.ask_all(Question::Trace(id.clone())).await;
         if let Some(trace) = kept.into_iter().max_by_key(|trace| trace.steps.last().map(|step| step.at_us)) {
@@ -201,7 +204,7 @@ impl Cluster {
         (!steps.is_empty()).then_some(Trace { id, request: None, steps })
     }
 
-    /// The marks of these requests and of their attempts, in the order of each pod.
+    /// Gathers the trace marks of these requests, and of their checkout attempts, from all pods.
     async fn marks(&self, mut subjects: Vec<u64>, since_us: u64) -> Vec<Marked> {
         let question = |subjects| Question::Marks { subjects, within_us: wall_us().saturating_sub(since_us) };
         let marks = self.ask_all::<Vec<Marked>>(question(subjects.clone())).await.concat();

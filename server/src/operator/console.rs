@@ -26,17 +26,17 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 /// A stream ends after this, and the page opens the next one. So its token is checked again, and its connection never counts as idle.
 const STREAM_FOR: Duration = Duration::from_secs(60);
-/// An event repeats so many seconds, since a pod may have been late with them.
+/// Each event repeats this many seconds of sales, in case a pod reported them late.
 const REPEATED_S: u64 = 10;
-/// The pods are asked so long after the full second, when they have noted it.
+/// The pods are asked this long after each full second, so that they have recorded that second's sales.
 const ASK_AT_US: u64 = 100_000;
 
-/// Where the console gets what it shows.
+/// Supplies the console's data.
 pub trait Source: Send + Sync + 'static {
-    /// Of all pods that answer, with the sales of the last `seconds`.
+    /// The reports of all pods that answer, with the sales of the last `seconds`.
     fn reports(&self, seconds: u64) -> impl Future<Output = Vec<Report>> + Send;
 
-    /// What `kassa up` is doing to the cluster.
+    /// The state of the simulated customers and the faults that `kassa up` is running.
     fn trial(&self) -> Value {
         Value::Null
     }
@@ -49,7 +49,7 @@ struct Feed {
     opened: Notify,
 }
 
-/// The page and `/events`. It starts a task on the current runtime.
+/// The routes of the page and of `/events`. Starts a task on the current runtime.
 pub fn routes<S: Clone + Send + Sync + 'static>(source: Arc<impl Source>) -> Router<S> {
     let feed = Arc::new(Feed::default());
     tokio::spawn(feed.clone().run(source));
@@ -66,7 +66,7 @@ fn event(data: &Value) -> Bytes {
 
 impl Feed {
     async fn run(self: Arc<Self>, source: Arc<impl Source>) {
-        // By pod: when its whole history was last known.
+        // For each pod, the second up to which its history of sales is complete.
         let mut known: BTreeMap<u8, u64> = BTreeMap::new();
         let mut known_until = 0;
         loop {
@@ -94,7 +94,8 @@ impl Feed {
         }
     }
 
-    /// First the history, then an event a second. With `once` it ends after one of these, for a proxy that buffers answers.
+    /// Streams the history, and then one event per second. With `once` the stream ends after the first such event, for proxies
+    /// that buffer answers.
     fn stream(&self, once: bool) -> impl IntoResponse + use<> {
         let (events, until) = (self.events.subscribe(), Instant::now() + STREAM_FOR);
         self.opened.notify_one();

@@ -1,4 +1,5 @@
-//! What holds for every request to a port for operators: no foreign web page made it, and its token has the right.
+//! Checks every request to an operators' port: the request must not come from a foreign web page, and its token must have the
+//! needed right.
 //!
 //! A browser sends requests for any page, also to addresses that only its user can reach. It names the page in `Origin`. A page
 //! can avoid that if it has its own name resolve to this port (DNS rebinding). Then `Host` has that name.
@@ -28,14 +29,14 @@ use kassa_api::server::Service;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// Nothing is loaded from elsewhere, no text runs as a script, and no other page shows this one in a frame. The hash is that of
-/// the one script within `console/index.html`.
+/// The content security policy: no resources from other origins, no injected scripts, and no framing. The hash allows the one
+/// inline script in `console/index.html`.
 const POLICY: &str = "default-src 'self'; script-src 'self' 'sha256-Q5De8BLy6hUOvPODmLjwe3RI7u0Kcni+5F8Zc5gJ+kI='; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 /// The console sends this header with each request.
 const CONSOLE: &str = "kassa-console";
 const FETCH_SITE: &str = "sec-fetch-site";
-/// RFC 6750, section 3.1.
+/// The `WWW-Authenticate` header for a token that lacks a right (RFC 6750, section 3.1).
 const LACKS_RIGHT: &str = r#"Bearer realm="kassa", error="insufficient_scope""#;
 
 #[derive(Clone, Debug)]

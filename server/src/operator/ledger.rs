@@ -18,7 +18,7 @@ use serde::Serialize;
 use serde_json::json;
 use std::time::Duration;
 
-/// The console asks often, and shows at once that a shard is silent.
+/// A short wait, because the console polls often and should show at once that a shard does not answer.
 const TODAY_WAIT: Duration = Duration::from_secs(2);
 
 pub fn routes() -> Router<Handle> {

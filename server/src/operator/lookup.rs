@@ -24,7 +24,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// An operator wants to know where a record is, above all when it cannot be read.
+/// A short wait, because an operator most needs a record's location when the record cannot be read.
 const LOOKUP_WAIT: Duration = Duration::from_secs(3);
 
 type All = State<Arc<Cluster>>;
@@ -161,7 +161,7 @@ fn state(order: Order) -> Value {
     state
 }
 
-/// The times that the order's record has. The end of a hold is only in the customer's statement.
+/// Lists the order's creation and refunds. The order does not record when a hold ended: only the customer's statement does.
 fn history(order: &Order) -> Vec<String> {
     let refunds = order
         .refunds

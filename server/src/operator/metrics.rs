@@ -1,7 +1,7 @@
-//! `/metrics`: this pod's figures in Prometheus' text format.
+//! `/metrics`: this pod's metrics in Prometheus' text format.
 //!
-//! Names follow its conventions: `kassa_` in front, base units, `_total` for what only grows. Labels come from
-//! short fixed lists, never from what clients send.
+//! Names follow Prometheus' conventions: the prefix `kassa_`, base units, and `_total` for counters. Labels come from short fixed
+//! lists, never from client input.
 
 use super::page::{Page, label};
 use super::process;
@@ -22,14 +22,14 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 pub use prometheus_text::CONTENT_TYPE;
 
-/// Where the figures come from.
+/// The parts of the pod that metrics and reports are read from.
 #[derive(Clone, Debug)]
 pub struct Sources {
     pub(super) handle: Handle,
     pub(super) shop: Arc<Shop>,
     /// The pod's directory.
     pub(super) data: Arc<Path>,
-    /// The StatefulSet that says how many pods there are, if one does.
+    /// The StatefulSet that sets the number of pods, if any.
     pub(super) statefulset: Option<String>,
     started: SystemTime,
 }
@@ -45,7 +45,7 @@ impl Collector for Sources {
         let ready = u32::from(self.handle.ready().is_ok());
         page.value("kassa_ready", "Whether this pod can answer: 1, or 0 and /readyz says why not", ready);
         self.shops(page);
-        // Before the event loop has begun there is nothing to tell of.
+        // These metrics exist only once the event loop runs.
         if let Some((published, figures)) = self.handle.board().newest() {
             let level = u32::from(figures.status.level.0);
             page.value("kassa_cluster_level", "The cluster's level, which `kassa upgrade` raises", level);
@@ -65,7 +65,7 @@ impl Sources {
         Self { handle, shop, data: data.into(), statefulset, started: SystemTime::now() }
     }
 
-    /// All metrics as of now. It looks at files, which may take as long as the disk likes.
+    /// Renders all metrics. This reads the file system, and so blocks if the disk hangs.
     #[must_use]
     pub fn text(&self) -> String {
         let mut registry = Registry::default();
@@ -142,7 +142,7 @@ impl Sources {
         }
     }
 
-    /// Under the names that all programs have for them.
+    /// Adds the metrics of the process, under Prometheus' standard names.
     fn process(&self, page: &mut Page<'_>) {
         let started = self.started.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64();
         let (open, most) = process::open_files();
@@ -207,10 +207,10 @@ fn checkouts(page: &mut Page<'_>, figures: &Figures, answers: Histogram) {
     );
 }
 
-/// Who leads, who follows, and how far behind.
+/// Adds the metrics of leaders, replicas and peers.
 fn shards(page: &mut Page<'_>, figures: &Figures) {
     let (node, status) = (&figures.node, &figures.status);
-    // How many of the shards held here are so, by module.
+    // Counts this pod's shards that satisfy a predicate, by module.
     let of = |is: fn(&ShardStatus, u8) -> bool| {
         let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
         for shard in &status.shards {

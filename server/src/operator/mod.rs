@@ -1,18 +1,19 @@
-//! The operators' port: how the cluster is, and what an operator may ask of it.
+//! The operators' port: the console, the metrics, and the routes behind the operators' commands.
 //!
-//! It has a thread of its own, so that it answers while the threads that serve shops have more to do than they
-//! can. Shops never reach it: it listens on an address of its own, and the nginx in front does not know it.
+//! The port has its own thread, so it answers even while the threads that serve shops are overloaded. It also has its own
+//! address, to which nginx does not forward.
 //!
 //! # Layout
-//! A request passes the `guard` and comes to the table of `routes`. The connections are served as those of shops are, by
-//! [`kassa_api::serve`]. Two routes have [`moved`] here from the shops' port, and are still served there.
+//! A request passes the `guard` and reaches the table of `routes`. Two routes have [`moved`] here from the shops' port, and are
+//! still served there too.
 //!
-//! - Monitoring: `metrics` lists what it is told, `page` writes it, and [`process`] asks the system.
-//! - The [`console`] shows an `overview` of all pods' [`report`]s, which each makes of its [`vitals`]. [`findings`] says what is wrong.
+//! - `metrics` lists the metrics, [`page`] formats them, and [`process`] reads those of the operating system.
+//! - Each pod makes a [`report`] from its [`vitals`]. The [`console`] shows an `overview` of all reports, and [`findings`]
+//!   diagnoses them.
 //! - `cluster` gathers reports, lookups and [`trace`]s from the `peers`. `otlp` exports traces.
 //! - `lookup` shows one order, user or item.
 //! - `ledger` serves the console and the commands that read the books.
-//! - [`builds`] says what the pods run, and [`upgrade`] raises the cluster level.
+//! - [`builds`] says which builds the pods run, and [`upgrade`] raises the cluster level.
 
 pub mod builds;
 mod cluster;
@@ -48,25 +49,25 @@ use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use vitals::Vitals;
 
-/// Monitoring, health checks and a few people. Beyond these only health checks are answered.
+/// Enough connections for monitoring, health checks and a few people. Beyond this, only health checks are answered.
 const CONNECTIONS_MAX: usize = 64;
 
-/// What the port takes from the pod's configuration.
+/// The settings that the operators' port needs.
 pub struct Setup {
     pub pod: PodId,
     /// Where the other pods connect to this one: `HOST:PORT`.
     pub peer_address: String,
-    /// The names of the port.
+    /// The names that the port accepts in the `Host` header.
     pub hosts: Vec<String>,
-    /// What should be the same on all pods.
+    /// The settings that should be equal on all pods.
     pub settings: BTreeMap<String, String>,
     /// Where traces are exported to.
     pub collector: Option<hyper::Uri>,
     pub slow_disk: SlowDisk,
 }
 
-/// Serves operators on `listener` for as long as the process lives. Without a listener, only the other pods are answered.
-/// Gives the means to ask the other pods.
+/// Serves operators on `listener` for as long as the process lives. Without a listener, the thread answers only other pods.
+/// Returns the handle for asking other pods.
 ///
 /// # Errors
 /// If the thread cannot be started.
@@ -95,7 +96,7 @@ pub fn start(listener: Option<TcpListener>, sources: Sources, setup: Setup) -> i
     std::thread::Builder::new().name("kassa-operator".to_owned()).spawn(run).map(|_| shared)
 }
 
-/// A port that listens on every address of its machine is reached by the name that the other pods use.
+/// The address at which others reach this port. A wildcard address is replaced by the host name that the other pods use.
 fn reachable_at(listening: SocketAddr, peer_address: &str) -> String {
     match peer_address.rsplit_once(':') {
         Some((host, _)) if listening.ip().is_unspecified() => format!("{host}:{}", listening.port()),

@@ -1,4 +1,4 @@
-//! What the console shows of a cluster, made of its pods' reports. `console/src/types.ts` has the same types.
+//! The console's summary of a cluster, built from the pods' reports. `console/src/types.ts` has the same types.
 
 use super::builds::{self, Builds};
 use super::findings::{self, Finding};
@@ -13,7 +13,7 @@ pub struct Overview {
     builds: Builds,
     backup: Option<String>,
     pods: Vec<Pod>,
-    /// So many pods are to hold data, and so many replicas have yet to move for that.
+    /// The number of pods that should hold data.
     wanted: u8,
     left_to_move: u16,
     moves: Vec<Move>,
@@ -23,13 +23,13 @@ pub struct Overview {
 struct Pod {
     pod: u8,
     state: &'static str,
-    /// Of a pod that answers.
+    /// `None` if the pod does not answer.
     figures: Option<PodDetails>,
 }
 
 #[derive(Debug, Serialize)]
 struct PodDetails {
-    /// The name of each shard, and what the replica here does.
+    /// Each shard's name, and the role of this pod's replica.
     shards: Vec<(String, &'static str)>,
     build: String,
     drained: bool,
@@ -92,7 +92,7 @@ impl PodDetails {
 /// One second of the charts: its time, its checkouts by outcome, and their p50 and p99 in microseconds.
 pub type Point = (u64, [u64; 5], [Option<u64>; 2]);
 
-/// The sales of each second and pod. They stay when their pod dies.
+/// Sales by second and pod. A pod's sales stay in the history after the pod dies.
 #[derive(Debug, Default)]
 pub struct History(BTreeMap<(u64, u8), Sales>);
 

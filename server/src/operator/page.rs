@@ -1,4 +1,4 @@
-//! A page of metrics in the making: each with its help, its kind and its values.
+//! Writes a page of Prometheus metrics, each with its help text, type and values.
 
 use kassa_node::counts::{BOUNDS_US, Histogram};
 use prometheus_client::encoding::{
@@ -9,7 +9,7 @@ use std::fmt::Result;
 
 pub struct Page<'a>(pub DescriptorEncoder<'a>);
 
-/// Name and value of each.
+/// The name and value of each label.
 pub type Labels = Vec<(&'static str, String)>;
 
 pub fn label(name: &'static str, value: impl ToString) -> Labels {
@@ -59,7 +59,7 @@ impl Page<'_> {
         kind: MetricType,
         series: impl FnOnce(&mut MetricEncoder<'_>) -> Result,
     ) {
-        // The encoder adds this ending itself; here names stand as they are read.
+        // The encoder appends `_total` to counters itself, but callers pass the full name that users see.
         let metric = self.0.encode_descriptor(name.trim_end_matches(TOTAL), help, None, kind);
         metric.and_then(|mut metric| series(&mut metric)).expect("a String takes all");
     }

@@ -1,6 +1,6 @@
-//! How one pod's port for operators asks those of the others: over the links between pods.
+//! Carries operators' questions and their answers over the links between pods.
 //!
-//! So an operator needs to reach only one pod, and no token passes between pods. Nothing is sent while nobody asks.
+//! An operator therefore needs to reach only one pod, and no token passes between pods. Nothing is sent while nobody asks.
 
 use kassa_protocols::ids::PodId;
 use kassa_runtime::Handle;
@@ -14,9 +14,9 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-/// For an answer on the direct link. Then the question is repeated by way of a third pod ...
+/// How long to wait for an answer on the direct link, before the question is also sent through other pods.
 const DIRECT_WAIT: Duration = Duration::from_millis(200);
-/// ... and either answer is waited for so much longer.
+/// How much longer to wait for an answer once the question was sent through other pods.
 const DETOUR_WAIT: Duration = Duration::from_millis(1_000);
 
 pub type Json = Box<RawValue>;
@@ -34,7 +34,7 @@ pub struct Letter {
 pub struct ReceivedQuestion(Letter, PodId);
 
 impl ReceivedQuestion {
-    /// `None` if it is of a newer version of kassa.
+    /// Decodes the question. Returns `None` for a question that only a newer version of kassa knows.
     pub fn question<Q: DeserializeOwned>(&self) -> Option<Q> {
         serde_json::from_str(self.0.body.get()).ok()
     }
@@ -80,7 +80,7 @@ impl Peers {
         timeout(DETOUR_WAIT, answer).await.ok()?.ok()
     }
 
-    /// Takes what came on the link of `by`. Gives it back if it is a question for this pod.
+    /// Handles a message from the link to pod `by`: forwards it, delivers an answer, or returns a question for this pod.
     pub fn receive(&self, by: PodId, bytes: &[u8]) -> Option<ReceivedQuestion> {
         let letter: Letter = serde_json::from_slice(bytes).ok()?;
         if letter.to != self.me {

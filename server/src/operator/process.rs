@@ -1,11 +1,11 @@
-//! What the system knows of this process and its disk.
+//! Reads this process's use of memory, processor, files and disk from the operating system.
 
 use kassa_runtime::stores;
 use rustix::process::{Resource, getrlimit};
 use std::fs;
 use std::path::Path;
 
-/// The kernel tells times of processes in hundredths of a second, on every machine.
+/// Linux reports process times in hundredths of a second on every machine.
 const TICKS_PER_SECOND: f64 = 100.0;
 
 /// Resident memory in bytes.
@@ -22,7 +22,7 @@ pub fn memory_limit_bytes() -> Option<u64> {
     allowed_bytes(|path| fs::read_to_string(path).ok())
 }
 
-/// The same; `read` gives the text of a file, if it is there.
+/// Computes the memory limit. `read` returns the text of a file, if the file exists.
 fn allowed_bytes(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     let machine = read(Path::new("/proc/meminfo")).and_then(|text| {
         let total = text.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
@@ -37,8 +37,8 @@ fn allowed_bytes(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
         } else {
             ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")
         };
-        // Every group above this one limits it too. In a container the path may be that of the host, and only the
-        // topmost is there.
+        // The limits of all parent groups apply too. In a container the path may be the host's, and then only the root group
+        // exists.
         let groups = Path::new(group.trim_start_matches('/')).ancestors();
         let texts = groups.filter_map(|group| read(&Path::new(root).join(group).join(file)));
         texts.filter_map(|text| text.trim().parse().ok()).collect::<Vec<u64>>()
@@ -55,14 +55,14 @@ pub fn cpu_seconds() -> f64 {
     ticks.sum::<f64>() / TICKS_PER_SECOND
 }
 
-/// Open files, and how many there may be.
+/// The number of open files, and the limit.
 pub fn open_files() -> (u64, u64) {
-    // One of them is the folder that is being read.
+    // Do not count the descriptor that lists this directory.
     let open = fs::read_dir("/proc/self/fd").map_or(0, |files| files.count().saturating_sub(1));
     (open as u64, getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX))
 }
 
-/// How much is free on the disk that holds `data`, for others than root, and how large it is.
+/// The free and total bytes of the disk that holds `data`. Space reserved for root does not count as free.
 pub fn disk_bytes(data: &Path) -> Option<(u64, u64)> {
     let disk = rustix::fs::statvfs(data).ok()?;
     Some((disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize))
@@ -75,11 +75,11 @@ pub fn store_bytes(data: &Path) -> Vec<(String, u64)> {
 }
 
 fn folder_bytes(dir: &Path) -> u64 {
-    // What vanishes meanwhile counts as nothing: tables are merged and removed all the time.
+    // A file that disappears during the scan counts as empty, since compaction deletes tables all the time.
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     let bytes = entries.map(|entry| match entry.metadata() {
         Ok(found) if found.is_dir() => folder_bytes(&entry.path()),
-        // What it takes, and not how long it is: a journal is made at its full length.
+        // Count allocated blocks, because a journal is created as a sparse file of its full length.
         Ok(found) => std::os::unix::fs::MetadataExt::blocks(&found) * 512,
         Err(_) => 0,
     });
@@ -129,7 +129,7 @@ mod tests {
         let (meminfo, own) = (("/proc/meminfo", MEMINFO), "/proc/self/cgroup");
         assert_eq!(allowed(&[]), None);
         assert_eq!(allowed(&[meminfo]), Some(8 << 30));
-        // Version 2, in a container of its own and in a group of the host.
+        // cgroup v2, both in a container and in a group on the host.
         assert_eq!(
             allowed(&[meminfo, (own, "0::/\n"), ("/sys/fs/cgroup/memory.max", "536870912\n")]),
             Some(512 << 20)
@@ -141,7 +141,7 @@ mod tests {
             ("/sys/fs/cgroup/shop.slice/memory.max", "1073741824\n"),
         ];
         assert_eq!(allowed(&nested), Some(1 << 30));
-        // Version 1: without a limit the number is larger than any memory.
+        // cgroup v1 reports "no limit" as a number larger than any memory.
         let (groups, top) = (
             "5:cpu,cpuacct:/a\n4:memory:/kubepods/pod1\n0::/\n",
             "/sys/fs/cgroup/memory/memory.limit_in_bytes",

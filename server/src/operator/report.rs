@@ -1,4 +1,4 @@
-//! What a pod tells the console and `kassa doctor` of itself.
+//! A pod's report about itself, for the console and `kassa doctor`.
 
 use kassa_books::shapes;
 use kassa_contract::ledger::LedgerTime;
@@ -8,7 +8,7 @@ use kassa_node::counts::Histogram;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Charts go back so many seconds.
+/// How many seconds of history the charts show.
 pub const HISTORY_S: u64 = 15 * 60;
 /// The key of a pod's version among its settings.
 pub const VERSION: &str = "version";
@@ -17,43 +17,44 @@ pub const VERSION: &str = "version";
 pub struct Report {
     pub status: Status,
     pub links: Vec<LinkStatus>,
-    /// Entries that the replica lacks which is furthest behind.
+    /// The largest number of log entries that any replica on this pod is behind.
     pub lag: u64,
-    /// What should be the same on all pods.
+    /// The settings that should be equal on all pods.
     pub settings: BTreeMap<String, String>,
     pub token_problem: Option<String>,
     pub disk: Disk,
     pub memory: Usage,
     pub files: Usage,
-    /// The time on its machine, since 1970.
+    /// The pod's wall clock, in seconds since 1970.
     pub now_s: u64,
-    /// By how much a clock jumped of late, if one did.
+    /// The size of the latest clock jump within [`HISTORY_S`], if any.
     pub clock_jump_ms: Option<u64>,
     /// How far the time of new ledger entries is ahead of the cluster's clock.
     #[serde(default)]
     pub ledger_ahead_s: u64,
-    /// Whether it leads shards although it hears no majority of clocks that agree.
+    /// Whether the pod leads shards although it sees no majority of clocks that agree.
     #[serde(default)]
     pub lacks_agreed_time: bool,
     /// Whether the cluster has the blocking commit, and so no ledger.
     #[serde(default)]
     pub is_blocking: bool,
     pub sales: BTreeMap<u64, Sales>,
-    /// Pods of 0.1.0 do not tell it.
+    /// `None` from pods of release 0.1.0.
     #[serde(default)]
     pub contact: Option<Contact>,
 }
 
-/// Where a pod's port for operators is, so that a command can turn to it when the pod that it was given leaves.
+/// The address of a pod's operators' port. A command switches to this address if the pod that it was using leaves.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Contact {
     /// `HOST:PORT`, in the pods' own network.
     pub address: String,
-    /// Drawn at each start. In another network the same address may be that of another cluster's pod.
+    /// A random id of the process. A command checks the id, because from another network the address may lead to a different
+    /// cluster.
     pub process: u32,
 }
 
-/// So much of a limit is used.
+/// The use of a resource, and its limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Usage {
     pub used: u64,
@@ -62,7 +63,7 @@ pub struct Usage {
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Disk {
-    /// What the pod's stores take.
+    /// The size of the pod's stores.
     pub data_bytes: u64,
     pub free_bytes: Option<u64>,
     /// How long the sync of a small file takes.
@@ -73,8 +74,8 @@ pub struct Disk {
 /// The checkouts of one second.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sales {
-    /// Sold, out of stock, too little credit, and refused for another reason, as their coordinators count them. Then
-    /// answers of 429 and 5xx, of which nginx may have repeated some at another pod.
+    /// Five counts. The first four come from the coordinators: sold, out of stock, too little credit, and otherwise refused. The
+    /// fifth counts 429 and 5xx answers, some of which nginx may have retried at another pod.
     pub outcomes: [u64; 5],
     pub took: Histogram,
 }
@@ -97,15 +98,16 @@ pub fn merge(reports: impl IntoIterator<Item = Report>) -> Vec<Report> {
     by_pod.into_values().collect()
 }
 
-/// The pod that knows the most of the plan: the one that leads the cluster group, if it answers.
+/// The status with the best knowledge of the placement plan: that of the cluster group's leader, or else the first.
 pub fn planner<'a>(statuses: &[&'a Status]) -> Option<&'a Status> {
     statuses.iter().find(|status| status.leads_cluster()).or(statuses.first()).copied()
 }
 
-/// What `kassa backup` gives as its time from finding damage until it has begun a new range. Every release's alert takes it for no backup.
+/// The backup time that `kassa backup` reports after it finds damage, until it starts a new range. The alerts of every release
+/// read this value as "no backup".
 pub const BACKUP_DAMAGED_MS: u64 = 0;
 
-/// When the last backup was, for people. `None` of a cluster that cannot be backed up while it runs.
+/// A sentence about the last backup, or `None` if the cluster cannot be backed up while it runs.
 #[must_use]
 pub fn last_backup(reports: &[Report]) -> Option<String> {
     let has_ledger = reports.iter().any(|it| it.status.level >= Level::LEDGER && !it.is_blocking);

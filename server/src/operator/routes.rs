@@ -1,4 +1,4 @@
-//! What operators may ask: the table of paths, and an answer for each.
+//! The routes of the operators' port, and their handlers.
 
 use super::cluster::Cluster;
 use super::console;
@@ -26,7 +26,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::info;
 
-/// An event loop that says nothing for so long hangs: it does so several times a second.
+/// The event loop publishes its metrics several times a second. After this long without any, the loop counts as hung.
 const SILENCE_MAX: Duration = Duration::from_millis(1_500);
 
 pub fn operators(cluster: Arc<Cluster>) -> Router {
@@ -49,7 +49,7 @@ pub fn operators(cluster: Arc<Cluster>) -> Router {
         .with_state(handle)
 }
 
-/// What this pod needs the others for.
+/// The routes that need the view of the whole cluster.
 fn of_cluster(cluster: Arc<Cluster>) -> Router<Handle> {
     type All = State<Arc<Cluster>>;
     console::routes(cluster.clone())
@@ -70,7 +70,7 @@ impl console::Source for Cluster {
     }
 }
 
-/// This pod's own.
+/// Answers with this pod's own report.
 async fn report(State(all): State<Arc<Cluster>>, Path(seconds): Path<String>) -> Result<Response, Problem> {
     let seconds =
         seconds.parse().map_err(|_| Problem::new(Code::BadAmount, "the seconds are no whole number"))?;
@@ -123,7 +123,7 @@ pub(super) fn status(handle: &Handle) -> Result<Response, Problem> {
     Ok(Json(&figures(handle)?.status).into_response())
 }
 
-/// What the event loop published last.
+/// The event loop's latest metrics. Fails if the loop has not started, or hangs.
 fn figures(handle: &Handle) -> Result<Arc<Figures>, Problem> {
     let unavailable = |why| Err(Problem::new(Code::Unavailable, why));
     match handle.board().newest() {
@@ -135,7 +135,7 @@ fn figures(handle: &Handle) -> Result<Arc<Figures>, Problem> {
     }
 }
 
-/// On a thread of its own: a disk that hangs keeps nobody from health checks.
+/// Renders the metrics on another thread, so that a hung disk does not block health checks.
 async fn metrics(sources: Sources) -> Response {
     match tokio::task::spawn_blocking(move || sources.text()).await {
         Ok(text) => ([(CONTENT_TYPE, metrics::CONTENT_TYPE)], text).into_response(),
@@ -143,7 +143,7 @@ async fn metrics(sources: Sources) -> Response {
     }
 }
 
-/// On how many of the pods each module is to be.
+/// The number of pods that should hold each module.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Modules {
@@ -151,7 +151,7 @@ struct Modules {
     stock: Option<u8>,
 }
 
-/// So many pods are to hold data.
+/// Sets the number of pods that hold data.
 async fn scale(
     handle: Handle,
     pods: String,
@@ -193,12 +193,12 @@ fn needs_higher_level(status: &Status, scale: Scale) -> bool {
     status.level == Level::FIRST && moves_data && replicas >= Some(MEMBERS_MAX_OF_LEVEL_1)
 }
 
-/// The number of a pod, as a path has it.
+/// Parses a pod's number from a path.
 fn pod_of(path: &str) -> Result<u8, Problem> {
     path.parse().map_err(|_| Problem::new(Code::PodNotFound, "a pod's number is from 0 to 255"))
 }
 
-/// A pod that was to leave does not come back.
+/// Gives up on a pod that died during a scale-down and will not return.
 async fn forget(State(handle): State<Handle>, Path(pod): Path<String>) -> Result<Response, Problem> {
     let number = pod_of(&pod)?;
     let request = Request::new(Op::Forget(PodId(number)), OpId(rand::random()));
@@ -208,7 +208,7 @@ async fn forget(State(handle): State<Handle>, Path(pod): Path<String>) -> Result
     answer
 }
 
-/// The disk of a pod is lost, and the empty one that waits takes its place.
+/// Declares a pod's disk lost, so that the pod's new, empty disk is refilled.
 pub(super) async fn replace(
     State(handle): State<Handle>,
     Path(pod): Path<String>,

@@ -17,7 +17,7 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Longer than anything here takes: a test that waits for this fails.
+/// A time-out that only a failing test reaches.
 const PATIENCE: Duration = Duration::from_secs(20);
 
 struct Pod {
@@ -59,7 +59,7 @@ impl Pod {
         answer
     }
 
-    /// Asks, while the event loop does its part.
+    /// Sends a request, while `play` acts as the event loop.
     fn ask_loop(&self, method: &str, path: &str, play: impl FnOnce(Event)) -> String {
         std::thread::scope(|scope| {
             let answer = scope.spawn(|| self.ask(method, path));

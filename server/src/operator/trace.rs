@@ -1,7 +1,7 @@
 //! The trace of a request: its stages on all pods, with their times.
 //!
-//! Each pod has the marks of its latest requests (`node/io/trace`), which last some seconds under heavy load. So the pod that answered
-//! a slow or failed request gathers its marks from all pods at once, and keeps them.
+//! Each pod records a mark for each stage of a request, in a ring buffer that lasts only seconds under heavy load. So the pod
+//! that answered a slow or failed request gathers that request's marks from all pods at once, and keeps them.
 
 use kassa_api::trace_sampler::SampledRequest;
 use kassa_node::trace::{Mark, Stage};
@@ -12,24 +12,24 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Trace {
     pub id: String,
-    /// If the trace was kept.
+    /// `None` if the request was not sampled, and the trace was built from marks alone.
     pub request: Option<SampledRequest>,
     pub steps: Vec<Step>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Step {
-    /// Since 1970, by the clock of its pod.
+    /// Microseconds since 1970, by the clock of `pod`.
     pub at_us: u64,
     pub pod: u8,
     pub what: String,
 }
 
-/// A mark as other pods are told it.
+/// A trace mark in the form that is sent to other pods.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Marked {
     pub subject: u64,
-    /// The attempt of a checkout that begins with it.
+    /// The id of the checkout attempt that starts at this mark, if any.
     pub attempt: Option<u64>,
     pub step: Step,
 }
@@ -42,7 +42,8 @@ impl Marked {
     }
 }
 
-/// A request that waits for seconds is sent again hundreds of times. Its first and last steps tell enough.
+/// The most steps in a trace. A request that waits for seconds is resent hundreds of times, so only its first and last steps are
+/// kept.
 const STEPS_MAX: usize = 48;
 
 /// The steps of the request `subject` and of its attempts, in order of time.
@@ -61,7 +62,7 @@ pub(super) fn steps_of(subject: u64, marks: &[Marked]) -> Vec<Step> {
 }
 
 impl Trace {
-    /// Of a request that `pod` has answered.
+    /// Builds the trace of a request that `pod` answered, adding steps for the arrival and the answer.
     pub(super) fn new(pod: PodId, request: SampledRequest, mut steps: Vec<Step>) -> Self {
         let step = |at_us, what| Step { at_us, pod: pod.0, what };
         steps.insert(0, step(request.began_us, "reads the request".to_owned()));
@@ -70,7 +71,7 @@ impl Trace {
         Self { id: request.id.clone(), request: Some(request), steps }
     }
 
-    /// Whether `id` is its request's, or that of the client's trace.
+    /// Whether `id` is the request id, or the trace id from the client's `traceparent`.
     pub(super) fn is(&self, id: &str) -> bool {
         let parent = self.request.as_ref().and_then(|request| request.parent);
         self.id == id || parent.is_some_and(|parent| hex::encode(parent.trace_id) == id)

@@ -119,7 +119,8 @@ pub async fn raise(cluster: &Cluster, level: Level) -> Result<(), Problem> {
     begin_ledgers(cluster, until).await
 }
 
-/// A shard begins its ledger with its next change anyway. A cut has all of them begin now, so that no later change lacks an entry.
+/// Makes every shard start its ledger now, by closing a cut, so that no later change lacks an entry. Otherwise a shard starts its
+/// ledger with its next change.
 async fn begin_ledgers(cluster: &Cluster, until: Instant) -> Result<(), Problem> {
     loop {
         match Pod::new(&cluster.sources.handle, RAISED_WITHIN) {

@@ -1,4 +1,4 @@
-//! What a pod measures of itself for its [`Report`]: its sales by the second, its clocks, and its disk.
+//! Takes the measurements for a pod's [`Report`]: sales per second, clock jumps, and the state of the disk.
 
 use super::metrics::Sources;
 use super::process;
@@ -15,11 +15,11 @@ use std::time::{Duration, Instant};
 use xxhash_rust::xxh3::xxh3_64;
 
 const SECOND_US: u64 = 1_000_000;
-/// Two clocks that part by so much within a second: one has jumped.
+/// If the wall clock and the monotonic clock drift this far apart within a second, one of them has jumped.
 const JUMP_MIN_US: u64 = 500_000;
 /// The disk is probed only while somebody asks for reports, and at most this often.
 const PROBE_EVERY: Duration = Duration::from_millis(900);
-/// The fastest probe of this time counts: one slow sync says nothing.
+/// The fastest probe within this window is reported, because a single slow sync proves nothing.
 const PROBE_COUNTS_FOR: Duration = Duration::from_secs(4);
 
 pub struct Vitals {
@@ -28,16 +28,16 @@ pub struct Vitals {
     settings: BTreeMap<String, String>,
     slow_disk: SlowDisk,
     sales: Mutex<BTreeMap<u64, Sales>>,
-    /// When, and by how many microseconds.
+    /// The time of the latest clock jump, and its size in microseconds.
     jump: Mutex<Option<(Instant, u64)>>,
     probes: Arc<Mutex<Probes>>,
 }
 
 #[derive(Default)]
 struct Probes {
-    /// When the one began that has not ended.
+    /// When the running probe started, if one is running.
     running: Option<Instant>,
-    /// Each with when it ended.
+    /// Recent results, each with the time at which its probe ended.
     done: VecDeque<(Instant, Disk)>,
 }
 
@@ -61,10 +61,11 @@ impl Vitals {
         }
     }
 
-    /// Notes each second when it is over.
+    /// After each full second, records that second's sales and checks for a clock jump. Runs for ever.
     pub async fn follow(&self) {
         let clock = self.sources.handle.clock();
-        // Read between two readings of the other clock, since this thread may be stopped at any point.
+        // The offset between the two clocks, and its uncertainty. The monotonic clock is read twice, because the thread may be
+        // preempted in between.
         let offset = || {
             let (before, wall, after) = (clock.now(), wall_us(), clock.now());
             (wall.wrapping_sub(before.0), after.since(before).0)
@@ -101,7 +102,7 @@ impl Vitals {
         Sales { outcomes: [it.committed, it.out_of_stock, it.insufficient_credit, it.refused, failed], took }
     }
 
-    /// With the sales of the last `seconds`. `None` before the event loop runs.
+    /// Builds the pod's report, with the sales of the last `seconds`. Returns `None` before the event loop runs.
     pub fn report(&self, seconds: u64) -> Option<Report> {
         let (_, figures) = self.sources.handle.board().newest()?;
         let (grants, now_s) = (self.sources.shop.gate.grants(), wall_us() / SECOND_US);
@@ -144,7 +145,7 @@ impl Vitals {
         })
     }
 
-    /// What the latest probes found. It starts the next one and does not wait for it, since the disk may hang.
+    /// Returns the results of recent probes. Starts the next probe without waiting for it, since the disk may hang.
     fn disk(&self) -> Disk {
         let mut probes = self.probes.lock();
         probes.done.retain(|(at, _)| at.elapsed() < PROBE_COUNTS_FOR);
@@ -165,7 +166,7 @@ impl Vitals {
     }
 }
 
-/// Syncs a file without a name in `dir`, and looks how much room there is.
+/// Times the sync of a temporary file in `dir`, and measures the used and free space.
 #[must_use]
 pub fn probe(dir: &Path, slow: &SlowDisk) -> Disk {
     let synced = tempfile::tempfile_in(dir).and_then(|mut file| {

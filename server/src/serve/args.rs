@@ -48,10 +48,10 @@ pub struct ServeArgs {
     /// How log lines are written
     #[arg(long, value_enum, default_value_t = LogFormat::Text)]
     pub(super) log_format: LogFormat,
-    /// The process whose end is this one's end
+    /// Exit when the process with this id exits
     #[arg(long, hide = true)]
     pub(super) with_parent: Option<u32>,
-    /// Be made ill as the lines on standard input say, for `kassa torture` and the console of `kassa up`
+    /// Inject the faults given on standard input, for `kassa torture` and the console of `kassa up`
     #[arg(long, hide = true)]
     pub(super) faults_from_stdin: bool,
 }
@@ -63,12 +63,13 @@ impl ServeArgs {
     }
 }
 
-/// Checks all that needs no other file, since the configuration may be meant for another machine.
+/// Validates and formats the settings. Files that the settings name are not opened, since the configuration may be meant for
+/// another machine.
 pub(super) fn settings_in_effect(args: &ServeArgs) -> anyhow::Result<String> {
     let settings = read_settings(args, say)?;
     let missing = settings.missing();
     if !missing.is_empty() {
-        // The file may be one that all pods share.
+        // Missing keys are not an error here, because all pods may share this file and get the rest from flags.
         say(&format!(
             "a pod also needs `{}`; until then each value is only checked by itself",
             missing.join("`, `")

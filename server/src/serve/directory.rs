@@ -17,7 +17,7 @@ use std::time::Duration;
 /// A commit to the disk that takes longer has failed: the pod stops itself.
 const COMMIT_STALL: Duration = Duration::from_secs(10);
 
-/// A pod's directory, opened and found whole.
+/// A pod's directory after it has been locked, checked and opened.
 pub struct OpenDirectory {
     pub identity: Identity,
     pub stores: Stores,

@@ -1,4 +1,4 @@
-//! How a pod's configuration has it speak to the others.
+//! Derives the timing and the TLS setup of the links between pods from the configuration.
 
 use crate::config::Config;
 use kassa_contract::fail::{self, Failure};
@@ -17,7 +17,7 @@ pub fn timing(config: &Config, room: Room) -> Timing {
     }
 }
 
-/// The certificates of `[tls]`, if there is such a section; they are read again from now on.
+/// Loads the certificates of `[tls]`, if configured, and starts a task that reloads them.
 pub fn tls(config: &Config) -> Result<Option<Arc<Tls>>, Failure> {
     let (Some(ca), Some(cert), Some(key)) = (&config.tls_ca, &config.tls_cert, &config.tls_key) else {
         return Ok(None);

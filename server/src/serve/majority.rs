@@ -1,11 +1,11 @@
-//! Whether a shard would lose its majority if this pod stopped now.
+//! Decides whether a shard would lose its majority if this pod stopped now.
 //!
-//! Disruption budgets hold up evictions only. A rollout, a deletion or a person may stop a second pod of a shard while the first one is
-//! down, so the second pod has to look itself. It has announced its stop before it looks. So pods that are stopped together know of
-//! each other, and the one with the highest number goes first.
+//! Kubernetes' disruption budgets delay only evictions. A rollout, a deletion or a person may stop a second pod of a shard while
+//! the first is down, so the second pod must check for itself. A pod announces its stop before it checks. Pods that are stopped
+//! together therefore know of each other, and the one with the highest number goes first.
 //!
-//! Nothing depends on a pod if no other pod stays, since the whole cluster stops then. Nor does a shard that has no majority even with
-//! this pod, or one that has too few replicas ever to do without it.
+//! A pod does not wait if no other pod stays, since the whole cluster is stopping. It also ignores shards that lack a majority
+//! anyway, and shards with too few replicas to survive any loss.
 
 use crate::operator::Cluster;
 use futures_util::future::join_all;
@@ -15,18 +15,18 @@ use kassa_runtime::figures::Figures;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// An event loop that has published nothing for so long hangs, and is of no use to any majority.
+/// An event loop that has published nothing for this long is hung, and cannot help any majority.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
-/// How long the event loop's next figures are waited for, and how often they are looked for.
+/// How long to wait for fresh metrics from the event loop.
 const FIGURES_WAIT: Duration = Duration::from_millis(500);
 const FIGURES_POLL: Duration = Duration::from_millis(10);
 
-/// What it means that another pod was told to stop.
+/// How to treat another pod that was told to stop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stopped {
-    /// Kubernetes starts it again, so it is worth waiting for.
+    /// Kubernetes will restart the other pod, so this pod waits for it.
     ComesBack,
-    /// Somebody stops the cluster one pod after the other. Nobody would start the first pod while the second one waits.
+    /// An operator is stopping the pods one by one. The other pod will not return, so this pod does not wait.
     OnPurpose,
 }
 
@@ -34,14 +34,14 @@ pub enum Stopped {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Peer {
     Ready,
-    /// There is a link to it, but it is catching up or does not answer.
+    /// The pod is linked, but is catching up or does not answer.
     NotReady,
     Stopping,
     Stopped,
     Down,
 }
 
-/// Why a majority depends on this pod, for its log; `None` if none does.
+/// Returns the reason why a majority depends on this pod, as text for the log, or `None` if the pod may stop.
 pub async fn depends_on_this_pod(handle: &Handle, cluster: &Cluster, stopped: Stopped) -> Option<String> {
     // Older figures may lack a link that has come up since, or a pod that has stopped.
     let began = Instant::now();

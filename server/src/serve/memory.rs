@@ -1,8 +1,8 @@
-//! How much memory a pod may use, and how its parts share it.
+//! Fits a pod's limits to the memory that it may use.
 //!
-//! Whatever grows with load has a bound. Where memory is plenty these are the usual ones. In a small container all
-//! of them shrink, so that together they stay within what it allows even if every one is reached at once: such a
-//! pod turns clients away earlier, and is never killed for its memory.
+//! Everything that grows with load has a limit. With plenty of memory, the defaults apply. In a small container the limits shrink
+//! until the pod fits even when all of them are reached at once. Such a pod rejects clients earlier, instead of being killed for
+//! lack of memory.
 
 use crate::config::Config;
 use crate::operator::process;
@@ -12,29 +12,27 @@ use tracing::info;
 const KIB: u64 = 1 << 10;
 const MIB: u64 = 1 << 20;
 
-/// Of what is allowed so much is left to the allocator, which returns memory late and in whole pages, and to
-/// the kernel's buffers.
+/// The share of memory reserved for kernel buffers and for the allocator, which returns memory late and in whole pages.
 const SPARE_PERCENT: u64 = 10;
 /// The program, its threads, and the state of shards that nobody uses.
 const PROCESS_BYTES: u64 = 24 * MIB;
 /// A store's block cache, memtables that wait to be written, and a compaction.
 const STORE_BYTES: u64 = 26 * MIB;
 const STORES: u64 = kassa_node::log::STORES.len() as u64;
-/// A connection in the middle of the largest head that is read, with its task and the kernel's buffers.
+/// The memory of a connection that is reading the largest possible head, including its task and the kernel's buffers.
 const CONNECTION_BYTES: u64 = 64 * KIB;
-/// A request with its place in the node; a checkout holds its lines several times.
+/// The memory of a request, including its state in the node. A checkout holds several copies of its lines.
 const REQUEST_BYTES: u64 = 8 * KIB;
 /// An entry of an order shard's journal.
 const JOURNAL_ENTRY_BYTES: u64 = 100;
-/// What a stock shard keeps for a payment shard that has no reservation there.
+/// The state that a stock shard keeps for each payment shard, even without reservations.
 const WATERMARK_BYTES: u64 = 200;
-/// Messages and bodies take so many times their bytes once they are read.
+/// The factor by which messages and bodies grow when they are decoded.
 const DECODED_TIMES: u64 = 4;
-/// What differs in a copy of a shard is held so often at once: as it arrives, in the shard, in the batch that is
-/// written, and in the store's memtable.
+/// While a shard is copied, its data is in memory four times: in the message, the shard, the write batch and the memtable.
 const COPIED_TIMES: u64 = 4;
 
-/// What the parts of a pod may hold.
+/// The limits of the API, the node and the links.
 #[derive(Clone, Debug)]
 pub struct Limits {
     pub api: kassa_api::Limits,
@@ -42,17 +40,17 @@ pub struct Limits {
     pub links: kassa_fabric::Room,
 }
 
-/// How much of the cluster is on this pod.
+/// The dimensions of the cluster that affect this pod's memory.
 #[derive(Clone, Copy, Debug)]
 pub struct Size {
     pub peers: u64,
-    /// Of each module.
+    /// The shards of each module on this pod.
     pub shards: u64,
-    /// Of each module, on all pods.
+    /// The shards of each module in the whole cluster.
     pub all_shards: u64,
 }
 
-/// A limit, what one of the things that it counts takes, and how many a pod cannot do without.
+/// An adjustable limit, with the bytes that `each` counted unit takes, and the `least` value with which a pod works.
 struct Part<'a> {
     limit: &'a mut usize,
     each: u64,
@@ -60,7 +58,7 @@ struct Part<'a> {
 }
 
 impl Part<'_> {
-    /// The limit if it is at most so many thousandths of the least, and what it allows takes then.
+    /// Caps the limit at `permille` thousandths of `least`. Returns the capped limit, and the bytes that it allows.
     fn at(&self, permille: u64) -> (u64, u64) {
         let usual = *self.limit as u64;
         let limit = usual.min(self.least.saturating_mul(permille) / 1_000);
@@ -68,7 +66,7 @@ impl Part<'_> {
     }
 }
 
-/// The limits of the parts, as configured and as memory allows.
+/// The configured limits, lowered if memory requires it.
 ///
 /// # Errors
 /// If there is too little memory for a pod.
@@ -102,7 +100,7 @@ pub fn limits(config: &Config) -> Result<Limits, Failure> {
 }
 
 impl Limits {
-    /// As they are where memory is plenty.
+    /// The limits before they are fitted to memory.
     pub fn configured(config: &Config) -> Self {
         let (retired, api, node) =
             (&config.retired, kassa_api::Limits::default(), kassa_node::config::Limits::default());
@@ -131,20 +129,21 @@ impl Limits {
             part(&mut api.connections_max, CONNECTION_BYTES, 384),
             part(&mut node.requests_max, REQUEST_BYTES, 512),
             part(&mut node.records_bytes_max, 1, 16 * MIB),
-            // Payment and stock each have a log for every shard. A quarter of the limit is for what checkpoints cover.
+            // Payment and stock each have a log for every shard. Entries that a checkpoint covers take up to a quarter of the
+            // limit.
             part(&mut node.history_bytes_max, (2 * shards).div_ceil(4), MIB),
             part(&mut node.journal_entries_max, shards * JOURNAL_ENTRY_BYTES, 1_024),
             part(&mut node.copies_bytes_max, COPIED_TIMES, 4 * MIB),
             part(&mut links.inbox_bytes_max, DECODED_TIMES, 2 * MIB),
-            // What is queued for a peer, and as much of what is read from it. All shards may have something for one whose
-            // link is new, and it must fit.
+            // Each peer has a send queue, and a read buffer of the same size. The queue must hold the burst that all shards send
+            // when a link comes up.
             part(&mut links.backlog_bytes_max, 2 * peers, 6 * MIB),
             part(&mut api.bodies_bytes_max, DECODED_TIMES, kassa_api::V1_BODY_BYTES_MAX),
             part(&mut api.requests_in_flight_max, 0, 512),
         ]
     }
 
-    /// What all parts take if each reaches its limit.
+    /// The bytes that the pod uses if every part reaches its limit, with the limits capped as in [`Part::at`].
     fn takes(&mut self, size: Size, permille: u64) -> u64 {
         // Entries that no checkpoint covers are in memory and in the log.
         let fixed = PROCESS_BYTES
@@ -154,11 +153,10 @@ impl Limits {
         self.parts(size).iter().fold(fixed + watermarks, |sum, part| sum.saturating_add(part.at(permille).1))
     }
 
-    /// Lowers the limits, the largest first, until all parts together fit into `allowed` bytes. Gives whether that
-    /// was needed.
+    /// Lowers the limits, largest first, until all parts together fit into `allowed` bytes. Returns whether any was lowered.
     ///
     /// # Errors
-    /// How many bytes have to be allowed at the least.
+    /// The fewest bytes that the pod needs, if `allowed` is less.
     pub fn fit(&mut self, size: Size, allowed: u64) -> Result<bool, u64> {
         let room = allowed / 100 * (100 - SPARE_PERCENT);
         if self.takes(size, u64::MAX) <= room {

@@ -36,7 +36,7 @@ use std::time::Duration;
 use tokio::net::TcpListener;
 use tracing::info;
 
-/// What a pod starts with.
+/// Everything that a pod needs to start.
 pub struct Start {
     pub config: Config,
     pub limits: Limits,
@@ -48,7 +48,7 @@ pub struct Start {
 }
 
 impl Start {
-    /// Everything up to the running loop. See the module's top for the order.
+    /// Runs the steps in the module's header. Returns the event loop's thread.
     pub async fn run(self) -> anyhow::Result<JoinHandle<()>> {
         let config = self.config.clone();
         let mut pod = tokio::task::spawn_blocking(move || OpenDirectory::open(&config))
@@ -95,7 +95,8 @@ impl Start {
             ..hello
         };
         let heard = self.call_the_roll(&hello, &recovered.peers()).await?;
-        // Before any link: a pod that joins a raised cluster stores that level's formats from the first frame on.
+        // Mark the disk before any link starts: a pod that joins an upgraded cluster stores that level's formats from its first
+        // message on.
         pod.identity.mark(&config.data, heard.level).map_err(identity_failure)?;
         let timelines = recovered.take_part(self.handle.clock().now(), &heard.timelines);
         let terms = hello.terms.at(pod.identity.level);
@@ -111,7 +112,7 @@ impl Start {
         recovered.start(handle, inbox, links, directory).context("the event loop cannot be started")
     }
 
-    /// Waits until the pods know each other's disks, and writes them down.
+    /// Waits until the pods know the ids of each other's disks, and saves the ids in the identity file.
     async fn form(&self, hello: &Hello, identity: &mut Identity) -> anyhow::Result<Formed> {
         let config = &self.config;
         let forming = Forming::new(hello.clone(), config.first_pods(), replace_lost_after(config))
@@ -124,7 +125,7 @@ impl Start {
         Ok(formed)
     }
 
-    /// Asks the others whether they know more of this disk than it holds.
+    /// Asks the other pods whether this disk has lost writes that they know of. If so, the disk is refused.
     async fn call_the_roll(&self, hello: &Hello, peers: &[PodId]) -> anyhow::Result<Heard> {
         let formed = hello.formed.as_ref();
         let mut network = self.network.clone();
@@ -176,7 +177,7 @@ pub fn node_config(
     }
 }
 
-/// How long an empty pod waits until the others refill it unasked.
+/// How long an empty pod waits before the others refill it without `kassa replace`. `None` means never.
 fn replace_lost_after(config: &Config) -> Option<Duration> {
     Some(config.replace_lost_after).filter(|wait| !wait.is_zero())
 }

@@ -18,15 +18,15 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
-/// From the moment at which nothing keeps a pod any longer to its end, whatever hangs.
+/// The longest time to exit once a pod is free to stop, even if something hangs.
 const STOP_MAX: Duration = Duration::from_millis(4_800);
-/// For others to take over what this pod leads. It takes a few hundredths of a second where they are well; where
-/// they are not, they elect leaders once this pod is gone.
+/// How long to wait for other pods to take over the shards that this pod leads. Healthy pods need tens of milliseconds. Otherwise
+/// they elect leaders once this pod is gone.
 const HAND_OVER_MAX: Duration = Duration::from_secs(1);
 /// How often a pod looks whether a majority still depends on it.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
-/// How often the process was told to stop.
+/// Counts the stop signals that the process has received.
 pub struct Signals(watch::Receiver<u32>);
 
 impl Signals {
@@ -37,8 +37,8 @@ impl Signals {
     pub fn listen() -> anyhow::Result<Self> {
         let mut term = signal(SignalKind::terminate()).context("TERM cannot be listened for")?;
         let mut int = signal(SignalKind::interrupt()).context("INT cannot be listened for")?;
-        // A file that may not grow further is then an error of its write, which says what it was, and not
-        // the silent end that this signal is by itself. Once listened for, it never is again.
+        // By default XFSZ kills the process silently when a file exceeds its size limit. With a handler, the write fails with a
+        // useful error instead. The handler stays installed after its stream is dropped.
         let too_large = SignalKind::from_raw(Signal::XFSZ.as_raw());
         let _ = signal(too_large).context("XFSZ cannot be listened for")?;
         let (told, signals) = watch::channel(0);
@@ -52,25 +52,25 @@ impl Signals {
                 told.send_replace(nth);
             }
             end_within(STOP_MAX);
-            // Kept, as whoever waits for more signals than come would take its end for one.
+            // Keep the sender alive, because `told` would mistake a closed channel for another signal.
             std::future::pending::<()>().await;
         });
         Ok(Self(signals))
     }
 
-    /// Waits until the process was told to stop so many times.
+    /// Waits until the process has received `times` stop signals.
     pub async fn told(&self, times: u32) {
         // An error means that the runtime is ending.
         let _ = self.0.clone().wait_for(|told| *told >= times).await;
     }
 }
 
-/// Ends the process after so long, if it has not ended by then.
+/// Forces the process to exit after `most`.
 fn end_within(most: Duration) {
-    // On a thread, so that it comes to pass even if the runtime hangs.
+    // A separate thread works even if the tokio runtime hangs.
     std::thread::spawn(move || {
         std::thread::sleep(most);
-        // What was acknowledged is on the disk, so the end may be abrupt.
+        // Every acknowledged write is on disk, so an abrupt exit is safe.
         warn!("stopping took too long; ending at once");
         std::process::exit(i32::from(Exit::Done.code()));
     });
@@ -96,7 +96,7 @@ impl Stop<'_> {
         }
     }
 
-    /// Gives the moment from which nothing has kept this pod.
+    /// Performs steps 1 to 3 of the module's header. Returns the moment at which the pod became free to stop.
     async fn wait_until_free(&self) -> Instant {
         let has_left = self.move_data_away().await;
         let delay_ends = Instant::now() + self.delay;
@@ -105,7 +105,7 @@ impl Stop<'_> {
             return delay_ends;
         }
         let was_held = self.hold().await;
-        // An API server that was silent at first may have said meanwhile that this pod is not wanted.
+        // The Kubernetes API server may have been unreachable at first, and may have reported a scale-down since.
         self.move_data_away().await;
         if was_held || self.statefulset.is_some() { Instant::now() } else { delay_ends }
     }
@@ -123,7 +123,7 @@ impl Stop<'_> {
         }
     }
 
-    /// Serves on while a majority depends on this pod. Gives whether one did.
+    /// Keeps serving while a majority depends on this pod. Returns whether the pod had to wait.
     async fn hold(&self) -> bool {
         if self.hold_max.is_zero() {
             return false;
@@ -138,7 +138,8 @@ impl Stop<'_> {
                 warn!("this pod stops after {hold_max_s} s (`stop_hold_s`), though {why}");
                 return true;
             }
-            // Pods that are stopped together hear of each other a moment later. So a reason is logged when it is seen again.
+            // Log a reason only when it is seen twice in a row, because pods that are stopped together learn of each other with a
+            // delay.
             if seen.as_ref() == Some(&why) && said != seen {
                 warn!(
                     "this pod serves on for {hold_max_s} s at most, or until a second signal, because {why}"

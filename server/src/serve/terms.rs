@@ -1,4 +1,4 @@
-//! What pods compare before they talk, and what a pod compares with its own disk.
+//! The settings that pods compare in their handshake, and that a pod compares with those stored on its disk.
 
 use crate::config::Config;
 use kassa_fabric::hello::Terms;
@@ -17,15 +17,15 @@ pub fn fixed(config: &Config) -> Terms {
         ("payment.pods", config.payment_pods.to_string()),
         ("stock.protocol", config.stock_protocol.clone()),
         ("stock.pods", config.stock_pods.to_string()),
-        // With a larger one fewer replicas are asked at a takeover, and these may lack what fewer had to accept.
+        // With a larger write quorum a new leader reads from fewer replicas, and could miss writes made under the smaller quorum.
         ("stock.write_quorum", config.write_quorum.to_string()),
         ("checkout.commit", config.commit.clone()),
     ];
     Terms::new(fixed.map(|(name, value)| (name.to_owned(), value)).into())
 }
 
-/// What must be the same on all pods. Of `peers` these are only the pods that form the cluster, so that a rolling update can
-/// name more.
+/// The settings that must be equal on all pods. Only the founding pods in `peers` are compared, so that a rolling update can add
+/// more.
 pub fn of(config: &Config) -> Terms {
     let fixed = fixed(config);
     let fixed = fixed.iter().map(|(name, value)| (name.to_owned(), value.to_owned()));
@@ -36,7 +36,7 @@ fn numbers<'a>(pods: impl IntoIterator<Item = &'a PodId>) -> String {
     pods.into_iter().map(|pod| pod.0.to_string()).collect::<Vec<_>>().join(" ")
 }
 
-/// What should be the same on all pods, though they work together if it is not. `kassa doctor` compares it.
+/// The settings that should be equal on all pods, although pods still work together if they differ. `kassa doctor` compares them.
 pub fn advised(config: &Config) -> BTreeMap<String, String> {
     let or_unset = |value: Option<String>| value.unwrap_or_else(|| "not set".to_owned());
     let advised = [
@@ -81,14 +81,13 @@ mod tests {
             let other = config(&[("cluster.replicas", "2"), (different, "2")]);
             assert!(few.check(&of(&other)).is_err(), "{different}");
         }
-        // Three of three is all of them, however it is written.
+        // With three replicas, the write quorums `3` and `all` are equal.
         let all = of(&config(&[("stock.write_quorum", "all")]));
         assert_eq!(all, of(&config(&[("stock.write_quorum", "3")])));
         assert_eq!(ours, of(&config(&[("http", "127.0.0.1:1"), ("timing.election_ms", "900")])));
     }
 
-    /// In a rolling update two builds run side by side. What they send has a format, which each frame names; nothing
-    /// else of a build may keep them apart.
+    /// In a rolling update two builds run side by side. Each frame names its format, so the handshake must not compare builds.
     #[test]
     fn nothing_of_the_build_is_compared() {
         let names: Vec<String> = of(&config(&[])).iter().map(|(name, _)| name.to_owned()).collect();

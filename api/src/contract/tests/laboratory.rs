@@ -5,7 +5,7 @@ use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, Op, OrderView, Outcome, Refusal};
 use kassa_lab::wire;
 
-/// Whatever is asked is understood as what it is, and whatever is answered as well.
+/// The routes parse each request as the client meant it, and the client parses each answer as the routes meant it.
 #[tokio::test]
 async fn the_server_means_what_the_laboratory_understands() {
     let (order, item, user) = ("0-ab".into(), "i1".into(), "u1".into());

@@ -93,7 +93,7 @@ async fn each_query_parameter_is_documented_and_goes_with_the_defaults_of_the_ot
             let others = parameters.iter().filter(|it| *it != given && !it["schema"]["default"].is_null());
             let defaults = others.map(|it| format!("&{}={}", name(it), it["schema"]["default"]));
             let query = format!("{}={}{}", name(given), example(name(given)), defaults.collect::<String>());
-            // A request that has passed all checks fails only because this pod does not tell its level.
+            // A request that passes all checks still fails, because the test's pod publishes no cluster level.
             assert_eq!(operation.send(&query, "").await.code(), "unavailable", "{path}?{query}");
         }
     }

@@ -1,11 +1,11 @@
-//! What the pods' statuses show to be wrong. `kassa status` knows only these.
+//! The findings that need only the pods' statuses. `kassa status` shows only these.
 
 use super::kind::{Finding, Kind};
 use crate::operator::report::planner;
 use kassa_contract::status::{Status, WaitingStatus};
 use std::collections::BTreeMap;
 
-/// A certificate that is valid for fewer days is warned of.
+/// A certificate that expires in fewer days causes a finding.
 const CERTIFICATE_DAYS_MIN: u64 = 14;
 const DAY_S: u64 = 24 * 60 * 60;
 
@@ -25,7 +25,7 @@ pub fn of_statuses(statuses: &[&Status], now_s: u64) -> Vec<Finding> {
     by_kind.into_iter().flat_map(|(kind, seen)| seen.into_iter().map(move |what| kind.found(what))).collect()
 }
 
-/// Of each shard the replica counts that is furthest.
+/// Counts the shards without a leader, according to each shard's most up-to-date replica.
 fn leaderless(statuses: &[&Status]) -> Vec<String> {
     let mut shards: BTreeMap<(&str, u16), (u64, bool)> = BTreeMap::new();
     for shard in statuses.iter().flat_map(|status| &status.shards) {
@@ -42,7 +42,7 @@ fn leaderless(statuses: &[&Status]) -> Vec<String> {
     counts.into_iter().map(line).collect()
 }
 
-/// Pods that were to leave and died before that.
+/// Reports pods that died during a scale-down, before their data had moved.
 fn gone(statuses: &[&Status]) -> Vec<String> {
     let Some(Status { plan, peers, .. }) = planner(statuses) else { return Vec::new() };
     let has_data = |pod| plan.held.get(&pod).is_some_and(|held| *held > 0);
@@ -51,7 +51,7 @@ fn gone(statuses: &[&Status]) -> Vec<String> {
     gone.map(|peer| format!("pod {0} was to leave, and died before that: {advice} {0}`", peer.pod)).collect()
 }
 
-/// What there is to do about the pods' certificates.
+/// Reports certificates that have expired, expire soon, or could not be reloaded.
 fn certificates(statuses: &[&Status], now_s: u64) -> Vec<String> {
     let mut lines = Vec::new();
     for status in statuses {
@@ -68,7 +68,7 @@ fn certificates(statuses: &[&Status], now_s: u64) -> Vec<String> {
     lines
 }
 
-/// Pods that are being refilled. Of each, the answer counts that reports the most progress.
+/// Reports pods that are being refilled, with the highest progress that any pod has seen.
 fn refills(statuses: &[&Status]) -> Vec<String> {
     let mut refills: BTreeMap<(u8, u32), (u16, u16)> = BTreeMap::new();
     let mut whole: BTreeMap<(u8, u32), bool> = BTreeMap::new();
@@ -92,7 +92,7 @@ fn refused(statuses: &[&Status]) -> Vec<String> {
     refused.iter().map(|(pod, why)| format!("pod {pod} is refused: {why}")).collect()
 }
 
-/// Empty pods that wait, as the pod says that is to have them refilled, else as any does.
+/// Reports empty pods that wait for a refill. Prefers the status that says when the refill will start.
 fn waiting(statuses: &[&Status]) -> Vec<String> {
     let mut waiting: BTreeMap<u8, &WaitingStatus> = BTreeMap::new();
     for told in statuses.iter().flat_map(|status| &status.waiting) {

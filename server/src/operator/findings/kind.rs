@@ -14,7 +14,7 @@ pub struct Finding {
 
 macro_rules! kinds {
     ($($name:ident: $means:literal, $advice:literal;)*) => {
-        /// The worst first.
+        /// The kinds of findings, most severe first.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
         #[serde(rename_all = "snake_case")]
         pub enum Kind { $($name),* }

@@ -1,4 +1,4 @@
-//! What is wrong with a cluster, judged from the reports of its pods. The console and `kassa doctor` both show this.
+//! Diagnoses a cluster from the reports of its pods. The console and `kassa doctor` both show these findings.
 
 mod cluster;
 mod kind;
@@ -11,20 +11,20 @@ use kassa_contract::status::{LinkStatus, Status};
 use std::collections::{BTreeMap, BTreeSet};
 
 const MIB: u64 = 1 << 20;
-/// Clocks that differ by seconds have a finding of their own.
+/// How far ledger time may be ahead of the clocks. Smaller differences between clocks have their own finding.
 const LEDGER_AHEAD_MAX_S: u64 = 60;
-/// Disks in data centres take 0.1 to 5 ms, and those that spin 10 to 20.
+/// A slower sync causes a finding. Disks in data centres take 0.1 to 5 ms, and spinning disks 10 to 20 ms.
 const SYNC_MAX_US: u64 = 40_000;
-/// A store needs that much to begin a journal and to merge tables. A large one needs a tenth of its size.
+/// The free space that a store needs to start a journal and to merge tables. A large store needs a tenth of its size.
 const FREE_MIN_BYTES: u64 = 256 * MIB;
 const ROUND_TRIP_MAX_MS: u64 = 100;
-/// Reports are made within 2 s of each other.
+/// How far a pod's clock may be from the median. This allows for reports that are made up to 2 s apart.
 const CLOCKS_APART_MAX_S: u64 = 5;
-/// With fewer, a pod holds fewer than 512 connections.
+/// With a lower limit of open files, a pod holds fewer than 512 connections.
 const FILES_MIN: u64 = 1_024;
 const USED_MAX_PERCENT: u64 = 90;
 
-/// The worst first; nothing if all is well.
+/// Returns all findings, most severe first. A healthy cluster has none.
 #[must_use]
 pub fn of_reports(reports: &[Report]) -> Vec<Finding> {
     let mut times: Vec<u64> = reports.iter().map(|report| report.now_s).collect();
@@ -79,7 +79,7 @@ fn link(from: &Report, to: u8) -> Option<&LinkStatus> {
     from.links.iter().find(|link| link.pod == to)
 }
 
-/// The others may know why a pod does not answer.
+/// The finding for a pod that does not answer, with the reason if another pod knows it.
 #[must_use]
 pub fn of_silent(reports: &[Report], pod: u8) -> Finding {
     let links = || reports.iter().filter_map(|report| link(report, pod));
@@ -116,7 +116,7 @@ fn of_pod(report: &Report, now_s: u64) -> Vec<Finding> {
     found
 }
 
-/// What is wrong with the disk and the file descriptors that `who` has.
+/// Checks a disk and the use of file descriptors. `who` names the pod or machine in the messages.
 #[must_use]
 pub fn of_machine(who: &str, disk: &Disk, files: Usage) -> Vec<Finding> {
     let mut found = Vec::new();
@@ -144,11 +144,11 @@ const fn is_nearly_used(Usage { used, limit }: Usage) -> bool {
     used.saturating_mul(100) > limit.saturating_mul(USED_MAX_PERCENT)
 }
 
-/// What is wrong between two pods that both answer.
+/// Checks the link between two pods that both answer.
 fn of_pair(one: &Report, other: &Report) -> Option<Finding> {
     let (a, b) = (one.status.pod, other.status.pod);
     let (at_a, at_b) = (link(one, b)?, link(other, a)?);
-    // A pod that has just started has heard nothing, and nobody has failed to reach it.
+    // A pod that has just started has heard nothing yet. Its link counts as working unless the sender reports an error.
     let arrives =
         |sender: &LinkStatus, receiver: &LinkStatus| receiver.is_heard().unwrap_or(sender.error.is_none());
     let why = |link: &LinkStatus| link.error.as_ref().map_or_else(String::new, |why| format!(" ({why})"));
@@ -165,7 +165,7 @@ fn of_pair(one: &Report, other: &Report) -> Option<Finding> {
         (false, true) => Some(one_way(a, b, at_a)),
         (true, false) => Some(one_way(b, a, at_b)),
         (true, true) => {
-            // A round trip has a sync in it.
+            // A round trip includes a disk sync, so the network is blamed only if both disks are fast.
             let is_network =
                 |ms: &u64| *ms > ROUND_TRIP_MAX_MS && !is_slow(&one.disk) && !is_slow(&other.disk);
             let ms = at_a.round_trip_ms.min(at_b.round_trip_ms).filter(is_network)?;
@@ -180,7 +180,7 @@ fn of_pair(one: &Report, other: &Report) -> Option<Finding> {
 fn of_settings(reports: &[Report]) -> Vec<Finding> {
     let mut keys: BTreeMap<&str, BTreeMap<&str, BTreeSet<u8>>> = BTreeMap::new();
     for report in reports {
-        // Different builds are worth a hint, and are no fault.
+        // Different versions are normal during an upgrade, so they get a hint and no finding.
         for (key, value) in report.settings.iter().filter(|(key, _)| *key != VERSION) {
             keys.entry(key).or_default().entry(value).or_default().insert(report.status.pod);
         }

@@ -4,12 +4,13 @@
 //!
 //! 1. An account's versions have no gap, and each balance is the previous one plus the entry's delta.
 //! 2. An account's record agrees with the entry of its version.
-//! 3. Each checkout in the cut has its sales exactly once, and each sale that names a cart has its checkout, no later than itself.
-//! 4. Each debit is the sum of its cart's lines, and each refund is a payment that stood. No cart is paid twice.
-//! 5. The same for orders: each decision fits the order as it was, the record agrees, and stock has moved its units exactly once.
-//! 6. An item's held units are those of its open holds.
+//! 3. Stock has sold the units of each checkout in the cut exactly once. Each sale that names a cart has a checkout that is no
+//!    later.
+//! 4. Each debit is the sum of its cart's lines, and each refund reverses an earlier payment. No cart is paid twice.
+//! 5. Each decision about an order fits the order's previous state and its record, and stock has moved the units exactly once.
+//! 6. An item's held units are the sum of its open holds.
 //!
-//! It takes opening balances as given, and so the balances at the time of a trim. It does not compare replicas.
+//! The audit trusts opening balances, and the balances at the time of a trim. It does not compare replicas.
 
 use super::cut::Settled;
 use super::held::{HeldUnits, Sums};
@@ -27,10 +28,10 @@ use serde::Serialize;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
-/// Accounts that are named at the most. More are only counted.
+/// The most accounts that a verdict names. Further findings are only counted.
 const NAMED_MAX: usize = 100_000;
-/// For so long after the time of a trim, an entry of stock needs no decision, since that may be trimmed. [`super::trim`] makes sure
-/// that no such entry comes later.
+/// For this long after the time of a trim, the audit accepts a stock entry without its payment decision, which may be trimmed.
+/// [`super::trim::harm`] checks before a trim that no such entry comes later.
 pub const LATE_MS_MAX: u64 = 60_000;
 
 #[derive(Debug, Default)]
@@ -42,7 +43,7 @@ pub struct Verdict {
     pub checkouts: u64,
     /// The first thing that is wrong with each account.
     pub wrong: BTreeMap<AccountName, String>,
-    /// What is wrong with accounts beyond those.
+    /// The number of findings that did not fit into `wrong`.
     pub unnamed: u64,
     /// Ledgers that cannot be read to their end, and files of a backup that are not whole.
     pub damaged: Vec<String>,
@@ -71,7 +72,7 @@ impl Verdict {
     }
 }
 
-/// Audits a cut of the cluster. `progress` is told how many bytes of how many are checked.
+/// Audits a cut of the cluster. `progress` gets the bytes checked and their total.
 ///
 /// # Errors
 /// If a shard does not answer.
@@ -156,19 +157,20 @@ struct Books<'a> {
     /// The entries before this position were written before the scan.
     noted: Position,
     accounts: HashMap<AccountId, Tracked>,
-    /// The last event and its amount, for each cart that has had an entry. A batch begins a new life of a user, or of a cart.
+    /// The last event and its amount, for each cart that has had an entry. The key includes the incarnations of the user and the
+    /// cart, because a batch can replace either under the same id.
     carts: HashMap<(AccountId, OrderId, [Incarnation; 2]), (CartEvent, Money)>,
 }
 
 #[derive(Default)]
 struct Tracked {
-    /// Its record, until the entry of that version comes.
+    /// The account's scanned record. It is kept until the entry with the same version is read.
     scanned: Option<Box<Account>>,
     scanned_version: u64,
     chain: Chain,
     value: i128,
     held: u64,
-    /// It was created after the ledger began, so all its payments have entries.
+    /// The account was created after the ledger began, so all of its payments have entries.
     is_new: bool,
 }
 
@@ -222,8 +224,9 @@ impl Books<'_> {
         }
     }
 
-    /// What an entry adds to the held units of its item's record, to give those of the cut. The record may show a move that was
-    /// decided after the cut. It shows all other moves, since the cut was settled before the scan.
+    /// The correction that turns the held units in an item's scanned record into the held units at the cut. If the record
+    /// includes this entry, and the entry's decision came after the cut, the entry is undone. Nothing has to be added, because
+    /// stock had carried out all decisions in the cut before the scan.
     fn held_correction(&self, at: Position, entry: &Entry, posting: &Posting) -> i128 {
         let delta = posting.change.held_delta();
         let is_later = || at >= self.noted || !self.settled.completes(entry);
@@ -250,7 +253,7 @@ impl Books<'_> {
 /// The orders of one shard.
 #[derive(Default)]
 struct Orders {
-    /// Each record, until the entry of its version comes.
+    /// Each order's scanned record. It is kept until the entry with the same version is read.
     scanned: HashMap<OrderName, Scanned>,
     replay: Replay,
 }
@@ -259,7 +262,7 @@ struct Orders {
 struct Scanned {
     version: u64,
     hash: Fingerprint,
-    /// All its entries may be gone.
+    /// The order is older than the last trim, so all of its entries may be gone.
     is_trimmed: bool,
 }
 
@@ -275,7 +278,8 @@ impl Orders {
         }
     }
 
-    /// `is_older` says that the entry was written before the scan. Gives the decision, and whether the order's record shows it.
+    /// Checks a posting against its order. `is_older` says that the posting was written before the scan. Returns the decision,
+    /// and whether the order's scanned record already includes the decision.
     fn check(
         &mut self,
         is_older: bool,
@@ -315,7 +319,8 @@ impl Orders {
     }
 }
 
-/// `before` is `None` if the cart may have been paid before the ledger began.
+/// Returns the problem if this event cannot follow the cart's previous event, or if a checkout's amount is wrong. `before` is
+/// `None` if the cart may have been paid before the ledger began.
 fn check_cart(
     before: Option<(CartEvent, Money)>,
     (event, amount): (CartEvent, Money),
@@ -344,17 +349,17 @@ fn check_cart(
         .then(|| format!("{amount} is not the sum of its lines"))
 }
 
-/// Matches checkouts with their sales. Each item has the sum of its sales' fingerprints, less those of its checkouts. That is zero if
-/// both are the same, and takes no memory for each checkout.
+/// Matches payment's checkouts with stock's sales, without keeping them in memory. For each item, a sale adds its hash to a sum,
+/// and a checkout subtracts the hash of the sale that it expects. The sum ends at zero if they all match.
 #[derive(Default)]
 struct Sales {
-    /// The fingerprints, and the units.
+    /// For each item, the sum of the hashes and the sum of the units.
     open: HashMap<AccountId, (u64, i64)>,
     /// Sales that name no cart. Their checkouts may be older than the ledger.
     unnamed: HashSet<(TxnId, AccountId, u64)>,
-    /// The fingerprints of the entries just after a trim, until their decisions come. Those may be trimmed.
+    /// The hashes of the stock entries just after a trim. They stay out of the sums, because their decisions may be trimmed.
     late: HashSet<(AccountId, u64)>,
-    /// Whether the entry that is being counted is such a one.
+    /// Whether the current entry belongs in `late`.
     is_late: bool,
 }
 
@@ -377,7 +382,8 @@ impl Sales {
         } else if let Some(Posting { account, change: Change::Moved { cause, units, left }, .. }) =
             entry.posting()
         {
-            // A sale has to move all its units. An item may be too full for a restock, and held units have a check of their own.
+            // Only a sale has to move all of its units. A restock may hit the item's maximum, and held units are checked
+            // separately.
             let excused = if matches!(cause.kind, MoveKind::Sell | MoveKind::Capture) { 0 } else { *left };
             if !cause.is_recovery() {
                 self.count_move(account, cause, units + excused, 1);
@@ -396,7 +402,7 @@ impl Sales {
         }
     }
 
-    /// Takes a decision about an order in the cut.
+    /// Records the stock entries that a decision in the cut must have caused.
     fn expect(&mut self, Replayed { order, cause, units }: &Replayed, verdict: &mut Verdict) {
         verdict.checkouts += u64::from(order.state == OrderState::Paid && order.refunds.is_empty());
         units.iter().for_each(|(item, units)| self.count_move(&item.0, cause, *units, -1));

@@ -1,4 +1,4 @@
-//! Where a list goes on. Clients get it as opaque text.
+//! Cursors: where the next page of a list begins. Clients get a cursor as opaque text.
 
 use super::{Error, Result};
 use base64::Engine;
@@ -24,7 +24,8 @@ pub enum Cursor {
         epoch: u64,
         next: Position,
     },
-    /// For each shard of the part: its epoch as a difference from the shard before, which is shorter, and its next position.
+    /// `shards` has the epoch and the next position of each shard in the part. To save bytes, an epoch is stored as the
+    /// difference from the previous shard's epoch.
     Feed {
         part: (u16, u16),
         shards: Vec<(i64, Position)>,
@@ -35,12 +36,12 @@ pub enum Cursor {
 
 /// The last entry that a reader has passed in one ledger.
 ///
-/// When all pods return to copies of their disks, the ledgers keep their epochs and use positions again. Only the entries tell the
-/// two histories apart. So a cursor counts only where the ledger has the same entry at the anchor's position.
+/// If all pods restart from old copies of their disks, the ledgers keep their epochs and reuse positions. Only the entries tell
+/// the two histories apart. So a cursor is valid only if the ledger still has the same entry at the anchor's position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Anchor {
     pub at: Position,
-    /// The low bits of the entry's hash, under a leading 1 that says how many they are.
+    /// The low bits of the entry's hash. A 1 bit above them marks how many bits there are.
     hash: u32,
 }
 
@@ -49,8 +50,8 @@ type PackedAnchor = (i64, u32);
 const NO_ANCHOR: PackedAnchor = (0, 0);
 
 impl Anchor {
-    /// The anchor for a cursor that covers so many `shards`. A cursor has to fit into a URI, so the widest ones get a hash of two
-    /// bytes, and all others of four.
+    /// `shards` is the number of shards that the cursor covers. A cursor has to fit into a URI, so the hash takes two bytes above
+    /// 256 shards, and four bytes otherwise.
     pub fn new(at: Position, entry: &Entry, shards: usize) -> Self {
         Self { at, hash: hash(entry, if shards > 256 { 13 } else { 27 }) }
     }
@@ -87,7 +88,8 @@ impl Cursor {
 
     /// `anchors` has one element for each position in the cursor, or is empty.
     ///
-    /// The anchors follow the released bytes. A pod of 0.2.0 ignores them, so a reader may ask old and new pods in turn.
+    /// The anchors are appended to the encoding of 0.2.0. A pod of 0.2.0 ignores them, so a reader may ask old and new pods in
+    /// turn.
     pub(super) fn encode_with(&self, anchors: &[Option<Anchor>]) -> String {
         let mut bytes = postcard::to_allocvec(self).expect("a cursor serializes");
         if anchors.iter().any(Option::is_some) {
@@ -105,7 +107,7 @@ impl Cursor {
         Ok(Self::decode_with_anchors(text)?.0)
     }
 
-    /// Also gives one element for each position in the cursor. A cursor of 0.2.0 has no anchors.
+    /// Like [`Self::decode`], and also returns the anchor for each position in the cursor. A cursor of 0.2.0 has no anchors.
     pub(super) fn decode_with_anchors(text: &str) -> Result<(Self, Vec<Option<Anchor>>)> {
         let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|_| Error::BadCursor)?;
         let (body, _) =

@@ -1,8 +1,8 @@
 //! The books as of one time. The cut at T is all entries with a time up to T, in all shards.
 //!
-//! No effect in a cut lacks its decision, since a sale is stamped no earlier than the charge that caused it. A charge in the cut may
-//! lack its sales, which follow shortly after. The same holds for a later decision about an order, and its delivery. Sales never wait
-//! for a cut.
+//! If a stock entry is in a cut, so is the payment decision that caused it, because a sale is never stamped earlier than its
+//! charge. The reverse does not hold: stock may carry out a decision shortly after the cut. [`Settled`] waits for that. Sales
+//! never wait for a cut.
 
 use super::{Cluster, Error, Result, all_shards, heads, read, seek, shards_of};
 use kassa_contract::ledger::{Head, LedgerOp, LedgerTime, Position, Unfinished};
@@ -12,7 +12,7 @@ use kassa_shop::ledger::{Cause, Entry};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashSet};
 
-/// So many pauses are waited for stock to confirm the charges of a cut, or for a new cluster's clock.
+/// The most pauses spent waiting for stock to confirm the charges of a cut, or for a new cluster's clock.
 const PAUSES_MAX: u32 = 1_200;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,20 +26,20 @@ pub struct Cut {
 pub struct Closed {
     /// All entries before this position are in the cut.
     pub certain: Position,
-    /// Once the cut is closed. No entry from its end on is in the cut.
+    /// The ledger's head after the cut was closed. No entry at or after `head.end` is in the cut.
     pub head: Head,
     unfinished: Unfinished,
 }
 
-/// Takes the latest time of any shard as T, and has every shard go beyond it. So the cut has every change that was answered before
-/// this call. No caller supplies T, since that could drag all ledgers into the future.
+/// Takes the latest time of any shard as T, and advances every shard's clock beyond T. So the cut has every change that was
+/// answered before this call. Callers cannot choose T, because a wrong T could move all ledgers into the future.
 ///
 /// # Errors
 /// If a shard does not answer.
 pub async fn close(cluster: &(impl Cluster + ?Sized)) -> Result<Cut> {
     let shards = all_shards(cluster);
     for _ in 0..PAUSES_MAX {
-        // Each leader puts its own clock in front of this command. That also begins the ledgers that have not begun.
+        // Each leader logs its current time before this command, which also starts any ledger that has not begun yet.
         let before = heads(cluster, &shards, &LedgerOp::Advance(LedgerTime(0))).await?;
         if before.iter().any(|(head, _)| head.began.0 == 0) {
             cluster.pause().await;
@@ -65,13 +65,14 @@ pub async fn close(cluster: &(impl Cluster + ?Sized)) -> Result<Cut> {
 /// A cut whose charges stock has confirmed.
 pub struct Settled {
     pub cut: Cut,
-    /// For each shard a position. The sales of all charges in the cut lie before it, and so do the charges of all those sales.
+    /// How far each shard has to be read. These positions cover the sales of all charges in the cut, and the charge of every sale
+    /// that they cover.
     pub ends: BTreeMap<Shard, Position>,
-    /// The decisions after the cut that lie before those positions.
+    /// The decisions that came after the cut, but lie before `ends`.
     pub later: HashSet<Cause>,
-    /// Entries before this time do not count, since some of them may be trimmed.
+    /// Entries before this time are ignored, because some of them may be trimmed.
     pub horizon: LedgerTime,
-    /// For each shard the position of its first entry that counts.
+    /// For each shard, the position of the first entry at or after `horizon`.
     pub starts: BTreeMap<Shard, Position>,
 }
 
@@ -87,7 +88,7 @@ impl Settled {
     /// Like [`Self::take`], as it would be after a trim of the entries `before` that time.
     ///
     /// # Errors
-    /// As above.
+    /// As [`Self::take`].
     pub async fn as_if_trimmed(cluster: &impl Cluster, before: LedgerTime) -> Result<Self> {
         let cut = cluster.cut().await?;
         let [stock, payment] =
@@ -96,7 +97,7 @@ impl Settled {
         if !breaks::is("cut-unsettled") {
             wait_until_finished(cluster, &unfinished).await?;
         }
-        // Stock comes first: by the time that payment is asked, it has the charge of every sale so far.
+        // Ask stock first. Payment's positions then cover the charge of every sale before stock's positions.
         let mut ends = BTreeMap::new();
         for shards in [&stock, &payment] {
             let found = heads(cluster, shards, &LedgerOp::Head).await?;
@@ -115,7 +116,7 @@ impl Settled {
         for &shard in cut.shards.keys() {
             let (start, head) =
                 if horizon.0 == 0 { Default::default() } else { seek(cluster, shard, horizon).await? };
-            // A seek passes over what was trimmed since the cut.
+            // Another trim came after the cut, so the seek has skipped entries that the cut needs.
             if head.trimmed > horizon {
                 return Err(Error::Trimmed(shard));
             }
@@ -124,19 +125,20 @@ impl Settled {
         Ok(Self { cut, ends, later, horizon, starts })
     }
 
-    /// The time before which entries do not count, unless all do.
+    /// The horizon, or `None` if nothing is trimmed.
     #[must_use]
     pub fn trimmed(&self) -> Option<LedgerTime> {
         (self.horizon.0 > 0).then_some(self.horizon)
     }
 
-    /// Whether an account's entry at this position does not count. A restore leaves no position of an entry that was trimmed.
+    /// Whether the entry at this position is before the horizon. `None` counts as trimmed, because a restore keeps no positions
+    /// of trimmed entries.
     #[must_use]
     pub fn is_trimmed(&self, shard: Shard, at: Option<Position>) -> bool {
         self.horizon.0 > 0 && at < Some(self.starts[&shard])
     }
 
-    /// Whether an entry of stock, which lies before the end of its shard, carries out a decision in the cut.
+    /// Whether a stock entry carries out a decision in the cut. The entry must lie before its shard's position in `ends`.
     #[must_use]
     pub fn completes(&self, entry: &Entry) -> bool {
         entry.carries_out().is_some_and(|(_, cause)| !self.later.contains(&cause))
@@ -168,7 +170,7 @@ pub async fn wait_until_finished(cluster: &impl Cluster, unfinished: &[Unfinishe
 }
 
 impl Cut {
-    /// All entries from this time on are there.
+    /// The time up to which any shard is trimmed. All later entries still exist.
     #[must_use]
     pub fn trimmed(&self) -> LedgerTime {
         self.shards.values().map(|closed| closed.head.trimmed).max().unwrap_or_default()

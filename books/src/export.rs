@@ -20,7 +20,7 @@ pub async fn accounts(
     settled: &Settled,
     shard: Shard,
 ) -> Result<Vec<ItemOrCustomer>> {
-    // An account without an entry is as its record says. `None` is one that did not exist yet.
+    // An account without entries keeps the values of its record. `None` marks an account that did not exist at the cut.
     let mut state: BTreeMap<AccountId, Option<(u64, Balance)>> = BTreeMap::new();
     scan(cluster, shard, |Account { id, chain, balance, .. }| {
         let has_no_entry = chain.version == 0 || settled.is_trimmed(shard, chain.last);
@@ -46,7 +46,8 @@ pub async fn accounts(
                     || account.is_none()
                         && matches!(it.change, Change::Opened { reason: Opening::Upgrade, .. })
                 {
-                    // The account's first entry after the cut shows how it was before, except for an old price.
+                    // Undoing the account's first entry after the cut gives the state at the cut. Only an old price cannot be
+                    // recovered.
                     is_overwritten |= it.change == Change::Repriced;
                     let is_opening = matches!(it.change, Change::Opened { .. });
                     let before =
@@ -115,7 +116,7 @@ pub async fn orders(cluster: &impl Cluster, settled: &Settled, shard: Shard) -> 
         if entry.time > settled.cut.time {
             return entry.posting().into_iter().for_each(|posting| replay.undo(posting));
         }
-        // What is wrong with an order is for the audit to say.
+        // An export ignores inconsistent orders. The audit reports them.
         entry.posting().and_then(|posting| replay.apply(posting));
         let Some((posting, Change::Cart(event, amount, cart))) = entry.posting().map(|it| (it, &it.change))
         else {
@@ -161,7 +162,8 @@ pub async fn orders(cluster: &impl Cluster, settled: &Settled, shard: Shard) -> 
     Ok(orders)
 }
 
-/// Gives `each` the entries of one shard that are in the cut, and the later entries of stock that carry out its decisions.
+/// Calls `each` with the entries of one shard that are in the cut, and with the later stock entries that carry out the cut's
+/// decisions.
 ///
 /// # Errors
 /// As [`orders`].
@@ -180,7 +182,7 @@ pub async fn each_entry(
     read(cluster, shard, settled.starts[&shard]..settled.ends[&shard], give).await.map(drop)
 }
 
-/// The shards that hold one kind of rows.
+/// All shards of these modules.
 #[must_use]
 pub fn shards(cluster: &impl Cluster, modules: &[Module]) -> Vec<Shard> {
     modules.iter().flat_map(|module| shards_of(cluster, *module)).collect()

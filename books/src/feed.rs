@@ -15,9 +15,10 @@ use kassa_protocols::ids::Shard;
 use kassa_shop::ledger::{Body, Entry};
 use std::collections::BTreeMap;
 
-/// A cursor has to fit into a URI.
+/// The most shards that one cursor covers, because a cursor has to fit into a URI.
 pub const SHARDS_MAX: usize = 512;
-/// A page shares its room among the shards that have more, and does so again if some do not use their share.
+/// The most rounds of requests for one page. Each round divides the page's remaining room among the shards that have more
+/// entries.
 const PASSES_MAX: usize = 4;
 
 /// Where a page of the feed begins.
@@ -50,7 +51,7 @@ pub struct Events {
     pub cursor: String,
     /// Whether some shard has more entries, or did not answer.
     pub has_more: bool,
-    /// Whether the page was to begin at a time whose entries may be trimmed.
+    /// Whether a trim may have removed entries between the requested start and this page.
     pub truncated: bool,
     /// [`Head::fork`] of each shard that has one.
     pub forks: BTreeMap<Shard, u64>,
@@ -68,9 +69,9 @@ struct Place {
     width: usize,
     has_more: bool,
     is_silent: bool,
-    /// Whether the shard's first answer to this reader began behind trimmed entries.
+    /// Whether the reader's position was below the shard's oldest entry, so that trimmed entries were skipped.
     begins_at_floor: bool,
-    /// From the shard's last answer.
+    /// The ledger's head in the shard's last answer.
     head: Head,
 }
 
@@ -78,14 +79,14 @@ impl Place {
     /// Asks for the next `limit` entries, and makes sure that the ledger is the one that the reader has followed so far.
     async fn read(&mut self, cluster: &impl Cluster, limit: u16) -> Result<Entries> {
         if let Some(anchor) = self.anchor {
-            // One question serves for the anchor and for the entries behind it.
+            // One request fetches both the anchor and the entries after it.
             let mut page = self.ask(cluster, anchor.at, limit.saturating_add(1)).await?;
             if anchor.at < page.head.floor {
                 self.anchor = None;
                 return Ok(page);
             }
             page.take_anchor(self.shard, anchor)?;
-            // A read from the disk may end with the anchor's page.
+            // A read from disk may stop at the end of the anchor's page. In that case, ask again below.
             if !page.entries.is_empty() || page.next >= Some(page.head.end) {
                 return Ok(page);
             }
@@ -108,7 +109,7 @@ impl Place {
         Ok(page)
     }
 
-    /// For a reader that begins in the middle of a ledger, or comes with a cursor of 0.2.0.
+    /// Looks up the entry before `next`, for a reader that starts in the middle of a ledger or has a cursor of 0.2.0.
     async fn find_anchor(&mut self, cluster: &impl Cluster) -> Result<()> {
         let from = Position::of_page(Position(self.next.0 - 1).page());
         let limit = u16::try_from(self.next.0 - from.0).expect("a page has few slots");
@@ -119,7 +120,7 @@ impl Place {
     }
 }
 
-/// Gives up to `limit` events. With a cursor, the part is the cursor's, and `part` must be the same if it is given.
+/// Returns up to `limit` events. With a cursor, the part is the cursor's, and `part` must be the same if it is given.
 ///
 /// # Errors
 /// If the cursor is not of this feed. A start at the present or at a time also needs an answer of every shard.
@@ -145,7 +146,7 @@ pub async fn page(cluster: &impl Cluster, start: &Start, part: Option<Part>, lim
     let truncated = match start {
         Start::Beginning => trimmed.0 > 0,
         Start::Time(time) => trimmed > *time,
-        // A shard may have been silent on the first page, or have had no ledger yet.
+        // A shard that did not answer for the first page, or had no ledger then, can reveal its trim on a later page.
         Start::Now | Start::Cursor(_) => places.iter().any(|place| place.begins_at_floor),
     };
     Ok(Events { data, cursor, has_more: places.iter().any(|place| place.has_more), truncated, forks })

@@ -1,7 +1,7 @@
 //! Compares each item's held units with the units of its open holds, as of a cut.
 //!
-//! Both sides begin with the records, and take back what was decided after the cut. So the comparison needs no older entry, and a
-//! trim hides nothing from it.
+//! Both sums start from the scanned records, and undo what was decided after the cut. So the comparison needs no older entry, and
+//! works after a trim too.
 
 use super::orders::Replayed;
 use kassa_contract::ledger::AccountId;
@@ -14,9 +14,9 @@ pub struct HeldUnits(BTreeMap<AccountId, Sums>);
 
 #[derive(Clone, Copy, Default)]
 pub struct Sums {
-    /// What stock holds.
+    /// The units that stock counts as held.
     pub held: i128,
-    /// What the open holds have.
+    /// The units in payment's open holds.
     pub of_holds: i128,
 }
 
@@ -28,7 +28,7 @@ impl HeldUnits {
         }
     }
 
-    /// Takes an order's record.
+    /// Adds the order's units, if the order is an open hold.
     pub fn add_order(&mut self, order: &Order) {
         if order.state == OrderState::Held {
             for (item, units) in order.units() {
@@ -37,7 +37,7 @@ impl HeldUnits {
         }
     }
 
-    /// Takes back a decision after the cut, which the order's record shows already.
+    /// Undoes a decision that came after the cut, and that the order's record already includes.
     pub fn undo(&mut self, Replayed { cause, units, .. }: &Replayed) {
         let (_, sign) = cause.kind.signs();
         for (item, units) in units.iter().filter(|_| sign != 0) {

@@ -1,12 +1,18 @@
-//! Reads the ledgers of all shards together: lists and statements, the feed, cuts, and what rests on a cut.
+//! The books: everything that reads the ledgers of all shards together.
 //!
-//! Nothing here has IO of its own. It asks a [`Cluster`], which is a pod for the routes under `/v1`, the operators' port for
-//! commands, and virtual pods in the simulator.
+//! Each stock shard and payment shard keeps a *ledger*, with an *entry* for every change of an *account* (an item or a customer).
+//! A *cut* is all entries of all shards up to one time. A cut gives a consistent view of a shop that keeps selling.
+//!
+//! This crate does no IO. It sends its requests through the trait [`Cluster`], which is implemented by a pod for the routes under
+//! `/v1`, by an HTTP client for commands, and by the simulator.
 //!
 //! # Layout
-//! [`pages`] and [`feed`] answer clients, in the [`shapes`] of the contract, and continue from a [`cursor`]. A [`cut`] is the books as of
-//! one time. [`audit`], [`report`] and [`export`] read such a cut, and replay its `orders`. The audit also sums up `held` units.
-//! [`trim`] drops old entries.
+//! - [`pages`] and [`feed`] serve lists, statements and events, and continue from a [`cursor`]. [`shapes`] has their JSON.
+//! - [`cut`] closes a cut, which [`audit`], [`report`] and [`export`] read. `orders` rebuilds orders from entries, and `held`
+//!   checks held units.
+//! - [`backup`] copies records and ledgers, and [`backup::restore`] builds a new cluster from the copy.
+//! - [`recovery`] makes stock agree with payment after most disks were lost.
+//! - [`trim`] drops old entries.
 
 pub mod audit;
 pub mod backup;
@@ -35,15 +41,15 @@ use kassa_protocols::ids::{Module, Shard};
 use kassa_shop::ledger::{self, Entry};
 use std::ops::Range;
 
-/// A shard gives as many entries or accounts as its own limits allow.
+/// The limit that asks a shard for as many entries or accounts as it will send.
 const ALL: u16 = u16::MAX;
-/// How often a page is asked for again that a shard does not give. A shard that has just moved gives none for a moment.
+/// How often a read is retried that returns no entries. A shard that has just moved returns none for a moment.
 const ATTEMPTS_MAX: u32 = 20;
-/// A window of a ledger has as many pages as one answer holds.
+/// Ledgers are read in windows of this many pages, which is as many as one answer holds.
 const WINDOW_PAGES: u64 = ledger::PAGES_MAX as u64;
 pub(crate) const WINDOWS_MAX: usize = 8;
 
-/// The way to the leaders of a cluster's shards.
+/// Sends requests to the leaders of a cluster's shards.
 #[expect(
     async_fn_in_trait,
     reason = "each caller knows its own cluster, and whether that may change threads"
@@ -162,7 +168,7 @@ async fn entries(cluster: &impl Cluster, shard: Shard, op: LedgerOp) -> Result<E
     Ok(Entries { head, entries: entries.into_iter().map(decode).collect::<Result<_>>()?, next })
 }
 
-/// Gives `each` all accounts of a shard that have a record.
+/// Calls `each` with every account of a shard that has a record.
 async fn scan(cluster: &impl Cluster, shard: Shard, mut each: impl FnMut(Account)) -> Result<()> {
     let mut after = None;
     loop {
@@ -175,7 +181,7 @@ async fn scan(cluster: &impl Cluster, shard: Shard, mut each: impl FnMut(Account
     }
 }
 
-/// Gives `each` all orders of a shard.
+/// Calls `each` with every order of a shard.
 async fn scan_orders(cluster: &impl Cluster, shard: Shard, mut each: impl FnMut(Order)) -> Result<()> {
     let mut after = None;
     loop {
@@ -192,9 +198,10 @@ async fn scan_orders(cluster: &impl Cluster, shard: Shard, mut each: impl FnMut(
     }
 }
 
-/// Gives `each` the entries of a shard in `range`, for as long as it says `true`. Gives the position at which that ended.
+/// Calls `each` with the entries of a shard in `range`, until `each` returns `false`. Returns the position where reading stopped.
 ///
-/// A busy leader takes long to answer, so several windows are asked for at once. The first come alone, since `each` may end early.
+/// A busy leader is slow to answer, so several windows are requested at once. Their number starts at one and doubles, because
+/// `each` may stop early.
 async fn read(
     cluster: &impl Cluster,
     shard: Shard,
@@ -257,7 +264,7 @@ async fn read_window(
     Ok(found)
 }
 
-/// The position of a shard's first entry that is not older than `time`, or the ledger's end. With the ledger's head.
+/// Returns the position of a shard's first entry at or after `time`, or else the ledger's end. Also returns the ledger's head.
 pub(crate) async fn seek(cluster: &impl Cluster, shard: Shard, time: LedgerTime) -> Result<(Position, Head)> {
     let Entries { head, next, .. } = entries(cluster, shard, LedgerOp::Seek(time)).await?;
     Ok((read(cluster, shard, next.unwrap_or_default()..head.end, |_, entry| entry.time < time).await?, head))

@@ -10,11 +10,11 @@ use std::collections::{BTreeMap, HashMap};
 pub struct Replay {
     orders: Vec<Packed>,
     places: HashMap<OrderName, usize>,
-    /// The records of orders whose first entry is trimmed, until one of their later entries comes.
+    /// The records of orders whose first entry is trimmed. An order moves to `orders` when one of its later entries is replayed.
     older: BTreeMap<OrderName, Packed>,
 }
 
-/// An encoded order takes a quarter of the memory.
+/// An order in its encoded form, which takes a quarter of the memory.
 struct Packed(Box<[u8]>);
 
 impl Packed {
@@ -35,7 +35,7 @@ pub struct Replayed {
     pub units: BTreeMap<ItemId, u64>,
 }
 
-/// Takes an order back to an earlier version. A hold loses its deadline.
+/// Rewinds an order to an earlier version. If the order becomes a hold again, its deadline is not recovered.
 fn rewind(order: &Packed, version: u64) -> Packed {
     let mut order = order.unpack();
     while order.version > version.max(1) {
@@ -48,12 +48,12 @@ fn rewind(order: &Packed, version: u64) -> Packed {
 }
 
 impl Replay {
-    /// Takes the record of an order whose first entry is trimmed.
+    /// Adds the record of an order whose first entry is trimmed.
     pub fn add_older(&mut self, order: &Order) {
         self.older.insert(order.name.clone(), Packed::of(order));
     }
 
-    /// Takes a posting that does not count, and that such a record may show.
+    /// Undoes a posting from after the cut, if a record given to [`Self::add_older`] includes the posting.
     pub fn undo(&mut self, posting: &Posting) {
         if let Change::Decided(it) = &posting.change
             && let Some(order) = self
@@ -68,10 +68,10 @@ impl Replay {
         self.older.into_values().chain(self.orders).map(|order| order.unpack())
     }
 
-    /// Takes a shard's next posting. `None` if that is not about an order.
+    /// Replays a shard's next posting. Returns `None` if the posting is not about an order.
     ///
     /// # Errors
-    /// Why the decision cannot be right.
+    /// If the decision contradicts the order. The text says how.
     pub fn apply(&mut self, posting: &Posting) -> Option<Result<Replayed, String>> {
         let (id, replayed) = if let Change::Placed(order) = &posting.change {
             (&order.name.id, self.place(order))

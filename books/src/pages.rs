@@ -11,9 +11,9 @@ use kassa_protocols::placement::shard_of;
 use kassa_shop::ledger::Entry;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// A page asks shards so many times at the most, one after the other. It may then be short.
+/// The most requests to shards for one page. A page that needs more is returned short.
 const CALLS_MAX: usize = 64;
-/// A page of orders ends with the call that brings it to so many bytes of JSON.
+/// A page of orders ends once it has reached this many bytes of JSON.
 const BYTES_MAX: usize = 1 << 20;
 
 pub struct Page<T> {
@@ -32,7 +32,7 @@ fn room(limit: u16, taken: usize) -> u16 {
     limit.saturating_sub(u16::try_from(taken).unwrap_or(u16::MAX))
 }
 
-/// Those of these items or customers that exist.
+/// Looks up items or customers by id, and leaves out those that do not exist.
 ///
 /// # Errors
 /// If a shard does not answer.
@@ -78,8 +78,8 @@ pub async fn list(
     })
 }
 
-/// An account's entries, newest first. Each names the one before, so a page costs the same however long the history is. `None` if
-/// there is no such account.
+/// An account's entries, newest first. Each entry links to the previous one, so a page costs the same however long the history
+/// is. `None` if there is no such account.
 ///
 /// # Errors
 /// If the shard does not answer, or the cursor is of another account or another history.

@@ -12,8 +12,9 @@ use std::ops::Range;
 pub struct Report {
     /// The time of the cut.
     pub as_of: LedgerTime,
-    /// The ledger has no entries before the first of these times, and may have lost those before the second.
+    /// When the ledger began. Earlier changes have no entries.
     pub began: LedgerTime,
+    /// Entries before this time may be trimmed.
     pub trimmed: LedgerTime,
     pub sales: Sales,
     /// The part of the sales that outside providers paid.
@@ -60,7 +61,7 @@ impl Report {
     }
 }
 
-/// Sums the entries of these times, as far as they are in a cut at the present. `progress` is told how many shards of how many are done.
+/// Closes a cut, and sums its entries within `times`. `progress` gets the shards done and their total.
 ///
 /// # Errors
 /// If a shard does not answer, or its ledger is damaged.
@@ -87,7 +88,8 @@ pub async fn report(
     Ok(report)
 }
 
-/// The sales so far of the day, in UTC, that `now` is in. Each shard keeps this sum, so no entry is read. It is no cut.
+/// The sales so far of the day, in UTC, that `now` is in. Each shard keeps this sum, so no entry is read.
+/// The shards answer at slightly different times, so the result is not a consistent cut.
 ///
 /// # Errors
 /// If a shard does not answer.

@@ -130,7 +130,7 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// `None` of an entry that only backups see.
+    /// `None` for an internal entry, which only backups need.
     #[must_use]
     pub fn of(entry: &ledger::Entry) -> Option<Self> {
         let time = time(entry.time);
@@ -225,7 +225,7 @@ impl Entry {
         }
     }
 
-    /// The same for what stock does about that decision.
+    /// Fills in the fields of a stock entry that carries out a decision, and returns the entry's kind.
     fn show_move(&mut self, cause: &ledger::Move) -> &'static str {
         if cause.is_recovery() {
             self.reason = Some("recovery".to_owned());
@@ -396,7 +396,7 @@ pub struct Event {
 }
 
 impl Event {
-    /// `None` of an entry that only backups see.
+    /// `None` for an internal entry, which only backups need.
     #[must_use]
     pub fn of(shard: Shard, entry: &ledger::Entry) -> Option<Self> {
         let data = Entry::of(entry)?;
@@ -430,7 +430,7 @@ impl Event {
     }
 }
 
-/// `api/src/v1/lists.rs` describes its fields.
+/// One page of a list. `api/src/v1/lists.rs` describes the fields.
 #[derive(Debug, Serialize)]
 pub struct List<T> {
     pub data: Vec<T>,

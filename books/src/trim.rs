@@ -7,13 +7,13 @@ use futures_util::future::try_join_all;
 use kassa_contract::ledger::{LedgerOp, LedgerTime};
 use kassa_protocols::ids::Shard;
 
-/// So many shards are trimmed at a time. Each command keeps the event loops of its replicas busy for some milliseconds.
+/// The number of shards that are trimmed at once. Each command keeps the event loops of its replicas busy for some milliseconds.
 const SHARDS_AT_ONCE: usize = 4;
 
 /// What an audit would find after a trim, and does not find now.
 ///
-/// A trim parts the decisions before its time from their later entries at stock. The audit excuses such entries for
-/// [`super::audit::LATE_MS_MAX`]. This forbids: stock was down for an hour, and a trim in that hour fails every later audit.
+/// A trim can drop a decision and keep the later stock entries that the decision caused. The audit accepts such entries only for
+/// [`super::audit::LATE_MS_MAX`]. So if stock was down for an hour, a trim up to a time in that hour would fail every later audit.
 ///
 /// # Errors
 /// If a shard does not answer.
@@ -34,12 +34,13 @@ pub async fn harm(
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Preview {
     pub entries: u64,
-    /// About what each replica would drop, and what it has now. Only whole pages are dropped.
+    /// Roughly the bytes that each replica would drop. Only whole pages are dropped.
     pub bytes: u64,
+    /// The bytes that each replica has now.
     pub all_bytes: u64,
 }
 
-/// Changes nothing. `progress` is told how many shards of how many are done.
+/// Counts what a trim would drop, and changes nothing. `progress` gets the shards done and their total.
 ///
 /// # Errors
 /// If a shard does not answer, or is trimmed meanwhile.
@@ -65,8 +66,8 @@ pub async fn preview(
     Ok(preview)
 }
 
-/// Deletes all full pages whose entries are before this time. Gives the bytes that each replica has dropped. `progress` is told how
-/// many shards of how many are done.
+/// Deletes all full pages whose entries are before this time. Returns the bytes that each replica has dropped.
+/// `progress` gets the shards done and their total.
 ///
 /// # Errors
 /// If a shard does not answer. The trim can then be repeated.

@@ -25,7 +25,7 @@ pub struct Decoder {
 }
 
 impl Decoder {
-    /// A byte order mark counts more than the `named` encoding.
+    /// A byte order mark takes precedence over the `named` encoding.
     pub fn detect(source: &mut (impl Read + Seek), named: Option<&'static Encoding>) -> Result<Self, Fault> {
         let mut start = Vec::new();
         source.rewind()?;

@@ -3,14 +3,14 @@
 use kassa_contract::text::escape;
 use std::{fmt, io};
 
-/// A wrong column makes each row wrong, and the first faults show that well enough.
+/// The most faults that are shown. A wrong column makes every row wrong, and the first faults are enough to see that.
 const SHOWN_MAX: usize = 50;
-/// A cell may hold a whole product description.
+/// Longer cells are cut off in messages. A cell may hold a whole product description.
 const QUOTED_CHARS_MAX: usize = 130;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {
-    /// As a spreadsheet numbers rows: from 1, with empty ones, and however many lines a cell has.
+    /// The row's number as a spreadsheet shows it: rows count from 1, empty rows count, and a cell with line breaks is one row.
     pub row: Option<u64>,
     /// The column's name in the header.
     pub column: Option<String>,
@@ -30,7 +30,7 @@ impl Fault {
         Self { row: Some(row), column: Some(column.to_owned()), text }
     }
 
-    /// Adds another way out to the advice that ends the text.
+    /// Appends an alternative to the advice at the end of the message.
     pub(super) fn or_advise(self, advice: &str) -> Self {
         Self { text: format!("{}, or {advice}", self.text), ..self }
     }
@@ -90,7 +90,7 @@ impl From<Fault> for Faults {
     }
 }
 
-/// Text of the file, for a message of one line.
+/// Quotes, escapes and shortens text from the file, for a message of one line.
 pub fn quote(text: &str) -> String {
     match text.char_indices().nth(QUOTED_CHARS_MAX) {
         Some((end, _)) => format!("\"{}…\"", escape(&text[..end])),

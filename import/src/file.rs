@@ -23,18 +23,18 @@ pub struct Checked<'a, R> {
     source: R,
     decoder: Decoder,
     reading: Reading<'a>,
-    /// How many items or customers it has: at least one.
+    /// The number of items or customers in the file, which is at least one.
     pub count: u64,
     /// How many rows `--skip-bad-rows` leaves out.
     pub bad_rows: u64,
-    /// How it is read, and which rows are skipped or special.
+    /// Lines that tell the user how the file is read, and which rows are skipped or special.
     pub notes: Vec<String>,
 }
 
 /// Why nothing of a file is imported.
 pub struct Rejection {
     pub faults: Faults,
-    /// The faults are of single rows, and other rows have none.
+    /// Only some rows have faults, so `--skip-bad-rows` would help.
     pub has_good_rows: bool,
 }
 
@@ -55,7 +55,7 @@ struct Pass {
 }
 
 impl<'a, R: Read + Seek> Checked<'a, R> {
-    /// Tells `skipped` each fault of the rows that `--skip-bad-rows` leaves out.
+    /// Checks the whole file. Calls `skipped` with each fault in the rows that `--skip-bad-rows` leaves out.
     pub fn new(mut source: R, options: &'a Options, skipped: impl FnMut(&Fault)) -> Result<Self, Rejection> {
         let decoder = Decoder::detect(&mut source, options.encoding)?;
         let header = Header::find(&mut source, decoder, options)?;

@@ -60,7 +60,7 @@ struct Layout {
     names: &'static [&'static str],
 }
 
-/// Of those that find equally many columns, the first is taken.
+/// The known layouts. The layout that matches the most columns is used, and the earlier one wins a tie.
 const LAYOUTS: [Layout; 9] = {
     use Format::{Kassa, Plain, Shopify, WooCommerce};
     use Kind::{Customers, Items};
@@ -109,7 +109,7 @@ impl Column {
         trim(record.cell(self.index)).is_empty()
     }
 
-    /// `why` ends a sentence that begins with the cell's text.
+    /// A fault in this column. The message is the quoted cell, followed by `why`.
     pub fn fault(&self, record: &Record, why: &str) -> Fault {
         let cell = quote(record.cell(self.index).trim_matches(' '));
         Fault::in_cell(record.row, &self.name, format!("{cell} {why}"))
@@ -123,7 +123,7 @@ pub struct Header {
     pub columns: Vec<Column>,
     pub format: Format,
     pub kind: Kind,
-    /// The handle's column, if all ids are made from handles.
+    /// The column of ids. If all ids are made from handles, this is the handle's column.
     pub id: Column,
     /// The price, or the balance.
     pub amount: Option<Column>,
@@ -147,7 +147,7 @@ impl Header {
         let mut best: Option<Candidate> = None;
         for separator in SEPARATORS {
             let records = Records::new(decoder.decode(source)?, separator).take(ROWS_SEARCHED);
-            // A fault may come from the wrong separator. With the right one, the rows' reader meets it again.
+            // Ignore faults here, because the separator may be wrong. A real fault is found again when the rows are read.
             for record in records.map_while(Result::ok).filter(|record| !record.is_empty_from(0)) {
                 let candidate = Candidate::new(record, separator, options);
                 if best.as_ref().is_none_or(|best| candidate.rank() > best.rank()) {
@@ -221,7 +221,7 @@ impl<'a> Candidate<'a> {
         candidate
     }
 
-    /// Where no row has a known column, the widest is named in the message.
+    /// Ranks by known columns, then by width. So if no row has a known column, the error message shows the widest row.
     fn rank(&self) -> (usize, usize) {
         (self.known_columns(self.layout), self.keys.iter().filter(|key| !key.is_empty()).count())
     }
@@ -230,7 +230,7 @@ impl<'a> Candidate<'a> {
         let has = |name: &str| !self.indexes(name).is_empty();
         self.options.columns.iter().all(|(field, _)| layout.kind.fields().contains(field))
             && layout.marks.iter().all(|name| has(name))
-            // In a table of somebody's own, a regular price may stand beside the price.
+            // A user's own table may have both "Regular price" and "price". Such a table is not from WooCommerce.
             && !(layout.format == Format::WooCommerce && has("price"))
     }
 
@@ -362,7 +362,7 @@ fn find_column(columns: &[Column], names: &[&str]) -> Option<Column> {
     columns.iter().find(|column| names.iter().any(|name| key(name) == key(&column.name))).cloned()
 }
 
-/// A column's name without what people vary: letter case, spaces and their stand-ins, and a currency sign.
+/// Normalizes a column's name for comparison: ignores letter case, spaces, underscores, hyphens, brackets and currency signs.
 pub fn key(name: &str) -> String {
     let counts = |c: &char| !(c.is_whitespace() || "_-()[]".contains(*c) || CURRENCIES.contains(c));
     let key: String = trim(name).chars().filter(counts).flat_map(char::to_lowercase).collect();

@@ -85,7 +85,7 @@ impl<'a> IdReader<'a> {
         !is_handle && !id.is_empty(record)
     }
 
-    /// Takes the reading of the cell that matches its check. Such an id needs none of the guesses about mistakes.
+    /// Returns the reading of the cell that matches the checksum in `id_check`. Such an id needs no plausibility checks.
     fn read_checked(&self, record: &Record, check: &str) -> Result<String, Fault> {
         let cell = record.cell(self.header.id.index);
         let is_right = |id: &str| csv::id_check(id).eq_ignore_ascii_case(check) && check_id(id).is_ok();
@@ -142,7 +142,7 @@ impl<'a> IdReader<'a> {
         Ok(id)
     }
 
-    /// The error ends a sentence that begins with the id.
+    /// Refuses an id that is invalid or looks like a mistake. The message is meant to follow the quoted id.
     fn check_plausible(&self, id: &str, column: &Column, is_verbatim: bool) -> Result<(), String> {
         if self.is_encoding_guessed && !spelling::is_western(id) {
             return Err("may be misread, since the file is not Unicode; \

@@ -50,13 +50,13 @@ pub async fn write(import: &Import, client: &mut Client, batch: &[Row]) -> anyho
     Ok(outcome)
 }
 
-/// The row's first attempt. There is none for a new item without a price.
+/// The request body for a row's first attempt, guarded by `if_version`. `None` for a new item without a price.
 fn guarded_body(import: &Import, row: &Row, item: Option<&Account>) -> Option<Value> {
     let (price, if_version) = match (row.amount, item) {
         (Some(price), Some(_)) => (price.to_string(), row.version),
         // The row's version is that of another cluster. The item must still be new when it is counted.
         (Some(price), None) => (price.to_string(), row.version.map(|_| 0)),
-        // The route needs a price. The version keeps the item's own price from replacing a newer one.
+        // The route needs a price, so send the current one. The version keeps that price from overwriting a newer one.
         (None, Some(item)) => (item.amount.clone(), row.version.or(Some(item.version))),
         (None, None) => return None,
     };
@@ -64,7 +64,7 @@ fn guarded_body(import: &Import, row: &Row, item: Option<&Account>) -> Option<Va
     Some(import.with_adjustment(body, "count", row.stock.map(Value::from)))
 }
 
-/// Writes rows whose items had another version than expected. Gives the rows whose counts are left out, and the refusals of others.
+/// Writes rows whose items had another version than expected. Returns the rows whose counts are left out, and the refusals of others.
 async fn write_changed<'r>(
     import: &Import,
     client: &mut Client,

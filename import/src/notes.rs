@@ -1,4 +1,4 @@
-//! What is no fault of a file, but should be known.
+//! Notes about rows that are not wrong, but that the user should know about.
 
 use super::fault::{counted, quote};
 use super::options::Options;

@@ -46,7 +46,7 @@ pub enum Unit {
 pub struct Number {
     pub magnitude: Money,
     pub is_negative: bool,
-    /// The reading holds only if the whole file [confirms](Notation::confirms) this mark. Otherwise the text is the fault.
+    /// The decimal mark that was assumed, and the message to show unless the whole file [confirms](Notation::confirms) that mark.
     pub assumption: Option<(Mark, String)>,
 }
 
@@ -67,7 +67,7 @@ impl Notation {
     }
 
     /// # Errors
-    /// The end of a sentence that begins with the text.
+    /// If the text is not a number, or is ambiguous. The message is meant to follow the quoted text.
     pub fn read(&mut self, text: &str, unit: Unit) -> Result<Number, String> {
         let (minus_before, text) = split_sign(text);
         let text = if unit == Unit::Money { self.strip_currency(text)? } else { text };
@@ -120,7 +120,8 @@ impl Notation {
         Ok((value, None))
     }
 
-    /// Of two readings, takes the only one that is a count, or an export's decimal point.
+    /// Chooses between the two readings of an ambiguous number. A count takes the only whole reading, and an amount in an export
+    /// takes the decimal point.
     fn assume(
         &self,
         point: Money,

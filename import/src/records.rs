@@ -15,7 +15,7 @@ const OPEN_QUOTE: &str = "a cell begins with a quote that is not closed; close t
 
 #[derive(Debug)]
 pub struct Record {
-    /// From 1.
+    /// The row's number, counted from 1.
     pub row: u64,
     pub cells: Vec<String>,
 }
@@ -36,7 +36,7 @@ pub fn trim(cell: &str) -> &str {
     cell.trim_matches(|c: char| c.is_whitespace() || matches!(c, '\0' | '\u{1a}' | '\u{200b}' | '\u{feff}'))
 }
 
-/// Ends after the first fault, since nothing tells where the next row begins.
+/// An iterator over a file's rows. It ends after the first fault, because the start of the next row is then unknown.
 pub struct Records<'a> {
     bytes: Peekable<Bytes<BufReader<Box<dyn Read + 'a>>>>,
     separator: u8,
@@ -83,7 +83,7 @@ impl<'a> Records<'a> {
         Err(Fault::in_row(self.row, format!("the row has more than {CELLS_MAX} cells")))
     }
 
-    /// Gives the cell, and the byte that ended it.
+    /// Returns the cell, and the byte that ended it.
     fn read_cell(&mut self) -> Result<(Vec<u8>, Option<u8>), Fault> {
         let (mut cell, mut state) = (Vec::new(), State::Start);
         loop {

@@ -24,7 +24,7 @@ pub struct Row {
     pub version: Option<u64>,
 }
 
-/// What only a pass over the whole file shows. With it, a later pass knows at each row whether the row has a fault.
+/// Facts that are known only after a pass over the whole file. With them, a later pass can judge each row at once.
 pub struct Hindsight {
     repeats: Repeats,
     /// For each decimal mark, whether the file uses it and no other.
@@ -37,14 +37,14 @@ pub struct Reading<'a> {
     pub header: Header,
     pub options: &'a Options,
     pub is_encoding_guessed: bool,
-    /// The day on which a sale must run.
+    /// The date that decides whether a sale price applies.
     pub today: Date,
     pub hindsight: Option<Hindsight>,
 }
 
 /// The result of a pass, beside its rows and their faults.
 pub struct Findings {
-    /// The faults that only the whole file shows. A pass with hindsight has given them with their rows instead.
+    /// The faults that are known only at the end of the file. A pass with [`Hindsight`] reports them with their rows instead.
     pub late_faults: Faults,
     pub notes: Notes,
     pub hindsight: Hindsight,
@@ -60,7 +60,7 @@ pub struct RowReader<'a> {
     notation: Notation,
     /// For each decimal mark, the faults that arise unless the whole file confirms the mark.
     assumptions: [Faults; 2],
-    /// The faults of rows that end in surplus empty cells. They arise unless all rows do so.
+    /// The faults of rows that end in surplus empty cells. These faults are dropped if every row ends that way.
     surplus: Faults,
     has_row_without_surplus: bool,
     notes: Notes,
@@ -101,13 +101,13 @@ impl<'a> RowReader<'a> {
         }
     }
 
-    /// Gives no row for a record that is skipped.
+    /// Returns no row for a record that is skipped.
     pub fn read(&mut self, record: &Record) -> Result<Option<Row>, Vec<Fault>> {
         if record.row <= self.header.row || record.is_empty_from(0) {
             return Ok(None);
         }
         self.check_width(record).map_err(|fault| vec![fault])?;
-        // Also a row that is skipped may have a caveat for the variants below it.
+        // Even a skipped row may carry a caveat for the variants below it.
         let mut remarks = Remarks { notes: Vec::new(), caveats: self.caveats.find(record) };
         if let Some(reason) = self.reason_to_skip(record) {
             self.notes.add(reason, record.row);

@@ -150,7 +150,7 @@ struct Watched {
     column: Column,
     caveat: Caveat,
     matches: fn(&str) -> bool,
-    /// The products that have the caveat. Only the first row of a product says so, for all of its variants.
+    /// The products that have the caveat. An export marks only a product's first row, and the mark applies to all its variants.
     products: HashSet<String>,
 }
 

@@ -1,4 +1,5 @@
-//! What programs and people do to the spelling of an id. Ids are compared as bytes and accounts are never deleted, so a misread id stays for good.
+//! Repairs or detects the damage that programs and people do to an id's spelling. Ids are compared as bytes and accounts are
+//! never deleted, so a misread id would stay for good.
 
 use encoding_rs::WINDOWS_1252;
 
@@ -37,7 +38,7 @@ pub fn restore(cell: &str) -> String {
     id
 }
 
-/// Why a valid id is probably something else that stands in the column, and what to do.
+/// Returns a message if a valid id looks like something else, such as a row of totals or a comment.
 pub fn stray_cell(id: &str) -> Option<&'static str> {
     if TOTALS.iter().any(|total| id.trim_end_matches(':').eq_ignore_ascii_case(total)) {
         Some("looks like a row of totals; delete the row")
@@ -52,7 +53,7 @@ pub fn stray_cell(id: &str) -> Option<&'static str> {
     }
 }
 
-/// Why a valid id differs from the id that somebody would type after seeing it, and what to do.
+/// Returns a message if a valid id has a character that a person would not see, or would type differently.
 pub fn hidden_character(id: &str) -> Option<&'static str> {
     id.chars().find_map(|c| match c {
         ' ' | '\u{3000}' => None,

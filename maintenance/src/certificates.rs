@@ -1,4 +1,4 @@
-//! A CA and what it signs, as files.
+//! Creates a certificate authority (CA), and the certificates that pods use for TLS between each other.
 
 use kassa_contract::fail::{self, Failure};
 use kassa_fabric::tls::{self, Files, Tls};
@@ -22,7 +22,7 @@ const SECRET: u32 = 0o600;
 /// Makes a CA: `ca.crt` and `ca.key` in `dir`.
 ///
 /// # Errors
-/// If there is one, or a file cannot be written.
+/// If `dir` already has a CA, or a file cannot be written.
 pub fn authority(dir: &Path, days: u16) -> Result<(), Failure> {
     keep_what_is_there(dir, &["ca.crt", "ca.key"], "a CA is never replaced: choose another directory")?;
     let key = new_key()?;
@@ -31,7 +31,7 @@ pub fn authority(dir: &Path, days: u16) -> Result<(), Failure> {
     write(dir, "ca.crt", &certificate.pem(), READABLE)
 }
 
-/// All CAs that kassa makes are told apart by their keys alone, so that the key is all it takes to sign.
+/// Every CA that kassa makes has these same parameters. So signing needs only the CA's key, and not its certificate.
 fn authority_params() -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
@@ -41,11 +41,11 @@ fn authority_params() -> CertificateParams {
     params
 }
 
-/// Has the CA in `ca` sign a certificate for pods: `tls.crt` and `tls.key` in `out`, and `ca.crt` if it has none.
+/// Signs a certificate for pods with the CA in `ca`. Writes `tls.crt` and `tls.key` to `out`, and `ca.crt` if `out` has none.
 ///
 /// # Errors
-/// If there is one and it is not to be replaced, if pods that trust the CAs of `out` would refuse it, or if a file
-/// cannot be read or written.
+/// If `out` has a certificate and `replace` is false, if pods that trust the CAs in `out` would refuse the new certificate, or if
+/// a file cannot be read or written.
 pub fn leaf(ca: &Path, out: &Path, days: u16, replace: bool) -> Result<(), Failure> {
     if !replace {
         keep_what_is_there(out, &["tls.crt", "tls.key"], "--replace replaces the certificate and its key")?;
@@ -74,10 +74,10 @@ pub fn leaf(ca: &Path, out: &Path, days: u16, replace: bool) -> Result<(), Failu
     write(out, "tls.crt", &certificate, READABLE)
 }
 
-/// For how many days more the certificate in `dir` is valid, if there is one.
+/// The days until the certificate in `dir` expires. `None` if there is no certificate.
 ///
 /// # Errors
-/// If pods could not use it.
+/// If pods could not use the certificate.
 pub fn days_left(dir: &Path) -> Result<Option<u64>, Failure> {
     let files = Files::named_in(dir);
     if !files.cert.exists() || !files.key.exists() {
@@ -94,7 +94,7 @@ fn valid(mut params: CertificateParams, days: u16) -> CertificateParams {
     params
 }
 
-/// Of the kind that costs the least at each handshake.
+/// An ECDSA P-256 key, which makes handshakes cheapest.
 fn new_key() -> Result<KeyPair, Failure> {
     KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(cannot)
 }
@@ -125,7 +125,7 @@ fn read(dir: &Path, name: &str) -> Result<String, Failure> {
     })
 }
 
-/// Writes a file so that it is the old one or the new one, and a secret never anybody else's to read.
+/// Replaces a file atomically. The file has its `mode` from the start, so other users can never read a secret.
 fn write(dir: &Path, name: &str, text: &str, mode: u32) -> Result<(), Failure> {
     let (file, beside) = (dir.join(name), dir.join(format!("{name}{BEING_WRITTEN}")));
     let written = || -> io::Result<()> {
@@ -171,7 +171,7 @@ mod tests {
         assert!(matches!(days_left(dir).unwrap(), Some(49 | 50)));
     }
 
-    /// As the help of `kassa certs` describes it; pods that have not followed yet are always accepted.
+    /// Follows the steps in the help of `kassa certs`. Pods that are one step behind are always accepted.
     #[test]
     fn a_ca_is_replaced_in_three_steps_and_in_no_other_order() {
         let (old, next) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());

@@ -1,8 +1,8 @@
-//! `kassa convert`: data directories of this release, from those of release e732328.
+//! `kassa convert`: converts the data directories of release e732328 to today's format.
 //!
-//! The crate `kassa_e732328` replays the old logs and settles open checkouts, one shard at a time. [`translate`] makes today's
-//! records of each shard, they are written to the pods that hold the shard, and [`compare`] asks both releases' modules about
-//! everything in what was written. So only one shard of each module is in memory.
+//! The crate `kassa_e732328` replays the old logs and settles open checkouts. [`translate`] turns each shard into today's
+//! records, which are written to the pods that hold the shard. [`compare`] then checks that both releases give the same answers.
+//! The conversion works shard by shard, so only one shard of each module is in memory.
 //!
 //! The result is a new cluster of the same pods and settings, at cluster level 1.
 
@@ -73,7 +73,7 @@ pub fn run(args: &ConvertArgs) -> anyhow::Result<Exit> {
         failpoint::hit("convert.renamed");
         print::line(&format!("Converted into {into}. {totals}"));
     } else if is_made_from(&args.into, &sources) {
-        // The run that made it may have been killed before it deleted its workspace.
+        // The run that made the result may have been killed before it deleted its workspace.
         drop(Workspace::beside(&args.into, &dirs)?);
         print::line(&format!("{into} was converted from these directories already."));
     } else {
@@ -183,7 +183,7 @@ impl NewCluster {
         Ok(stored)
     }
 
-    /// Writes a shard to each of its pods, and gives what all of them then have.
+    /// Writes a shard to each of its pods, checks that it reads back unchanged, and returns the stored state.
     fn store(&self, shard: Shard, mut records: Vec<(Bytes, Bytes)>) -> anyhow::Result<State> {
         records.sort_unstable();
         for pod in self.placement[&shard].iter().map(|pod| &self.pods[pod]) {

@@ -1,4 +1,4 @@
-//! A directory or a bucket as the [`Target`] of a backup, by way of `object_store`.
+//! Stores a backup in a directory or an S3 bucket. Implements [`Target`] with the crate `object_store`.
 
 use crate::s3::{self, Bucket};
 use bytes::Bytes;
@@ -18,7 +18,7 @@ use std::{fmt, io};
 
 const LOCK: &str = "kassa-backup.lock";
 
-/// Where a backup is said to be.
+/// The location of a backup, as the user gave it.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Place {
     Directory(PathBuf),
@@ -34,9 +34,10 @@ pub enum Use {
 pub struct Store {
     place: Place,
     backend: Backend,
-    /// Of the manifest, when it was last read or written. `None` if there was none.
+    /// The manifest's ETag when it was last read or written. `None` if there was no manifest.
     version: RefCell<Option<UpdateVersion>>,
-    /// Whether the server takes an ETag in `If-Match` only in the other form than the one that it gives: without quotes, or with them.
+    /// Whether `If-Match` needs the ETag's quotes added or removed. Some servers refuse an ETag in the form in which they sent
+    /// it.
     toggles_quotes: Cell<bool>,
 }
 
@@ -101,7 +102,7 @@ impl Place {
     }
 }
 
-/// Makes the directory, locks it, and deletes the files that an earlier writer was killed in the middle of.
+/// Creates the directory, locks it, and deletes the partial files that a killed writer has left.
 fn take_directory(dir: &Path) -> io::Result<File> {
     if dir.is_file() {
         return Err(io::Error::other("this is a file, and a backup needs a directory"));
@@ -153,7 +154,7 @@ impl fmt::Display for Store {
 }
 
 impl Store {
-    /// Names the backup, if the error is of the backup.
+    /// Turns an error into a message for the user. If the backup is the cause, the message begins with the backup's location.
     pub fn failure(&self, error: &Error) -> Failure {
         fail::impossible(match error {
             Error::Cluster(_) | Error::Output(_) | Error::NeedsScan => error.to_string(),
@@ -161,7 +162,7 @@ impl Store {
         })
     }
 
-    /// A volume that is unmounted leaves an empty directory, which would take files as well.
+    /// Fails if the manifest has disappeared. An unmounted volume leaves an empty directory, in which writes would still succeed.
     fn check_mounted(&self) -> Result<()> {
         match &self.place {
             Place::Directory(dir) if !dir.join(MANIFEST).exists() => {
@@ -188,7 +189,7 @@ impl Store {
 
     /// Fails if the manifest is not the one that this store last read or wrote.
     async fn check_unchanged(&self) -> Result<()> {
-        // The answer to a HEAD would have no body to explain an error.
+        // Use GET, because the answer to a HEAD has no body that could explain an error.
         let found = match self.objects().get(&MANIFEST.into()).await {
             Err(object_store::Error::NotFound { .. }) => None,
             found => found.map_err(|error| self.unavailable(&error))?.meta.e_tag,
@@ -196,13 +197,13 @@ impl Store {
         if found == self.version.borrow().as_ref().and_then(|it| it.e_tag.clone()) {
             return Ok(());
         }
-        // The writer finds out who it was when it reads the manifest again. It may have been a retry of this very write.
+        // The change may come from a retry of this same write. The writer finds out when it reads the manifest again.
         Err(Error::Unavailable(format!(
             "{MANIFEST} has changed meanwhile: another `kassa backup` may write there"
         )))
     }
 
-    /// The nearest thing to a conditional write.
+    /// Checks and then writes, for targets without conditional writes. The two steps are not atomic.
     async fn replace_if_unchanged(&self, bytes: Bytes) -> Result<PutResult> {
         self.check_unchanged().await?;
         self.put(MANIFEST, bytes).await

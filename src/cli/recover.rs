@@ -63,7 +63,7 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<Exit> {
     let read = dirs.iter().map(|dir| StoppedPod::read_checked(dir, &workspace.copies()));
     let mut left: Vec<StoppedPod> = read.collect::<anyhow::Result<_>>()?;
     check(&left)?;
-    // The first directory has the plan that counts. Others may be from before a change of size.
+    // Put the directory with the newest placement first. The others may date from before the cluster was scaled.
     left.sort_by_key(|pod| Reverse(pod.node.shards().newest(Shard::CLUSTER)));
     let sources = sources(&left)?;
     merge_orders(&mut left, &sources);
@@ -85,7 +85,7 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<Exit> {
     Ok(Exit::Done)
 }
 
-/// That all are of one cluster, of one history, and of different pods.
+/// Checks that the directories belong to one cluster and one history, and that no pod appears twice.
 fn check(left: &[StoppedPod]) -> anyhow::Result<()> {
     for (n, one) in left.iter().enumerate() {
         for other in &left[n + 1..] {
@@ -112,7 +112,7 @@ fn check(left: &[StoppedPod]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Which of the directories has the newest copy of each shard.
+/// For each shard, the index of the directory that has the newest copy.
 fn sources(left: &[StoppedPod]) -> anyhow::Result<BTreeMap<Shard, usize>> {
     let mut sources = BTreeMap::new();
     for (shard, pods) in left[0].node.shards().placement() {
@@ -130,7 +130,7 @@ fn sources(left: &[StoppedPod]) -> anyhow::Result<BTreeMap<Shard, usize>> {
     Ok(sources)
 }
 
-/// An edit of a cart may be on any of the disks: what a shard's new orders begin with is all that is known.
+/// Merges the carts of all directories into each shard's source, because an edit of a cart may have reached only one disk.
 fn merge_orders(left: &mut [StoppedPod], sources: &BTreeMap<Shard, usize>) {
     for (shard, &source) in sources.iter().filter(|(shard, _)| shard.module == Module::Order) {
         for other in (0..left.len()).filter(|other| *other != source) {

@@ -1,4 +1,4 @@
-//! The files of a backup. Each is written once, and compared with its size and its sum whenever it is read.
+//! Reads and writes the files of a backup. A file is written once, and its size and checksum are verified at every read.
 
 use super::format::{File, Manifest, Part, sha256};
 use super::{Error, FILES, MANIFEST, Result, Target};
@@ -15,7 +15,7 @@ pub fn missing(name: &str) -> Error {
     Error::Damaged(name.to_owned(), "is missing".to_owned())
 }
 
-/// The bytes of a file that is as it was written.
+/// Reads a file, and verifies its size and its checksum.
 pub async fn read_checked(target: &impl Target, file: &File) -> Result<bytes::Bytes> {
     let stored = target.read(&file.name).await?.ok_or_else(|| missing(&file.name))?;
     let problem = if stored.len() as u64 != file.bytes {
@@ -45,7 +45,7 @@ pub async fn read_indexes<'a>(
     Ok(parts)
 }
 
-/// The number of the writer that gave a file this name. `None` if kassa gives no file such a name.
+/// Parses the writer's number from a file's name. `None` if the file is not one of kassa's.
 pub fn writer_of(name: &str) -> Option<u64> {
     let (writer, number) =
         name.strip_prefix(FILES)?.rsplit_once('/')?.1.strip_suffix(".kassa")?.split_once('-')?;
@@ -86,7 +86,8 @@ impl<'a, T: Target> NewFiles<'a, T> {
         Ok(file)
     }
 
-    /// Deletes the files if the work has failed, so that attempts do not fill the target. What stays is deleted by the next writer.
+    /// Deletes the new files if `result` is an error, so that failed attempts do not fill the target. The next writer deletes any
+    /// file that remains.
     pub async fn unless_failed<R>(&self, result: Result<R>) -> Result<R> {
         if result.is_err() {
             for name in self.begun.take() {

@@ -18,7 +18,7 @@ pub const FORMAT: u32 = 1;
 #[derive(Serialize, Deserialize)]
 struct Envelope {
     format: u32,
-    /// Of the text of `backup`.
+    /// The checksum of the JSON text in `backup`.
     sha256: String,
     backup: Box<RawValue>,
 }
@@ -26,19 +26,21 @@ struct Envelope {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
     pub origin: Origin,
-    /// The number of the process that may write. Each takes the next one when it starts, and puts it into the names of its files.
+    /// The number of the only process that may write. A writer takes the next number when it starts, and puts that number into
+    /// the names of its files.
     pub writer: u64,
     /// Oldest first.
     pub histories: Vec<History>,
 }
 
-/// Ledgers without a gap, and the scans that were taken meanwhile. Its lists have the shards of stock first: see [`place`].
+/// A gapless copy of all ledgers over one range of time, with the scans taken in that range. A damaged file or a forked ledger
+/// ends a history. Lists with one element for each shard are indexed by [`place`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct History {
-    /// When the cluster's ledger began, and up to when it was trimmed before the first copy.
+    /// When the cluster's ledger began. `trimmed` is the time up to which the ledger was already trimmed at the first run.
     pub began: LedgerTime,
     pub trimmed: LedgerTime,
-    /// Up to when the cluster's ledger is trimmed by now. The copies have those entries.
+    /// The time up to which the cluster had trimmed its ledger at the last run. The backup keeps the entries that it had copied.
     pub last_trim: LedgerTime,
     /// For each ledger, a position before which all entries are older than `last_trim`. Empty if that is not known.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -65,7 +67,7 @@ pub struct Copied {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scan {
-    /// The earliest time that can be restored from it.
+    /// The earliest time that can be restored from this scan.
     pub from: LedgerTime,
     /// The end of each ledger before the scan.
     pub noted: Vec<Position>,
@@ -79,11 +81,11 @@ pub struct File {
     pub sha256: String,
 }
 
-/// One line of an index. The parts of a shard are in order.
+/// A file with records or entries of one shard, as an index lists it. An index lists each shard's parts in order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {
     pub shard: Shard,
-    /// Of a ledger: the position of the part's last entry.
+    /// The position of the part's last entry. `None` for a part of a scan.
     pub last: Option<Position>,
     pub file: File,
 }
@@ -95,7 +97,7 @@ pub type Entries = Vec<(Position, Bytes)>;
 /// A file of the tail. A merged one may list a shard twice, the older entries first.
 pub type Tail = Vec<(Shard, Entries)>;
 
-/// Where a shard is in a list of all ledgers.
+/// A shard's index in a list of all ledgers: the stock shards first, then the payment shards.
 #[must_use]
 pub fn place(shard: Shard, shards: u16) -> usize {
     usize::from(shard.no.0) + if shard.module == Module::Stock { 0 } else { shards.into() }

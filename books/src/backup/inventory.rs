@@ -1,7 +1,7 @@
 //! Compares the files that a manifest names with those that the target has, by their names and sizes.
 //!
-//! That takes one listing, so a writer can do it often. Damage is not recorded in the backup: each comparison finds it again, and a
-//! history is whole again once its files are put back.
+//! A comparison needs only one listing, so a writer can afford it often. Damage is not recorded in the backup. Each comparison
+//! finds the damage again, and a history is intact again once its files are put back.
 
 use super::files;
 use super::format::{File, History, Manifest};
@@ -14,10 +14,10 @@ use std::ops::RangeInclusive;
 /// A history with a file that is missing or not as it was written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Damage {
-    /// The history's place in the manifest.
+    /// The history's index in the manifest.
     pub history: usize,
     pub times: RangeInclusive<LedgerTime>,
-    /// What is wrong with the first such file.
+    /// What is wrong with the history's first damaged file.
     pub problem: Error,
 }
 
@@ -35,7 +35,7 @@ pub(super) struct Comparison {
 pub(super) struct Inventory {
     /// The parts of each index, by the index's name. An index never changes, so it is read once.
     indexes: RefCell<BTreeMap<String, Vec<File>>>,
-    /// Files that are read and compared with their sums, even if their sizes are right.
+    /// Files whose checksums are verified even if their sizes are right.
     suspects: RefCell<BTreeSet<String>>,
 }
 

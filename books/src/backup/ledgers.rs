@@ -20,7 +20,7 @@ use xxhash_rust::xxh3::xxh3_64;
 /// One shard is read while another one is written.
 const SHARDS_AT_ONCE: usize = 2;
 
-/// Where the ledgers end at this cut, as if they were copied.
+/// The end and the last entry of each ledger at this cut, for a later call of [`are_continued`].
 pub async fn ends(cluster: &impl Cluster, cut: &Cut) -> Result<Vec<Copied>> {
     let end = async |(&shard, Closed { head, .. }): (&Shard, &Closed)| {
         let mut from = Position::of_page(Position(head.end.0.saturating_sub(1)).page()).max(head.floor);
@@ -31,9 +31,10 @@ pub async fn ends(cluster: &impl Cluster, cut: &Cut) -> Result<Vec<Copied>> {
     try_join_all(cut.shards.iter().map(end)).await
 }
 
-/// Whether the cluster's ledgers go on where the copies end.
+/// Whether each of the cluster's ledgers continues from the last entry that was copied.
 ///
-/// This forbids: the backup appends across a forced recovery, or across a return to copied disks, and joins two histories.
+/// Without this check, a backup would join two different histories after a forced recovery, or after the pods were restarted from
+/// old copies of their disks.
 pub async fn are_continued(cluster: &impl Cluster, cut: &Cut, ledgers: &[Copied]) -> Result<bool> {
     let is_continued = async |((&shard, closed), copied): ((&Shard, &Closed), &Copied)| {
         let head = closed.head;
@@ -60,7 +61,7 @@ pub async fn are_continued(cluster: &impl Cluster, cut: &Cut, ledgers: &[Copied]
     Ok(each.into_iter().all(|it| it) || breaks::is("backup-joins-histories"))
 }
 
-/// Copies each ledger up to its position in `ends`. Gives the files that the history needs no more.
+/// Copies each ledger up to its position in `ends`. Returns the files that the history no longer needs.
 pub async fn extend(
     cluster: &impl Cluster,
     files: &NewFiles<'_, impl Target>,
@@ -91,8 +92,8 @@ pub async fn extend(
 
 /// How many of the tail's newest files are written again, together with the new entries.
 ///
-/// A file that has its share of a full tail stays until the seal. A smaller one is merged only into a file of twice its size or more,
-/// so an entry is rewritten a logarithmic number of times.
+/// A file of at least `tail_bytes / tail_files` stays until the tail is sealed. A smaller file is merged only into a file of at
+/// least twice its size, so an entry is rewritten a logarithmic number of times.
 fn files_to_merge(tail: &[File], new_bytes: u64, sizes: Sizes) -> usize {
     let large_bytes = sizes.tail_bytes / sizes.tail_files.max(1) as u64;
     let (mut total, mut largest, mut merged) = (new_bytes, 0, 0);
@@ -109,7 +110,7 @@ fn files_to_merge(tail: &[File], new_bytes: u64, sizes: Sizes) -> usize {
 pub async fn trimmed_below(cluster: &impl Cluster, cut: &Cut) -> Result<Vec<Position>> {
     let (shards, trimmed) = (all_shards(cluster), cut.trimmed());
     let found = try_join_all(shards.iter().map(|&shard| seek(cluster, shard, trimmed))).await?;
-    // A later trim has dropped later entries too, and the search has passed over them.
+    // If another trim came after the cut, the positions found belong to that trim, and are too high.
     if heads(cluster, &shards, &LedgerOp::Head).await?.iter().any(|(head, _)| head.trimmed > trimmed) {
         return Ok(Vec::new());
     }
@@ -182,7 +183,7 @@ async fn seal(
     Ok(std::mem::take(&mut history.tail))
 }
 
-/// Writes the `entries` of the tail, and those up to `end`.
+/// Writes one shard's parts: its `entries` from the tail, followed by the cluster's entries up to `end`.
 async fn seal_shard(
     cluster: &impl Cluster,
     files: &NewFiles<'_, impl Target>,
@@ -210,7 +211,7 @@ async fn seal_shard(
 mod tests {
     use super::*;
 
-    /// Runs that add so many bytes each. Gives the bytes that they write, and the most files that the tail has.
+    /// Simulates runs that add the given numbers of bytes. Returns the bytes written, and the most files that the tail had.
     fn cost(runs: impl Iterator<Item = u64>) -> (u64, usize) {
         let (sizes, mut tail) = (Sizes::of(24), Vec::<File>::new());
         let (mut written, mut files_max) = (0, 0);

@@ -1,17 +1,17 @@
-//! Which cluster level a backup has of each time, so that a restore does not change the level.
+//! Records the cluster level over time, so that a restored cluster gets the level that the old cluster had at that time.
 //!
-//! The levels stand among the settings of the manifest's origin. kassa 0.2.0 keeps those when it rewrites the manifest, and
-//! ignores keys without a full stop. A cluster of level 2 adds none of them.
+//! The levels are stored as extra keys among the settings of the manifest's origin. kassa 0.2.0 keeps those settings when it
+//! rewrites the manifest, and ignores keys without a dot. A cluster at level 2 adds no key.
 
 use kassa_contract::ledger::{LedgerTime, Origin};
 use kassa_contract::level::Level;
 
-/// The level when the origin was asked for.
+/// The key for the level that the cluster had when it reported its origin.
 const LEVEL: &str = "level";
-/// Followed by a time in milliseconds: the level from that time on.
+/// The prefix of a key that ends in a time in milliseconds. The value is the level from that time on.
 const LEVEL_FROM: &str = "level_from_";
 
-/// The origin that a cluster at `level` names.
+/// Adds the cluster's level to the origin that the cluster reports.
 #[must_use]
 pub fn with_level(mut origin: Origin, level: Level) -> Origin {
     origin.settings.extend((level > Level::LEDGER).then(|| (LEVEL.to_owned(), level.to_string())));
@@ -30,8 +30,8 @@ pub fn level_at(origin: &Origin, time: LedgerTime) -> Level {
 
 /// Records the level that a run has found after its cut. `until` is the end of the run before.
 ///
-/// The level has changed somewhere between the two runs, and counts from the earlier one on. This forbids: a restore of a time in
-/// between has entries of the higher level, and an older build takes the result for its own.
+/// The level changed at an unknown time between the two runs, so it is recorded from the earlier run on. Otherwise a restore to a
+/// time in between could hold entries of the higher level, and an older release would wrongly accept the restored data.
 pub(super) fn record(origin: &mut Origin, until: LedgerTime, level: Level) {
     if level != level_at(origin, LedgerTime(u64::MAX)) {
         origin.settings.insert(format!("{LEVEL_FROM}{}", until.0 + 1), level.to_string());

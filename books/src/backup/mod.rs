@@ -1,11 +1,14 @@
 //! Backs up a cluster while it sells, and restores it to any time. `docs/internals/backup.md` explains why that is consistent.
 //!
-//! A backup is a scan of all records, and the ledgers around it. Nothing here has IO of its own, so the simulator runs it too.
+//! A backup consists of *scans*, which copy all records, and a copy of the ledgers. Each *run* appends the entries that are new
+//! since the last run. The *manifest* lists all files. Nothing here does IO itself, so the simulator runs this code too.
 //!
 //! # Layout
-//! [`format`] has what is stored, and `files` puts that into a [`Target`]. [`writer`] keeps a backup up to date, with `scan` and
-//! `ledgers` and [`levels`], and notices lost files with [`inventory`]. [`reader`] finds what a time needs, and [`restore`] makes the
-//! records of a new cluster of that.
+//! - [`mod@format`] defines what is stored, and `files` reads and writes it through a [`Target`].
+//! - [`writer`] keeps a backup up to date: `scan` copies records, `ledgers` copies entries, and [`levels`] records the cluster
+//!   level.
+//! - [`inventory`] notices lost files.
+//! - [`reader`] finds the files for one point in time, and [`restore`] turns them into the records of a new cluster.
 
 mod files;
 pub mod format;
@@ -20,9 +23,9 @@ pub mod writer;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
-/// The one file that changes. It names all others, directly or through an index.
+/// The only file that is ever overwritten. It lists all other files, directly or through an index.
 pub const MANIFEST: &str = "kassa-backup.json";
-/// The folder of the others.
+/// The folder for all files except the manifest.
 pub const FILES: &str = "files";
 
 /// Where a backup is kept. A write is durable when it returns, and leaves the whole file or none.
@@ -39,7 +42,7 @@ pub trait Target {
     /// The names of all files below [`FILES`].
     async fn list(&self) -> Result<Vec<String>>;
 
-    /// The same names, each with its file's size in bytes. A target whose listing has sizes need not read the files.
+    /// The size in bytes of each file below [`FILES`]. The default reads every file, so override it if a listing has the sizes.
     async fn sizes(&self) -> Result<BTreeMap<String, u64>> {
         let mut sizes = BTreeMap::new();
         for name in self.list().await? {
@@ -78,19 +81,19 @@ pub type Result<T> = std::result::Result<T, Error>;
 /// How a backup is cut into files. None of this is part of the format.
 #[derive(Clone, Copy, Debug)]
 pub struct Sizes {
-    /// A part ends with the answer that reaches this size.
+    /// A part is closed once it has reached this size.
     pub part_bytes: usize,
-    /// So many records are asked for at a time.
+    /// The most records that one request of a scan asks for.
     pub page: u16,
-    /// A tail with more files has its small ones merged, and a larger tail is sealed.
+    /// Once the tail has this many files, its small files are merged. A tail that would exceed `tail_bytes` is sealed.
     pub tail_files: usize,
     pub tail_bytes: u64,
-    /// Besides its first scan, a history keeps so many of the newest.
+    /// How many recent scans a history keeps, in addition to its first scan.
     pub scans: usize,
 }
 
 impl Sizes {
-    /// For a cluster with so many shards of each module. A restore holds one part of each ledger in memory.
+    /// The sizes for a cluster with `shards` shards per module. A restore holds one part of each ledger in memory.
     #[must_use]
     pub fn of(shards: u16) -> Self {
         let part_bytes = ((24 << 20) / usize::from(shards.max(1))).clamp(64 << 10, 4 << 20);

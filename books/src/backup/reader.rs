@@ -13,7 +13,7 @@ use kassa_protocols::breaks;
 use kassa_protocols::ids::Shard;
 use std::cell::Cell;
 
-/// A writer may replace the tail while it is read. The manifest is then read again, so many times at the most.
+/// How often a reader tries to read the tail. A writer may replace the tail's files while they are being read.
 const ATTEMPTS_MAX: u32 = 5;
 
 /// # Errors
@@ -31,13 +31,13 @@ pub async fn manifest(target: &impl Target) -> Result<Manifest> {
     }
 }
 
-/// The times that can be restored, for people.
+/// The times that can be restored, as text for the user.
 #[must_use]
 pub fn times(manifest: &Manifest) -> String {
     times_of(&manifest.histories)
 }
 
-/// The times of these histories, for people.
+/// The times that these histories can restore, as text for the user.
 #[must_use]
 pub fn times_of<'a>(histories: impl IntoIterator<Item = &'a History>) -> String {
     let range =
@@ -46,7 +46,7 @@ pub fn times_of<'a>(histories: impl IntoIterator<Item = &'a History>) -> String 
 }
 
 /// # Errors
-/// Unless the backup has all entries before this time that the cluster has.
+/// If the backup lacks an entry older than `before` that the cluster still has.
 pub async fn require_entries(manifest: &Manifest, cluster: &impl Cluster, before: LedgerTime) -> Result<()> {
     let lacks = |what: String| Err(Error::Refused(format!("the backup {what}: run `kassa backup` first")));
     match manifest.histories.last() {
@@ -60,7 +60,7 @@ pub async fn require_entries(manifest: &Manifest, cluster: &impl Cluster, before
     }
 }
 
-/// Reads every file, and gives what is wrong with each that is not whole. `progress` is told how many files of how many are read.
+/// Reads every file, and returns an error for each damaged file. `progress` gets the files read and their total.
 ///
 /// # Errors
 /// As [`manifest`].
@@ -76,7 +76,8 @@ pub async fn verify_histories(
     target: &impl Target,
     mut progress: impl FnMut(u64, u64),
 ) -> Result<Vec<(History, Vec<Error>)>> {
-    // Each file, with the name by which the manifest leads to it. The tail comes first, since a writer soon replaces it.
+    // Each file is paired with the name in the manifest that leads to it: its own or its index's. The tail is read first, because
+    // a writer soon replaces the tail.
     let (first, mut problems) = (manifest(target).await?, Vec::new());
     let mut all: Vec<_> =
         first.histories.iter().flat_map(|it| &it.tail).map(|file| (file.clone(), &file.name)).collect();
@@ -103,16 +104,16 @@ pub async fn verify_histories(
     Ok(first.histories.iter().cloned().zip(now.histories.iter().map(problems_of)).collect())
 }
 
-/// All that a backup has of one time.
+/// A backup, opened for a restore to one point in time.
 pub struct Moment<'a, T> {
     target: &'a T,
     pub manifest: Manifest,
     pub history: History,
-    /// The newest one that is restorable at `time`.
+    /// The newest scan from which `time` can be restored.
     pub scan: Scan,
     pub time: LedgerTime,
     scanned: Vec<Part>,
-    /// A damaged index stands in the place of its parts.
+    /// The sealed parts of all ledgers. An error takes the place of the parts of a damaged index.
     sealed: Vec<Result<Part>>,
     tail: Vec<TailFile>,
     /// The bytes of the parts that were read so far.
@@ -120,7 +121,7 @@ pub struct Moment<'a, T> {
 }
 
 impl<'a, T: Target> Moment<'a, T> {
-    /// The moment `at`, or else the last one.
+    /// Opens the backup at the time `at`, by default at its latest time.
     ///
     /// # Errors
     /// As [`manifest`]; or if the backup does not have that time, or the index of its scan is damaged.
@@ -175,7 +176,8 @@ impl<'a, T: Target> Moment<'a, T> {
         self.manifest.origin.shards
     }
 
-    /// The time at which a restored ledger begins. What the cluster has trimmed is left out, since its disks may have no room for it.
+    /// The time at which a restored ledger begins. Entries that the old cluster had trimmed are left out, because the disks may
+    /// have no room for them.
     #[must_use]
     pub fn horizon(&self) -> LedgerTime {
         let History { trimmed, last_trim, .. } = self.history;
@@ -188,7 +190,7 @@ impl<'a, T: Target> Moment<'a, T> {
         self.scan.noted[format::place(shard, self.shards())]
     }
 
-    /// A restore uses no entry before this position: each is trimmed, and the scan has its effect.
+    /// The first position that a restore needs. Earlier entries are trimmed, and the scan already includes their effects.
     pub(super) fn first_used(&self, shard: Shard) -> Position {
         let trimmed_below = self.history.trimmed_below.get(format::place(shard, self.shards()));
         match trimmed_below {

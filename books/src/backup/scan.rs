@@ -1,4 +1,5 @@
-//! Copies all records while they change. The entries from the noted positions on say what has changed meanwhile.
+//! Copies all records while the cluster keeps changing them. The scan first notes the end of each ledger. A restore replays the
+//! entries from those positions on, which repairs whatever changed during the scan.
 
 use super::files::NewFiles;
 use super::format::{Copied, Part, Records, Scan};
@@ -21,21 +22,21 @@ const SHARDS_AT_ONCE: usize = 6;
 #[derive(Clone)]
 pub struct Scanned {
     pub scan: Scan,
-    /// The ledgers before the scan. It is of use only while the cluster continues them.
+    /// The ledgers' ends before the scan. The scan is usable only if the cluster's ledgers still continue from there.
     pub before: Vec<Copied>,
 }
 
-/// `progress` is told how many shards of how many are done.
+/// Scans all shards. `progress` gets the shards done and their total.
 pub async fn scan(
     cluster: &impl Cluster,
     files: &NewFiles<'_, impl Target>,
     sizes: Sizes,
     mut progress: impl FnMut(u64, u64),
 ) -> Result<Scanned> {
-    // This begins the ledgers that have not begun.
+    // Closing a cut also starts any ledger that has not begun yet.
     let before = ledgers::ends(cluster, &cluster.cut().await?).await?;
-    // Stock is noted first. This forbids: a decision comes after payment's position, its sale before stock's, and a restore sells
-    // the units again.
+    // Note stock's positions first. Otherwise a decision could lie after payment's position and its sale before stock's position,
+    // and a restore would sell the units again.
     let [stock, payment] =
         [Module::Stock, Module::Payment].map(|it| shards_of(cluster, it).collect::<Vec<_>>());
     let mut of_stock = heads(cluster, &stock, &LedgerOp::Head).await?;
@@ -56,7 +57,8 @@ pub async fn scan(
         progress(done, shards.len() as u64);
     }
 
-    // A restore completes only the decisions after the noted positions. This forbids: an older one reaches stock after the cut.
+    // A restore finishes only the decisions after the noted positions. So all earlier decisions must reach stock before the first
+    // time that this scan can restore.
     if !breaks::is("scan-unsettled") {
         let unfinished: Vec<_> = of_payment.iter().map(|(_, unfinished)| *unfinished).collect();
         wait_until_finished(cluster, &unfinished).await?;

@@ -28,7 +28,7 @@ pub struct Writer<'a, T> {
     scanned: RefCell<Option<Scanned>>,
     is_scanning: Cell<bool>,
     written: Cell<u64>,
-    /// What a run has left whose write of the manifest failed. See [`Self::commit`].
+    /// The update of a run that failed to write the manifest. See [`Self::commit`].
     uncommitted: RefCell<Option<Update>>,
     inventory: Inventory,
     /// The result of the last comparison.
@@ -43,7 +43,7 @@ struct Update {
     manifest: Manifest,
     /// The files of the tail that the new manifest no longer names.
     replaced: Vec<File>,
-    /// The indexes of the scans that it no longer names.
+    /// The indexes of the scans that the new manifest no longer names.
     dropped: Vec<File>,
     added_bytes: u64,
 }
@@ -61,8 +61,8 @@ pub fn check_origin(manifest: &Manifest, origin: &Origin) -> Result<()> {
 }
 
 impl<'a, T: Target> Writer<'a, T> {
-    /// Takes the backup over from any other writer, or begins one. Then looks for [damage](Self::damage), and deletes the files that
-    /// earlier writers have left unnamed.
+    /// Takes the backup over from any other writer, or begins a new backup. Then looks for [damage](Self::damage), and deletes
+    /// the files of earlier writers that the manifest does not list.
     ///
     /// # Errors
     /// If the target fails, or its manifest is damaged or of another cluster.
@@ -81,7 +81,8 @@ impl<'a, T: Target> Writer<'a, T> {
         manifest.writer += 1;
         target.replace_manifest(manifest.encode()).await?;
 
-        // A history may have ended because a merge found a changed byte in its tail, which no size shows.
+        // A history may have ended because of a changed byte in its tail. Sizes do not show that, so verify those files'
+        // checksums.
         let inventory = Inventory::default();
         let ended = manifest.histories.iter().rev().skip(1);
         ended.flat_map(|history| &history.tail).for_each(|file| inventory.suspect(&file.name));
@@ -100,7 +101,8 @@ impl<'a, T: Target> Writer<'a, T> {
         };
         writer.compare_files().await?;
 
-        // No earlier writer can name a file from here on, and later ones have higher numbers.
+        // From here on no earlier writer can add a file to the manifest. The files of later writers have higher numbers, and
+        // stay.
         let unnamed = std::mem::take(&mut writer.compared.borrow_mut().unnamed);
         for name in unnamed.iter().filter(|name| files::writer_of(name).is_some_and(|it| it < writer.number))
         {
@@ -117,7 +119,8 @@ impl<'a, T: Target> Writer<'a, T> {
         let manifest = self.read_manifest().await?;
         let compared = self.inventory.compare(self.target, &manifest).await?;
         if !compared.damage.is_empty() {
-            // Files are missing too if another writer has replaced them meanwhile, or if the volume has gone away.
+            // Files also seem lost if another writer has replaced them, or if the volume was unmounted. This read fails in both
+            // cases.
             self.read_manifest().await?;
         }
         self.compared.replace(compared);
@@ -131,7 +134,7 @@ impl<'a, T: Target> Writer<'a, T> {
         self.compared.borrow().damage.clone()
     }
 
-    /// The damage of the newest history. While there is one, a run needs a new scan.
+    /// The damage in the newest history, if any. The next run then needs a new scan.
     #[must_use]
     pub fn newest_damage(&self) -> Option<Damage> {
         self.damage().pop().filter(|damage| damage.history + 1 == self.histories.get())
@@ -155,7 +158,7 @@ impl<'a, T: Target> Writer<'a, T> {
         self.scanned.borrow().is_some()
     }
 
-    /// Scans all records, unless a scan is under way or waits. Runs may go on meanwhile.
+    /// Scans all records, unless a scan is under way or is waiting for the next run. Runs may continue meanwhile.
     ///
     /// # Errors
     /// If the cluster or the target fails.
@@ -171,7 +174,7 @@ impl<'a, T: Target> Writer<'a, T> {
         Ok(())
     }
 
-    /// Closes a cut, and copies the ledgers up to it. Gives the new manifest.
+    /// Closes a cut, and copies the ledgers up to it. Returns the new manifest.
     ///
     /// # Errors
     /// [`Error::NeedsScan`]; or if the cluster or the target fails, or another writer has taken over.
@@ -237,7 +240,7 @@ impl<'a, T: Target> Writer<'a, T> {
         Ok(manifest)
     }
 
-    /// Brings the history up to the cut. Gives the files that the history needs no more.
+    /// Brings the history up to the cut. Returns the files that the history needs no more.
     async fn extend(
         &self,
         cluster: &impl Cluster,
@@ -261,8 +264,8 @@ impl<'a, T: Target> Writer<'a, T> {
 
     /// Writes the manifest, and then deletes what it no longer names.
     ///
-    /// After a failed write, the next run commits the same update before it copies anything, so failing runs do not fill the target.
-    /// The update's files are never deleted. This forbids: a write that seemed to fail takes effect later, and names deleted files.
+    /// After a failed write, the next run commits the same update before it copies anything, so failing runs do not fill the
+    /// target. The update's files are never deleted, because a write that seemed to fail may still take effect.
     async fn commit(&self, update: Update) -> Result<Manifest> {
         self.uncommitted.replace(Some(update.clone()));
         let Update { manifest, replaced, dropped, added_bytes } = update;
@@ -270,7 +273,7 @@ impl<'a, T: Target> Writer<'a, T> {
         self.uncommitted.take();
         self.histories.set(manifest.histories.len());
         self.written.set(self.written.get() + added_bytes);
-        // What stays is deleted by the next writer.
+        // If this fails, the next writer deletes the files.
         let _ = self.delete(replaced, dropped).await;
         Ok(manifest)
     }
@@ -301,10 +304,10 @@ fn begin(cut: &Cut) -> History {
     }
 }
 
-/// A cut, and for each shard a position beyond its entries.
+/// Closes a cut, and returns it with the position up to which each shard has to be copied.
 async fn close(cluster: &impl Cluster) -> Result<(Cut, Vec<(Shard, Position)>)> {
     let mut cut = cluster.cut().await?;
-    // Two simpler cuts: the ends of one module's ledgers, and then those of the other's.
+    // Deliberate breaks: a naive cut takes the ends of one module's ledgers, and then those of the other module's.
     let simpler = [
         (breaks::is("cut-payment-first"), [Module::Payment, Module::Stock]),
         (breaks::is("cut-stock-first"), [Module::Stock, Module::Payment]),

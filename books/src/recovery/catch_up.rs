@@ -1,8 +1,8 @@
 //! Carries out the decisions of payment that stock lacks, except for the holds that are still open.
 //!
-//! Payment forgets a confirmation or a delivery once stock has acknowledged it. If the copy of stock is from before that, only
-//! payment's ledger has the decision. This forbids: a hold was captured, the copy of stock still holds its units, and they are put on
-//! sale again because no open hold needs them.
+//! Payment forgets a confirmation or a delivery once stock has acknowledged it. If the surviving copy of stock is older than that
+//! acknowledgement, only payment's ledger has the decision. So the ledgers are read too. Otherwise the units of a captured hold
+//! could still be held in the old copy, and the recovery would put them on sale again.
 
 use super::Repairs;
 use super::shards::{Replica, Shards};
@@ -24,13 +24,13 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 /// Which decisions stock has carried out.
 ///
-/// A shard that works carries a decision out within [`LATE_MS_MAX`]. So only the entries of the last minute in which a stock shard has
-/// worked take memory, however long the ledgers are and however old the copy is. A second counts as work only if it has an entry.
-/// This forbids: the copy is from just after an outage, its time is new, and the decisions of the outage count as carried out.
+/// A running stock shard carries out a decision within [`LATE_MS_MAX`]. So only the entries of the shard's last minute of
+/// activity are kept in memory, and all older decisions count as carried out. That minute is made of seconds that have an entry.
+/// Otherwise, in a copy from just after an outage, the decisions made during the outage would wrongly count as carried out.
 pub struct Known {
     /// For each stock shard, the time of the first decision that the shard may lack.
     since: Vec<LedgerTime>,
-    /// A hash of the item and the decision, for each entry of stock from that time on, and for each one of an open hold.
+    /// A hash of the item and the decision, for each stock entry from `since` on, and for each stock entry of an open hold.
     entries: HashSet<u64>,
 }
 
@@ -39,7 +39,8 @@ fn fingerprint(item: &ItemId, cause: &Cause) -> u64 {
 }
 
 impl Known {
-    /// `open_holds` may have ended at stock long ago, so all their entries are noted.
+    /// Reads stock's ledgers. Entries of `open_holds` are kept whatever their age, because stock may have ended such a hold long
+    /// ago.
     pub fn read(shards: &mut Shards<impl Tables>, open_holds: &BTreeSet<OrderName>) -> Result<Self> {
         let mut known = Self { since: Vec::new(), entries: HashSet::new() };
         for replica in &mut shards.stock {
@@ -73,7 +74,7 @@ impl Known {
     }
 }
 
-/// The time from which the shard has made entries in a minute's worth of different seconds. Zero if the ledger has fewer.
+/// The start of the shard's last minute of activity, counting only seconds that have an entry. Zero if the ledger is shorter.
 fn last_minute_of_work(replica: &mut Replica<Stock>) -> Result<LedgerTime> {
     if breaks::is("outage-counts-as-work") {
         return Ok(LedgerTime(replica.head().time.0.saturating_sub(LATE_MS_MAX)));
@@ -171,7 +172,7 @@ pub fn follow_ledgers(shards: &mut Shards<impl Tables>, known: &Known, repairs: 
     Ok(())
 }
 
-/// Does what stock lacks of one entry of a payment shard, as far as that belongs to this pass.
+/// Carries out the parts of one payment entry that stock lacks and that belong to this pass.
 fn follow(
     shards: &mut Shards<impl Tables>,
     known: &Known,
@@ -190,9 +191,9 @@ fn follow(
     for (item, owed) in lacking {
         let unknown_order = order.as_ref().filter(|order| known.lacks_order(&item, order));
         match (unknown_order.map(|order| order.state), owed) {
-            // `holds` decides whether stock can cover it.
+            // The module `holds` decides whether stock can cover an open hold.
             (Some(OrderState::Held), _) => {}
-            // The hold came and went. Its release must not free the units of another hold.
+            // The hold has ended, and stock never held its units. So its release must not free the units of another hold.
             (Some(OrderState::Released | OrderState::Expired), Owed::Move(cause, units)) => {
                 if pass == Pass::Returns {
                     let (stock, state) = shards.stock_of(&item);

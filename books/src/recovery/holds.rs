@@ -1,7 +1,7 @@
 //! Sets each item's held units from the open holds.
 //!
-//! Stock counts an item's held units, and does not know whose they are. So a hold that stock cannot cover must not stay open: it
-//! expires here. This forbids: such a hold is captured or ends later, and takes or frees the units of another hold.
+//! Stock counts an item's held units, but does not know which orders they belong to. So a hold that stock cannot cover expires
+//! here. Otherwise its later capture or release would take or free the units of another hold.
 
 use super::catch_up::{Known, take_queues};
 use super::shards::Shards;
@@ -29,7 +29,7 @@ struct Hold {
 #[derive(Clone, Copy, Default)]
 struct Needed {
     all: u64,
-    /// Those of the holds for which stock has made an entry.
+    /// The part of `all` for which stock has already made entries.
     known: u64,
 }
 

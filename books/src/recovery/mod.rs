@@ -1,6 +1,6 @@
-//! Makes stock agree with payment after a forced recovery, whose shards may be of different moments.
+//! Makes stock agree with payment after a forced recovery, in which the surviving shards may date from different moments.
 //!
-//! Payment has decided, so stock follows. [`settle`] works on the new disks before any pod starts on them, and has no IO of its own.
+//! Payment's decisions are final, and stock is changed to match. [`settle`] works on the new disks before any pod starts on them.
 //!
 //! 1. All ledgers get a new epoch.
 //! 2. `catch_up` carries out the decisions that stock lacks: unfinished confirmations, queued deliveries, and those that only a lost
@@ -31,7 +31,7 @@ pub struct Plan {
     pub level: Level,
     /// The wall clock. It goes into the new epoch, and stamps no entry.
     pub now: LedgerTime,
-    /// Records take about so much memory before they are written.
+    /// Records are written to disk once they take about this much memory.
     pub memory_bytes: usize,
 }
 
@@ -44,9 +44,10 @@ pub struct Repairs {
     pub oversold: BTreeMap<ItemId, u64>,
     /// The open holds that stock could not cover. They have expired.
     pub uncovered: Vec<Uncovered>,
-    /// The items whose held units no entry of an open hold explained: those units before, and afterwards.
+    /// The items whose held units did not match their open holds, with the held units before and after the repair.
     pub held: BTreeMap<ItemId, (u64, u64)>,
-    /// Some copy of stock is older than this time, up to which payment's ledger is trimmed. So that copy may lack sales for good.
+    /// The time up to which payment's ledger is trimmed, if a copy of stock is older than that. The copy may then lack sales that
+    /// can no longer be found.
     pub trimmed: Option<LedgerTime>,
 }
 

@@ -1,4 +1,4 @@
-//! All shards of stock and payment on the new disks, and when their records leave memory.
+//! The stock shards and payment shards on the new disks, and the limit on the memory that their records take.
 
 use super::Plan;
 use crate::backup::Result;
@@ -112,7 +112,7 @@ impl<M: Restorable> Replica<M> {
         next.unwrap_or(head.floor)
     }
 
-    /// Some entries from `from` on, which moves beyond them. `None` at the end of the ledger.
+    /// Reads the next entries at `from`, and advances `from` past them. `None` at the end of the ledger.
     pub fn read(&mut self, from: &mut Position) -> Result<Option<Vec<Entry>>> {
         if *from >= self.head().end {
             return Ok(None);

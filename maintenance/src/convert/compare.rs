@@ -22,7 +22,7 @@ use kassa_shop::stock::Stock;
 use std::collections::BTreeSet;
 use std::fmt::{self, Debug, Display};
 
-/// How many were found the same.
+/// How many users, items and carts were compared and found equal.
 #[derive(Debug, Default)]
 pub struct Totals {
     users: u64,
@@ -49,7 +49,7 @@ struct FromBatches {
     orders: Vec<u64>,
 }
 
-/// Takes the cluster group first, and then the shards.
+/// Compares the old state with the new. Call [`Self::cluster`] first, and then the methods for the shards.
 pub struct Comparison {
     shards: u16,
     /// The old cluster group's batches of orders.
@@ -130,7 +130,7 @@ impl Comparison {
         same_keys(old, new)
     }
 
-    /// Gives today's machine of the shard.
+    /// Compares a payment shard, and returns its new state machine for [`Self::orders`].
     pub fn payment(
         &mut self,
         no: ShardNo,
@@ -202,7 +202,7 @@ impl Comparison {
     }
 }
 
-/// Whether the order is paid, what a cancel would refund, and what a repeat of each request would be told.
+/// Compares whether the cart is paid, what a cancel would refund, and the answer to a repeat of each request.
 fn same_payment(
     old_order: &old::payment::OrderRef,
     old: &mut Replayed<old::payment::Payments>,

@@ -20,7 +20,7 @@ pub struct Sources {
     pub config: Config,
     /// Whether the pods lie in a data directory of `kassa up`.
     pub are_of_up: bool,
-    /// Names the disks, and how far each has come.
+    /// The text of the file `converted`: the id of each source disk, and its number of commits.
     pub note: String,
 }
 
@@ -35,7 +35,7 @@ impl Sources {
     /// Reads all files of the pods in `dirs`, and writes nothing.
     ///
     /// # Errors
-    /// If they are not of one cluster of e732328, are in use or damaged, or are no majority of some shard.
+    /// If the pods do not belong to one cluster of e732328, are in use or damaged, or lack a majority of some shard's replicas.
     pub fn inspect(dirs: &[PathBuf]) -> anyhow::Result<Self> {
         let members = members(dirs)?;
         let Some(first) = members.first() else {
@@ -69,7 +69,7 @@ impl Sources {
         Ok(Self { stopped, config, are_of_up, note })
     }
 
-    /// Gives `take` each shard's final state. Working copies go into the directory `copies`.
+    /// Calls `take` with each shard's final state. Working copies go into the directory `copies`.
     pub fn read(&self, copies: &Path, take: impl FnMut(Part) -> anyhow::Result<()>) -> anyhow::Result<()> {
         self.stopped.read(copies, take).map_err(|error| match error.downcast::<Error>() {
             Ok(error) => failure(error).into(),
@@ -90,7 +90,7 @@ fn members(dirs: &[PathBuf]) -> Result<Vec<Member<'_>>, Failure> {
         };
         let identity = Identity::read(dir).map_err(|error| unreadable(dir, &error.to_string()))?;
         let identity = identity.ok_or_else(|| unreadable(dir, &format!("{shown} has no file `identity`")))?;
-        // The pod waits to take the place of a lost disk, and has nothing.
+        // A pod that has not joined yet is waiting to replace a lost disk, and has no data.
         let Some(formed) = identity.formed.clone() else { continue };
         if !is_old {
             return Err(fail::usage(format!(

@@ -1,6 +1,7 @@
-//! Today's records, from the typed state of a shard of e732328.
+//! Translates the typed state of a shard of e732328 into today's records.
 //!
-//! No bytes are copied: both releases give their records the same version, and encode money and ballots differently.
+//! No bytes are copied. The two releases encode money and ballots differently, although their records have the same version
+//! number.
 
 use kassa_contract::money::Money;
 use kassa_contract::request::Answer;
@@ -21,7 +22,7 @@ use kassa_shop::stock::{self, Item, Stock, item_key};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// For each order that has any, the edits that came too late for a charge. Payment remembers those today.
+/// For each cart, the edits that arrived too late for its checkout. Today the payment shard stores these.
 pub type VoidEdits = BTreeMap<old::request::OrderId, Vec<OpId>>;
 
 /// A shard without records, in memory alone.
@@ -29,7 +30,7 @@ pub fn empty(shard: Shard) -> State {
     State::new(shard, None, Arc::new(()))
 }
 
-/// The batches and their keys. Which disks were replaced does not matter to a cluster on new ones.
+/// Translates the batches and their idempotency keys. The list of replaced disks is dropped, because all disks are new.
 pub fn cluster(old: &Replayed<old::cluster::Cluster>) -> State {
     let (mut state, mut cluster) = (with_keys(Module::Cluster, old), Cluster::default());
     for old_batch in old.batches() {
@@ -77,7 +78,7 @@ pub fn payment(old: &Replayed<old::payment::Payments>, void_edits: &VoidEdits) -
     state
 }
 
-/// The orders. What one of the `batches` has replaced is left out.
+/// Translates the carts, except what one of the `batches` has replaced.
 pub fn orders(old: &mut Orders, batches: &[old::batch::BatchRecord]) -> (State, VoidEdits) {
     let (mut state, mut void_edits) = (empty(Shard::new(Module::Order, 0)), VoidEdits::new());
     for id in old.ids().collect::<Vec<_>>() {
@@ -130,7 +131,7 @@ fn cart(set: &old::order::OrderSet) -> Vec<(OpId, Operation)> {
         };
         (*id, change)
     });
-    // The lines of a batch or of a refunded receipt are no edits. Each that has lost units gets a removal of its own.
+    // Lines that come from a batch or a refunded receipt are not edits. Each such line that has lost units needs its own removal.
     let lines = old::order::base(set).into_iter().filter(|line| left(line.id) < line.units).map(|line| {
         let (item, units) = (line.item.as_str().into(), line.units - left(line.id));
         (line.id, EditKind::Removed { item, units, before: line.position + 1 })
@@ -153,13 +154,14 @@ fn with_keys<M: old::machine::Machine>(module: Module, old: &Replayed<M>) -> Sta
     state
 }
 
-/// Keys expired in buckets of ten minutes, and do in longer ones today. Stretching time keeps each key in its bucket.
+/// Idempotency keys expire in buckets, which were ten minutes long and are longer today. Scaling the time keeps each key in its
+/// bucket.
 fn time(old: kassa_e732328::time::ShardTime) -> ShardTime {
     let stretched = u128::from(old.0) * u128::from(keys::KEPT.0) / u128::from(old::keys::KEPT.0);
     ShardTime(stretched.try_into().expect("a shard is younger than 500,000 years"))
 }
 
-/// A ballot had an epoch before its round. One number keeps the order of both.
+/// An old ballot had an epoch and a round. Packing both into today's round keeps the order of ballots.
 pub fn round(old: old_ids::Ballot) -> u64 {
     let round = u32::try_from(old.round).expect("a shard has had fewer than 2^32 leaders");
     u64::from(old.epoch) << 32 | u64::from(round)

@@ -1,8 +1,8 @@
 //! Deletes the temporary copies of a shop when a signal ends the command.
 //!
-//! The commands that make such copies compute for minutes, on several threads, and a directory cannot be deleted reliably while those
-//! write to it. So the process becomes `kassa clean-up` by `exec`, which ends all threads at once. It keeps its id, so whoever waits
-//! for the command also waits for the deletion.
+//! The commands that make such copies run for minutes on several threads, and a directory cannot be deleted reliably while
+//! threads write to it. So the process calls `exec` to become `kassa clean-up`, which ends all threads at once. The process id
+//! stays the same, so a parent that waits for the command also waits for the deletion.
 
 use super::{remove, workspace};
 use anyhow::Context;
@@ -63,9 +63,9 @@ fn kinds() -> impl Iterator<Item = SignalKind> {
     [SignalKind::interrupt(), SignalKind::terminate()].into_iter().chain(hang_up)
 }
 
-/// Ends the process as a crash would, but for deleting its workspaces and its copies of stores.
+/// Deletes the process's workspaces and its copies of stores, and exits without any other clean-up.
 pub fn clean_up_and_exit(exit: u8) -> ! {
-    // While these are held, no thread makes another directory.
+    // While these locks are held, no thread can create another directory.
     let (workspaces, copies) = (workspace::in_use(), copies_in_use());
     if workspaces.is_empty() && copies.is_empty() {
         std::process::exit(exit.into());

@@ -1,8 +1,7 @@
-//! The data directory of a local cluster: whose it is, and what is fixed in it.
+//! The data directory of `kassa up`: its marker file, its lock, and the cluster's size.
 //!
-//! `cluster.toml` marks the directory as made by kassa and keeps what a restart must find again: how many
-//! pods there are, and how many of them hold each module. The lock is on the directory itself, so that it goes
-//! with the process that held it.
+//! The marker `cluster.toml` shows that kassa made the directory. The marker also records how many pods formed the cluster, and
+//! how many of them held each module. The lock is on the directory itself, and is released when its process ends.
 
 use crate::data::{self, LAYOUT as MARKER, is_number, is_pod_name, stopped};
 use anyhow::Context;
@@ -19,16 +18,16 @@ use std::path::{Path, PathBuf};
 
 /// How the marker begins.
 const MADE_BY: &str = "# Made by `kassa up`";
-/// What there may be besides it and the pods.
+/// The other names that kassa creates in the data directory, besides the marker and the pods.
 const OWN: [&str; 7] = [data::RESTORED, "cluster.new", "nginx", "tls", "urls", "urls.new", "torture.html"];
-/// A cluster from before a conversion is kept under this name in the data directory, or beside it with this ending.
+/// After a conversion, the old cluster is kept under this name inside the data directory, or beside it with this suffix.
 pub const KEPT: &str = "e732328";
-/// As many as survive the loss of one.
+/// The fewest pods that survive the loss of one.
 pub const PODS_DEFAULT: u16 = 3;
-/// Pods of one machine; beyond this the machine, not the cluster, is what one learns about.
+/// The most pods on one machine. With more, a test would measure the machine and not the cluster.
 pub const PODS_MAX: u16 = 16;
 
-/// How large a cluster is, where that is said.
+/// The size of a cluster, as far as the user or the marker gives it.
 #[derive(Args, Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Size {
     /// How many pods; fixed once a data directory holds a cluster [default: 3]
@@ -63,24 +62,25 @@ impl Size {
     /// The text of the marker of a cluster that forms with this size.
     ///
     /// # Errors
-    /// None: numbers have a form.
+    /// Never in practice, because TOML can encode any of these numbers.
     pub fn marker(self) -> anyhow::Result<String> {
         let size = toml::to_string(&Self { pods: Some(self.pods()), ..self })
             .context("cannot write down the size")?;
         Ok(format!("{MADE_BY}; what is fixed for this cluster.\n{size}"))
     }
 
-    /// The size that the cluster in `data` formed with; this one, if there is none.
+    /// The size with which the cluster in `data` formed, or `self` if `data` has no cluster.
     ///
     /// # Errors
-    /// If this one is neither that size nor the one that the cluster was scaled to, or the marker is damaged.
+    /// If `self` is neither the cluster's original size nor its current size, or if the marker is damaged.
     pub fn of_cluster_in(self, data: &Path) -> anyhow::Result<Self> {
         let marker = data.join(MARKER);
         let Ok(text) = std::fs::read_to_string(&marker) else { return Ok(self) };
         let known: Self = toml::from_str(&text)
             .map_err(|error| fail::usage(format!("{} is damaged: {}", marker.display(), error.message())))?;
         let formed = [known.pods, known.payment_pods, known.stock_pods].map(|it| it.unwrap_or(known.pods()));
-        // Only the stores know of `kassa scale`, and only a size that differs needs them.
+        // Only the stores record the size after `kassa scale`. They are read only if the requested size differs from the
+        // marker's.
         let scaled = LazyCell::new(|| -> anyhow::Result<[u16; 3]> {
             let (data, _lock) = lock(data)?;
             let plan = stopped::newest_plan(&data::pods_in(&data)?);
@@ -102,10 +102,10 @@ impl Size {
     }
 }
 
-/// Locks a directory that is there, and gives its full path.
+/// Locks an existing directory, and returns its absolute path with the lock.
 ///
 /// # Errors
-/// Where it is in use, or cannot be read.
+/// If the directory is in use, or cannot be read.
 pub fn lock(path: &Path) -> anyhow::Result<(PathBuf, File)> {
     let shown = path.display();
     let path = path.canonicalize().with_context(|| format!("cannot find the data directory {shown}"))?;
@@ -118,10 +118,10 @@ pub fn lock(path: &Path) -> anyhow::Result<(PathBuf, File)> {
     Ok((path, lock))
 }
 
-/// Takes the directory for as long as the lock lives. Makes it where it is not there.
+/// Creates the data directory if necessary, and locks it until the returned file is dropped.
 ///
 /// # Errors
-/// Where it is another's, is in use, or cannot be read or written.
+/// If kassa did not make the directory, or if the directory is in use or cannot be read or written.
 pub fn take(path: &Path) -> anyhow::Result<(PathBuf, File)> {
     let shown = path.display();
     check_is_text(path)?;
@@ -155,10 +155,11 @@ fn check_is_text(path: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Makes a directory that was taken that of a cluster of this `size`; empties it first if that is asked for.
+/// Writes the marker for a cluster of this `size` into a directory that [`take`] has locked. With `fresh`, empties the directory
+/// first.
 ///
 /// # Errors
-/// Where it holds what is not kassa's, or cannot be written.
+/// If emptying would delete a file that is not kassa's, or if the directory cannot be written.
 pub fn begin(path: &Path, fresh: bool, size: Size) -> anyhow::Result<()> {
     if fresh {
         clear(path)?;
@@ -173,8 +174,8 @@ fn is_own(name: &str) -> bool {
     OWN.contains(&name) || name.ends_with(BEING_WRITTEN) || pod.or(evidence).is_some_and(is_number)
 }
 
-/// Everything but the marker, which goes last by being written anew: a run that was cut short can be
-/// repeated. If anything is there that kassa does not make, all is left. Litter stays, and so does a cluster from before a conversion.
+/// Deletes the cluster in `path`. Deletes nothing if the directory has a file that kassa did not make. The marker stays, so that
+/// an interrupted run can be repeated. So do [`litter`] and a cluster that was kept from before a conversion.
 fn clear(path: &Path) -> anyhow::Result<()> {
     let mut entries = litter::entries(path).with_context(|| format!("cannot read {}", path.display()))?;
     entries.retain(|entry| {
@@ -256,7 +257,7 @@ mod tests {
         std::fs::write(dir.path().join("pod-3.log"), "left").expect("written");
         drop(open(dir.path(), true, pods(1)).expect("its own"));
         assert!(!dir.path().join("pod-0").exists());
-        // What lies among its files is not lost with them.
+        // A user's file among kassa's files is not deleted.
         std::fs::write(&photo, "mine").expect("written");
         std::fs::create_dir(dir.path().join("pod-0")).expect("made");
         let error = open(dir.path(), true, pods(1)).expect_err("a photo");

@@ -1,11 +1,13 @@
 //! The directories of stopped pods, for the commands that read, make or delete them.
 //!
-//! A command deletes and overwrites only what kassa made, and what a command only reads may be read-only.
+//! A command deletes and overwrites only files that kassa made. Directories that a command only reads may be read-only.
 //!
 //! # Layout
-//! This file finds pods and knows their files. [`release`] says which release wrote a directory, [`stopped`] reads one,
-//! [`new_pod`] writes one, and [`new_cluster`] all those of a restore. A [`workspace`] holds new directories until they are whole, and a
-//! [`volume`] takes one pod's. [`interrupt`] deletes what is unfinished when a signal comes.
+//! - This file finds the directories of pods, and knows which files are kassa's.
+//! - [`layout`] manages the data directory of `kassa up`.
+//! - [`stopped`] reads one pod, [`new_pod`] writes one pod, and [`new_cluster`] writes all pods of a restore or a recovery.
+//! - A [`workspace`] holds new directories until they are complete, and a [`volume`] receives one restored pod.
+//! - [`interrupt`] deletes unfinished directories when a signal arrives.
 
 pub mod interrupt;
 pub mod layout;
@@ -26,12 +28,12 @@ use std::path::{Path, PathBuf};
 
 pub use kassa_server::release::LAYOUT;
 
-/// Where `kassa up` works while it converts the data directory that holds this one.
+/// The subdirectory in which `kassa up` works while it converts a data directory.
 pub const CONVERTING: &str = "kassa-converting";
 /// In a data directory that `kassa restore` made: the settings of its cluster.
 pub const RESTORED: &str = "restored.toml";
 pub const IDENTITY: &str = "identity";
-/// In a pod that `kassa convert` made: from which disks.
+/// The file in a converted pod's directory that names the disks from which the pod was converted.
 pub const CONVERTED: &str = "converted";
 /// What a pod's directory holds besides its stores.
 const FILES: [&str; 9] =
@@ -40,7 +42,7 @@ const FILES: [&str; 9] =
 /// The directory itself if it is a pod's, else the pods in it.
 ///
 /// # Errors
-/// Where there is no pod.
+/// If `dir` holds no pod, or cannot be read.
 pub fn pods(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
     if is_pod(dir) {
         return Ok(vec![dir.to_owned()]);
@@ -72,7 +74,7 @@ pub fn all_pods(dirs: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
 /// The pods in `dir`, in order of name.
 ///
 /// # Errors
-/// If it cannot be listed.
+/// If `dir` cannot be listed.
 pub fn pods_in(dir: &Path) -> io::Result<Vec<PathBuf>> {
     let mut pods: Vec<PathBuf> =
         litter::entries(dir)?.iter().map(|entry| entry.path()).filter(|path| is_pod(path)).collect();
@@ -130,7 +132,7 @@ pub fn remove_pod(dir: &Path) -> io::Result<()> {
     }
 }
 
-/// Deletes a file, a link, or a directory with all in it. There may be none.
+/// Deletes a file, a link, or a directory with its contents. A missing path is not an error.
 ///
 /// # Errors
 /// If the file system refuses.

@@ -1,4 +1,4 @@
-//! The pods that a restore writes, as its [`Tables`].
+//! The stores of the pods that a restore or a recovery writes, behind the trait [`Tables`].
 
 use super::new_pod::NewPod;
 use bytes::Bytes;
@@ -25,7 +25,7 @@ use xxhash_rust::xxh3::xxh3_128_with_seed;
 pub struct NewCluster {
     /// A pod of this cluster without data. It knows where each shard belongs.
     blank: Node,
-    /// That of any pod, but for its number and its disk.
+    /// The template for each pod's identity. Only the pod's number and its disk differ.
     identity: Identity,
     disks: Disks,
 }
@@ -36,7 +36,7 @@ pub struct Disks(Arc<Stores>);
 struct Stores {
     placement: BTreeMap<Shard, Vec<PodId>>,
     pods: BTreeMap<PodId, NewPod>,
-    /// Takes the shards that none of those pods holds, since a restore reads all shards back.
+    /// A scratch pod for the shards that none of `pods` holds. A restore of a single pod still reads all shards back.
     spare: Option<NewPod>,
 }
 
@@ -54,7 +54,7 @@ impl NewCluster {
     /// Makes `pod-N` in `output` for each pod, or for `only` one. `seed` decides the ids of the disks.
     ///
     /// # Errors
-    /// Here and below: if a disk fails or is full.
+    /// If a disk fails or is full.
     pub fn create(
         config: &Config,
         seed: u128,
@@ -123,7 +123,7 @@ impl Stores {
     }
 }
 
-/// A restore must not go on from guessed records.
+/// Ends the process on a read error, because a restore must not continue with missing records.
 fn read<T>(shard: Shard, result: Result<T, ReadError>) -> T {
     result.unwrap_or_else(|error| fail_stop(&format!("{shard}: {error}")))
 }

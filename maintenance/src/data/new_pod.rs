@@ -1,4 +1,4 @@
-//! Writes the directory of a pod that begins with records.
+//! Writes the directory of a new pod that starts with existing records.
 
 use super::stopped::STALL_MAX;
 use anyhow::Context;
@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Record bytes in one batch, about.
+/// The approximate size of one write to a store.
 const BATCH_BYTES: usize = 4 << 20;
 /// The stores of all pods may be open at the same time.
 const OPEN_FILES_MAX: usize = 16;
@@ -31,7 +31,7 @@ impl NewPod {
     /// Makes `pod-N` in `data`, with empty stores.
     ///
     /// # Errors
-    /// Here and below: if the disk fails or is full.
+    /// If the disk fails or is full.
     pub fn create(data: &Path, pod: PodId) -> anyhow::Result<Self> {
         let dir = data.join(format!("pod-{}", pod.0));
         std::fs::create_dir(&dir).with_context(|| format!("{} cannot be made", dir.display()))?;

@@ -18,10 +18,10 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// A slow disk is no fault here: no request waits for it.
+/// How long a disk may stall. The limit is generous, because no client waits for these commands.
 pub const STALL_MAX: Duration = Duration::from_secs(600);
 
-/// A pod with its log read back, and with every entry that it had accepted taken for decided.
+/// A pod whose log has been replayed. Every log entry that the pod had accepted is treated as chosen.
 pub struct StoppedPod {
     pub dir: PathBuf,
     pub identity: Identity,
@@ -43,7 +43,7 @@ impl StoppedPod {
     /// Compares only the newest table files with their checksums, and copies to a temporary place.
     ///
     /// # Errors
-    /// As above.
+    /// As [`Self::read_checked`].
     pub fn read(dir: &Path) -> anyhow::Result<Self> {
         Self::read_with(dir, &places_for_copies(dir), 0)
     }
@@ -81,7 +81,7 @@ pub fn newest_plan(pods: &[PathBuf]) -> Option<PlanStatus> {
     plans.max_by_key(|(newest, _)| *newest).map(|(_, plan)| plan)
 }
 
-/// As the pod in `dir` was configured, as far as its identity says so: all that its state depends on.
+/// Rebuilds the configuration of the pod in `dir` from its identity, which has every setting that the stored state depends on.
 ///
 /// # Errors
 /// If this build accepts no such configuration.

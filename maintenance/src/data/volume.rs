@@ -1,4 +1,4 @@
-//! A directory that is there already and gets one restored pod, such as a mounted volume.
+//! An existing directory, such as a mounted volume, that receives one restored pod.
 //!
 //! A mount point cannot be renamed, so the pod's stores are moved into it one by one. The identity comes last: without one, no pod
 //! starts on these stores, and the next restore deletes them.
@@ -22,7 +22,7 @@ pub struct Volume {
 }
 
 impl Volume {
-    /// For a pod of the cluster with this id.
+    /// Locks `dir` for a pod of the cluster with this id, and deletes the stores that an interrupted restore left there.
     ///
     /// # Errors
     /// If the directory is in use, or holds a pod of another cluster.
@@ -51,7 +51,7 @@ impl Volume {
         Ok(Self { dir: dir.to_owned(), is_restored, _lock: lock })
     }
 
-    /// Whether an earlier run has done all.
+    /// Whether an earlier run has already finished this same restore.
     pub const fn is_restored(&self) -> bool {
         self.is_restored
     }
@@ -62,7 +62,8 @@ impl Volume {
 
     /// Moves the pod out of the workspace.
     pub fn fill(self, workspace: &Workspace, pod: PodId) -> anyhow::Result<()> {
-        // A signal would delete the workspace, by which the next restore knows that these stores are unfinished.
+        // Hold back signals. A signal would delete the workspace, whose presence tells the next restore that these stores are
+        // unfinished.
         let _uninterrupted = workspace::in_use();
         let from = workspace.output().join(format!("pod-{}", pod.0));
         for name in NAMES.into_iter().chain([IDENTITY]) {

@@ -1,4 +1,5 @@
-//! Where a command builds a new data directory. The result gets its name by one rename, so a directory of that name is whole.
+//! A workspace is where a command builds a new data directory. One rename moves the result into place, so an incomplete result
+//! never appears under its final name.
 //!
 //! Only its owner can enter a workspace, and a signal deletes it: see `interrupt`.
 
@@ -13,7 +14,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-/// Appended to the name of the result. It is no name that somebody would choose for a directory of their own.
+/// The suffix of a workspace's name. Users are unlikely to choose it for a directory of their own.
 pub const UNFINISHED: &str = ".kassa-unfinished";
 /// The result, while it is written.
 pub const OUTPUT: &str = "new";
@@ -28,7 +29,7 @@ pub struct Workspace {
 }
 
 impl Workspace {
-    /// For a result that is to be named `into`, and is made from the directories `sources`.
+    /// Creates a workspace next to `into`, for a result that is built from the directories `sources`.
     ///
     /// # Errors
     /// As [`Self::at`], or if a source lies where the workspace would be.
@@ -93,7 +94,7 @@ impl Workspace {
             }
             lock => lock.with_context(|| format!("{shown} cannot be made"))?,
         };
-        // Some file systems have no modes. The result inside keeps the usual one.
+        // Errors are ignored, because some file systems have no permissions. The result inside keeps the default permissions.
         let _ = lock
             .metadata()
             .and_then(|it| lock.set_permissions(Permissions::from_mode(it.permissions().mode() & !0o077)));
@@ -115,10 +116,10 @@ impl Workspace {
         self.dir.join(COPIES)
     }
 
-    /// Gives the result its name.
+    /// Renames the result to `into`.
     ///
     /// # Errors
-    /// If the file system refuses, as it does where `into` has come to hold something meanwhile.
+    /// If the rename fails, for example because somebody has put files at `into` meanwhile.
     pub fn finish(&self, into: &Path) -> anyhow::Result<()> {
         let renamed = sync_directory(&self.output()).and_then(|()| rename(&self.output(), into));
         renamed.with_context(|| format!("{} cannot be made", into.display()))
@@ -146,7 +147,7 @@ impl Drop for Workspace {
     }
 }
 
-/// The workspaces of this process. A signal waits while the list is held.
+/// Locks the list of this process's workspaces. The signal handler waits while the lock is held.
 pub(super) fn in_use() -> MutexGuard<'static, BTreeSet<PathBuf>> {
     static IN_USE: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
     IN_USE.lock()
@@ -173,7 +174,7 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     sync_directory(parent(from))
 }
 
-/// Writes a new file, durably but for its name in the directory.
+/// Writes and syncs a new file. The caller has to sync the directory.
 pub fn write_file(path: &Path, bytes: &[u8]) -> anyhow::Result<()> {
     let written =
         File::create_new(path).and_then(|mut file| file.write_all(bytes).and_then(|()| file.sync_all()));

@@ -8,7 +8,7 @@ use std::error::Error;
 
 pub const WITHOUT_CONDITIONS: &str = "if the server has no conditional writes, set AWS_CONDITIONAL_PUT=disabled, \
                                       and make sure yourself that only one backup writes there";
-/// Of the server's explanation.
+/// The most characters of the server's explanation that are shown.
 const CHARACTERS_MAX: usize = 500;
 
 fn causes<'a>(error: &'a (dyn Error + 'static)) -> impl Iterator<Item = &'a (dyn Error + 'static)> {
@@ -73,7 +73,7 @@ fn explanation(body: &str) -> String {
     };
     let words = |part: &String| part.split_whitespace().collect::<Vec<_>>().join(" ");
     let text = parts.iter().map(words).filter(|part| !part.is_empty()).map(|part| format!(": {part}"));
-    // Secrets go first, since one that is cut in two would not be found.
+    // Remove secrets before shortening the text, because half of a secret would not be recognized.
     let text = secrets().iter().fold(text.collect::<String>(), |text, secret| text.replace(secret, "…"));
     text.chars().take(CHARACTERS_MAX).collect()
 }

@@ -1,4 +1,4 @@
-//! What lies between `object_store` and the network. It adds self-signed certificates, and warns of a bucket's settings.
+//! The HTTP client under `object_store`. It adds support for self-signed certificates, and warns of risky bucket settings.
 
 use async_trait::async_trait;
 use hyper::{HeaderMap, Method};
@@ -13,9 +13,9 @@ use std::path::PathBuf;
 use std::sync::{Once, OnceLock};
 use std::time::Duration;
 
-/// For one request, with its body of some megabytes.
+/// The time-out for one request, whose body may have several megabytes.
 pub const REQUEST_WAIT: Duration = Duration::from_secs(120);
-/// As the library's own client has it.
+/// The same time-out as in the default client of `object_store`.
 const CONNECT_WAIT: Duration = Duration::from_secs(5);
 pub const CERTIFICATES: &str = "SSL_CERT_FILE";
 
@@ -34,7 +34,7 @@ struct Service {
     /// The library's client. It knows all `AWS_` variables and the machine's CAs, but takes no other verifier of certificates.
     usual: HttpClient,
     options: ClientOptions,
-    /// Takes over once it has reached a server whose certificate `usual` refuses.
+    /// The client that trusts `SSL_CERT_FILE`. It replaces `usual` after reaching a server whose certificate `usual` refused.
     self_signed: OnceLock<HttpClient>,
 }
 
@@ -43,7 +43,8 @@ impl HttpService for Service {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let is_upload = request.method() == Method::PUT;
         let response = self.send(request).await.map_err(|error| {
-            // The library repeats every failed connect, and a certificate does not get better.
+            // The library retries every failed connection. Change the error's kind, because a retry cannot fix a refused
+            // certificate.
             if trust::refusal(&error).is_some() {
                 HttpError::new(HttpErrorKind::Unknown, error)
             } else {

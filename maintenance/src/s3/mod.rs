@@ -1,7 +1,7 @@
-//! The client for S3 and its like, set up by the usual `AWS_` variables.
+//! The client for S3 and compatible servers, configured by the usual `AWS_` variables.
 //!
-//! No file of a backup comes near the 5 GB that one PUT may have, so nothing is uploaded in parts. The library follows the pages of a
-//! listing, and repeats a request after a lost connection or a 5xx. Where providers differ, a refused upload is sent in its other form.
+//! No file of a backup comes near the 5 GB limit of one PUT, so there are no multipart uploads. The library follows the pages of
+//! a listing, and retries after a lost connection or a 5xx. An upload that is refused with 400 is retried with a checksum header.
 
 pub mod errors;
 mod http;
@@ -17,7 +17,7 @@ use std::time::Duration;
 
 /// No retry of a request begins after this time. `--follow` then says what is wrong, and tries again by itself.
 const RETRIES_WITHIN: Duration = Duration::from_secs(15);
-/// So the last retry comes close to that time.
+/// The longest pause between retries. It is short, so that retries continue almost until [`RETRIES_WITHIN`].
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 const SECRETS: [&str; 3] = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
 
@@ -74,9 +74,9 @@ impl Bucket {
 }
 
 fn builder() -> Result<AmazonS3Builder, String> {
-    // It fails only if a provider is installed already.
+    // This call fails only if a provider is installed already.
     let _ = trust::provider().install_default();
-    // The image has no certificates of its own. The machine's count too.
+    // The container image has no root certificates, so add the bundled ones to the machine's.
     let roots =
         webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter().filter_map(|root| Certificate::from_der(root).ok());
     let options = roots

@@ -21,7 +21,7 @@ pub async fn audit_backup(url: &str, at: Option<&str>) -> anyhow::Result<Verdict
         damaged: problems.iter().map(Error::to_string).collect(),
         ..Verdict::default()
     };
-    // First, since reading the whole backup may take long.
+    // Made first, so that a bad `TMPDIR` is reported before the long read of the whole backup.
     let workspace = Workspace::temporary("kassa-audit-")?;
     let histories = match reader::verify_histories(&store, progress::show("reading all files")).await {
         Err(error @ Error::Damaged(..)) => return Ok(damaged(&[error])),
@@ -37,7 +37,7 @@ pub async fn audit_backup(url: &str, at: Option<&str>) -> anyhow::Result<Verdict
         return Ok(damaged(&problems));
     }
     let mut moment = Moment::open(&store, at).await.map_err(|error| store.failure(&error))?;
-    // The backup alone has what the cluster has trimmed, so that is audited too.
+    // Only the backup still has the entries that the cluster has trimmed, so restore and audit those too.
     moment.history.last_trim = moment.history.trimmed;
     say(&format!(
         "all files of {store} are whole, and it can be restored to any time {}",

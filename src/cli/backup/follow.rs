@@ -1,4 +1,5 @@
-//! `kassa backup --follow`: runs again and again, outlasts failures of the cluster and of the target, and ends with a last run.
+//! `kassa backup --follow`: updates the backup every few seconds, and retries when the cluster or the target fails. A signal ends
+//! the command after one last run.
 
 use super::BackupArgs;
 use super::keeper::{Keeper, withdraw};
@@ -17,15 +18,15 @@ use std::time::Duration;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep};
 
 const RUN_EVERY: Duration = Duration::from_secs(5);
-/// An idle cluster has nothing to copy. A run now and then still moves the last restorable time on.
+/// An idle cluster has nothing to copy, but an occasional run still advances the latest restorable time.
 const IDLE_RUN_EVERY: Duration = Duration::from_secs(60);
 const SCAN_EVERY_MS: u64 = 24 * 60 * 60 * 1_000;
-/// After a scan has ended or failed, the next one waits at least so long. Runs go on meanwhile.
+/// The shortest wait after a scan has ended or failed. Runs continue meanwhile.
 const SCAN_AGAIN_AFTER: Duration = Duration::from_secs(300);
-/// Between two comparisons of the files, for each thousand files: that many fit into one answer of S3.
+/// The interval between two checks for lost files, for each thousand files. One S3 listing holds a thousand.
 const COMPARE_EVERY: Duration = Duration::from_secs(10);
 const COMPARE_EVERY_MAX: Duration = Duration::from_secs(300);
-/// From the signal to the exit. Kubernetes kills a pod after 30 s.
+/// The longest time from the signal to the exit. Kubernetes kills a pod after 30 s.
 const LAST_RUN_WITHIN: Duration = Duration::from_secs(20);
 const LAST_RUN_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
@@ -40,13 +41,13 @@ struct Follower<'a> {
 /// How far the backup has come.
 #[derive(Default)]
 struct Standing {
-    /// What the last run has written, and when. `None` before the first run, and after damage.
+    /// The manifest that the last run wrote, and when. `None` before the first run, and after damage was found.
     last: RefCell<Option<(Manifest, Instant)>>,
-    /// What was said last, while runs fail.
+    /// The error that was last shown to the user. `None` while runs succeed.
     problem: RefCell<Option<String>>,
 }
 
-/// Ends after a signal and a last run, or with an error that no later attempt can mend.
+/// Returns after a signal and a last run, or with an error that no retry can fix.
 pub async fn follow(args: &BackupArgs, place: Place) -> anyhow::Result<Exit> {
     let (stop, standing) = (Stop::listen()?, Standing::default());
     let why = tokio::select! {
@@ -102,14 +103,15 @@ fn ticks() -> Interval {
 }
 
 impl Follower<'_> {
-    /// Names are looked up each time, since pods get new addresses.
+    /// Connects anew for each run, because the pods' DNS names may have new addresses.
     async fn connect(&self) -> Result<Remote> {
         Remote::connect(&self.args.cluster)
             .await
             .map_err(|error| kassa_books::Error::Unavailable(format!("{error:#}")).into())
     }
 
-    /// A run that is under way at the signal is finished first. Were it dropped, its write of the manifest could come after the last run's.
+    /// A run that is under way when the signal arrives is finished first. If that run were cancelled, its write of the manifest
+    /// could still arrive after the last run's write.
     async fn run_until_stopped(&self, stop: &Stop) -> Result<()> {
         let mut ticks = ticks();
         while stop.or_cancel(ticks.tick()).await.is_some() {
@@ -122,7 +124,8 @@ impl Follower<'_> {
         Ok(())
     }
 
-    /// Gives whether the backup is up to date, and says when that changes. Fails only if no later attempt can succeed.
+    /// Tries one run, and returns whether the backup is now up to date. Tells the user when runs start or stop failing. Returns
+    /// an error only if no retry can succeed.
     async fn attempt(&self, is_last: bool) -> Result<bool> {
         let ran = async {
             let remote = self.connect().await?;
@@ -185,7 +188,7 @@ impl Follower<'_> {
             >= COMPARE_EVERY.saturating_mul(thousands).clamp(COMPARE_EVERY, COMPARE_EVERY_MAX)
     }
 
-    /// Whether a run would add nothing to a recent one.
+    /// Whether this run can be skipped: the last run was recent, and no ledger has grown since.
     async fn is_idle(&self, remote: &Remote) -> Result<bool> {
         let has_work = self.keeper.writer.has_scan() || self.standing.problem.borrow().is_some();
         let recent = self.standing.history().filter(|(_, at)| at.elapsed() < IDLE_RUN_EVERY && !has_work);
@@ -197,7 +200,7 @@ impl Follower<'_> {
             .eq(history.ledgers.iter().map(|it| (it.epoch, it.end))))
     }
 
-    /// Scans beside the runs, so that the backup does not fall behind meanwhile.
+    /// Scans when a scan is due. This runs concurrently with the runs, so that the backup does not fall behind during a scan.
     async fn scan_for_ever(&self) -> Error {
         let mut ticks = ticks();
         loop {

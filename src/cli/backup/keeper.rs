@@ -1,4 +1,4 @@
-//! Brings a backup up to date, and tells the user and the cluster how it stands.
+//! Drives a backup's [`Writer`], and reports the backup's state to the user and to the cluster.
 
 use crate::cli::books::Remote;
 use indicatif::HumanBytes;
@@ -17,7 +17,7 @@ use std::cell::{Cell, RefCell};
 pub struct Keeper<'a> {
     pub store: &'a Store,
     pub writer: Writer<'a, Store>,
-    /// The places of the histories whose damage the user was told of.
+    /// The histories whose damage was already reported to the user, as indexes into the manifest.
     told: RefCell<Vec<usize>>,
     has_ended_a_range: Cell<bool>,
 }
@@ -30,12 +30,12 @@ impl<'a> Keeper<'a> {
         Ok(Self { store, writer, told: RefCell::default(), has_ended_a_range: Cell::new(false) })
     }
 
-    /// Whether the range of times that this command was to continue was found damaged.
+    /// Whether the newest history was found damaged, so that this command had to begin a new range of restorable times.
     pub const fn has_ended_a_range(&self) -> bool {
         self.has_ended_a_range.get()
     }
 
-    /// One run, and a comparison of all files after it. If that finds new damage, another run begins a new range of times.
+    /// Makes one run, and then checks that no file is lost. If the newest history is damaged, a second run begins a new history.
     pub async fn run_and_compare(&self, remote: &Remote, mut wants_scan: bool) -> Result<Manifest> {
         let mut is_second_run = false;
         loop {
@@ -49,7 +49,7 @@ impl<'a> Keeper<'a> {
         }
     }
 
-    /// One run, which relies on the last comparison.
+    /// Makes one run. Checks for lost files only after a scan or after damage.
     pub async fn run(&self, remote: &Remote) -> Result<Manifest> {
         if self.writer.has_scan() || self.writer.newest_damage().is_some() {
             return self.run_and_compare(remote, false).await;
@@ -104,7 +104,7 @@ impl<'a> Keeper<'a> {
         }
     }
 
-    /// What was written, and the times of the histories that are whole.
+    /// Tells the user how much was written, and which times the undamaged histories can restore.
     pub fn summary(&self, manifest: &Manifest) -> String {
         let damage = self.writer.damage();
         let is_whole = |place: &usize| damage.iter().all(|damage| damage.history != *place);

@@ -91,7 +91,8 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<Exit> {
             ))
             .into());
         }
-        // Pods that restore themselves become one cluster only if they agree on all that decides their records.
+        // Pods that restore themselves separately get the same cluster id only if they agree on every input that affects their
+        // records.
         let agreed = |name| {
             xxh3_128(
                 format!("{name} {} {:?} {pods} {shape:?}", moment.scan.index.sha256, moment.time).as_bytes(),
@@ -138,22 +139,22 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<Exit> {
     })
 }
 
-/// A store's error has the exit code of a pod whose disk fails, and here no pod runs.
+/// Changes the exit code of a store's error. The original code means that a running pod's disk has failed, and no pod runs here.
 pub(super) fn unwritten(error: &anyhow::Error) -> Failure {
     fail::impossible(format!("{error:#}\nnothing is restored"))
 }
 
 pub(super) const fn plan(shape: Shape, seed: u128) -> Plan {
-    // The epoch of any other ledger is a time, and so is above 2^40 ms.
+    // Other ledgers use a time in milliseconds as their epoch, which is above 2^40. So this epoch cannot equal theirs.
     Plan { shape, epoch: (seed % (1 << 40)) as u64 | 1, memory_bytes: MEMORY_BYTES }
 }
 
-/// The old cluster's settings, as far as they fit so many pods.
+/// The new cluster's configuration. It keeps those settings of the old cluster that still fit the new number of pods.
 pub(super) fn config(origin: &Origin, pods: u8, shards: u16) -> Result<Config, Failure> {
     let number =
         |key: &str| origin.settings.get(key).and_then(|text| text.parse::<u8>().ok()).unwrap_or_default();
     let (old_pods, old_replicas) = (number("cluster.pods"), number("cluster.replicas"));
-    // A cluster of one pod or two had no choice.
+    // A cluster of one or two pods could not have three replicas. A larger restored cluster gets three.
     let replicas = pods.min(if old_replicas == old_pods { old_replicas.max(3) } else { old_replicas });
     let is_kept = |key: &str| match key {
         "payment.pods" | "stock.pods" => pods == old_pods,

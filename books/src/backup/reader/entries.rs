@@ -12,7 +12,7 @@ use kassa_shop::ledger::Entry;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 
-/// One file of the tail: the entries of each shard in the form of a part, or what is wrong with the file.
+/// One file of the tail: each shard's entries, encoded like a sealed part. An error if the file is damaged.
 pub(super) type TailFile = Result<BTreeMap<Shard, Bytes>>;
 
 /// Reads the files of the tail that may have entries up to `time`.
@@ -44,11 +44,12 @@ pub(super) async fn read_tail(
     Ok(read)
 }
 
-/// The entries of several shards. Of one millisecond payment's come first, so each decision comes before its entries at stock.
+/// The entries of several shards, merged by time. Within one millisecond payment's entries come first, so a decision always comes
+/// before the stock entries that it caused.
 pub(in crate::backup) struct Merged<'a, T> {
     moment: &'a Moment<'a, T>,
     ledgers: Vec<Ledger<'a>>,
-    /// The time of each ledger's first entry, whether the ledger is of stock, and its place.
+    /// For each ledger: the time of its next entry, whether it is a stock ledger, and its index in `ledgers`.
     next: BinaryHeap<Reverse<(LedgerTime, bool, usize)>>,
 }
 
@@ -58,7 +59,7 @@ struct Ledger<'a> {
     /// Entries before this position are read already, or are not wanted.
     from: Position,
     first: Option<(Position, Entry)>,
-    /// Of the part that is being read. Entries are decoded one at a time, since a part of every shard is in memory.
+    /// The unread bytes of the current part. Entries are decoded one at a time, because a part of every shard is in memory.
     rest: Bytes,
     pieces: std::vec::IntoIter<Piece<'a>>,
 }
@@ -120,9 +121,9 @@ impl<'a> Ledger<'a> {
         Self { shard, from, first: None, rest: Bytes::new(), pieces: pieces.into_iter() }
     }
 
-    /// The next entry that is wanted.
+    /// Returns the next entry at or after `from`.
     async fn read(&mut self, moment: &Moment<'_, impl Target>) -> Result<Option<(Position, Entry)>> {
-        // Why there is a gap before the next stored entry.
+        // The error of a damaged file that was skipped on the way to the next entry.
         let mut gap = None;
         loop {
             let (shard, from) = (self.shard, self.from);

@@ -1,4 +1,5 @@
-//! Carts have no ledger, so they are restored as they were scanned. What was paid for each comes from payment, and is exact.
+//! Restores carts. Edits of carts are in no ledger, so a cart's lines are those of the scan. Its payments come from the restored
+//! payment shard, and are exact.
 
 use super::Work;
 use super::shards::{Replica, Tables};
@@ -17,7 +18,7 @@ use kassa_shop::restore::Shape;
 
 const PAGE: usize = 4_096;
 
-/// For a backup that has carts: fails if they would have to move. A cart's id names its shard.
+/// Called when the backup has carts. Fails if the number of shards changes, because a cart's id contains its shard's number.
 pub(super) fn check_stay(moment: &Moment<'_, impl Target>, shape: Shape) -> Result<()> {
     if shape.keeps_carts && shape.shards != moment.shards() {
         return Err(Error::Refused(
@@ -36,13 +37,13 @@ pub(super) fn check_scan(moment: &Moment<'_, impl Target>, shape: Shape) -> Resu
     if has_carts { check_stay(moment, shape) } else { Ok(()) }
 }
 
-/// Whether the shard has a cart that was created under this id. It may be removed.
+/// Whether the shard has a cart that was created under this id, even if the cart was removed since.
 fn is_created(carts: &mut State, id: &OrderId) -> bool {
     CartStore { records: carts, batches: &[] }.load(id).is_some_and(|set| set.user().is_some())
 }
 
-/// Writes to a cart what payment has committed for it. A cart that the scan has missed is made from that.
-fn merge(carts: &mut State, cart: &CartRef, record: &CartPayments) {
+/// Applies payment's record of a cart to the cart. If the scan missed the cart, creates the cart from that record.
+fn merge(carts: &mut State, cart: &OrderRef, record: &OrderPayments) {
     let mut operations: Vec<_> =
         order::derived(record).filter(|_| !breaks::is("restore-ignores-receipts")).collect();
     if !operations.is_empty() && cart.order.index().is_none() && !is_created(carts, &cart.order) {
@@ -52,7 +53,7 @@ fn merge(carts: &mut State, cart: &CartRef, record: &CartPayments) {
 }
 
 impl<T: Target, D: Tables> Work<'_, T, D> {
-    /// Gives the number of prepayments that were given back.
+    /// Writes all carts, and returns the number of prepayments that were refunded.
     pub(super) async fn restore_carts(&mut self, payment: &mut [Replica<Payments>]) -> Result<u64> {
         let (moment, mut prepaid) = (self.moment, Vec::new());
         for (place, replica) in payment.iter().enumerate() {
@@ -85,8 +86,9 @@ impl<T: Target, D: Tables> Work<'_, T, D> {
         Ok(self.return_prepayments(prepaid, payment))
     }
 
-    /// Nobody could cancel the prepayment for a cart that is gone. It may be in another shard than the cart, since any user may pay.
-    fn return_prepayments(&self, prepaid: Vec<(usize, CartRef)>, payment: &mut [Replica<Payments>]) -> u64 {
+    /// Refunds each prepayment whose cart was not restored, because nobody could cancel it later. A prepayment may be in another
+    /// shard than its cart, since any user may pay.
+    fn return_prepayments(&self, prepaid: Vec<(usize, OrderRef)>, payment: &mut [Replica<Payments>]) -> u64 {
         let batches: Vec<_> =
             self.batches.values().filter(|it| matches!(it.load, Load::Orders { .. })).cloned().collect();
         let mut returned = 0;

@@ -1,7 +1,8 @@
-//! Carries out the decisions in the cut that had not reached stock.
+//! Finishes the purchases and other decisions that were unfinished at the restored time: payment had decided, but stock had not
+//! yet moved the units. The restore moves those units. A purchase that payment had not yet decided leaves no trace.
 //!
-//! The scan has waited for all decisions before its noted positions. The later ones are matched with stock's entries in the order of
-//! time, so only those that are open at once take memory.
+//! The scan waited until stock had carried out all decisions from before the scan. Later decisions are matched with stock's
+//! entries in order of time, so only the decisions that are unfinished at the same moment take memory.
 
 use super::Work;
 use super::shards::{Replica, Tables, states};
@@ -16,7 +17,7 @@ use kassa_shop::stock::{Owed, Stock};
 use std::collections::{BTreeMap, HashMap};
 
 impl<T: Target, D: Tables> Work<'_, T, D> {
-    /// Gives the number of entries that stock has made.
+    /// Carries out the unfinished decisions, and returns the number of stock entries that this made.
     pub(super) async fn complete(
         &mut self,
         payment: &mut [Replica<Payments>],
@@ -27,7 +28,7 @@ impl<T: Target, D: Tables> Work<'_, T, D> {
             .into_iter()
             .flat_map(|it| (0..moment.shards()).map(move |no| Shard::new(it, no)));
         let mut entries = moment.entries(all, |shard| moment.noted(shard)).await?;
-        // With their places in payment's order, since a hold has to come before its capture.
+        // Unfinished decisions are numbered in payment's order, because a hold has to be carried out before its capture.
         let (mut open, mut count) = (HashMap::<(Cause, ItemId), (u64, Owed)>::new(), 0);
         while let Some((.., entry)) = entries.next().await? {
             if let Some(cause) = entry.decides() {

@@ -1,9 +1,9 @@
-//! Makes the records of a new cluster, as the books of the old one were at one moment.
+//! Builds the records of a new cluster from a backup, as the old cluster's books were at one moment.
 //!
-//! 1. `redo` stores the scan, and appends all entries up to the moment, with their after-images. From level 3 on, an entry marks the fork.
-//! 2. `completion` does at stock what payment had decided by then.
-//! 3. Every shard gets each batch that some shard had.
-//! 4. `carts` brings the scanned carts into line with their payments.
+//! 1. `redo` stores the scanned records, and replays all entries up to that moment. From level 3 on, a new entry marks the fork.
+//! 2. `completion` finishes unfinished purchases: stock moves the units for everything that payment had decided.
+//! 3. A batch that had reached only some shards is loaded into all of them.
+//! 4. `carts` makes the scanned carts agree with their payments.
 //!
 //! Records go to the [`Tables`] whenever memory is full, so a restore streams. The same backup and [`Plan`] give the same bytes.
 
@@ -38,9 +38,9 @@ use std::sync::Arc;
 #[derive(Clone, Copy, Debug)]
 pub struct Plan {
     pub shape: Shape,
-    /// Of the new ledgers. It has to differ from that of any other cluster, so that no cursor fits both.
+    /// The epoch of the new ledgers. It must differ from any other cluster's epoch, so that their cursors are refused.
     pub epoch: u64,
-    /// Records take about so much memory before they are written.
+    /// Records are written to disk once they take about this much memory.
     pub memory_bytes: usize,
 }
 
@@ -49,11 +49,11 @@ pub struct Restored {
     pub stock: RefCell<Vec<Replica<Stock>>>,
     pub payment: RefCell<Vec<Replica<Payments>>>,
     disk: Arc<dyn Disk>,
-    /// The new cluster's ballots have to begin with this round. No transaction in the records has one as high.
+    /// The first ballot round of the new cluster. It is higher than the round of any transaction in the records.
     pub round: u64,
     /// The level that the old cluster had at that moment.
     pub level: Level,
-    /// How many entries of stock were made for decisions that had not reached it.
+    /// How many stock entries the restore made to finish unfinished decisions.
     pub completed: u64,
     /// How many prepayments were given back, because their carts are gone.
     pub returned: u64,
@@ -66,14 +66,14 @@ struct Work<'a, T, D> {
     moment: &'a Moment<'a, T>,
     shape: Shape,
     memory: Memory<'a, D>,
-    /// Those that some shard had.
+    /// Every batch that was found in at least one shard.
     batches: BTreeMap<Incarnation, BatchRecord>,
-    /// The highest of any transaction.
+    /// The highest ballot round of any transaction so far.
     round: u64,
     level: Level,
 }
 
-/// `progress` is told how many bytes of how many are read.
+/// Writes the new cluster's records to `tables`. `progress` gets the bytes read and their total.
 ///
 /// # Errors
 /// If a file that is needed is damaged, the target or the tables fail, or carts would have to change their shards.
@@ -127,7 +127,8 @@ pub async fn restore(
 }
 
 impl<T: Target, D: Tables> Work<'_, T, D> {
-    /// The cluster group's counter goes on above all batches. This forbids: the next batch counts as older, and is ignored.
+    /// Loads every batch into all shards. The cluster group's batch counter continues above these batches. Otherwise the next
+    /// batch would count as older, and would be ignored.
     fn load_batches(
         &mut self,
         payment: &mut [Replica<Payments>],
@@ -152,7 +153,7 @@ impl<T: Target, D: Tables> Work<'_, T, D> {
         [items, users, carts].concat().into_iter().for_each(|batch| group.import(&mut state, batch, true));
         let last = self.batches.keys().next_back().filter(|_| !breaks::is("restore-counts-batches-anew"));
         cluster::Cluster::count_from(&mut state, last.copied().unwrap_or_default());
-        // The new disks' ids say that the cluster has formed at level 2.
+        // A restored cluster forms at level 2, which the ids of its disks encode. A higher level needs this command.
         if self.level > Level::LEDGER {
             group.execute(&cluster::Command::Level(self.level), &mut state);
         }

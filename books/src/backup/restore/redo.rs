@@ -27,7 +27,7 @@ fn round(entry: &Entry) -> u64 {
 }
 
 impl<T: Target, D: Tables> Work<'_, T, D> {
-    /// Gives the module's new shards, in order.
+    /// Restores one module, and returns its new shards in order.
     pub(super) async fn redo<M: Restorable>(
         &mut self,
         ledger: impl Fn() -> Ledger,
@@ -117,7 +117,7 @@ impl<T: Target, D: Tables> Work<'_, T, D> {
             } else if let Body::Fork(fork) = &entry.body
                 && forks.insert(fork.epoch)
             {
-                // `kassa backup` of 0.2.0 copies such an entry too, and records no change of the level.
+                // `kassa backup` of 0.2.0 copies fork entries without recording the level, so infer the level from the entry.
                 self.level = self.level.max(Level::FORKS);
                 replicas
                     .iter_mut()

@@ -1,4 +1,4 @@
-//! The shards that are being restored, and when their records leave memory.
+//! The shards that are being restored, and the limit on the memory that their records take.
 
 use crate::backup::Result;
 use kassa_protocols::ids::Shard;
@@ -7,9 +7,9 @@ use kassa_shop::batch::BatchRecord;
 use kassa_shop::restore::Restorable;
 use std::sync::Arc;
 
-/// Memory is looked at after so many records or entries.
+/// The number of records or entries between two checks of the memory in use.
 const LOOK_EVERY: u32 = 256;
-/// Progress is reported after so many.
+/// The number of records or entries between two reports of progress.
 const REPORT_EVERY: u32 = 1 << 16;
 
 /// Where the new cluster's records go.
@@ -29,7 +29,7 @@ pub struct Replica<M> {
 }
 
 impl<M: Restorable> Replica<M> {
-    /// Logs the batch, unless the shard has it.
+    /// Loads the batch, unless the shard has it already.
     pub(super) fn load(&mut self, batch: &BatchRecord) {
         if let Some(command) = self.machine.load_command(batch) {
             self.machine.execute(&command, &mut self.state);
@@ -80,7 +80,7 @@ impl<'a, D: Tables> Memory<'a, D> {
         Ok(())
     }
 
-    /// Likewise, with what the machine has deferred.
+    /// Like [`Self::release`], but first adds the records whose writes the state machine has deferred.
     pub fn finish<M: Restorable>(&self, Replica { shard, machine, state }: &mut Replica<M>) -> Result<()> {
         machine.deferred().into_iter().for_each(|(key, value)| state.install(key, Some(value)));
         self.release(*shard, state)

@@ -1,6 +1,7 @@
 //! Accounts, orders, entries and events as JSON. Money is a decimal string, and every field is always there.
 
 use jiff::Timestamp;
+use kassa_contract::event::{EventKind, event_type};
 use kassa_contract::ledger::{Account, AccountId, Balance, LedgerTime};
 use kassa_contract::orders::{self, OrderName, OrderState, Ref};
 use kassa_contract::request::UserId;
@@ -142,11 +143,12 @@ impl Entry {
                     Load::Users { .. } => "customers",
                     Load::Orders { .. } => "carts",
                 };
-                Some(Self { kind: "batch.loaded", time, reason: Some(reason.to_owned()), ..Self::default() })
+                let reason = Some(reason.to_owned());
+                Some(Self { kind: EventKind::BatchLoaded.into(), time, reason, ..Self::default() })
             }
             Body::Fork(fork) => {
                 let reason = Some(<&str>::from(fork.reason).to_owned());
-                Some(Self { kind: "history.forked", time, reason, ..Self::default() })
+                Some(Self { kind: EventKind::HistoryForked.into(), time, reason, ..Self::default() })
             }
             Body::Cart(..) | Body::VoidedSale(..) => None,
         }
@@ -173,83 +175,79 @@ impl Entry {
             price,
             ..Self::default()
         };
-        entry.kind = match change {
+        let kind = match change {
             Change::Opened { reason, .. } => {
                 entry.reason = Some(<&str>::from(reason).to_owned());
-                if entry.price.is_some() { "item.opened" } else { "customer.opened" }
+                if entry.price.is_some() { EventKind::ItemOpened } else { EventKind::CustomerOpened }
             }
-            Change::UnitsAdded(_) | Change::UnitsTaken(_) => "stock.adjusted",
-            Change::FundsAdded(_) | Change::FundsTaken(_) => "wallet.adjusted",
+            Change::UnitsAdded(_) | Change::UnitsTaken(_) => EventKind::StockAdjusted,
+            Change::FundsAdded(_) | Change::FundsTaken(_) => EventKind::WalletAdjusted,
             Change::Sold(sale) => {
                 entry.cart = sale.cart.as_ref().map(ToString::to_string);
-                "stock.sold"
+                EventKind::StockSold
             }
             Change::Cart(event, amount, cart) => {
                 (entry.amount, entry.cart) = (Some(amount.to_string()), Some(cart.id.to_string()));
                 match event {
-                    CartEvent::Prepaid => "cart.prepaid",
-                    CartEvent::Paid | CartEvent::PaidBefore => "cart.paid",
-                    CartEvent::Refunded | CartEvent::Returned => "cart.cancelled",
+                    CartEvent::Prepaid => EventKind::CartPrepaid,
+                    CartEvent::Paid | CartEvent::PaidBefore => EventKind::CartPaid,
+                    CartEvent::Refunded | CartEvent::Returned => EventKind::CartCancelled,
                 }
             }
-            Change::Repriced => "item.repriced",
+            Change::Repriced => EventKind::ItemRepriced,
             Change::Adjusted(it) => {
                 (entry.adjustment, entry.reason) = (Some(it.id.to_string()), Some(it.reason.clone()));
-                if entry.price.is_some() { "stock.adjusted" } else { "wallet.adjusted" }
+                if entry.price.is_some() { EventKind::StockAdjusted } else { EventKind::WalletAdjusted }
             }
             Change::Placed(order) => {
                 (entry.order, entry.amount) =
                     (Some(OrderVersion::new(&order.name, order.version)), Some(order.total.to_string()));
-                order_kind(order.state)
+                match order.state {
+                    OrderState::Held => EventKind::OrderHeld,
+                    OrderState::Paid => EventKind::OrderPaid,
+                    OrderState::Released => EventKind::OrderReleased,
+                    OrderState::Expired => EventKind::OrderExpired,
+                }
             }
             Change::Decided(decision) => entry.show_decision(account, decision),
             Change::Moved { cause, .. } => entry.show_move(cause),
         };
-        entry
+        Self { kind: kind.into(), ..entry }
     }
 
     /// Fills in the fields of a decision about an order, and gives its kind.
-    fn show_decision(&mut self, customer: &AccountId, decision: &ledger::Decision) -> &'static str {
+    fn show_decision(&mut self, customer: &AccountId, decision: &ledger::Decision) -> EventKind {
         let name = OrderName { customer: UserId(customer.clone()), id: decision.order.clone() };
         (self.order, self.amount) =
             (Some(OrderVersion::new(&name, decision.version)), Some(decision.total.to_string()));
         match &decision.event {
-            OrderEvent::Captured { .. } => order_kind(OrderState::Paid),
-            OrderEvent::Released => order_kind(OrderState::Released),
-            OrderEvent::Expired => order_kind(OrderState::Expired),
+            OrderEvent::Captured { .. } => EventKind::OrderPaid,
+            OrderEvent::Released => EventKind::OrderReleased,
+            OrderEvent::Expired => EventKind::OrderExpired,
             OrderEvent::Refunded(it) => {
                 (self.amount, self.refund) = (Some(it.amount.to_string()), Some(it.id.to_string()));
                 self.reason = Some(it.reason.clone());
-                "order.refunded"
+                EventKind::OrderRefunded
             }
         }
     }
 
     /// Fills in the fields of a stock entry that carries out a decision, and returns the entry's kind.
-    fn show_move(&mut self, cause: &ledger::Move) -> &'static str {
+    fn show_move(&mut self, cause: &ledger::Move) -> EventKind {
         if cause.is_recovery() {
             self.reason = Some("recovery".to_owned());
         } else {
             self.order = Some(OrderVersion::new(&cause.order, cause.version));
         }
         match &cause.kind {
-            MoveKind::Sell | MoveKind::Capture => "stock.sold",
-            MoveKind::Hold => "stock.held",
-            MoveKind::Release => "stock.released",
+            MoveKind::Sell | MoveKind::Capture => EventKind::StockSold,
+            MoveKind::Hold => EventKind::StockHeld,
+            MoveKind::Release => EventKind::StockReleased,
             MoveKind::Restock(refund) => {
                 self.refund = Some(refund.to_string());
-                "stock.returned"
+                EventKind::StockReturned
             }
         }
-    }
-}
-
-const fn order_kind(state: OrderState) -> &'static str {
-    match state {
-        OrderState::Held => "order.held",
-        OrderState::Paid => "order.paid",
-        OrderState::Released => "order.released",
-        OrderState::Expired => "order.expired",
     }
 }
 
@@ -413,7 +411,7 @@ impl Event {
             specversion: "1.0",
             id: format!("{:032x}", xxh3_128(format!("{unique} {subject}").as_bytes())),
             source: "/kassa",
-            r#type: format!("kassa.{}", data.kind),
+            r#type: event_type(data.kind),
             subject,
             time: data.time.clone(),
             datacontenttype: "application/json",

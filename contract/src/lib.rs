@@ -3,6 +3,7 @@
 //!
 //! The product begins here, and so does the laboratory, which knows nothing else of it.
 
+pub mod event;
 pub mod exit;
 pub mod fail;
 mod ids;

@@ -1,31 +1,9 @@
 //! Which types of events are delivered.
 
+use kassa_contract::event::event_types;
 use kassa_contract::text::escape;
 
-/// The types of the feed. A filter that matches none of them is refused, because a misspelled one would skip events for good.
-const TYPES: [&str; 19] = [
-    "kassa.batch.loaded",
-    "kassa.cart.cancelled",
-    "kassa.cart.paid",
-    "kassa.cart.prepaid",
-    "kassa.customer.opened",
-    "kassa.history.forked",
-    "kassa.item.opened",
-    "kassa.item.repriced",
-    "kassa.order.expired",
-    "kassa.order.held",
-    "kassa.order.paid",
-    "kassa.order.refunded",
-    "kassa.order.released",
-    "kassa.stock.adjusted",
-    "kassa.stock.held",
-    "kassa.stock.released",
-    "kassa.stock.returned",
-    "kassa.stock.sold",
-    "kassa.wallet.adjusted",
-];
-
-/// Types, or beginnings of types followed by `*`.
+/// A list of patterns. Each pattern is an event type, or a prefix followed by `*`.
 #[derive(Debug)]
 pub struct Filter(Vec<String>);
 
@@ -34,16 +12,17 @@ impl Filter {
         Self(vec!["*".to_owned()])
     }
 
-    /// Reads a TOML array of patterns.
+    /// Reads a TOML array of patterns. Refuses a pattern that matches no type, because a misspelling would skip events for good.
     pub fn parse(text: &str) -> Result<Self, String> {
         let patterns =
             text.parse::<toml::Value>().ok().and_then(|value| value.try_into::<Vec<String>>().ok());
         let patterns = patterns
             .filter(|patterns| !patterns.is_empty())
             .ok_or("is not a list of one or more types, such as [\"kassa.order.*\", \"kassa.stock.sold\"]")?;
-        match patterns.iter().find(|pattern| !TYPES.iter().any(|name| matches(pattern, name))) {
+        let types = event_types();
+        match patterns.iter().find(|pattern| !types.iter().any(|name| matches(pattern, name))) {
             Some(unknown) => {
-                Err(format!("\"{}\" matches no type; the types are {}", escape(unknown), TYPES.join(", ")))
+                Err(format!("\"{}\" matches no type; the types are {}", escape(unknown), types.join(", ")))
             }
             None => Ok(Self(patterns)),
         }
@@ -70,7 +49,7 @@ mod tests {
         let kinds: Vec<&str> = cells.flat_map(|cell| cell.split('`').skip(1).step_by(2)).collect();
         assert!(kinds.contains(&"stock.sold"), "{kinds:?}");
         for kind in kinds {
-            assert!(TYPES.contains(&format!("kassa.{kind}").as_str()), "add {kind} to TYPES");
+            assert!(event_types().contains(&format!("kassa.{kind}")), "add {kind} to EventKind");
         }
     }
 }

@@ -1,0 +1,56 @@
+//! The kinds of events, as statements, the feed, exports and webhooks name them. `docs/ledger.md` says when each occurs.
+
+/// Clients rely on these names, so a kind is never renamed or removed.
+#[derive(Clone, Copy, strum::IntoStaticStr, strum::VariantNames)]
+pub enum EventKind {
+    #[strum(serialize = "batch.loaded")]
+    BatchLoaded,
+    #[strum(serialize = "cart.cancelled")]
+    CartCancelled,
+    #[strum(serialize = "cart.paid")]
+    CartPaid,
+    #[strum(serialize = "cart.prepaid")]
+    CartPrepaid,
+    #[strum(serialize = "customer.opened")]
+    CustomerOpened,
+    #[strum(serialize = "history.forked")]
+    HistoryForked,
+    #[strum(serialize = "item.opened")]
+    ItemOpened,
+    #[strum(serialize = "item.repriced")]
+    ItemRepriced,
+    #[strum(serialize = "order.expired")]
+    OrderExpired,
+    #[strum(serialize = "order.held")]
+    OrderHeld,
+    #[strum(serialize = "order.paid")]
+    OrderPaid,
+    #[strum(serialize = "order.refunded")]
+    OrderRefunded,
+    #[strum(serialize = "order.released")]
+    OrderReleased,
+    #[strum(serialize = "stock.adjusted")]
+    StockAdjusted,
+    #[strum(serialize = "stock.held")]
+    StockHeld,
+    #[strum(serialize = "stock.released")]
+    StockReleased,
+    #[strum(serialize = "stock.returned")]
+    StockReturned,
+    #[strum(serialize = "stock.sold")]
+    StockSold,
+    #[strum(serialize = "wallet.adjusted")]
+    WalletAdjusted,
+}
+
+/// The CloudEvents `type` for the name of an [`EventKind`].
+#[must_use]
+pub fn event_type(kind: &str) -> String {
+    format!("kassa.{kind}")
+}
+
+/// The CloudEvents `type` of every kind.
+#[must_use]
+pub fn event_types() -> Vec<String> {
+    <EventKind as strum::VariantNames>::VARIANTS.iter().copied().map(event_type).collect()
+}

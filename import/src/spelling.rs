@@ -2,22 +2,8 @@
 //! never deleted, so a misread id would stay for good.
 
 use encoding_rs::WINDOWS_1252;
+use unicode_normalization::char::compose;
 
-/// Each combining accent, the letters that it follows in European languages, and their composed forms.
-const ACCENTS: [(char, &str, &str); 12] = [
-    ('\u{300}', "aeiouAEIOU", "àèìòùÀÈÌÒÙ"),
-    ('\u{301}', "aceilnorsuyzACEILNORSUYZ", "áćéíĺńóŕśúýźÁĆÉÍĹŃÓŔŚÚÝŹ"),
-    ('\u{302}', "acegiosuyACEGIOSUY", "âĉêĝîôŝûŷÂĈÊĜÎÔŜÛŶ"),
-    ('\u{303}', "ainouAINOU", "ãĩñõũÃĨÑÕŨ"),
-    ('\u{306}', "aegiouAEGIOU", "ăĕğĭŏŭĂĔĞĬŎŬ"),
-    ('\u{307}', "cegzCEGIZ", "ċėġżĊĖĠİŻ"),
-    ('\u{308}', "aeiouyAEIOUY", "äëïöüÿÄËÏÖÜŸ"),
-    ('\u{30a}', "auAU", "åůÅŮ"),
-    ('\u{30b}', "ouOU", "őűŐŰ"),
-    ('\u{30c}', "cdelnrstzCDELNRSTZ", "čďěľňřšťžČĎĚĽŇŘŠŤŽ"),
-    ('\u{327}', "cglnrstCGLNRST", "çģļņŗşţÇĢĻŅŖŞŢ"),
-    ('\u{328}', "aeiuAEIU", "ąęįųĄĘĮŲ"),
-];
 const TOTALS: [&str; 9] =
     ["total", "totals", "subtotal", "grand total", "sum", "summe", "gesamt", "totaal", "totale"];
 const SPREADSHEET_ERRORS: [&str; 7] = ["#N/A", "#REF!", "#VALUE!", "#NAME?", "#DIV/0!", "#NUM!", "#NULL!"];
@@ -27,13 +13,12 @@ pub fn restore(cell: &str) -> String {
     let cell = cell.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"')).unwrap_or(cell);
     let mut id = String::with_capacity(cell.len());
     for c in cell.chars() {
-        let composed = ACCENTS.iter().find(|(accent, ..)| *accent == c).and_then(|(_, plain, composed)| {
-            plain.chars().zip(composed.chars()).find(|(letter, _)| id.ends_with(*letter))
-        });
+        let is_accent = matches!(c, '\u{300}'..='\u{36f}');
+        let composed = id.chars().next_back().filter(|_| is_accent).and_then(|letter| compose(letter, c));
         if composed.is_some() {
             id.pop();
         }
-        id.push(composed.map_or(c, |(_, composed)| composed));
+        id.push(composed.unwrap_or(c));
     }
     id
 }

@@ -43,7 +43,6 @@ pub struct Batch {
     pub end: u64,
     pub seqno: u64,
     pub header: Header,
-    pub changes_tables: bool,
 }
 
 /// Why there is no whole batch at a place.
@@ -61,24 +60,16 @@ pub struct Chain {
     /// The first batch of all.
     pub first: Option<Header>,
     pub last: Option<Batch>,
-    /// The newest sequence number of a batch that changed tables.
-    pub tables_seqno: u64,
-}
-
-/// The end of the newest journal, where a crash tore it.
-#[derive(Clone, Debug)]
-pub struct TornTail {
-    pub bytes: u64,
 }
 
 /// Reads one journal to its end, behind those in `chain`. `synced` is a batch known to be synced.
-/// Returns the length of what is whole, and what is torn behind it.
+/// Returns the length of what is whole.
 pub fn read_journal(
     window: &mut Window,
     newest: bool,
     synced: u64,
     chain: &mut Chain,
-) -> Result<(u64, Option<TornTail>), OpenError> {
+) -> Result<u64, OpenError> {
     let path = window.path.clone();
     let failed = |error| OpenError::io(&path)(error);
     let mut at = 0;
@@ -91,7 +82,7 @@ pub fn read_journal(
             Err(unreadable) => {
                 let end = window.end_of_data(at).map_err(failed)?;
                 if end == at {
-                    return Ok((at, None));
+                    return Ok(at);
                 }
                 let damage = |what: String| Err(Damage::new(&path, unreadable.at, what).into());
                 if !newest {
@@ -113,7 +104,7 @@ pub fn read_journal(
                 if written_in_full(window, at, region_end, &unreadable).map_err(failed)? {
                     return damage(format!("{}, in a batch that was written in full", unreadable.what));
                 }
-                return Ok((at, Some(TornTail { bytes: end - at })));
+                return Ok(at);
             }
         }
     }
@@ -134,9 +125,6 @@ impl Chain {
             }
         }
         self.first.get_or_insert(batch.header);
-        if batch.changes_tables {
-            self.tables_seqno = batch.seqno;
-        }
         self.last = Some(batch);
         Ok(())
     }
@@ -208,7 +196,6 @@ fn read_batch(window: &mut Window, start: u64) -> io::Result<Result<Batch, Unrea
     let mut at = start + START_BYTES as u64;
     let mut hasher = Xxh3::new();
     let mut header = None;
-    let mut changes_tables = false;
     for index in 0..count {
         let bytes = window.bytes(at, ITEM_BYTES)?;
         let Some(item) = Item::decode(bytes) else {
@@ -231,7 +218,6 @@ fn read_batch(window: &mut Window, start: u64) -> io::Result<Result<Batch, Unrea
             header = Some(found);
         }
         window.each(key_at, end, |piece| hasher.update(piece))?;
-        changes_tables |= item.keyspace == TABLES_ID;
         at = end;
     }
     let bytes = window.bytes(at, END_BYTES)?;
@@ -249,7 +235,7 @@ fn read_batch(window: &mut Window, start: u64) -> io::Result<Result<Batch, Unrea
         return Ok(Err(Unreadable { at, what: "the end of a batch is not as it should be", lacks_magic }));
     }
     let header = header.expect("a batch has at least one item, and the first has the header");
-    Ok(Ok(Batch { end: at + END_BYTES as u64, seqno, header, changes_tables }))
+    Ok(Ok(Batch { end: at + END_BYTES as u64, seqno, header }))
 }
 
 struct Item {

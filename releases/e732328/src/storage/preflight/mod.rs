@@ -21,7 +21,7 @@ use crate::storage::error::{Damage, OpenError};
 use crate::storage::marker::{Marker, journal_number};
 use crate::storage::record::{LOG_ID, META_ID, TABLES_ID};
 use file::Window;
-use journal::{Chain, TornTail, read_journal};
+use journal::{Chain, read_journal};
 use std::fs;
 use std::path::{Path, PathBuf};
 use tree::{Tree, check_tree, read_small};
@@ -31,15 +31,8 @@ use tree::{Tree, check_tree, read_small};
 pub struct Inventory {
     /// The number of the newest batch; `None` if no journal holds one.
     pub commit: Option<u64>,
-    /// The sequence number of the newest batch, and of the newest that changed tables; 0 for none.
-    pub seqno: u64,
-    pub tables_seqno: u64,
     /// Journals from the oldest to the newest, with the length of what is whole in each.
     pub journals: Vec<(PathBuf, u64)>,
-    /// What a crash left at the end of the newest journal.
-    pub torn: Option<TornTail>,
-    pub files: u64,
-    pub bytes: u64,
 }
 
 /// The files of a store besides its journals.
@@ -60,7 +53,7 @@ pub fn inspect(dir: &Path, marker: Marker) -> Result<Inventory, OpenError> {
     }
     read_small(&dir.join("lock"), 0)?;
     let keyspaces = dir.join("keyspaces");
-    let meta = check_tree(&keyspaces.join(META_ID.to_string()))?;
+    check_tree(&keyspaces.join(META_ID.to_string()))?;
     let log = check_tree(&keyspaces.join(LOG_ID.to_string()))?;
     let tables = check_tree(&keyspaces.join(TABLES_ID.to_string()))?;
 
@@ -68,12 +61,10 @@ pub fn inspect(dir: &Path, marker: Marker) -> Result<Inventory, OpenError> {
     let count = paths.len();
     let mut journals = Vec::with_capacity(count);
     let mut chain = Chain::default();
-    let mut torn = None;
     for (index, path) in paths.into_iter().enumerate() {
         let newest = index + 1 == count;
         let mut window = Window::open(&path).map_err(OpenError::io(&path))?;
-        let whole;
-        (whole, torn) = read_journal(&mut window, newest, marker.commit, &mut chain)?;
+        let whole = read_journal(&mut window, newest, marker.commit, &mut chain)?;
         journals.push((path, whole));
     }
     if let (Some(last), Some((path, whole))) = (chain.last, journals.last())
@@ -86,19 +77,7 @@ pub fn inspect(dir: &Path, marker: Marker) -> Result<Inventory, OpenError> {
         return Err(Damage::new(path, *whole, what).into());
     }
     check_tables_reach(dir, &chain, log, tables)?;
-    Ok(Inventory {
-        commit: chain.last.map(|last| last.header.commit),
-        seqno: chain.last.map_or(log.seqno_max, |last| last.seqno),
-        tables_seqno: match (chain.tables_seqno, chain.first) {
-            (0, Some(first)) => first.tables_seqno,
-            (0, None) => tables.seqno_max,
-            (seqno, _) => seqno,
-        },
-        journals,
-        torn,
-        files: meta.files + log.files + tables.files,
-        bytes: meta.bytes + log.bytes + tables.bytes,
-    })
+    Ok(Inventory { commit: chain.last.map(|last| last.header.commit), journals })
 }
 
 /// The files that a store in `dir` consists of, besides its journals.

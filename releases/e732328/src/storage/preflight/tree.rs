@@ -17,8 +17,6 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 pub struct Tree {
     /// The highest sequence number of a record; 0 if there is none.
     pub seqno_max: u64,
-    pub files: u64,
-    pub bytes: u64,
 }
 
 /// Version id u64, checksum u128, kind of checksum u8.
@@ -50,9 +48,7 @@ pub fn check_tree(dir: &Path) -> Result<Tree, OpenError> {
     let mut tree = Tree::default();
     for table in tables_of(&version).ok_or_else(|| Damage::new(&version_path, 0, "it does not decode"))? {
         let path = dir.join("tables").join(table.id.to_string());
-        let (bytes, seqno_max) = check_table(&path, table.checksum)?;
-        tree.files += 1;
-        tree.bytes += bytes;
+        let seqno_max = check_table(&path, table.checksum)?;
         tree.seqno_max = tree.seqno_max.max(seqno_max + table.seqno_offset);
     }
     Ok(tree)
@@ -108,8 +104,8 @@ fn tables_of(version: &[u8]) -> Option<Vec<Table>> {
     bytes.is_empty().then_some(tables)
 }
 
-/// The length of a table file and the highest sequence number in it.
-fn check_table(path: &Path, checksum: u128) -> Result<(u64, u64), OpenError> {
+/// The highest sequence number in a table file.
+fn check_table(path: &Path, checksum: u128) -> Result<u64, OpenError> {
     let mut window = Window::open(path).map_err(missing_or_io(path))?;
     let mut hasher = Xxh3::new();
     let len = window.len;
@@ -118,8 +114,7 @@ fn check_table(path: &Path, checksum: u128) -> Result<(u64, u64), OpenError> {
         return Err(Damage::new(path, 0, "it does not match its checksum in the version file").into());
     }
     let seqno_max = seqno_max_of(&mut window).map_err(OpenError::io(path))?;
-    let seqno_max = seqno_max.ok_or_else(|| Damage::new(path, 0, "its metadata does not decode"))?;
-    Ok((len, seqno_max))
+    Ok(seqno_max.ok_or_else(|| Damage::new(path, 0, "its metadata does not decode"))?)
 }
 
 /// Reads `seqno#max` from the metadata of a table file.

@@ -76,24 +76,24 @@ impl Verdict {
 ///
 /// # Errors
 /// If a shard does not answer.
-pub async fn audit(cluster: &impl Cluster, progress: impl FnMut(u64, u64)) -> Result<Verdict> {
-    audit_cut(cluster, Settled::take(cluster).await?, progress).await
+pub async fn audit(cluster: &impl Cluster, mut progress: impl FnMut(u64, u64)) -> Result<Verdict> {
+    audit_cut(cluster, Settled::take(cluster).await?, &mut progress).await
 }
 
 pub(super) async fn audit_cut(
     cluster: &impl Cluster,
     settled: Settled,
-    mut progress: impl FnMut(u64, u64),
+    progress: &mut dyn FnMut(u64, u64),
 ) -> Result<Verdict> {
     let mut verdict = Verdict { time: settled.cut.time, trimmed: settled.trimmed(), ..Verdict::default() };
     let (mut sales, mut held) = (Sales::default(), HeldUnits::default());
     let (mut done, all) = (0, settled.cut.bytes());
     // Stock comes first, so the sales that name no cart are known when their checkouts are read.
     for shard in all_shards(cluster) {
-        let mut books = Books {
+        let mut books = ShardAccounts {
             shard,
             settled: &settled,
-            noted: settled.ends[&shard],
+            scan_start: settled.ends[&shard],
             accounts: HashMap::new(),
             carts: HashMap::new(),
         };
@@ -116,13 +116,13 @@ pub(super) async fn audit_cut(
         let end = head(cluster, shard, LedgerOp::Head).await?.0.end;
         let check = |at, entry: Entry| {
             verdict.entries += 1;
-            if at < books.noted {
+            if at < books.scan_start {
                 sales.note(&entry, &settled, &mut verdict);
             }
             if let Some(posting) = entry.posting() {
                 books.check(at, posting, &mut verdict);
                 held.add_held(&posting.account, books.held_correction(at, &entry, posting));
-                match orders.check(at < books.noted, posting, &mut verdict) {
+                match orders.check(at < books.scan_start, posting, &mut verdict) {
                     Some((decision, _)) if entry.time <= settled.cut.time => {
                         sales.expect(&decision, &mut verdict)
                     }
@@ -151,11 +151,11 @@ pub(super) async fn audit_cut(
 }
 
 /// The accounts of one shard.
-struct Books<'a> {
+struct ShardAccounts<'a> {
     shard: Shard,
     settled: &'a Settled,
     /// The entries before this position were written before the scan.
-    noted: Position,
+    scan_start: Position,
     accounts: HashMap<AccountId, Tracked>,
     /// The last event and its amount, for each cart that has had an entry. The key includes the incarnations of the user and the
     /// cart, because a batch can replace either under the same id.
@@ -174,7 +174,7 @@ struct Tracked {
     is_new: bool,
 }
 
-impl Books<'_> {
+impl ShardAccounts<'_> {
     fn check(&mut self, at: Position, posting: &Posting, verdict: &mut Verdict) {
         let Posting { account: id, version, previous, balance, change } = posting;
         let mut blame = |problem: String| verdict.blame(self.shard.module, id, || problem);
@@ -200,7 +200,7 @@ impl Books<'_> {
         }
         (it.chain, it.value, it.held) =
             (Chain { version: *version, last: Some(at) }, balance.value(), balance.held());
-        if at < self.noted && it.scanned.as_ref().is_none_or(|record| record.chain.version < *version) {
+        if at < self.scan_start && it.scanned.as_ref().is_none_or(|record| record.chain.version < *version) {
             blame(format!("its record lacks the entry of version {version}"));
         }
         if let Some(record) = it.scanned.take_if(|record| record.chain.version == *version) {
@@ -229,7 +229,7 @@ impl Books<'_> {
     /// stock had carried out all decisions in the cut before the scan.
     fn held_correction(&self, at: Position, entry: &Entry, posting: &Posting) -> i128 {
         let delta = posting.change.held_delta();
-        let is_later = || at >= self.noted || !self.settled.completes(entry);
+        let is_later = || at >= self.scan_start || !self.settled.completes(entry);
         let is_scanned = || posting.version <= self.accounts[&posting.account].scanned_version;
         if delta != 0 && is_later() && is_scanned() { -delta } else { 0 }
     }

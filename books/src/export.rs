@@ -112,15 +112,16 @@ pub async fn orders(cluster: &impl Cluster, settled: &Settled, shard: Shard) -> 
         .await?;
         end = head(cluster, shard, LedgerOp::Head).await?.0.end;
     }
-    let mut take = |entry: Entry| {
+    let each = |_, entry: Entry| {
         if entry.time > settled.cut.time {
-            return entry.posting().into_iter().for_each(|posting| replay.undo(posting));
+            entry.posting().into_iter().for_each(|posting| replay.undo(posting));
+            return true;
         }
         // An export ignores inconsistent orders. The audit reports them.
         entry.posting().and_then(|posting| replay.apply(posting));
         let Some((posting, Change::Cart(event, amount, cart))) = entry.posting().map(|it| (it, &it.change))
         else {
-            return;
+            return true;
         };
         let key = (posting.account.clone(), cart.id.clone(), cart.incarnation);
         if let Some(receipt) = posting.change.decision() {
@@ -151,9 +152,6 @@ pub async fn orders(cluster: &impl Cluster, settled: &Settled, shard: Shard) -> 
         } else if let Some(at) = newest.get(&key).filter(|_| *event == CartEvent::Refunded) {
             (orders[*at].version, orders[*at].refunded) = (2, amount.to_string());
         }
-    };
-    let each = |_, entry| {
-        take(entry);
         true
     };
     read(cluster, shard, settled.starts[&shard]..end, each).await?;

@@ -57,8 +57,8 @@ pub struct Events {
     pub forks: BTreeMap<Shard, u64>,
 }
 
-/// A reader's place in one shard.
-struct Place {
+/// Reads one shard's ledger from a client's position on.
+struct ShardReader {
     shard: Shard,
     /// Zero until the reader has seen the shard's ledger.
     epoch: u64,
@@ -75,7 +75,7 @@ struct Place {
     head: Head,
 }
 
-impl Place {
+impl ShardReader {
     /// Asks for the next `limit` entries, and makes sure that the ledger is the one that the reader has followed so far.
     async fn read(&mut self, cluster: &impl Cluster, limit: u16) -> Result<Entries> {
         if let Some(anchor) = self.anchor {
@@ -129,7 +129,8 @@ pub async fn page(cluster: &impl Cluster, start: &Start, part: Option<Part>, lim
     let mut data = Vec::new();
     for _ in 0..PASSES_MAX {
         let room = usize::from(limit) - data.len();
-        let mut open: Vec<&mut Place> = places.iter_mut().filter(|it| it.has_more && !it.is_silent).collect();
+        let mut open: Vec<&mut ShardReader> =
+            places.iter_mut().filter(|it| it.has_more && !it.is_silent).collect();
         if room == 0 || open.is_empty() {
             break;
         }
@@ -152,7 +153,11 @@ pub async fn page(cluster: &impl Cluster, start: &Start, part: Option<Part>, lim
     Ok(Events { data, cursor, has_more: places.iter().any(|place| place.has_more), truncated, forks })
 }
 
-async fn begin(cluster: &impl Cluster, start: &Start, part: Option<Part>) -> Result<(Part, Vec<Place>)> {
+async fn begin(
+    cluster: &impl Cluster,
+    start: &Start,
+    part: Option<Part>,
+) -> Result<(Part, Vec<ShardReader>)> {
     let mut chosen = part.unwrap_or(Part::WHOLE);
     let shards = chosen.shards(cluster);
     let mut anchors = vec![None; shards.len()];
@@ -186,7 +191,7 @@ async fn begin(cluster: &impl Cluster, start: &Start, part: Option<Part>) -> Res
         return Err(Error::CursorExpired);
     }
     let width = shards.len();
-    let place = |((shard, (epoch, next)), anchor)| Place {
+    let place = |((shard, (epoch, next)), anchor)| ShardReader {
         shard,
         epoch,
         next,
@@ -203,7 +208,7 @@ async fn begin(cluster: &impl Cluster, start: &Start, part: Option<Part>) -> Res
 /// Asks each shard for its share of the `room`, and takes the oldest entries first. So no busy shard holds back the others.
 async fn take(
     cluster: &impl Cluster,
-    places: &mut [&mut Place],
+    places: &mut [&mut ShardReader],
     room: usize,
     data: &mut Vec<(Shard, Entry)>,
 ) -> Result<()> {

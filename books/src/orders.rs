@@ -47,6 +47,10 @@ fn rewind(order: &Packed, version: u64) -> Packed {
     Packed::of(&order)
 }
 
+fn order_name(posting: &Posting, decision: &Decision) -> OrderName {
+    OrderName { customer: UserId(posting.account.clone()), id: decision.order.clone() }
+}
+
 impl Replay {
     /// Adds the record of an order whose first entry is trimmed.
     pub fn add_older(&mut self, order: &Order) {
@@ -56,9 +60,7 @@ impl Replay {
     /// Undoes a posting from after the cut, if a record given to [`Self::add_older`] includes the posting.
     pub fn undo(&mut self, posting: &Posting) {
         if let Change::Decided(it) = &posting.change
-            && let Some(order) = self
-                .older
-                .get_mut(&OrderName { customer: UserId(posting.account.clone()), id: it.order.clone() })
+            && let Some(order) = self.older.get_mut(&order_name(posting, it))
         {
             *order = rewind(order, it.version - 1);
         }
@@ -76,13 +78,7 @@ impl Replay {
         let (id, replayed) = if let Change::Placed(order) = &posting.change {
             (&order.name.id, self.place(order))
         } else if let Change::Decided(it) = &posting.change {
-            (
-                &it.order,
-                self.decide(
-                    &OrderName { customer: UserId(posting.account.clone()), id: it.order.clone() },
-                    it,
-                ),
-            )
+            (&it.order, self.decide(&order_name(posting, it), it))
         } else {
             return None;
         };

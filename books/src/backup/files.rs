@@ -6,9 +6,17 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::cell::{Cell, RefCell};
 
-/// `None` if the target has no backup.
+/// `None` if the target has no manifest.
 pub async fn read_manifest(target: &impl Target) -> Result<Option<Manifest>> {
     target.read(MANIFEST).await?.map(|stored| Manifest::decode(&stored)).transpose()
+}
+
+/// Like [`read_manifest`], but a missing manifest counts as damage if other files of a backup are there.
+pub async fn find_manifest(target: &impl Target) -> Result<Option<Manifest>> {
+    match read_manifest(target).await? {
+        None if target.list().await?.iter().any(|name| writer_of(name).is_some()) => Err(missing(MANIFEST)),
+        found => Ok(found),
+    }
 }
 
 pub fn missing(name: &str) -> Error {

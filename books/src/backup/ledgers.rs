@@ -67,7 +67,7 @@ pub async fn extend(
     files: &NewFiles<'_, impl Target>,
     (history, ends): (&mut History, &[(Shard, Position)]),
     sizes: Sizes,
-    progress: impl FnMut(u64, u64),
+    progress: &mut dyn FnMut(u64, u64),
 ) -> Result<Vec<File>> {
     let room = sizes.tail_bytes.saturating_sub(history.tail.iter().map(|file| file.bytes).sum());
     let Some(mut new) = read_few(cluster, &history.ledgers, ends, room).await? else {
@@ -165,7 +165,7 @@ async fn seal(
     files: &NewFiles<'_, impl Target>,
     (history, ends): (&mut History, &[(Shard, Position)]),
     sizes: Sizes,
-    mut progress: impl FnMut(u64, u64),
+    progress: &mut dyn FnMut(u64, u64),
 ) -> Result<Vec<File>> {
     let mut tail = read_tail(files.target(), &history.tail).await?;
     let copy = |(copied, &(shard, end)): (_, &(Shard, Position))| {

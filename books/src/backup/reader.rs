@@ -2,12 +2,14 @@
 
 mod entries;
 
-use super::files::{self, read_manifest};
+pub(super) use entries::Merged;
+
+use super::files;
 use super::format::{self, File, History, Manifest, Part, Records, Scan};
 use super::{Error, MANIFEST, Result, Target, ledgers};
 use crate::{Cluster, shapes};
 use bytes::Bytes;
-use entries::{Merged, TailFile};
+use entries::TailFile;
 use kassa_contract::ledger::{LedgerTime, Position};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::Shard;
@@ -19,14 +21,11 @@ const ATTEMPTS_MAX: u32 = 5;
 /// # Errors
 /// If the target fails, has no backup, or has a manifest that cannot be read.
 pub async fn manifest(target: &impl Target) -> Result<Manifest> {
-    match read_manifest(target).await? {
+    match files::find_manifest(target).await? {
         Some(manifest) if manifest.histories.is_empty() => {
             Err(Error::Refused("no backup to this place has been finished yet".to_owned()))
         }
         Some(manifest) => Ok(manifest),
-        None if target.list().await?.iter().any(|name| files::writer_of(name).is_some()) => {
-            Err(files::missing(MANIFEST))
-        }
         None => Err(Error::Refused(format!("there is no backup: {MANIFEST} is not there"))),
     }
 }
@@ -127,7 +126,7 @@ impl<'a, T: Target> Moment<'a, T> {
     /// As [`manifest`]; or if the backup does not have that time, or the index of its scan is damaged.
     pub async fn open(target: &'a T, at: Option<LedgerTime>) -> Result<Self> {
         let (mut found, mut attempts) = (manifest(target).await?, 1);
-        loop {
+        let (history, time, tail) = loop {
             let history =
                 found.histories.iter().rfind(|it| at.is_none_or(|at| it.times().contains(&at))).cloned();
             let Some(history) = history else {
@@ -145,17 +144,8 @@ impl<'a, T: Target> Moment<'a, T> {
                     continue;
                 }
             }
-            return Self::of(target, found, history, time, tail).await;
-        }
-    }
-
-    async fn of(
-        target: &'a T,
-        manifest: Manifest,
-        history: History,
-        time: LedgerTime,
-        tail: Vec<TailFile>,
-    ) -> Result<Self> {
+            break (history, time, tail);
+        };
         let no_scan = || Error::Damaged(MANIFEST.to_owned(), "names no scan".to_owned());
         let scan = history.scans.iter().rfind(|scan| scan.from <= time).ok_or_else(no_scan)?.clone();
         let scanned = files::read_indexes(target, [&scan.index]).await?;
@@ -167,7 +157,7 @@ impl<'a, T: Target> Moment<'a, T> {
                 Err(error) => return Err(error),
             }
         }
-        Ok(Self { target, manifest, history, scan, time, scanned, sealed, tail, read: Cell::new(0) })
+        Ok(Self { target, manifest: found, history, scan, time, scanned, sealed, tail, read: Cell::new(0) })
     }
 
     /// The number of shards of each module.
@@ -221,14 +211,5 @@ impl<'a, T: Target> Moment<'a, T> {
     pub(super) async fn records(&self, part: &File) -> Result<Records> {
         self.read.set(self.read.get() + part.bytes);
         files::read(self.target, part).await
-    }
-
-    /// The entries of these shards up to this moment, each from the position that `from` gives.
-    pub(super) async fn entries(
-        &self,
-        shards: impl Iterator<Item = Shard>,
-        from: impl Fn(Shard) -> Position,
-    ) -> Result<Merged<'_, T>> {
-        Merged::open(self, shards.map(|shard| (shard, from(shard)))).await
     }
 }

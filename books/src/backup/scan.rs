@@ -31,7 +31,7 @@ pub async fn scan(
     cluster: &impl Cluster,
     files: &NewFiles<'_, impl Target>,
     sizes: Sizes,
-    mut progress: impl FnMut(u64, u64),
+    progress: &mut dyn FnMut(u64, u64),
 ) -> Result<Scanned> {
     // Closing a cut also starts any ledger that has not begun yet.
     let before = ledgers::ends(cluster, &cluster.cut().await?).await?;

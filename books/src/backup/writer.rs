@@ -67,13 +67,8 @@ impl<'a, T: Target> Writer<'a, T> {
     /// # Errors
     /// If the target fails, or its manifest is damaged or of another cluster.
     pub async fn open(target: &'a T, origin: &Origin, sizes: Sizes) -> Result<Self> {
-        let mut manifest = match files::read_manifest(target).await? {
-            Some(manifest) => manifest,
-            None if target.list().await?.iter().any(|name| files::writer_of(name).is_some()) => {
-                return Err(files::missing(MANIFEST));
-            }
-            None => Manifest { origin: origin.clone(), writer: 0, histories: Vec::new() },
-        };
+        let empty = || Manifest { origin: origin.clone(), writer: 0, histories: Vec::new() };
+        let mut manifest = files::find_manifest(target).await?.unwrap_or_else(empty);
         if manifest.histories.is_empty() {
             manifest.origin = origin.clone();
         }
@@ -162,12 +157,12 @@ impl<'a, T: Target> Writer<'a, T> {
     ///
     /// # Errors
     /// If the cluster or the target fails.
-    pub async fn scan(&self, cluster: &impl Cluster, progress: impl FnMut(u64, u64)) -> Result<()> {
+    pub async fn scan(&self, cluster: &impl Cluster, mut progress: impl FnMut(u64, u64)) -> Result<()> {
         if self.has_scan() || self.is_scanning.replace(true) {
             return Ok(());
         }
         let files = NewFiles::new(self.target, self.number, &self.count);
-        let scanned = files.unless_failed(scan::scan(cluster, &files, self.sizes, progress).await).await;
+        let scanned = files.unless_failed(scan::scan(cluster, &files, self.sizes, &mut progress).await).await;
         self.is_scanning.set(false);
         self.scanned.replace(Some(scanned?));
         self.written.set(self.written.get() + files.bytes());
@@ -182,7 +177,7 @@ impl<'a, T: Target> Writer<'a, T> {
         &self,
         cluster: &impl Cluster,
         origin: &Origin,
-        progress: impl FnMut(u64, u64),
+        mut progress: impl FnMut(u64, u64),
     ) -> Result<Manifest> {
         let mut manifest = self.read_manifest().await?;
         let uncommitted = self.uncommitted.borrow().clone();
@@ -212,7 +207,7 @@ impl<'a, T: Target> Writer<'a, T> {
         };
 
         let files = NewFiles::new(self.target, self.number, &self.count);
-        let extended = self.extend(cluster, &files, &mut history, (&cut, &ends), progress).await;
+        let extended = self.extend(cluster, &files, &mut history, (&cut, &ends), &mut progress).await;
         let replaced = match files.unless_failed(extended).await {
             Err(Error::Damaged(name, problem)) => {
                 self.inventory.suspect(&name);
@@ -247,7 +242,7 @@ impl<'a, T: Target> Writer<'a, T> {
         files: &NewFiles<'_, T>,
         history: &mut History,
         (cut, ends): (&Cut, &[(Shard, Position)]),
-        progress: impl FnMut(u64, u64),
+        progress: &mut dyn FnMut(u64, u64),
     ) -> Result<Vec<File>> {
         let replaced = ledgers::extend(cluster, files, (history, ends), self.sizes, progress).await?;
         let is_known = history.last_trim == cut.trimmed() && !history.trimmed_below.is_empty();

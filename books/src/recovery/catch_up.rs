@@ -8,7 +8,6 @@ use super::Repairs;
 use super::shards::{Replica, Shards};
 use crate::audit::LATE_MS_MAX;
 use crate::backup::Result;
-use crate::backup::restore::Tables;
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::orders::{Order, OrderName, OrderState};
 use kassa_contract::request::ItemId;
@@ -27,7 +26,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 /// A running stock shard carries out a decision within [`LATE_MS_MAX`]. So only the entries of the shard's last minute of
 /// activity are kept in memory, and all older decisions count as carried out. That minute is made of seconds that have an entry.
 /// Otherwise, in a copy from just after an outage, the decisions made during the outage would wrongly count as carried out.
-pub struct Known {
+pub struct CarriedOut {
     /// For each stock shard, the time of the first decision that the shard may lack.
     since: Vec<LedgerTime>,
     /// A hash of the item and the decision, for each stock entry from `since` on, and for each stock entry of an open hold.
@@ -38,10 +37,10 @@ fn fingerprint(item: &ItemId, cause: &Cause) -> u64 {
     BuildHasherDefault::<DefaultHasher>::new().hash_one((item, cause))
 }
 
-impl Known {
+impl CarriedOut {
     /// Reads stock's ledgers. Entries of `open_holds` are kept whatever their age, because stock may have ended such a hold long
     /// ago.
-    pub fn read(shards: &mut Shards<impl Tables>, open_holds: &BTreeSet<OrderName>) -> Result<Self> {
+    pub fn read(shards: &mut Shards, open_holds: &BTreeSet<OrderName>) -> Result<Self> {
         let mut known = Self { since: Vec::new(), entries: HashSet::new() };
         for replica in &mut shards.stock {
             let since = last_minute_of_work(replica)?.max(replica.head().trimmed);
@@ -92,7 +91,7 @@ fn last_minute_of_work(replica: &mut Replica<Stock>) -> Result<LedgerTime> {
 }
 
 /// Confirms the unfinished charges, and releases all other reservations. Their coordinators are gone.
-pub fn end_reservations(shards: &mut Shards<impl Tables>) -> Result<()> {
+pub fn end_reservations(shards: &mut Shards) -> Result<()> {
     for no in 0..shards.payment.len() {
         let unfinished = shards.payment[no].machine.unfinished().clone();
         for (txn, stock_shards) in &unfinished {
@@ -110,11 +109,7 @@ pub fn end_reservations(shards: &mut Shards<impl Tables>) -> Result<()> {
 
 /// Carries out the queued deliveries, and empties the outboxes. The deliveries of an order that stock does not know are left to
 /// [`follow_ledgers`], which also has that order's earlier decisions.
-pub fn empty_queues(
-    shards: &mut Shards<impl Tables>,
-    known: &mut Known,
-    repairs: &mut Repairs,
-) -> Result<()> {
+pub fn empty_queues(shards: &mut Shards, known: &mut CarriedOut, repairs: &mut Repairs) -> Result<()> {
     for payment in (0..shards.plan.shards).map(ShardNo) {
         let no = usize::from(payment.0);
         for (to, queue) in take_queues(shards, no) {
@@ -136,7 +131,7 @@ pub fn empty_queues(
 }
 
 /// Takes all deliveries out of the outbox of one payment shard.
-pub fn take_queues(shards: &mut Shards<impl Tables>, payment: usize) -> Vec<(ShardNo, Vec<Delivery>)> {
+pub fn take_queues(shards: &mut Shards, payment: usize) -> Vec<(ShardNo, Vec<Delivery>)> {
     let replica = &mut shards.payment[payment];
     let queues = replica.machine.outbox().each().map(|(to, queue)| (to, Vec::from(queue.clone())));
     let queues: Vec<_> = queues.collect();
@@ -155,7 +150,7 @@ enum Pass {
 }
 
 /// Carries out the decisions in payment's ledgers that stock lacks.
-pub fn follow_ledgers(shards: &mut Shards<impl Tables>, known: &Known, repairs: &mut Repairs) -> Result<()> {
+pub fn follow_ledgers(shards: &mut Shards, known: &CarriedOut, repairs: &mut Repairs) -> Result<()> {
     if breaks::is("recovery-ignores-ledgers") {
         return Ok(());
     }
@@ -174,8 +169,8 @@ pub fn follow_ledgers(shards: &mut Shards<impl Tables>, known: &Known, repairs: 
 
 /// Carries out the parts of one payment entry that stock lacks and that belong to this pass.
 fn follow(
-    shards: &mut Shards<impl Tables>,
-    known: &Known,
+    shards: &mut Shards,
+    known: &CarriedOut,
     (payment, entry): (usize, &Entry),
     pass: Pass,
     repairs: &mut Repairs,
@@ -214,7 +209,7 @@ const fn pass_of(owed: &Owed) -> Pass {
     }
 }
 
-fn carry_out(shards: &mut Shards<impl Tables>, item: &ItemId, owed: Owed, repairs: &mut Repairs) {
+fn carry_out(shards: &mut Shards, item: &ItemId, owed: Owed, repairs: &mut Repairs) {
     let (stock, state) = shards.stock_of(item);
     let missing = stock.find_units_for(state, item, &owed);
     stock.complete(state, item, owed);

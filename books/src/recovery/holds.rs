@@ -3,11 +3,10 @@
 //! Stock counts an item's held units, but does not know which orders they belong to. So a hold that stock cannot cover expires
 //! here. Otherwise its later capture or release would take or free the units of another hold.
 
-use super::catch_up::{Known, take_queues};
+use super::catch_up::{CarriedOut, take_queues};
 use super::shards::Shards;
 use super::{Repairs, Uncovered};
 use crate::backup::Result;
-use crate::backup::restore::Tables;
 use kassa_contract::ledger::{LedgerAnswer, LedgerOp, LedgerTime};
 use kassa_contract::orders::{Order, OrderName, OrderState};
 use kassa_contract::request::ItemId;
@@ -34,7 +33,7 @@ struct Needed {
 }
 
 /// Covers the newest holds first, since an older one may have ended in entries that are lost.
-pub fn cover(shards: &mut Shards<impl Tables>, known: &Known, repairs: &mut Repairs) -> Result<()> {
+pub fn cover(shards: &mut Shards, known: &CarriedOut, repairs: &mut Repairs) -> Result<()> {
     if breaks::is("recovery-ignores-holds") {
         return Ok(());
     }
@@ -83,18 +82,18 @@ pub fn cover(shards: &mut Shards<impl Tables>, known: &Known, repairs: &mut Repa
 }
 
 impl Hold {
-    fn order(&self, shards: &mut Shards<impl Tables>) -> Order {
+    fn order(&self, shards: &mut Shards) -> Order {
         Payments::find_order(&mut shards.payment[self.payment].state, &self.name)
             .expect("orders stay for good")
     }
 }
 
-pub fn open_names(shards: &mut Shards<impl Tables>) -> BTreeSet<OrderName> {
+pub fn open_names(shards: &mut Shards) -> BTreeSet<OrderName> {
     open_holds(shards).into_iter().map(|hold| hold.name).collect()
 }
 
 /// Oldest first.
-fn open_holds(shards: &mut Shards<impl Tables>) -> Vec<Hold> {
+fn open_holds(shards: &mut Shards) -> Vec<Hold> {
     let mut holds = Vec::new();
     for (payment, replica) in shards.payment.iter_mut().enumerate() {
         let mut page = Some(None);
@@ -113,7 +112,7 @@ fn open_holds(shards: &mut Shards<impl Tables>) -> Vec<Hold> {
     holds
 }
 
-fn items_with_held_units(shards: &mut Shards<impl Tables>) -> BTreeMap<ItemId, Needed> {
+fn items_with_held_units(shards: &mut Shards) -> BTreeMap<ItemId, Needed> {
     let mut items = BTreeMap::new();
     for replica in &mut shards.stock {
         let mut page = Some(None);
@@ -132,7 +131,7 @@ fn items_with_held_units(shards: &mut Shards<impl Tables>) -> BTreeMap<ItemId, N
 }
 
 /// Ends a hold in both modules. A later capture is refused, as after any expiry.
-fn expire(shards: &mut Shards<impl Tables>, known: &Known, payment: usize, order: &Order) {
+fn expire(shards: &mut Shards, known: &CarriedOut, payment: usize, order: &Order) {
     let replica = &mut shards.payment[payment];
     replica.machine.expire_offline(&mut replica.state, &order.name);
     let now = replica.head().time;

@@ -15,7 +15,7 @@ mod shards;
 
 use crate::backup::Result;
 use crate::backup::restore::Tables;
-use catch_up::Known;
+use catch_up::CarriedOut;
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::level::Level;
 use kassa_contract::orders::OrderName;
@@ -63,7 +63,7 @@ pub struct Uncovered {
 ///
 /// # Errors
 /// If the tables cannot be written, or a ledger is damaged.
-pub fn settle(tables: &impl Tables, plan: Plan) -> Result<Repairs> {
+pub fn settle(tables: &dyn Tables, plan: Plan) -> Result<Repairs> {
     let (mut shards, mut repairs) = (Shards::open(tables, plan), Repairs::default());
     if shards.time().0 == 0 {
         return Ok(repairs);
@@ -74,7 +74,7 @@ pub fn settle(tables: &impl Tables, plan: Plan) -> Result<Repairs> {
     shards.begin_epoch();
     catch_up::end_reservations(&mut shards)?;
     let open_holds = holds::open_names(&mut shards);
-    let mut known = Known::read(&mut shards, &open_holds)?;
+    let mut known = CarriedOut::read(&mut shards, &open_holds)?;
     drop(open_holds);
     catch_up::empty_queues(&mut shards, &mut known, &mut repairs)?;
     catch_up::follow_ledgers(&mut shards, &known, &mut repairs)?;

@@ -16,11 +16,11 @@ use kassa_shop::restore::Restorable;
 use kassa_shop::stock::Stock;
 use std::sync::Arc;
 
-pub struct Shards<'a, T> {
+pub struct Shards<'a> {
     pub stock: Vec<Replica<Stock>>,
     pub payment: Vec<Replica<Payments>>,
     pub plan: Plan,
-    tables: &'a T,
+    tables: &'a dyn Tables,
 }
 
 pub struct Replica<M> {
@@ -31,8 +31,8 @@ pub struct Replica<M> {
     disk: Arc<dyn Disk>,
 }
 
-impl<'a, T: Tables> Shards<'a, T> {
-    pub fn open(tables: &'a T, plan: Plan) -> Self {
+impl<'a> Shards<'a> {
+    pub fn open(tables: &'a dyn Tables, plan: Plan) -> Self {
         let stock = (0..plan.shards).map(|no| Replica::open(no, tables.disk())).collect();
         let payment = (0..plan.shards).map(|no| Replica::open(no, tables.disk())).collect();
         Self { stock, payment, plan, tables }
@@ -144,7 +144,7 @@ impl<M: Restorable> Replica<M> {
         self.saved.save(&self.machine, &mut self.state);
     }
 
-    fn write(&mut self, tables: &impl Tables) -> Result<()> {
+    fn write(&mut self, tables: &dyn Tables) -> Result<()> {
         tables.write(self.shard, self.state.checkpoint())?;
         self.state = State::new(self.shard, None, Arc::clone(&self.disk));
         Ok(())

@@ -74,10 +74,7 @@ enum Piece<'a> {
 
 impl<'a, T: Target> Merged<'a, T> {
     /// The entries of these shards up to the moment, each from its position on.
-    pub(super) async fn open(
-        moment: &'a Moment<'a, T>,
-        shards: impl Iterator<Item = (Shard, Position)>,
-    ) -> Result<Self> {
+    pub async fn open(moment: &'a Moment<'a, T>, shards: Vec<(Shard, Position)>) -> Result<Self> {
         let mut merged = Self { moment, ledgers: Vec::new(), next: BinaryHeap::new() };
         for (shard, from) in shards {
             merged.ledgers.push(Ledger::new(moment, shard, from));

@@ -2,7 +2,7 @@
 //! payment shard, and are exact.
 
 use super::Work;
-use super::shards::{Replica, Tables};
+use super::shards::Replica;
 use crate::backup::reader::Moment;
 use crate::backup::{Error, Result, Target};
 use bytes::Bytes;
@@ -19,7 +19,7 @@ use kassa_shop::restore::Shape;
 const PAGE: usize = 4_096;
 
 /// Called when the backup has carts. Fails if the number of shards changes, because a cart's id contains its shard's number.
-pub(super) fn check_stay(moment: &Moment<'_, impl Target>, shape: Shape) -> Result<()> {
+pub(super) fn check_shard_count(moment: &Moment<'_, impl Target>, shape: Shape) -> Result<()> {
     if shape.keeps_carts && shape.shards != moment.shards() {
         return Err(Error::Refused(
             "the backup has carts of /orders, whose ids name their shards\n\
@@ -30,11 +30,11 @@ pub(super) fn check_stay(moment: &Moment<'_, impl Target>, shape: Shape) -> Resu
     Ok(())
 }
 
-/// As [`check_stay`], if the scan has a cart.
+/// As [`check_shard_count`], if the scan has a cart.
 pub(super) fn check_scan(moment: &Moment<'_, impl Target>, shape: Shape) -> Result<()> {
     let has_carts =
         (0..moment.shards()).any(|no| moment.scanned(Shard::new(Module::Order, no)).next().is_some());
-    if has_carts { check_stay(moment, shape) } else { Ok(()) }
+    if has_carts { check_shard_count(moment, shape) } else { Ok(()) }
 }
 
 /// Whether the shard has a cart that was created under this id, even if the cart was removed since.
@@ -52,7 +52,7 @@ fn merge(carts: &mut State, cart: &OrderRef, record: &OrderPayments) {
     CartStore { records: carts, batches: &[] }.merge_operations(cart.order.0.as_bytes(), operations);
 }
 
-impl<T: Target, D: Tables> Work<'_, T, D> {
+impl<T: Target> Work<'_, T> {
     /// Writes all carts, and returns the number of prepayments that were refunded.
     pub(super) async fn restore_carts(&mut self, payment: &mut [Replica<Payments>]) -> Result<u64> {
         let (moment, mut prepaid) = (self.moment, Vec::new());
@@ -69,7 +69,7 @@ impl<T: Target, D: Tables> Work<'_, T, D> {
             while let Some(after) = next {
                 let page = replica.state.list(&[payment::ORDERS], &after, PAGE);
                 for (key, stored) in &page.records {
-                    check_stay(moment, self.shape)?;
+                    check_shard_count(moment, self.shape)?;
                     let (user, order) = payment::order_of_key(key).expect("the key names a cart");
                     let record = payment::order_payments(stored);
                     let cart = CartRef { user, order, incarnation: record.incarnation };

@@ -5,7 +5,8 @@
 //! entries in order of time, so only the decisions that are unfinished at the same moment take memory.
 
 use super::Work;
-use super::shards::{Replica, Tables, states};
+use super::shards::{Replica, states};
+use crate::backup::reader::Merged;
 use crate::backup::{Result, Target};
 use kassa_contract::orders::OrderName;
 use kassa_contract::request::ItemId;
@@ -16,7 +17,7 @@ use kassa_shop::payment::Payments;
 use kassa_shop::stock::{Owed, Stock};
 use std::collections::{BTreeMap, HashMap};
 
-impl<T: Target, D: Tables> Work<'_, T, D> {
+impl<T: Target> Work<'_, T> {
     /// Carries out the unfinished decisions, and returns the number of stock entries that this made.
     pub(super) async fn complete(
         &mut self,
@@ -27,7 +28,8 @@ impl<T: Target, D: Tables> Work<'_, T, D> {
         let all = [Module::Stock, Module::Payment]
             .into_iter()
             .flat_map(|it| (0..moment.shards()).map(move |no| Shard::new(it, no)));
-        let mut entries = moment.entries(all, |shard| moment.noted(shard)).await?;
+        let mut entries =
+            Merged::open(moment, all.map(|shard| (shard, moment.noted(shard))).collect()).await?;
         // Unfinished decisions are numbered in payment's order, because a hold has to be carried out before its capture.
         let (mut open, mut count) = (HashMap::<(Cause, ItemId), (u64, Owed)>::new(), 0);
         while let Some((.., entry)) = entries.next().await? {

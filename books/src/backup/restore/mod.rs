@@ -62,10 +62,10 @@ pub struct Restored {
 }
 
 /// What the steps of a restore share.
-struct Work<'a, T, D> {
+struct Work<'a, T> {
     moment: &'a Moment<'a, T>,
     shape: Shape,
-    memory: Memory<'a, D>,
+    memory: Memory<'a>,
     /// Every batch that was found in at least one shard.
     batches: BTreeMap<Incarnation, BatchRecord>,
     /// The highest ballot round of any transaction so far.
@@ -126,7 +126,7 @@ pub async fn restore(
     })
 }
 
-impl<T: Target, D: Tables> Work<'_, T, D> {
+impl<T: Target> Work<'_, T> {
     /// Loads every batch into all shards. The cluster group's batch counter continues above these batches. Otherwise the next
     /// batch would count as older, and would be ignored.
     fn load_batches(

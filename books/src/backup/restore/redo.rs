@@ -4,8 +4,9 @@
 //! numbers are equal modulo the greatest common divisor of both. Each such *group* is restored by itself: from 24 shards to 48, one old
 //! shard and two new ones.
 
-use super::shards::{Replica, Tables, states};
+use super::shards::{Replica, states};
 use super::{Work, carts};
+use crate::backup::reader::Merged;
 use crate::backup::{Result, Target};
 use kassa_contract::level::Level;
 use kassa_protocols::ids::{Shard, ShardNo};
@@ -26,7 +27,7 @@ fn round(entry: &Entry) -> u64 {
     of_cart.or(entry.sale().map(|(_, sale)| sale.txn)).map_or(0, |txn| txn.ballot.round)
 }
 
-impl<T: Target, D: Tables> Work<'_, T, D> {
+impl<T: Target> Work<'_, T> {
     /// Restores one module, and returns its new shards in order.
     pub(super) async fn redo<M: Restorable>(
         &mut self,
@@ -78,7 +79,7 @@ impl<T: Target, D: Tables> Work<'_, T, D> {
     fn import_batch<M: Restorable>(&mut self, batch: BatchRecord, replicas: &mut [Replica<M>]) -> Result<()> {
         let is_of_carts = matches!(batch.load, Load::Orders { .. });
         if is_of_carts {
-            carts::check_stay(self.moment, self.shape)?;
+            carts::check_shard_count(self.moment, self.shape)?;
         }
         if self.shape.keeps_carts || !is_of_carts {
             replicas.iter_mut().for_each(|it| it.machine.import_batch(&mut it.state, &batch));
@@ -94,7 +95,8 @@ impl<T: Target, D: Tables> Work<'_, T, D> {
         place: impl Fn(ShardNo) -> usize,
     ) -> Result<()> {
         let (moment, shape) = (self.moment, self.shape);
-        let mut entries = moment.entries(shards, |shard| moment.first_used(shard)).await?;
+        let starts = shards.map(|shard| (shard, moment.first_used(shard))).collect();
+        let mut entries = Merged::open(moment, starts).await?;
         let (mut loaded, mut forks) = (BTreeSet::new(), BTreeSet::new());
         while let Some((shard, at, entry)) = entries.next().await? {
             let is_scanned = at < moment.noted(shard);

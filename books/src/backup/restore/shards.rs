@@ -37,15 +37,15 @@ impl<M: Restorable> Replica<M> {
     }
 }
 
-pub(super) struct Memory<'a, D> {
-    tables: &'a D,
+pub(super) struct Memory<'a> {
+    tables: &'a dyn Tables,
     bytes_max: usize,
     steps: u32,
     report: &'a mut dyn FnMut(),
 }
 
-impl<'a, D: Tables> Memory<'a, D> {
-    pub fn new(tables: &'a D, bytes_max: usize, report: &'a mut dyn FnMut()) -> Self {
+impl<'a> Memory<'a> {
+    pub fn new(tables: &'a dyn Tables, bytes_max: usize, report: &'a mut dyn FnMut()) -> Self {
         Self { tables, bytes_max, steps: 0, report }
     }
 

@@ -43,7 +43,7 @@ fn is_created(carts: &mut State, id: &OrderId) -> bool {
 }
 
 /// Applies payment's record of a cart to the cart. If the scan missed the cart, creates the cart from that record.
-fn merge(carts: &mut State, cart: &OrderRef, record: &OrderPayments) {
+fn merge(carts: &mut State, cart: &CartRef, record: &CartPayments) {
     let mut operations: Vec<_> =
         order::derived(record).filter(|_| !breaks::is("restore-ignores-receipts")).collect();
     if !operations.is_empty() && cart.order.index().is_none() && !is_created(carts, &cart.order) {
@@ -88,7 +88,7 @@ impl<T: Target> Work<'_, T> {
 
     /// Refunds each prepayment whose cart was not restored, because nobody could cancel it later. A prepayment may be in another
     /// shard than its cart, since any user may pay.
-    fn return_prepayments(&self, prepaid: Vec<(usize, OrderRef)>, payment: &mut [Replica<Payments>]) -> u64 {
+    fn return_prepayments(&self, prepaid: Vec<(usize, CartRef)>, payment: &mut [Replica<Payments>]) -> u64 {
         let batches: Vec<_> =
             self.batches.values().filter(|it| matches!(it.load, Load::Orders { .. })).cloned().collect();
         let mut returned = 0;

@@ -70,7 +70,7 @@ fn or_empty(value: Option<impl ToString>) -> String {
     value.map(|value| value.to_string()).unwrap_or_default()
 }
 
-/// What has rows in a table.
+/// A value that is exported as one or more rows.
 pub trait Rows {
     fn rows(self) -> Vec<Vec<String>>;
 }

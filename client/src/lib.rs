@@ -1,7 +1,32 @@
-//! What commands need to talk to a running cluster.
+//! The client of a running cluster. Commands such as `status`, `scale`, `import` and `backup` send their requests through this crate.
+//!
+//! A command first finds the cluster's ports with [`place`]. Each port is a [`Target`], which also holds the user's [`Token`]. Any pod
+//! takes any request, so most functions take all targets, and turn to the next one when a pod is down.
+//!
+//! # Layout
+//! | module | job |
+//! |---|---|
+//! | [`place`] | finds a cluster by `--url`, or by the file that `kassa up` writes |
+//! | [`http`] | sends one request to one port |
+//! | [`repeat`] | repeats a shop's request until its outcome is known |
+//! | [`status`], [`operate`] | ask pods for their state, and send the commands of operators |
+//! | [`books`] | reads the ledger, for audits, reports and backups |
+//! | [`trial`] | the demo in the console of `kassa up`: customers who buy while pods fail |
+//! | [`csv`], [`progress`] | the columns of exported files, and progress bars |
 
+pub mod books;
 pub mod csv;
+pub mod http;
+pub mod operate;
+pub mod place;
 pub mod progress;
+pub mod repeat;
+pub mod status;
+mod token;
+pub mod trial;
+
+pub use http::Target;
+pub use token::Token;
 
 use anyhow::Context;
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 const LINE_EVERY: Duration = Duration::from_secs(5);
 
-/// Gives the function that is to be told how much of how much is done.
+/// Starts the display. Call the returned function with the amount done and the total.
 pub fn show(doing: &'static str) -> impl FnMut(u64, u64) {
     let style = ProgressStyle::with_template("{msg} {bar:30} {percent} %, {elapsed}")
         .expect("the template is well-formed");

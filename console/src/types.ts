@@ -1,4 +1,4 @@
-// What the operators' port sends. The other side is server/src/operator/overview.rs and lookup.rs, and lab/src/trial.rs.
+// What the operators' port sends. The other side is server/src/operator/overview.rs and lookup.rs, and client/src/trial.rs.
 
 export interface Finding { kind: string; what: string; means: string; advice: string }
 

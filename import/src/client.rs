@@ -1,26 +1,27 @@
 //! The requests of an import, on one connection to the shops' port.
 
 use super::rows::Row;
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail};
+use kassa_client::http::{Reply, Request, Target};
+use kassa_client::repeat::{self, Policy, REPEAT_FOR, Repeater};
 use kassa_contract::money::Money;
-use kassa_lab::crowd::{self, Ask, Caller};
-use kassa_lab::http::{ANSWER_WAIT_MAX, Kept, Target};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
 use std::collections::HashMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-/// Longer than a failover or a pod's restart.
-const REPEAT_FOR: Duration = Duration::from_secs(60);
 /// The pause before a repeat doubles, so that an import yields to customers when the cluster is overloaded.
-const PAUSE_MIN: Duration = Duration::from_millis(20);
-const PAUSE_MAX: Duration = Duration::from_secs(1);
+const POLICY: Policy = Policy {
+    repeats_status: |status| matches!(status, 429 | 502..=504),
+    pause_min: Duration::from_millis(20),
+    pause_max: Duration::from_secs(1),
+};
 /// Pods and nginx take 8 KiB, and nginx counts the whole request line.
 const URI_BYTES_MAX: usize = 8000;
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 
 pub struct Client {
-    caller: Caller,
+    repeater: Repeater,
     /// No other client or run has this prefix in its idempotency keys.
     key_prefix: String,
     writes: u64,
@@ -48,8 +49,8 @@ pub struct Account {
 
 impl Client {
     pub fn new(targets: &[Target], number: usize) -> Self {
-        let key_prefix = format!("import-{}-{number}", crowd::run_word());
-        Self { caller: Caller::new(targets, number), key_prefix, writes: 0 }
+        let key_prefix = format!("import-{}-{number}", repeat::run_id());
+        Self { repeater: Repeater::new(targets, number, POLICY), key_prefix, writes: 0 }
     }
 
     /// Posts rows that name their account in `id_field`. Each row that is not among the refusals is done.
@@ -64,8 +65,11 @@ impl Client {
         }
         self.writes += 1;
         let key = format!("{}-{}", self.key_prefix, self.writes);
-        let ask = Ask { body: Some(json!({ "rows": rows }).to_string()), ..Ask::post(path.to_owned(), key) };
-        let answer = parse(&self.ask(&ask).await?)?;
+        let request = Request {
+            body: Some(json!({ "rows": rows }).to_string()),
+            ..Request::post(path.to_owned(), key)
+        };
+        let answer = parse(&self.ask(&request).await?)?;
         let (done, refused) = (list(&answer["done"])?, list(&answer["refused"])?);
         if done.len() + refused.len() != rows.len() {
             bail!("the cluster answered for {} of {} rows", done.len() + refused.len(), rows.len());
@@ -93,7 +97,7 @@ impl Client {
         }
         let mut accounts = HashMap::new();
         for query in queries {
-            for found in list(&parse(&self.ask(&Ask::get(query)).await?)?["data"])? {
+            for found in list(&parse(&self.ask(&Request::get(query)).await?)?["data"])? {
                 let version = found["version"].as_u64().context(NOT_KASSA)?;
                 accounts.insert(
                     text(&found[id_field])?,
@@ -111,7 +115,7 @@ impl Client {
         account: &str,
         id: &str,
     ) -> anyhow::Result<Option<String>> {
-        let answer = self.ask(&Ask::get(adjustment_path(path, account, id))).await?;
+        let answer = self.ask(&Request::get(adjustment_path(path, account, id))).await?;
         if answer.status == 404 { Ok(None) } else { text(&parse(&answer)?["delta"]).map(Some) }
     }
 
@@ -124,7 +128,8 @@ impl Client {
         body: &Value,
     ) -> anyhow::Result<Option<Refusal>> {
         let path = adjustment_path(path, account, id);
-        let answer = self.ask(&Ask { method: "PUT", path, key: None, body: Some(body.to_string()) }).await?;
+        let answer =
+            self.ask(&Request { method: "PUT", path, key: None, body: Some(body.to_string()) }).await?;
         if !matches!(answer.status, 400 | 404 | 409) {
             return parse(&answer).map(|_| None);
         }
@@ -133,21 +138,10 @@ impl Client {
     }
 
     /// Repeats the same request, with the same key, until an answer is final.
-    async fn ask(&mut self, ask: &Ask) -> anyhow::Result<Kept> {
-        let (started, mut pause) = (Instant::now(), PAUSE_MIN);
-        loop {
-            let heard = match self.caller.ask(ask, ANSWER_WAIT_MAX).await {
-                Ok(answer) if matches!(answer.status, 429 | 502..=504) => answer.detail(),
-                Ok(answer) => return Ok(answer),
-                Err(broken) => broken.to_string(),
-            };
-            if started.elapsed() > REPEAT_FOR {
-                bail!("the cluster has taken no request for {} s: {heard}", REPEAT_FOR.as_secs());
-            }
-            self.caller.turn();
-            tokio::time::sleep(pause).await;
-            pause = PAUSE_MAX.min(2 * pause);
-        }
+    async fn ask(&mut self, request: &Request) -> anyhow::Result<Reply> {
+        let answer = self.repeater.ask(request).await;
+        answer
+            .map_err(|why| anyhow!("the cluster has taken no request for {} s: {why}", REPEAT_FOR.as_secs()))
     }
 }
 
@@ -163,7 +157,7 @@ pub fn is_amount(answered: &str, amount: Money) -> bool {
 
 const NOT_KASSA: &str = "the answer is not that of a kassa cluster; check --url";
 
-fn parse(answer: &Kept) -> anyhow::Result<Value> {
+fn parse(answer: &Reply) -> anyhow::Result<Value> {
     if answer.status != 200 {
         bail!("the cluster answered {}: {}", answer.status, answer.detail());
     }

@@ -37,11 +37,11 @@ pub use rows::Row;
 use clap::Args;
 use fault::counted;
 use file::{Checked, Rejection};
+use kassa_client::{place, repeat};
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_contract::v1::check_id;
-use kassa_lab::{crowd, place};
 use kassa_protocols::breaks;
 use serde_json::json;
 use source::Source;
@@ -147,7 +147,7 @@ fn import(args: &ImportArgs, name: &str, file: &mut Checked<Source>) -> anyhow::
     let targets = place::shop(&args.url, args.data.as_deref())?;
     let (import, count) = (batch::Import { kind: file.kind(), name }, file.count);
     let tally = kassa_client::runtime()?.block_on(async {
-        crowd::reach(&targets).await?;
+        repeat::reach(&targets).await?;
         import.send(&targets, file.rows()?, count).await
     })?;
     print::line(&tally.summary(import.kind, file.bad_rows));

@@ -6,11 +6,10 @@ use super::fault::{Fault, counted};
 use super::header::Kind;
 use super::rows::Row;
 use super::{customers, items};
-use kassa_client::progress;
+use kassa_client::{Target, progress};
 use kassa_contract::exit::say;
 use kassa_contract::fail;
 use kassa_contract::v1::ROWS_MAX;
-use kassa_lab::http::Target;
 use tokio::task::JoinSet;
 
 /// Enough to keep the pods busy while each request waits for its sync.

@@ -4,8 +4,11 @@
 //! open; after either, the same request with the same key is safe and in the end tells. So every outcome
 //! here is one that a server vouched for, or the last thing that was heard when time ran out.
 
-use crate::http::{ANSWER_WAIT_MAX, Broken, Connection, Kept, Target, field};
+use crate::http::{ANSWER_WAIT_MAX, Broken, Connection, Kept, Target, for_client};
 use anyhow::Context;
+pub use kassa_client::http::Request as Ask;
+use kassa_client::http::json_field;
+pub use kassa_client::repeat::run_id as run_word;
 use kassa_contract::fail;
 use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
@@ -15,61 +18,26 @@ const KNOW_WITHIN: Duration = Duration::from_secs(60);
 /// Between two repeats of one request, so that a cluster without a majority is not hammered.
 const REPEAT_AFTER: Duration = Duration::from_millis(50);
 
-/// Whether there is anything at all to ask. A cluster that starts or fails over has this long.
-const REACH_WITHIN: Duration = Duration::from_secs(3);
-
 /// Waits until some target answers something.
 ///
 /// # Errors
 /// Where none does.
 pub async fn reach(targets: &[Target]) -> anyhow::Result<()> {
-    let started = Instant::now();
-    for target in targets.iter().cycle() {
-        let Err(broken) = target.get("/healthz", REACH_WITHIN).await else { return Ok(()) };
-        if started.elapsed() > REACH_WITHIN {
-            return Err(fail::impossible(format!(
-                "no cluster at {}: {broken}\nstart one with `kassa up`, or say where it is with --url",
-                target.url()
-            ))
-            .into());
-        }
-        tokio::time::sleep(REPEAT_AFTER).await;
-    }
-    Err(fail::usage("no pod to ask").into())
+    kassa_client::repeat::reach(&for_client(targets)).await
 }
 
-/// One request of many.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Ask {
-    pub method: &'static str,
-    pub path: String,
-    pub key: Option<String>,
-    pub body: Option<String>,
-}
-
-impl Ask {
-    #[must_use]
-    pub const fn get(path: String) -> Self {
-        Self { method: "GET", path, key: None, body: None }
-    }
-    #[must_use]
-    pub const fn post(path: String, key: String) -> Self {
-        Self { method: "POST", path, key: Some(key), body: None }
-    }
-
-    /// The body of its answer, which must be 200.
-    pub(crate) fn good(&self, told: Result<Kept, String>) -> anyhow::Result<String> {
-        let Self { method, path, .. } = self;
-        let failure = match told {
-            Ok(answer) if answer.status == 200 => return Ok(answer.body),
-            Ok(answer) => format!("was answered {}: {}", answer.status, answer.detail()),
-            Err(heard) => format!(
-                "got no answer within {} s: {heard}\n`kassa status` shows whether the cluster can answer",
-                KNOW_WITHIN.as_secs()
-            ),
-        };
-        Err(fail::impossible(format!("{method} {path} {failure}")).into())
-    }
+/// The body of the answer to `ask`. The status must be 200.
+pub(crate) fn good(ask: &Ask, told: Result<Kept, String>) -> anyhow::Result<String> {
+    let Ask { method, path, .. } = ask;
+    let failure = match told {
+        Ok(answer) if answer.status == 200 => return Ok(answer.body),
+        Ok(answer) => format!("was answered {}: {}", answer.status, answer.detail()),
+        Err(heard) => format!(
+            "got no answer within {} s: {heard}\n`kassa status` shows whether the cluster can answer",
+            KNOW_WITHIN.as_secs()
+        ),
+    };
+    Err(fail::impossible(format!("{method} {path} {failure}")).into())
 }
 
 /// One client: a connection, and other targets to turn to when it breaks.
@@ -163,7 +131,7 @@ pub async fn all_good(
     progress: impl FnMut(usize),
 ) -> anyhow::Result<Vec<String>> {
     let told = ask_all(targets, clients, asks.clone(), progress).await;
-    told.into_iter().zip(&asks).map(|(told, ask)| ask.good(told)).collect()
+    told.into_iter().zip(&asks).map(|(told, ask)| good(ask, told)).collect()
 }
 
 /// What each answer has under one name.
@@ -171,8 +139,7 @@ pub async fn all_good(
 /// # Errors
 /// An answer that does not have it.
 pub fn fields(bodies: &[String], name: &str) -> anyhow::Result<Vec<String>> {
-    let get =
-        |body: &String| field(body, name).map(str::to_owned).with_context(|| format!("no {name}: {body}"));
+    let get = |body: &String| json_field(body, name).with_context(|| format!("no {name}: {body}"));
     bodies.iter().map(get).collect()
 }
 
@@ -180,11 +147,4 @@ pub fn fields(bodies: &[String], name: &str) -> anyhow::Result<Vec<String>> {
 #[must_use]
 pub fn key(run: &str, number: usize) -> String {
     format!("kassa-{run}-{number}")
-}
-
-/// A word that no other run has.
-#[must_use]
-pub fn run_word() -> String {
-    let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
-    format!("{:x}-{:x}", since.map_or(0, |since| since.as_micros()), std::process::id())
 }

@@ -1,121 +1,78 @@
-//! A lean HTTP/1.1 client for `bench`, `verify`, `status` and `up`: one keep-alive connection that takes
-//! requests as ready bytes. It shares the machine with the servers that it measures, so it does no more
-//! than find the status and the body. It never retries: a broken connection is the caller's to see.
+//! The HTTP/1.1 client of the load generator: one keep-alive connection that takes requests as ready bytes.
+//!
+//! The load generator shares the machine with the servers that it measures, so this client only finds the status and the body. It
+//! never retries: the caller sees every broken connection. The product's commands use [`kassa_client`] instead.
 
-use kassa_contract::fail::{self, Failure};
-use kassa_contract::text::escape;
-use std::collections::BTreeSet;
-use std::net::{SocketAddr, ToSocketAddrs};
+use kassa_client::Token;
+use kassa_client::http::{ANSWER_BYTES_MAX, CONNECT_WAIT};
+pub use kassa_client::http::{ANSWER_WAIT_MAX, Broken, Reply as Kept};
+use kassa_contract::fail::Failure;
+use std::net::SocketAddr;
 use std::ops::Range;
 use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// An answer may be this large, headers included; `/status` of the largest clusters is well below.
-const ANSWER_BYTES_MAX: usize = 8 * 1024 * 1024;
-/// Four times what nginx and a pod say together.
+/// Four times as many headers as nginx and a pod send together.
 const HEADERS_MAX: usize = 64;
-/// Longer than the longest deadline of the contract (60 s), so that a server can always speak first.
-pub const ANSWER_WAIT_MAX: Duration = Duration::from_secs(70);
-/// An address that accepts no connection for this long is passed over, if its name has another.
-const CONNECT_WAIT: Duration = Duration::from_millis(400);
 
-/// The header line with this process's token, if it has one.
-static AUTHORIZATION: RwLock<String> = RwLock::new(String::new());
+static TOKEN: RwLock<Option<Token>> = RwLock::new(None);
 
-/// From now on every request of this process carries `token`.
+/// From now on every request of the laboratory carries `token`.
 ///
 /// # Errors
-/// If no header can hold it.
+/// If no header can hold the token.
 pub fn send_token(token: &str) -> Result<(), Failure> {
-    if !token.bytes().all(|byte| byte.is_ascii_graphic()) {
-        return Err(fail::usage(
-            "KASSA_TOKEN is no token: set it to the one word that `kassa token new` printed",
-        ));
-    }
-    *AUTHORIZATION.write().unwrap_or_else(PoisonError::into_inner) =
-        format!("Authorization: Bearer {token}\r\n");
+    *TOKEN.write().unwrap_or_else(PoisonError::into_inner) = Some(Token::new(token)?);
     Ok(())
 }
 
-/// Where requests go: `http://host:port`, without a path.
+/// Where the laboratory's requests go. They carry the token of [`send_token`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Target {
-    /// Every address of the host, the preferred one first.
-    addresses: Vec<SocketAddr>,
-    host: String,
+pub struct Target(pub(crate) kassa_client::Target);
+
+impl From<Target> for kassa_client::Target {
+    fn from(target: Target) -> Self {
+        target.0.with_token(TOKEN.read().unwrap_or_else(PoisonError::into_inner).as_ref())
+    }
+}
+
+/// The same targets, for the functions of [`kassa_client`].
+pub(crate) fn for_client(targets: &[Target]) -> Vec<kassa_client::Target> {
+    targets.iter().cloned().map(Into::into).collect()
 }
 
 impl Target {
-    /// A connection goes to the first address of the host that accepts it.
+    /// See [`kassa_client::Target::parse`].
     ///
     /// # Errors
-    /// [`super::Exit::Usage`] where the text is no such URL or its host is unknown.
+    /// If the text is no such URL, or its host is unknown.
     pub fn parse(url: &str) -> Result<Self, Failure> {
-        let bad = |why: &str| fail::usage(format!("--url {url}: {why}; it looks like http://127.0.0.1:8000"));
-        let rest = match url.split_once("://") {
-            Some(("http", rest)) => rest,
-            Some(_) => return Err(bad("only http is spoken here")),
-            None => url,
-        };
-        let host = rest.strip_suffix('/').unwrap_or(rest);
-        if host.is_empty() || host.contains(['/', '?', '#', '@', ' ']) {
-            return Err(bad("a host and a port are all it may have"));
-        }
-        // The colons of `[::1]` are not that of a port.
-        let (name, port) = host.rsplit_once(':').filter(|_| !host.ends_with(']')).unwrap_or((host, "80"));
-        let port = port.parse::<u16>().map_err(|_| bad("the port is no number up to 65535"))?;
-        let found = (name.trim_matches(['[', ']']), port).to_socket_addrs();
-        let addresses: Vec<SocketAddr> = found.map_err(|_| bad("the host is not known"))?.collect();
-        if addresses.is_empty() {
-            Err(bad("the host has no address"))
-        } else {
-            Ok(Self { addresses, host: host.to_owned() })
-        }
+        kassa_client::Target::parse(url).map(Self)
     }
 
-    /// One target for each pod, where a name is that of several.
-    ///
-    /// A pod may have an address in each family and listen on only one of them. So the pods are the addresses of the
-    /// first family in which anybody accepts a connection. Finding that family blocks the thread.
+    #[doc(hidden)]
     #[must_use]
     pub fn into_pods(self) -> Vec<Self> {
-        let family = |is_ipv4: bool| -> BTreeSet<SocketAddr> {
-            self.addresses.iter().copied().filter(|address| address.is_ipv4() == is_ipv4).collect()
-        };
-        let prefers_ipv4 = self.addresses[0].is_ipv4();
-        let (preferred, other) = (family(prefers_ipv4), family(!prefers_ipv4));
-        if preferred.len() == 1 && other.len() <= 1 {
-            return vec![self];
-        }
-        let accepts = |family: &BTreeSet<SocketAddr>| {
-            family.iter().any(|address| std::net::TcpStream::connect_timeout(address, CONNECT_WAIT).is_ok())
-        };
-        let pods =
-            if other.is_empty() || accepts(&preferred) || !accepts(&other) { preferred } else { other };
-        pods.into_iter().map(Self::at).collect()
+        self.0.into_pods().into_iter().map(Self).collect()
     }
 
-    fn at(address: SocketAddr) -> Self {
-        Self { addresses: vec![address], host: address.to_string() }
-    }
-
-    /// On this machine.
+    /// A port of this machine.
     #[must_use]
     pub fn local(port: u16) -> Self {
-        Self::at(SocketAddr::from(([127, 0, 0, 1], port)))
+        Self(kassa_client::Target::local(port))
     }
 
-    /// Whether both lead to the same port, under whatever names.
+    #[doc(hidden)]
     #[must_use]
     pub fn shares_address(&self, other: &Self) -> bool {
-        self.addresses.iter().any(|address| other.addresses.contains(address))
+        self.0.shares_address(&other.0)
     }
 
     #[must_use]
     pub fn url(&self) -> String {
-        format!("http://{}", self.host)
+        self.0.url()
     }
 
     /// The bytes of a request without a body.
@@ -133,8 +90,11 @@ impl Target {
             bytes => format!("Content-Type: application/json\r\nContent-Length: {bytes}\r\n"),
         };
         let key = key.map_or_else(String::new, |key| format!("Idempotency-Key: {key}\r\n"));
-        let token = AUTHORIZATION.read().unwrap_or_else(PoisonError::into_inner);
-        format!("{method} {path} HTTP/1.1\r\nHost: {}\r\n{token}{length}{key}\r\n{body}", self.host)
+        let token = TOKEN.read().unwrap_or_else(PoisonError::into_inner);
+        let token = token
+            .as_ref()
+            .map_or_else(String::new, |it| format!("Authorization: Bearer {}\r\n", it.secret()));
+        format!("{method} {path} HTTP/1.1\r\nHost: {}\r\n{token}{length}{key}\r\n{body}", self.0.host())
             .into_bytes()
     }
 
@@ -149,64 +109,11 @@ impl Target {
     }
 }
 
-/// How a request ended without an answer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Broken {
-    #[error("connection refused")]
-    Refused,
-    #[error("connection closed without an answer")]
-    Closed,
-    #[error("no answer in time")]
-    TimedOut,
-    #[error("the answer is not HTTP")]
-    Malformed,
-}
-
-impl Broken {
-    /// The word under which `bench` counts it.
-    #[must_use]
-    pub const fn word(self) -> &'static str {
-        match self {
-            Self::Refused => "connection_refused",
-            Self::Closed => "connection_closed",
-            Self::TimedOut => "no_answer",
-            Self::Malformed => "not_http",
-        }
-    }
-}
-
 /// A whole answer; the body borrows the connection's buffer.
 #[derive(Debug)]
 pub struct Answer<'a> {
     pub status: u16,
     pub body: &'a [u8],
-}
-
-/// What is kept of an answer whose connection goes on to something else.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Kept {
-    pub status: u16,
-    pub body: String,
-}
-
-impl Kept {
-    /// What a problem says to people.
-    #[must_use]
-    pub fn detail(&self) -> String {
-        let text = serde_json::from_str::<serde_json::Value>(&self.body).ok();
-        let detail = text.as_ref().and_then(|body| body.get("detail")).and_then(serde_json::Value::as_str);
-        let advice = if self.status == 401 { "; this command takes its token from KASSA_TOKEN" } else { "" };
-        detail.map_or_else(
-            || format!("it answered {}", self.status),
-            |detail| format!("{}{advice}", escape(detail)),
-        )
-    }
-
-    /// Whether the request was turned away for who sent it: its token, or the name by which it called the port.
-    #[must_use]
-    pub const fn is_denied(&self) -> bool {
-        matches!(self.status, 401 | 403)
-    }
 }
 
 #[derive(Debug)]
@@ -220,7 +127,7 @@ pub struct Connection {
 impl Connection {
     #[must_use]
     pub fn new(target: &Target) -> Self {
-        Self { addresses: target.addresses.clone(), stream: None, buffer: Vec::with_capacity(4096) }
+        Self { addresses: target.0.addresses().to_vec(), stream: None, buffer: Vec::with_capacity(4096) }
     }
 
     /// Sends ready bytes and waits for the answer, opening the connection where there is none.
@@ -359,8 +266,8 @@ fn unchunk(mut rest: &[u8]) -> Result<Option<Vec<u8>>, Broken> {
     }
 }
 
-/// The text of a top-level JSON string or number of the answers that the contract gives, unescaped
-/// values only: enough for ids, counts and money, and exact where a float would not be.
+/// Finds a field's string or number by a search for its name, without parsing the JSON or undoing escapes. This is for the loop
+/// that `bench` measures. Other code uses [`kassa_client::http::json_field`].
 #[must_use]
 pub fn field<'a>(body: &'a str, name: &str) -> Option<&'a str> {
     let mut from = 0;
@@ -417,40 +324,12 @@ mod tests {
         assert_eq!(field(r#"{"credit": 12 }"#, "credit"), Some("12"));
     }
 
-    #[test]
-    fn targets_are_urls_without_a_path() {
-        assert_eq!(Target::parse("http://127.0.0.1:8000/").expect("a URL"), Target::local(8000));
-        assert_eq!(Target::parse("127.0.0.1:8000").expect("short"), Target::local(8000));
-        for bad in ["https://127.0.0.1:1", "http://", "http://127.0.0.1:x", "http://127.0.0.1:1/orders"] {
-            assert!(Target::parse(bad).is_err(), "{bad}");
-        }
-        for (url, address) in [("http://[::1]:8000", "[::1]:8000"), ("http://[::1]", "[::1]:80")] {
-            assert_eq!(Target::parse(url).expect(url).addresses, [address.parse().unwrap()]);
-        }
-    }
-
-    /// A name whose IPv6 addresses come first, of so many pods that listen only on IPv4.
-    fn dual_stack_name(pods: usize) -> (Target, Vec<std::net::TcpListener>) {
-        let listeners: Vec<_> =
-            (0..pods).map(|_| std::net::TcpListener::bind("127.0.0.1:0").unwrap()).collect();
-        let ipv4 = listeners.iter().map(|listener| listener.local_addr().unwrap());
-        let ipv6 = ipv4.clone().map(|address| (std::net::Ipv6Addr::LOCALHOST, address.port()).into());
-        (Target { addresses: ipv6.chain(ipv4).collect(), host: "pods".to_owned() }, listeners)
-    }
-
     #[tokio::test]
     async fn a_connection_goes_to_the_address_that_accepts() {
-        let (name, listeners) = dual_stack_name(1);
-        let [pod] = name.into_pods().try_into().unwrap();
-        let stream = Connection::new(&pod).connect().await.unwrap();
-        assert_eq!(stream.peer_addr().unwrap(), listeners[0].local_addr().unwrap());
-    }
-
-    #[test]
-    fn the_pods_of_a_name_are_those_of_the_family_that_accepts() {
-        let (name, listeners) = dual_stack_name(3);
-        let listening: BTreeSet<_> =
-            listeners.iter().map(|listener| listener.local_addr().unwrap()).collect();
-        assert_eq!(name.into_pods(), listening.into_iter().map(Target::at).collect::<Vec<_>>());
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let accepting = listener.local_addr().unwrap();
+        let mut connection = Connection::new(&Target::local(accepting.port()));
+        connection.addresses.insert(0, (std::net::Ipv6Addr::LOCALHOST, accepting.port()).into());
+        assert_eq!(connection.connect().await.unwrap().peer_addr().unwrap(), accepting);
     }
 }

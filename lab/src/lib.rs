@@ -3,10 +3,15 @@
 //! It knows the product by its command line, by HTTP, by its files and by the contract, and by nothing else.
 //!
 //! # Layout
-//! [`bench`] measures, [`verify`] compares the books, [`torture`] breaks a cluster of its own, and [`compare`] measures
-//! some of its own. A [`trial`] is what a visitor of the console does to one. The command line tells them how a cluster is [`prepared`]; its processes are [`children`]. They ask
-//! with the lean client of [`http`], many at a time as a [`crowd`]; [`wire`] is the contract as HTTP. What was answered
-//! is judged by the [`histories`], also for the simulator. Reports are drawn with [`page`].
+//! | module | job |
+//! |---|---|
+//! | [`mod@bench`] | measures a running cluster |
+//! | [`verify`] | checks that stock and credit agree with what clients were told |
+//! | [`torture`] | starts a cluster, breaks it under load, and has [`kassa_histories`] judge the answers |
+//! | [`compare`] | starts clusters of several configurations, and measures each |
+//! | [`http`], [`crowd`], [`wire`] | the load generator's client: one connection, many at once, and the contract as HTTP |
+//! | [`place`], [`status`] | find a cluster, and ask its pods for their state |
+//! | [`machine`], [`page`] | describe the machine, and draw reports |
 
 pub mod bench;
 pub mod compare;
@@ -17,13 +22,13 @@ pub mod page;
 pub mod place;
 pub mod status;
 pub mod torture;
-pub mod trial;
 pub mod verify;
 pub mod wire;
 
 // The paths of release 0.2.0.
 #[doc(hidden)]
 pub use {
+    kassa_client::trial,
     kassa_histories as histories,
     kassa_supervisor::{children, fault, prepared},
 };

@@ -4,7 +4,7 @@
 
 mod v1;
 
-use crate::http::field;
+use kassa_client::http::json_field;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, ItemId, Op, OrderId, OrderView, Outcome, Refusal, UserId};
 
@@ -64,14 +64,13 @@ pub fn outcome(op: &Op, status: u16, body: &str) -> Result<Outcome, String> {
     } else if status == 200 {
         return answer(op, body).map(Outcome::Done).ok_or_else(strange);
     }
-    let detail = field(body, "detail").unwrap_or_default();
-    let refusal = match (status, field(body, "code").unwrap_or_default()) {
-        (400, "bad_amount") => Refusal::BadAmount(detail.to_owned()),
+    let refusal = match (status, json_field(body, "code").unwrap_or_default().as_str()) {
+        (400, "bad_amount") => Refusal::BadAmount(json_field(body, "detail").unwrap_or_default()),
         (404, "order_not_found") => Refusal::OrderNotFound(op.order().ok_or_else(strange)?.clone()),
         (404, "item_not_found") => Refusal::ItemNotFound(named(body).ok_or_else(strange)?.into()),
         (404, "user_not_found") => Refusal::UserNotFound(named(body).unwrap_or_default().into()),
         (404, "payment_not_found") => Refusal::PaymentNotFound,
-        (409, "out_of_stock") => Refusal::OutOfStock(field(body, "item_id").ok_or_else(strange)?.into()),
+        (409, "out_of_stock") => Refusal::OutOfStock(json_field(body, "item_id").ok_or_else(strange)?.into()),
         (409, "insufficient_credit") => Refusal::InsufficientCredit,
         (409, "order_paid") => Refusal::OrderPaid(op.order().ok_or_else(strange)?.clone()),
         (409, "payment_mismatch") => Refusal::PaymentMismatch,
@@ -85,15 +84,15 @@ pub fn outcome(op: &Op, status: u16, body: &str) -> Result<Outcome, String> {
 }
 
 fn answer(op: &Op, body: &str) -> Option<Answer> {
-    let id = |name: &str| field(body, name).map(str::to_owned);
-    let money = |name: &str| Money::parse(field(body, name)?).ok();
-    let count = |name: &str| field(body, name)?.parse::<u64>().ok();
+    let id = |name: &str| json_field(body, name);
+    let money = |name: &str| Money::parse(&json_field(body, name)?).ok();
+    let count = |name: &str| json_field(body, name)?.parse::<u64>().ok();
     Some(match op {
         Op::CreateOrder(_) => Answer::OrderCreated(id("order_id")?.into()),
         Op::RemoveOrder(_) => Answer::OrderRemoved(id("order_id")?.into()),
         Op::AddItem { .. } | Op::RemoveItem { .. } | Op::FindOrder(_) => Answer::Order(view(body)?),
         Op::Checkout(_) => {
-            field(body, "paid").filter(|paid| *paid == "true")?;
+            json_field(body, "paid").filter(|paid| *paid == "true")?;
             Answer::CheckedOut { order: id("order_id")?.into(), total_cost: money("total_cost")? }
         }
         Op::CreateItem(_) => Answer::ItemCreated(id("item_id")?.into()),
@@ -109,9 +108,9 @@ fn answer(op: &Op, body: &str) -> Option<Answer> {
         Op::Pay { .. } | Op::PayOrder { .. } | Op::CancelPayment { .. } => {
             Answer::Credit { user: id("user_id")?.into(), credit: money("credit")? }
         }
-        Op::PaymentStatus { .. } => Answer::PaymentStatus(field(body, "paid")?.parse().ok()?),
+        Op::PaymentStatus { .. } => Answer::PaymentStatus(json_field(body, "paid")?.parse().ok()?),
         Op::LoadOrders { n, .. } | Op::LoadItems { n, .. } | Op::LoadUsers { n, .. } => {
-            field(body, "msg")?;
+            json_field(body, "msg")?;
             Answer::Loaded(*n)
         }
         _ => return None,
@@ -127,15 +126,13 @@ pub(crate) fn view(body: &str) -> Option<OrderView> {
         items: Vec<(ItemId, u64)>,
     }
     let Seen { order_id: order, user_id: user, paid, items } = serde_json::from_str(body).ok()?;
-    // Behind all ids, and exact where a float would not be.
-    let (_, total) = body.rsplit_once("\"total_cost\":")?;
-    let total_cost = Money::parse(total.split([',', '}']).next()?).ok()?;
+    let total_cost = Money::parse(&json_field(body, "total_cost")?).ok()?;
     Some(OrderView { order, user, paid, items, total_cost })
 }
 
-/// What stands between the (escaped) quotes of a problem's detail.
-fn named(body: &str) -> Option<&str> {
-    body.split("\\\"").nth(1)
+/// The id that a problem's detail quotes.
+fn named(body: &str) -> Option<String> {
+    json_field(body, "detail")?.split('"').nth(1).map(str::to_owned)
 }
 
 #[cfg(test)]

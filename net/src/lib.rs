@@ -1,5 +1,13 @@
-//! Listening and connecting over IPv4 and IPv6 alike.
+//! The network code that pods and commands share. This crate knows nothing about shops or clusters.
+//!
+//! # Layout
+//! | part | job |
+//! |---|---|
+//! | [`listen`], [`connect`] | TCP sockets that work with IPv4, IPv6 or both |
+//! | [`http`] | the settings of HTTP clients |
+//! | [`trust`] | which certificates of TLS servers are accepted |
 
+pub mod http;
 pub mod trust;
 
 use futures_util::StreamExt;
@@ -12,14 +20,14 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream, lookup_host};
 use tokio::time::timeout;
 use tracing::info;
 
-/// Connections that the kernel keeps until they are accepted. A client that finds no room tries again only after a
-/// second. Linux allows no more unless it is told to.
+/// How many connections the kernel queues until they are accepted. If the queue is full, a client tries again only after a
+/// second. This is Linux's default limit.
 const BACKLOG: u32 = 4_096;
 /// The head start of one address before the next is tried too: the least that RFC 8305 recommends.
 const ATTEMPT_DELAY: Duration = Duration::from_millis(100);
 
-/// Listens on `address`. `[::]` means every address of the machine: IPv4 ones too, whatever the system's default is, and
-/// only those on a machine without IPv6.
+/// Listens on `address`. `[::]` means all addresses of the machine, IPv4 as well as IPv6, whatever the system's default is. On a
+/// machine without IPv6, `[::]` means all IPv4 addresses.
 ///
 /// # Errors
 /// If the address is taken, or is not of this machine.
@@ -27,7 +35,7 @@ pub fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     listen_with(address, if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() })
 }
 
-/// `socket` is what the system gave when it was asked for one of the family of `address`.
+/// `socket` is a new socket of the address's family. It is a parameter so that tests can imitate a machine without IPv6.
 fn listen_with(address: SocketAddr, socket: io::Result<TcpSocket>) -> io::Result<TcpListener> {
     if !(address.is_ipv6() && address.ip().is_unspecified()) {
         return bind(socket?, address);
@@ -136,7 +144,7 @@ mod tests {
         };
         let (hanging, refusing, good) = (socket().listen(0).unwrap(), socket(), socket().listen(8).unwrap());
         let addresses = [hanging.local_addr(), refusing.local_addr(), good.local_addr()].map(Result::unwrap);
-        // With a full queue the system drops further connections, as a machine does that is off.
+        // When a listener's queue is full, the kernel drops further connections. That looks like a machine that is off.
         let _queued = TcpStream::connect(addresses[0]).await.unwrap();
         let stream = connect_to_any(addresses.into(), Duration::MAX).await.unwrap();
         assert_eq!(stream.peer_addr().unwrap(), addresses[2]);

@@ -16,7 +16,7 @@ use std::sync::Arc;
 const COMMON_NAME: [u8; 5] = [6, 3, 0x55, 4, 3];
 
 pub struct Trust {
-    /// There is at least one.
+    /// The trusted CAs. There is at least one.
     roots: RootCertStore,
     named: Vec<CertificateDer<'static>>,
 }
@@ -40,7 +40,8 @@ impl Trust {
         self
     }
 
-    /// With TLS 1.2 and all ciphers, unlike the links between pods: servers of others may be old, or in FIPS mode.
+    /// A configuration with TLS 1.2 and all ciphers. Links between pods allow less, but other servers may be old, or in FIPS
+    /// mode.
     pub fn client_config(self) -> ClientConfig {
         ClientConfig::builder_with_provider(provider().into())
             .with_safe_default_protocol_versions()
@@ -66,14 +67,14 @@ pub fn refusal<'a>(error: &'a (dyn std::error::Error + 'static)) -> Option<&'a C
     if let Some(Error::InvalidCertificate(why)) = error.downcast_ref() {
         return Some(why);
     }
-    // The `source` of an IO error passes over the error that it wraps.
+    // `io::Error::source` skips the error that is wrapped, so `get_ref` is needed.
     match error.downcast_ref::<io::Error>() {
         Some(error) => refusal(error.get_ref()?),
         None => refusal(error.source()?),
     }
 }
 
-/// What helps against a refusal. `setting` is where the user names certificates.
+/// Tells the user what to do about a refused certificate. `setting` is where the user names trusted certificates.
 pub fn advice(why: &CertificateError, setting: &str) -> String {
     use CertificateError::{ExpiredContext, NotValidForNameContext, NotValidYetContext};
     if matches!(why, NotValidForNameContext { .. }) {
@@ -113,7 +114,7 @@ impl ServerCertVerifier for Verifier {
     ) -> Result<ServerCertVerified, Error> {
         let is_named = self.named.iter().any(|named| named[..] == certificate[..]);
         match self.usual.verify_server_cert(certificate, intermediates, host, ocsp_response, now) {
-            // webpki checks the dates before it comes to either of these.
+            // The certificate has not expired, since webpki checks the dates before it can report either of these errors.
             Err(Error::InvalidCertificate(why))
                 if is_named
                     && (is_of_a_ca(&why)

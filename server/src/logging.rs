@@ -40,6 +40,9 @@ pub fn start(format: LogFormat) -> anyhow::Result<()> {
     let wanted = std::env::var("KASSA_LOG").unwrap_or_else(|_| LOG_DEFAULT.to_owned());
     let filter = EnvFilter::try_new(translate(&wanted))
         .map_err(|error| fail::usage(format!("KASSA_LOG={wanted}: {error}; try info,kassa::fabric=debug")))?;
+    // The HTTP client's own lines may quote a URL, and the URL of a webhook may hold secrets.
+    let filter =
+        filter.add_directive("reqwest=off".parse()?).add_directive("hyper_util::client=off".parse()?);
     let ansi = std::io::stderr().is_terminal();
     // A line that cannot be written, as on a full disk, is dropped silently, because reporting the error would fail too.
     let builder = tracing_subscriber::fmt()

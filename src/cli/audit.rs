@@ -1,10 +1,11 @@
 //! `kassa audit`: see [`kassa_books::audit`] for what it checks.
 
 use super::backup::check;
-use super::books::{Remote, failure, verdict};
-use super::operate::Cluster;
+use super::books::verdict;
 use clap::Args;
 use kassa_books::audit::{Verdict, audit};
+use kassa_client::books::{Remote, failure};
+use kassa_client::operate::Cluster;
 use kassa_client::progress;
 use kassa_contract::fail::Exit;
 use kassa_contract::print;

@@ -1,13 +1,13 @@
 //! `kassa doctor`: what is wrong with this machine and with the cluster, what it means, and what to do.
 
-use super::operate::{self, Cluster};
 use clap::Args;
 use comfy_table::{CellAlignment, Table, presets};
 use futures_util::future::join_all;
 use indicatif::{HumanBytes, ProgressBar};
+use kassa_client::Target;
+use kassa_client::operate::{self, Cluster};
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
-use kassa_lab::http::Target;
 use kassa_runtime::faults::SlowDisk;
 use kassa_server::operator::builds::{self, Builds};
 use kassa_server::operator::findings::{self, Finding, Kind};

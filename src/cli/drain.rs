@@ -1,7 +1,7 @@
 //! `kassa drain`: moves the leaders off a pod.
 
-use super::operate::{self, Cluster};
 use clap::Args;
+use kassa_client::operate::{self, Cluster};
 use kassa_contract::fail::Exit;
 use kassa_contract::print;
 

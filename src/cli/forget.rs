@@ -3,9 +3,9 @@
 //! Its shards are on other pods by then. The cluster keeps its place all the same, since the pod may have edits of carts that
 //! no other has.
 
-use super::operate::{self, Cluster};
 use anyhow::Context;
 use clap::Args;
+use kassa_client::operate::{self, Cluster};
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_contract::request::NotForgotten;

@@ -1,9 +1,10 @@
 //! `kassa health`: whether one pod can answer, for health checks in containers that hold nothing but kassa.
 
 use clap::Args;
+use kassa_client::http::Broken;
+use kassa_client::{Target, Token};
 use kassa_contract::fail::Exit;
 use kassa_contract::print;
-use kassa_lab::http::{Connection, Target};
 use std::time::Duration;
 
 /// A pod that takes longer has no time for clients either.
@@ -24,16 +25,12 @@ pub struct HealthArgs {
 /// # Errors
 /// A URL that is none.
 pub fn run(args: &HealthArgs) -> anyhow::Result<Exit> {
-    let target = Target::parse(&args.url)?;
-    let runtime = kassa_client::runtime()?;
-    let request = target.request("GET", "/readyz", None);
-    let answer =
-        runtime.block_on(async { tokio::time::timeout(WAIT, Connection::new(&target).ask(&request)).await });
-    let (exit, said) = match answer {
-        Ok(Ok(answer)) if answer.status == 200 => (Exit::Done, "ready".to_owned()),
-        Ok(Ok(answer)) => (Exit::Wrong, answer.body),
-        Ok(Err(broken)) => (Exit::Wrong, broken.to_string()),
-        Err(_) => (Exit::Wrong, "no answer".to_owned()),
+    let target = Target::parse(&args.url)?.with_token(Token::from_env()?.as_ref());
+    let (exit, said) = match kassa_client::runtime()?.block_on(target.get("/readyz", WAIT)) {
+        Ok(answer) if answer.status == 200 => (Exit::Done, "ready".to_owned()),
+        Ok(answer) => (Exit::Wrong, answer.body),
+        Err(Broken::TimedOut) => (Exit::Wrong, "no answer".to_owned()),
+        Err(broken) => (Exit::Wrong, broken.to_string()),
     };
     print::line(said.trim());
     Ok(exit)

@@ -1,10 +1,10 @@
 //! The command line: what people and scripts see of kassa.
 //!
 //! # Layout
-//! One file or folder a command. [`up`] runs a whole cluster on this machine, `serve` one pod of it; [`status`] asks a
-//! running cluster; [`check`] reads data directories, and [`recover`], `convert` and `backup` make new ones, all by way of `data`; [`certs`] makes certificates
-//! for links. [`bench`], [`verify`], [`compare`] and [`torture`] are the laboratory's. `anyhow` is used here and there, and
-//! in `main`.
+//! Each command has one file or folder, with its arguments and its output. [`up`] runs a whole cluster on this machine. Commands such
+//! as [`status`] ask a running cluster through [`kassa_client`]. [`check`] and [`recover`] work on data directories through
+//! [`kassa_maintenance`]. `serve`, `import`, `webhooks` and `convert` are defined in other crates, and so are the four commands of
+//! [`kassa_lab`].
 
 mod audit;
 mod backup;
@@ -18,7 +18,6 @@ pub mod health;
 mod manual;
 pub mod nginx_config;
 mod noop;
-mod operate;
 pub mod recover;
 pub mod replace;
 mod scale;
@@ -38,10 +37,12 @@ pub use {
 };
 
 use clap::{CommandFactory, Parser, Subcommand};
+use kassa_client::Token;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_lab::{bench, compare, http, torture, verify};
 use kassa_maintenance::data;
+use kassa_supervisor::prepared::{Preparing, Wanted};
 use std::sync::LazyLock;
 
 static VERSION: LazyLock<String> = LazyLock::new(|| crate::version::build().to_string());
@@ -178,53 +179,65 @@ fn run_command() -> anyhow::Result<Exit> {
             return Ok(Exit::Done);
         }
     };
-    if let Some(token) = std::env::var_os("KASSA_TOKEN").filter(|token| !token.is_empty()) {
-        http::send_token(token.to_string_lossy().trim())?;
-    }
-    if cli.command.as_ref().is_some_and(Command::copies_the_shop) {
+    // This also refuses a malformed token, whatever the command is.
+    give_to_laboratory(Token::from_env()?)?;
+    let command =
+        cli.command.or_else(|| Cli::parse_from(["kassa", "up"]).command).expect("`up` is a command");
+    if command.copies_the_shop() {
         data::interrupt::listen()?;
     }
-    let default = || Cli::parse_from(["kassa", "up"]).command;
-    match cli.command.or_else(default) {
-        Some(Command::Up(args)) => up::run(&args).map(|()| Exit::Done),
-        Some(Command::Serve(args)) => serve::run(&args),
-        Some(Command::Status(args)) => status::run(&args),
-        Some(Command::Doctor(args)) => doctor::run(&args),
-        Some(Command::Trace(args)) => trace::run(&args),
-        Some(Command::Webhooks(args)) => kassa_webhooks::run(&args),
-        Some(Command::Drain(args)) => drain::run(&args),
-        Some(Command::Replace(args)) => replace::run(&args),
-        Some(Command::Scale(args)) => scale::run(&args),
-        Some(Command::Forget(args)) => forget::run(&args),
-        Some(Command::Upgrade(args)) => upgrade::run(&args),
-        Some(Command::Backup(args)) => backup::run(&args),
-        Some(Command::Restore(args)) => backup::restore::run(&args),
-        Some(Command::Trim(args)) => backup::trim::run(&args),
-        Some(Command::Audit(args)) => audit::run(&args),
-        Some(Command::Report(args)) => books::report::run(&args),
-        Some(Command::Export(args)) => books::export::run(&args),
-        Some(Command::Import(args)) => import::run(&args),
-        Some(Command::Recover(args)) => recover::run(&args),
-        Some(Command::Convert(args)) => convert::run(&args),
-        Some(Command::Verify(args)) => verify::run(&args),
-        Some(Command::Bench(args)) => bench::run(&args, noop::start),
-        Some(Command::Compare(args)) => compare::run(&args, up::prepare_new),
-        Some(Command::Torture(args)) => torture::run(&args, up::prepare_new),
-        Some(Command::Check(args)) => check::run(&args),
-        Some(Command::Certs(args)) => certs::run(&args),
-        Some(Command::Token(args)) => token::run(&args),
-        Some(Command::Health(args)) => health::run(&args),
-        Some(Command::NginxConfig(args)) => nginx_config::run(&args).map(|()| Exit::Done),
-        Some(Command::Openapi) => {
+    match command {
+        Command::Up(args) => up::run(&args).map(|()| Exit::Done),
+        Command::Serve(args) => serve::run(&args),
+        Command::Status(args) => status::run(&args),
+        Command::Doctor(args) => doctor::run(&args),
+        Command::Trace(args) => trace::run(&args),
+        Command::Webhooks(args) => kassa_webhooks::run(&args),
+        Command::Drain(args) => drain::run(&args),
+        Command::Replace(args) => replace::run(&args),
+        Command::Scale(args) => scale::run(&args),
+        Command::Forget(args) => forget::run(&args),
+        Command::Upgrade(args) => upgrade::run(&args),
+        Command::Backup(args) => backup::run(&args),
+        Command::Restore(args) => backup::restore::run(&args),
+        Command::Trim(args) => backup::trim::run(&args),
+        Command::Audit(args) => audit::run(&args),
+        Command::Report(args) => books::report::run(&args),
+        Command::Export(args) => books::export::run(&args),
+        Command::Import(args) => import::run(&args),
+        Command::Recover(args) => recover::run(&args),
+        Command::Convert(args) => convert::run(&args),
+        Command::Verify(args) => verify::run(&args),
+        Command::Bench(args) => bench::run(&args, noop::start),
+        Command::Compare(args) => compare::run(&args, prepare_for_laboratory),
+        Command::Torture(args) => torture::run(&args, prepare_for_laboratory),
+        Command::Check(args) => check::run(&args),
+        Command::Certs(args) => certs::run(&args),
+        Command::Token(args) => token::run(&args),
+        Command::Health(args) => health::run(&args),
+        Command::NginxConfig(args) => nginx_config::run(&args).map(|()| Exit::Done),
+        Command::Openapi => {
             print::line(&kassa_api::document().to_pretty_json()?);
             Ok(Exit::Done)
         }
-        Some(Command::Completions(args)) => manual::complete(&args, &mut Cli::command()),
-        Some(Command::Man(args)) => manual::write(&args, Cli::command()),
-        Some(Command::RunWithParent(args)) => parent::run(&args).map(|()| Exit::Done),
-        Some(Command::CleanUp(args)) => data::interrupt::clean_up(&args),
-        None => Ok(Exit::Done),
+        Command::Completions(args) => manual::complete(&args, &mut Cli::command()),
+        Command::Man(args) => manual::write(&args, Cli::command()),
+        Command::RunWithParent(args) => parent::run(&args).map(|()| Exit::Done),
+        Command::CleanUp(args) => data::interrupt::clean_up(&args),
     }
+}
+
+/// Prepares a cluster that `compare` or `torture` starts.
+pub fn prepare_for_laboratory(wanted: Wanted) -> Preparing {
+    Box::pin(async {
+        let (cluster, token) = up::prepare_with_token(wanted).await?;
+        give_to_laboratory(token)?;
+        Ok(cluster)
+    })
+}
+
+fn give_to_laboratory(token: Option<Token>) -> Result<(), fail::Failure> {
+    token.map_or(Ok(()), |token| http::send_token(token.secret()))
 }
 
 /// What is wrong and where help is, in two lines.

@@ -4,9 +4,9 @@ use super::up::nginx::{CONTAINER_PODS_MIN, Front};
 use super::up::{self, layout};
 use anyhow::Context;
 use clap::{Args, ValueEnum};
+use kassa_client::place::DATA_DEFAULT;
 use kassa_contract::text::escape_lines;
 use kassa_contract::{fail, print, shell};
-use kassa_lab::place::DATA_DEFAULT;
 
 /// As many as may be in a file for Docker Compose.
 const CONTAINERS: u16 = 6;

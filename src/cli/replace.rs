@@ -4,14 +4,14 @@
 //! `/readyz`, say that it does. The command then follows the refill until the cluster has noted that the pod is
 //! whole; that goes on without it.
 
-use super::operate::{self, Cluster, LOOK_EVERY};
 use anyhow::Context;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
+use kassa_client::http::{Target, json_field};
+use kassa_client::operate::{self, Cluster, LOOK_EVERY};
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_contract::status::{DiskStatus, Refill};
-use kassa_lab::http::{Target, field};
 use serde::Serialize;
 use std::time::{Duration, Instant};
 
@@ -58,8 +58,8 @@ pub fn run(args: &ReplaceArgs) -> anyhow::Result<Exit> {
     runtime.block_on(async {
         let began = Instant::now();
         let answer = operate::tell(&targets, &format!("/replace/{}", args.pod)).await?;
-        let disk = field(&answer, "disk").context("the answer names no disk")?;
-        let whole = watch(args, &targets, disk, began).await?;
+        let disk = json_field(&answer, "disk").context("the answer names no disk")?;
+        let whole = watch(args, &targets, &disk, began).await?;
         let seconds = began.elapsed().as_secs_f64();
         if args.json {
             let DiskStatus { pod, disk, replaced, whole, refill } = whole;

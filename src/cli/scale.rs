@@ -3,14 +3,14 @@
 //! Any pod takes the command, which then shows what moves until all is where it should be. That goes on without it.
 //! It may be given again at any time, with another number.
 
-use super::operate::{self, Cluster, LOOK_EVERY};
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
+use kassa_client::Target;
+use kassa_client::operate::{self, Cluster, LOOK_EVERY};
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_contract::status::{PlanStatus, Status};
-use kassa_lab::http::Target;
 use kassa_server::operator::report::Report;
 use std::time::{Duration, Instant};
 
@@ -127,7 +127,7 @@ async fn find_staying(named: &[Target], wanted: u8) -> Staying {
         }
     }
     let Some((target, pod)) = leaving else { return otherwise };
-    let reports = operate::reports(target).await;
+    let reports: Vec<Report> = operate::reports(target).await;
     let address = |report: &Report| Target::parse(&report.contact.as_ref()?.address).ok();
     // Through a tunnel or a proxy the pods' addresses mean something else, and the token must not go there.
     let own = reports.iter().find(|report| report.status.pod == pod).and_then(address);
@@ -136,7 +136,7 @@ async fn find_staying(named: &[Target], wanted: u8) -> Staying {
     }
     let mut found = Vec::new();
     for report in reports.iter().filter(|report| report.status.pod < wanted) {
-        if let Some(candidate) = address(report)
+        if let Some(candidate) = address(report).map(|it| it.with_token(target.token()))
             && let Ok(Some(there)) = operate::get::<Report>(&candidate, "/report/0").await
             && there.contact == report.contact
         {

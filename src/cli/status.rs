@@ -7,9 +7,9 @@ mod survey;
 mod tables;
 mod verdict;
 
-use super::operate::Cluster;
 use anyhow::Context;
 use clap::Args;
+use kassa_client::operate::Cluster;
 use kassa_contract::fail::Exit;
 use kassa_contract::print;
 use kassa_contract::status::{ShardStatus, Status};
@@ -144,8 +144,8 @@ fn copies(shards: &BTreeMap<(String, u16), Shard>) -> Option<usize> {
 mod tests {
     use super::survey::Asked;
     use super::*;
-    use kassa_lab::http::Broken;
-    use kassa_lab::status::NoStatus;
+    use kassa_client::http::Broken;
+    use kassa_client::status::NoStatus;
 
     pub(super) fn shard(committed: u64, leader: Option<u8>, behind: bool) -> ShardStatus {
         ShardStatus {

@@ -7,7 +7,7 @@ use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_contract::text::escape;
-use kassa_lab::place::write_whole;
+use kassa_supervisor::files::write_whole;
 use std::path::{Path, PathBuf};
 
 #[derive(Args, Clone, Debug)]

@@ -1,8 +1,8 @@
 //! `kassa trace`: where the time of one request went.
 
-use super::operate::{self, Cluster};
 use clap::Args;
 use kassa_api::trace_sampler::SampledRequest;
+use kassa_client::operate::{self, Cluster};
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_runtime::clock::wall_us;

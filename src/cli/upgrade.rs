@@ -1,14 +1,14 @@
 //! `kassa upgrade`: raises the cluster level once every pod runs a build that supports it. A pod carries out the steps,
 //! which [`kassa_server::operator::upgrade`] describes.
 
-use super::operate::{self, Cluster};
 use anyhow::Context;
 use clap::Args;
+use kassa_client::Target;
+use kassa_client::operate::{self, Cluster};
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::level::Level;
 use kassa_contract::print;
 use kassa_contract::status::Status;
-use kassa_lab::http::Target;
 use kassa_server::operator::report::Report;
 use kassa_server::operator::upgrade::Survey;
 use std::path::Path;

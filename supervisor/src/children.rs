@@ -1,8 +1,8 @@
-//! Child processes: started, watched, started again, and ended together with us.
+//! Starts child processes, restarts them when they end, and stops them when this process stops.
 //!
-//! Each child leads a process group of its own, so that Ctrl-C in a terminal reaches `kassa up` alone and
-//! what a child leaves behind can be ended with it. Children are spawned on the main thread only: the
-//! kernel ties their end to that thread's.
+//! Each child has its own process group. So Ctrl-C in a terminal reaches only `kassa up`, and one signal reaches a child and all
+//! its descendants. Children are spawned only on the main thread, because the kernel signals a child when the thread that spawned
+//! it ends.
 
 use crate::files::write_whole;
 use anyhow::Context;
@@ -18,44 +18,44 @@ use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, ChildStdin, Command};
 use tokio::sync::{Mutex, watch};
 
-/// A child that ended is started again after this.
+/// The pause before a child is restarted.
 const RESTART_AFTER: Duration = Duration::from_secs(1);
-/// One that ends by itself again and again waits twice as long each time, up to this: a disk that is full or a port
-/// that is taken stays so for a while.
+/// The pause doubles with each failed start, up to this limit, since a full disk or a taken port tends to last.
 const RESTART_AFTER_MAX: Duration = Duration::from_secs(8);
-/// A child that has lived for this long had started well.
+/// A start counts as successful once the child has run for this long.
 const SETTLED_AFTER: Duration = Duration::from_secs(10);
-/// So many starts fail before one that must start is given up.
+/// A child with [`Spec::must_start`] is given up after this many failed starts.
 const FIRST_STARTS: u32 = 3;
-/// Children have this long to end by themselves: all must be down within 5 s.
+/// The time between TERM and KILL. All children must be down within 5 s.
 const STOP_WITHIN: Duration = Duration::from_millis(4500);
-/// A pod may be configured to serve on for longer (`stop_delay_s`); a second signal ends that.
-const TOLD_AGAIN_AFTER: Duration = Duration::from_millis(500);
+/// A second TERM follows after this time. It cuts short a pod's `stop_delay_s`.
+const SECOND_TERM_AFTER: Duration = Duration::from_millis(500);
 
-/// What `up` decides for each pod and a shared configuration therefore cannot.
+/// The keys that `kassa up` sets for each pod. A shared configuration may not have them.
 pub const OWN_KEYS: [&str; 6] = ["pod", "peers", "http", "operator", "fabric", "data"];
 
-/// What to run, and where to write down that it runs.
+/// How to start a child.
 #[derive(Clone, Debug)]
 pub struct Spec {
-    /// As people know it: `pod 1`, `nginx`.
+    /// The name in messages, such as `pod 1` or `nginx`.
     pub name: String,
     pub program: PathBuf,
     pub arguments: Vec<String>,
     pub log: PathBuf,
-    /// A file that it reads, and what is in it: made anew at each start, should its directory be gone.
+    /// The path and the text of the child's configuration file. The file is written at each start, in case its directory was
+    /// deleted.
     pub config: Option<(PathBuf, String)>,
-    /// Written here; `None` where the child does it itself.
+    /// Where the child's process id is written. `None` if the child writes such a file itself.
     pub pid_file: Option<PathBuf>,
     pub restart: bool,
-    /// Given up if its first starts all fail: a person has to see to it.
+    /// Whether the child is given up if all of its first starts fail.
     pub must_start: bool,
-    /// Whether we may speak to it, on its standard input.
+    /// Whether the child's standard input is a pipe, for [`Remote::tell`].
     pub hears: bool,
 }
 
 impl Spec {
-    /// The same pod, which takes faults on its standard input.
+    /// Makes the pod read faults from its standard input.
     #[must_use]
     pub fn with_faults(mut self) -> Self {
         self.arguments.push("--faults-from-stdin".to_owned());
@@ -63,11 +63,11 @@ impl Spec {
     }
 }
 
-/// How others reach a child that is kept running. Clones reach the same one.
+/// A handle for sending signals and input to a child, across its restarts. Clones refer to the same child.
 #[derive(Clone, Debug, Default)]
 pub struct Remote {
     process: Arc<Mutex<(Option<Pid>, Option<ChildStdin>)>>,
-    /// While it is true, the child is not started again.
+    /// While this is true, the child is not restarted.
     held: watch::Sender<bool>,
 }
 
@@ -80,10 +80,10 @@ impl Remote {
         signal(self.process.lock().await.0, which);
     }
 
-    /// Writes a line to its standard input.
+    /// Writes a line to the child's standard input.
     pub async fn tell(&self, line: impl Display) {
         if let (_, Some(stdin)) = &mut *self.process.lock().await {
-            // An error means that it has just ended.
+            // An error means that the child has just ended.
             let _ = stdin.write_all(format!("{line}\n").as_bytes()).await;
         }
     }
@@ -93,17 +93,17 @@ impl Remote {
     }
 }
 
-/// Runs the child until it ends for good or `stop` becomes true; the status of its last end.
+/// Runs and restarts the child. Gives its last exit status if the child is given up, or `None` if `stop` became true.
 ///
 /// # Errors
-/// Where it cannot be started the first time, or its log cannot be written.
+/// If the child cannot be started the first time, or its log cannot be written.
 pub async fn keep(
     spec: Spec,
     remote: Remote,
     mut stop: watch::Receiver<bool>,
 ) -> anyhow::Result<Option<ExitStatus>> {
     let mut wait = RESTART_AFTER;
-    // In a row, and how the last of them ended.
+    // The number of consecutive failed starts, and the exit status of the last one.
     let (mut failed_starts, mut last) = (0, None);
     let mut has_settled = false;
     let mut child = spawn(&spec)?;
@@ -118,10 +118,10 @@ pub async fn keep(
         *remote.process.lock().await = (None, None);
         if ended.is_none() {
             signal(group, Signal::TERM);
-            // It may be paused.
+            // A paused child handles TERM only after CONT.
             signal(group, Signal::CONT);
             let ends = async {
-                if tokio::time::timeout(TOLD_AGAIN_AFTER, child.wait()).await.is_err() {
+                if tokio::time::timeout(SECOND_TERM_AFTER, child.wait()).await.is_err() {
                     signal(group, Signal::TERM);
                     let _ = child.wait().await;
                 }
@@ -130,20 +130,20 @@ pub async fn keep(
                 say(&format!("{} did not end by itself and was killed", spec.name));
             }
         }
-        // What it may have left behind, a worker of nginx for one, goes with it.
+        // Kill the processes that the child has left behind, such as a worker of nginx.
         signal(group, Signal::KILL);
         let _ = child.wait().await;
         if let Some(file) = &spec.pid_file {
             let _ = std::fs::remove_file(file);
         }
         let Some(status) = ended else { return Ok(None) };
-        // A signal comes from outside, and says nothing of the next start.
+        // A child that a signal has killed does not count as a failed start.
         let failed_to_start = status.code().is_some() && began.elapsed() < SETTLED_AFTER;
         has_settled |= !failed_to_start;
         failed_starts = if failed_to_start { failed_starts + 1 } else { 0 };
         let gives_up = spec.must_start && !has_settled && failed_starts >= FIRST_STARTS;
         let again = spec.restart && !is_final(status) && !gives_up;
-        // What goes on for the same reason is said once.
+        // Repeated failures with the same exit status are reported once.
         if !again || last != Some(status) {
             let next = if again { "; it is started again" } else { "; it is not started again" };
             say(&format!("{} ended ({}){next}, see {}", spec.name, describe(status), spec.log.display()));
@@ -156,7 +156,7 @@ pub async fn keep(
         child = loop {
             let pause = async {
                 tokio::time::sleep(wait).await;
-                // It cannot fail: the remote lives.
+                // This cannot fail, since `remote` keeps the sender alive.
                 let _ = remote.held.subscribe().wait_for(|held| !held).await;
             };
             tokio::select! {
@@ -172,19 +172,19 @@ pub async fn keep(
     }
 }
 
-/// Its process, and the group that it leads, while it runs.
+/// The id of the child's process and of its process group. `None` after the child has been waited for.
 #[must_use]
 pub fn pid(child: &Child) -> Option<Pid> {
     child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw)
 }
 
-/// A pod that refuses its configuration (2) or its disk (4) would do so again.
+/// Whether a restart is useless: a pod that refuses its configuration (exit code 2) or its disk (4) would do so again.
 #[must_use]
 pub fn is_final(status: ExitStatus) -> bool {
     matches!(status.code(), Some(2 | 4))
 }
 
-/// How it ended, for people.
+/// Describes an exit status for the user.
 #[must_use]
 pub fn describe(status: ExitStatus) -> String {
     match (status.code(), status.signal()) {
@@ -197,10 +197,10 @@ pub fn describe(status: ExitStatus) -> String {
     }
 }
 
-/// Starts it. On the main thread only: the child's end is tied to that thread's.
+/// Starts the child once. Call this only on the main thread, since the child ends with the thread that spawned it.
 ///
 /// # Errors
-/// Where it cannot be started, or its log cannot be written.
+/// If the child cannot be started, or its log cannot be written.
 pub fn spawn(spec: &Spec) -> anyhow::Result<Child> {
     if let Some((file, text)) = &spec.config {
         let dir = file.parent().unwrap_or(file);
@@ -225,7 +225,7 @@ pub fn spawn(spec: &Spec) -> anyhow::Result<Child> {
         .spawn()
         .with_context(|| format!("cannot start {} ({})", spec.name, spec.program.display()))?;
     if let (Some(file), Some(pid)) = (&spec.pid_file, child.id()) {
-        // On a full disk the pod itself says so, better than this could.
+        // This failure is not fatal. If the disk is full, the pod gives a better message itself.
         if let Err(error) = write_whole(file, &format!("{pid}\n")) {
             say(&format!("{error:#}"));
         }
@@ -233,7 +233,7 @@ pub fn spawn(spec: &Spec) -> anyhow::Result<Child> {
     Ok(child)
 }
 
-/// To the child and whatever it has started.
+/// Sends a signal to a child and to all processes that the child has started.
 pub fn signal(group: Option<Pid>, signal: Signal) {
     if let Some(group) = group {
         // An error means that no process of the group is left.
@@ -241,7 +241,7 @@ pub fn signal(group: Option<Pid>, signal: Signal) {
     }
 }
 
-/// Whether the environment names with it what belongs to one pod, and would give it to all.
+/// Whether an environment variable sets something that differs from pod to pod. Children must not inherit such a variable.
 #[must_use]
 pub fn is_own_variable(name: &str) -> bool {
     let key = name.strip_prefix("KASSA_").unwrap_or_default().to_ascii_lowercase();

@@ -1,27 +1,27 @@
-//! What a pod that is tortured can be told on its standard input.
+//! The faults that `kassa torture` and the console inject into a pod, as lines on its standard input.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// Far more than any fault that teaches something; keeps sums of times far from their ends.
+/// The longest delay or jump. An hour is enough for any test, and keeps sums of times from overflowing.
 const MILLIS_MAX: u64 = 3_600_000;
-/// A clock faster than this is broken, and says nothing of a protocol.
+/// The fastest clock rate. A still faster clock would show nothing new about the protocols.
 const RATE_PERCENT_MAX: u64 = 10_000;
 
-/// One line of it. Each but a jump lasts until `heal`.
+/// One fault. All faults except a clock jump last until `Heal`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PodFault {
-    /// Nothing reaches that pod: what is sent waits, dials fail.
+    /// Cuts the link to the given pod: messages to it wait, and new connections to it fail.
     CutOut(u16),
-    /// Nothing of that pod is heard.
+    /// Cuts the link from the given pod: none of its messages arrive.
     CutIn(u16),
-    /// What is sent to that pod is on its way for so many to twice so many milliseconds longer.
+    /// Delays each message to the given pod by one to two times the given milliseconds.
     SlowLink(u16, u64),
-    /// Every commit that syncs takes so many milliseconds longer.
+    /// Delays each commit that syncs by the given milliseconds.
     SlowDisk(u64),
-    /// The clock runs at this percentage of its rate.
+    /// Runs the clock at this percentage of its normal rate.
     ClockRate(u64),
-    /// The clock is ahead by so many milliseconds more; that stays, as clocks do not go back.
+    /// Moves the clock forward by the given milliseconds. `Heal` does not undo this, since the clock never goes back.
     ClockJump(u64),
     Heal,
 }

@@ -3,14 +3,14 @@
 use anyhow::Context;
 use std::path::Path;
 
-/// Ends the name of a file until it is whole. No file of a user has this ending, so none is overwritten.
+/// The suffix of a file that is still being written. The suffix is unusual, so that no file of a user is overwritten.
 pub const BEING_WRITTEN: &str = ".kassa-new";
 
-/// Writes a file that is either the old or the new one, never half of it. One that is so already is left
-/// alone: on a disk that is full a cluster can still be started.
+/// Replaces a file by a rename, so that readers see the old or the new text in full. A file that already has this text is not
+/// written, so a cluster can still start on a full disk.
 ///
 /// # Errors
-/// Where the file system refuses.
+/// If the file cannot be written.
 pub fn write_whole(file: &Path, text: &str) -> anyhow::Result<()> {
     if std::fs::read(file).is_ok_and(|old| old == text.as_bytes()) {
         return Ok(());

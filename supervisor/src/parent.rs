@@ -1,7 +1,7 @@
 //! Processes that must not outlive the one that started them.
 //!
-//! The kernel sends the signal when the parent's *thread* that started the child ends; `kassa up` starts
-//! all its children on its main thread.
+//! The kernel signals a child when the *thread* that started the child ends. So `kassa up` starts all its children on its main
+//! thread.
 
 use anyhow::{Context, bail};
 use clap::Args;
@@ -12,7 +12,7 @@ use std::process::Command;
 /// Asks the kernel for `signal` when the parent ends, however it ends.
 ///
 /// # Errors
-/// Where `parent` is no longer the parent: it ended before the kernel was asked.
+/// If `parent` has already ended.
 pub fn die_with(parent: u32, signal: Signal) -> anyhow::Result<()> {
     set_parent_process_death_signal(Some(signal)).context("cannot ask to be told of the parent's end")?;
     let is_child =
@@ -25,18 +25,18 @@ pub fn die_with(parent: u32, signal: Signal) -> anyhow::Result<()> {
 
 #[derive(Args, Debug)]
 pub struct WithParentArgs {
-    /// The process whose end is this one's end.
+    /// The id of the parent process.
     parent: u32,
     /// The program to become, and its arguments.
     #[arg(last = true, required = true)]
     command: Vec<String>,
 }
 
-/// Becomes another program, which is told to end (SIGTERM) when the parent does. nginx ends its worker
-/// on that signal, which it could not on SIGKILL.
+/// Replaces this process by another program, which gets SIGTERM when the parent ends. SIGKILL would leave the worker of nginx
+/// running.
 ///
 /// # Errors
-/// Where the program cannot be started; otherwise this does not return.
+/// If the program cannot be started. Otherwise this function does not return.
 pub fn run(args: &WithParentArgs) -> anyhow::Result<()> {
     die_with(args.parent, Signal::TERM)?;
     let (program, arguments) = args.command.split_first().context("no program was named")?;

@@ -1,18 +1,19 @@
-//! A new cluster for a command that measures or breaks it. `kassa up` knows how one is made.
+//! How `kassa compare` and `kassa torture` ask for a new cluster. The command line gives them a [`Prepare`] function, which runs
+//! the code of `kassa up`.
 
 use crate::children::Spec;
 use std::fs::File;
 use std::path::PathBuf;
 use std::pin::Pin;
 
-/// What the cluster is to be like. Its directory is emptied first, if kassa made it.
+/// The settings of a new cluster. Its data directory is emptied first, if kassa made that directory.
 #[derive(Clone, Debug)]
 pub struct Wanted {
     pub pods: u16,
-    /// It may grow to so many.
+    /// The most pods that the cluster may grow to.
     pub room: u16,
     pub http_port: u16,
-    /// The port of the nginx in front; none for the usual one, if there is an nginx.
+    /// The port of the nginx in front. `None` means the default port, or no nginx if none is installed.
     pub nginx: Option<u16>,
     pub data: PathBuf,
     /// Configuration that all pods share.
@@ -27,14 +28,14 @@ pub struct Prepared {
     pub http_ports: Vec<u16>,
     pub operator_ports: Vec<u16>,
     pub pods: Vec<Spec>,
-    /// Those that may come later.
+    /// The pods that start only if the cluster grows.
     pub later: Vec<Spec>,
     pub front: Option<PreparedFront>,
-    /// Nobody else uses the directory for as long as this lives.
+    /// The lock of the data directory, which is held until this file is dropped.
     pub lock: File,
 }
 
-/// The nginx in front of it.
+/// The nginx in front of the pods.
 #[derive(Debug)]
 pub struct PreparedFront {
     pub port: u16,
@@ -43,5 +44,5 @@ pub struct PreparedFront {
 
 pub type Preparing = Pin<Box<dyn Future<Output = anyhow::Result<Prepared>>>>;
 
-/// How a cluster is made.
+/// A function that writes the files of a new cluster and finds its ports.
 pub type Prepare = fn(Wanted) -> Preparing;

@@ -1,4 +1,5 @@
-//! TERM and INT, for commands that run until they are stopped. After the first signal, work may be finished for a moment.
+//! Handles TERM and INT for commands that run until they are stopped. After the first signal, a command has a few seconds to
+//! finish its work.
 
 use anyhow::Context;
 use std::time::Duration;
@@ -7,10 +8,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tracing::info;
 
-/// Container runtimes kill a process ten seconds or more after TERM.
-const GRACE: Duration = Duration::from_secs(5);
-
-/// Counts the signals.
+/// The number of TERM and INT signals that the process has received.
 pub struct Stop(watch::Receiver<u32>);
 
 impl Stop {
@@ -42,11 +40,6 @@ impl Stop {
             () = self.wait_for(1) => None,
             done = work => Some(done),
         }
-    }
-
-    /// Resolves [`GRACE`] after the first signal, or at the second.
-    pub async fn deadline(&self) {
-        self.deadline_after(GRACE).await;
     }
 
     /// Resolves `grace` after the first signal, or at the second.

@@ -1,47 +1,36 @@
-//! An HTTP/1.1 client for one server, with or without TLS. It keeps one connection, and follows no redirect.
+//! Requests to the feed or to the receiver: the URL, the trusted certificates, and errors that quote no secret.
 
-use anyhow::{Context, anyhow};
+use anyhow::anyhow;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use bytes::Bytes;
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::body::Incoming;
-use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper::header::{AUTHORIZATION, HOST, USER_AGENT};
-use hyper::http::request::Builder;
-use hyper::{Method, Request, Response, StatusCode, Uri};
-use hyper_util::rt::TokioIo;
+use hyper::Uri;
+use kassa_net::http;
 use kassa_net::trust::{self, Trust};
-use kassa_server::operator::retry_after;
 use percent_encoding::percent_decode_str;
+use reqwest::header::{AUTHORIZATION, CONNECTION, HOST};
+use reqwest::{Method, RequestBuilder, Response, StatusCode, Url, Version};
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
-use std::fmt;
-use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::task::JoinSet;
+use std::{fmt, io};
 use tokio::time::{Instant, timeout_at};
-use tokio_rustls::TlsConnector;
 
 /// A URL. Its user info, path and query may hold secrets, so it displays only scheme, host and port.
 pub struct Endpoint {
-    /// The name that the certificate must have. `None` without TLS.
-    tls_name: Option<ServerName<'static>>,
-    /// `HOST:PORT`.
-    address: String,
+    /// The URL without its user info.
+    pub url: Url,
     /// The header `Host`.
     host: String,
-    pub path_and_query: String,
     /// The header `Authorization`.
     pub authorization: Option<String>,
-    tls: Arc<ClientConfig>,
+    tls: ClientConfig,
 }
 
 impl Endpoint {
     /// User info becomes Basic authentication. An error does not quote the URL.
     pub fn parse(text: &str) -> Result<Self, &'static str> {
         const NO_URL: &str = "is not an http or https URL, such as https://shop.example/hooks";
+        // `Uri` refuses many mistakes that `Url` would repair by guessing.
         let url: Uri = text.trim().parse().map_err(|_| NO_URL)?;
         let (Some(scheme @ ("http" | "https")), Some(authority)) = (url.scheme_str(), url.authority()) else {
             return Err(NO_URL);
@@ -51,60 +40,33 @@ impl Endpoint {
             return Err("has an @ after the host: write it as %40, and percent-encode a user and a password");
         }
         let (user_info, host) = authority.as_str().rsplit_once('@').unwrap_or(("", authority.as_str()));
-        let name = ServerName::try_from(authority.host().trim_matches(['[', ']']).to_owned());
-        let (name, is_tls) = (name.map_err(|_| NO_URL)?, scheme == "https");
-        let port = match authority.port_u16() {
-            Some(port @ 1..) => port,
-            None if host == authority.host() && is_tls => 443,
-            None if host == authority.host() => 80,
-            Some(0) | None => return Err("has a port that is not from 1 to 65535"),
-        };
+        ServerName::try_from(authority.host().trim_matches(['[', ']'])).map_err(|_| NO_URL)?;
+        if host != authority.host() && matches!(authority.port_u16(), Some(0) | None) {
+            return Err("has a port that is not from 1 to 65535");
+        }
         let query = url.query().map(|query| format!("?{query}")).unwrap_or_default();
         Ok(Self {
-            tls_name: is_tls.then_some(name),
-            address: format!("{}:{port}", authority.host()),
+            url: format!("{scheme}://{host}{}{query}", url.path()).parse().map_err(|_| NO_URL)?,
             host: host.to_owned(),
-            path_and_query: format!("{}{query}", url.path()),
             authorization: (!user_info.is_empty()).then(|| basic_authorization(user_info)),
-            tls: Trust::public().client_config().into(),
+            tls: Trust::public().client_config(),
         })
     }
 
     /// Trusts the certificates in `pem` in place of the public CAs.
     pub fn trust_only(&mut self, pem: &str) -> Result<(), &'static str> {
         const NO_PEM: &str = "is not a file of CA certificates in PEM format";
-        if self.tls_name.is_none() {
+        if self.url.scheme() != "https" {
             return Err("has no effect on an http URL: use https, or remove the key");
         }
-        self.tls = Trust::only(pem.as_bytes()).ok_or(NO_PEM)?.client_config().into();
+        self.tls = Trust::only(pem.as_bytes()).ok_or(NO_PEM)?.client_config();
         Ok(())
-    }
-
-    /// A request with the headers that all requests to this endpoint have.
-    pub fn request(&self, method: Method, path_and_query: &str) -> Builder {
-        let request = Request::builder()
-            .method(method)
-            .uri(path_and_query)
-            .header(HOST, &self.host)
-            .header(USER_AGENT, concat!("kassa/", env!("CARGO_PKG_VERSION")));
-        self.authorization.iter().fold(request, |request, value| request.header(AUTHORIZATION, value))
-    }
-
-    async fn connect(&self, within: Duration) -> anyhow::Result<Connection> {
-        let stream = kassa_net::connect(&self.address, within).await.context("cannot connect")?;
-        stream.set_nodelay(true)?;
-        let Some(name) = self.tls_name.clone() else { return Connection::over(stream).await };
-        let stream = TlsConnector::from(self.tls.clone()).connect(name, stream).await.map_err(|error| {
-            let advice = trust::refusal(&error).map(|why| format!(" ({})", trust::advice(why, "`ca_file`")));
-            anyhow!("the TLS handshake fails: {error}{}", advice.unwrap_or_default())
-        })?;
-        Connection::over(stream).await
     }
 }
 
 impl fmt::Display for Endpoint {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}://{}", if self.tls_name.is_some() { "https" } else { "http" }, self.host)
+        write!(formatter, "{}://{}", self.url.scheme(), self.host)
     }
 }
 
@@ -114,32 +76,11 @@ fn basic_authorization(user_info: &str) -> String {
     format!("Basic {}", STANDARD.encode(credentials))
 }
 
-struct Connection {
-    sender: SendRequest<Full<Bytes>>,
-    /// Dropping the set aborts the task that drives the socket, and so closes the socket.
-    _driver: JoinSet<hyper::Result<()>>,
-}
-
-impl Connection {
-    async fn over(stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) -> anyhow::Result<Self> {
-        let (sender, socket) = handshake(TokioIo::new(stream)).await?;
-        let mut driver = JoinSet::new();
-        driver.spawn(socket);
-        Ok(Self { sender, _driver: driver })
-    }
-
-    async fn send(mut self, request: Request<Full<Bytes>>) -> hyper::Result<(Self, Response<Incoming>)> {
-        self.sender.ready().await?;
-        let response = self.sender.send_request(request).await?;
-        Ok((self, response))
-    }
-}
-
 pub struct Answer {
     pub status: StatusCode,
     pub retry_after: Option<Duration>,
     /// `None` if the body is too long, too slow or cut off.
-    pub body: Option<Bytes>,
+    pub body: Option<Vec<u8>>,
 }
 
 /// A failed attempt that is worth repeating.
@@ -158,40 +99,77 @@ impl From<anyhow::Error> for Retry {
 
 pub struct Client<'a> {
     pub endpoint: &'a Endpoint,
-    /// For one request, from the name lookup to the end of the answer.
+    /// The time-out of one request, from the name lookup to the end of the answer.
     timeout: Duration,
     body_bytes_max: usize,
-    idle: Option<Connection>,
+    http: reqwest::Client,
+    /// Whether the last answer has left its connection open.
+    has_idle_connection: bool,
 }
 
 impl<'a> Client<'a> {
-    pub const fn new(endpoint: &'a Endpoint, timeout: Duration, body_bytes_max: usize) -> Self {
-        Self { endpoint, timeout, body_bytes_max, idle: None }
+    pub fn new(endpoint: &'a Endpoint, timeout: Duration, body_bytes_max: usize) -> Self {
+        let http = http::builder(endpoint.tls.clone())
+            .user_agent(concat!("kassa/", env!("CARGO_PKG_VERSION")))
+            // The addresses of a name share this time, so a dead address does not hide the others.
+            .connect_timeout(timeout)
+            .build()
+            .expect("the settings are valid");
+        Self { endpoint, timeout, body_bytes_max, http, has_idle_connection: false }
     }
 
-    /// The request may reach the server twice.
-    pub async fn send(&mut self, request: Builder, body: Bytes) -> anyhow::Result<Answer> {
-        let (request, deadline) = (request.body(Full::new(body))?, Instant::now() + self.timeout);
+    /// A request with the headers that all requests to the endpoint have.
+    pub fn request(&self, method: Method, url: &str) -> RequestBuilder {
+        let request = self.http.request(method, url).header(HOST, &self.endpoint.host);
+        self.endpoint
+            .authorization
+            .iter()
+            .fold(request, |request, value| request.header(AUTHORIZATION, value))
+    }
+
+    /// Sends the request and reads the answer. If a kept connection fails, the request is sent again, so it may reach the server
+    /// twice.
+    pub async fn send(&mut self, request: RequestBuilder) -> anyhow::Result<Answer> {
+        let deadline = Instant::now() + self.timeout;
         let sent = timeout_at(deadline, self.send_on_any_connection(request)).await;
-        let (connection, response) = sent.map_err(|_| anyhow!("no answer within {:?}", self.timeout))??;
-        let (head, body) = response.into_parts();
-        let body = timeout_at(deadline, Limited::new(body, self.body_bytes_max).collect()).await;
-        let body = body.ok().and_then(Result::ok).map(|body| body.to_bytes());
-        self.idle = body.is_some().then_some(connection);
-        Ok(Answer { status: head.status, retry_after: retry_after(&head.headers), body })
+        let response = sent.map_err(|_| anyhow!("no answer within {:?}", self.timeout))?.map_err(explain)?;
+        let (status, retry_after) = (response.status(), http::retry_after(response.headers()));
+        let stays_open = match response.headers().get(CONNECTION) {
+            Some(value) => !value.as_bytes().eq_ignore_ascii_case(b"close"),
+            None => response.version() == Version::HTTP_11,
+        };
+        let body = timeout_at(deadline, http::read_body(response, self.body_bytes_max)).await;
+        let body = body.ok().and_then(Result::ok).flatten();
+        self.has_idle_connection = stays_open && body.is_some();
+        Ok(Answer { status, retry_after, body })
     }
 
-    async fn send_on_any_connection(
-        &mut self,
-        request: Request<Full<Bytes>>,
-    ) -> anyhow::Result<(Connection, Response<Incoming>)> {
+    async fn send_on_any_connection(&mut self, request: RequestBuilder) -> reqwest::Result<Response> {
         // A server may close an idle connection at any moment, and that is no failure.
-        if let Some(idle) = self.idle.take()
-            && let Ok(sent) = idle.send(request.clone()).await
+        if std::mem::take(&mut self.has_idle_connection)
+            && let Some(copy) = request.try_clone()
+            && let Ok(response) = copy.send().await
         {
-            return Ok(sent);
+            return Ok(response);
         }
-        Ok(self.endpoint.connect(self.timeout).await?.send(request).await?)
+        request.send().await
+    }
+}
+
+/// Says which step of a request failed, without the URL.
+fn explain(error: reqwest::Error) -> anyhow::Error {
+    let error = error.without_url();
+    let cause = http::cause(&error);
+    // The TLS connector wraps the IO error of a handshake in a second IO error.
+    let wrapped = cause.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
+    if !error.is_connect() {
+        anyhow!("{cause}")
+    } else if let Some(why) = trust::refusal(&error) {
+        anyhow!("the TLS handshake fails: {cause} ({})", trust::advice(why, "`ca_file`"))
+    } else if wrapped.is_some_and(|inner| inner.is::<io::Error>()) {
+        anyhow!("the TLS handshake fails: {cause}")
+    } else {
+        anyhow!("cannot connect: {cause}")
     }
 }
 
@@ -201,16 +179,16 @@ mod tests {
 
     #[test]
     fn a_url_gives_address_and_target_and_displays_no_secret() {
-        for (url, shown, address, target) in [
-            ("https://shop.example", "https://shop.example", "shop.example:443", "/"),
-            ("http://shop.example?key=k#top", "http://shop.example", "shop.example:80", "/?key=k"),
-            ("https://ann:pw@[::1]:8443/a/b?key=k", "https://[::1]:8443", "[::1]:8443", "/a/b?key=k"),
+        for (url, shown, port, target) in [
+            ("https://shop.example", "https://shop.example", 443, "/"),
+            ("https://xn--bcher-kva.example", "https://xn--bcher-kva.example", 443, "/"),
+            ("http://shop.example?key=k#top", "http://shop.example", 80, "/?key=k"),
+            ("https://ann:pw@[::1]:8443/a/b?key=k", "https://[::1]:8443", 8443, "/a/b?key=k"),
         ] {
             let endpoint = Endpoint::parse(url).unwrap();
-            assert_eq!(
-                [&endpoint.to_string(), &endpoint.address, &endpoint.path_and_query],
-                [shown, address, target]
-            );
+            assert_eq!(endpoint.to_string(), shown);
+            assert_eq!(endpoint.url.as_str(), format!("{shown}{target}"));
+            assert_eq!(endpoint.url.port_or_known_default(), Some(port));
         }
         for url in
             ["", "shop.example", "ftp://a", "http://", "http://a:0", "http://a:99999", "http://ann:12/3@a"]

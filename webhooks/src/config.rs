@@ -6,6 +6,7 @@ use super::cursors::Position;
 use super::filter::Filter;
 use super::signature::{SECRET_PREFIX, Secrets};
 use jiff::Timestamp;
+use kassa_client::Token;
 use kassa_contract::fail::{Failure, usage};
 use kassa_server::config::parsers::{address, millis, number, path};
 use kassa_server::config::{Setting, read_file};
@@ -33,7 +34,7 @@ const KEYS: [&str; 17] = [
     "receiver.retry_min_ms",
     "receiver.retry_max_ms",
 ];
-/// The default, and the type by which the libraries of CloudEvents know a whole event in the body.
+/// The allowed values of `content_type`: the default, and the type that CloudEvents libraries expect for a whole event.
 const CONTENT_TYPES: [&str; 2] = ["application/json", "application/cloudevents+json"];
 const HOUR_MS: u64 = 3_600_000;
 
@@ -44,14 +45,14 @@ pub struct Config {
     /// Where a first run begins.
     pub from: Position,
     pub types: Filter,
-    /// A crash repeats at most so many events of each part.
+    /// The events in one page. After a crash, each part delivers at most one page again.
     pub page_size: usize,
     /// The pause of a part that has nothing to deliver.
     pub poll: Duration,
     pub receiver: Endpoint,
     pub content_type: &'static str,
     pub secrets: Secrets,
-    /// For one attempt to deliver.
+    /// The time-out of one attempt to deliver an event.
     pub timeout: Duration,
     pub backoff: Backoff,
 }
@@ -111,9 +112,8 @@ impl<'a> File<'a> {
             .get("feed.url", parse)?
             .ok_or_else(|| self.missing("feed.url", "\"http://127.0.0.1:7900\""))?;
         self.get("feed.ca_file", |name| self.trust(&mut feed, name))?;
-        // `cli::run` has refused a token that does not fit into a header.
-        let token = std::env::var("KASSA_TOKEN").unwrap_or_default();
-        feed.authorization = (!token.trim().is_empty()).then(|| format!("Bearer {}", token.trim()));
+        let token = Token::from_env()?.filter(|token| !token.secret().is_empty());
+        feed.authorization = token.map(|token| format!("Bearer {}", token.secret()));
         Ok(feed)
     }
 

@@ -18,7 +18,8 @@ const FILE: &str = "cursors.json";
 const NEW_FILE: &str = "cursors.json.new";
 const LOCK_FILE: &str = "lock";
 
-/// Where a part continues, as the query parameter of that name. Later releases must be able to read this format.
+/// Where a part continues reading: the value of the query parameter `from` or `cursor`. Later releases must be able to read this
+/// format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Position {

@@ -15,7 +15,7 @@ use std::time::Duration;
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// Several times the largest page.
 const PAGE_BYTES_MAX: usize = 8 << 20;
-/// So much of a problem's detail goes into the log.
+/// The most characters of an error's detail that are logged.
 const DETAIL_CHARS_MAX: usize = 300;
 
 pub struct Page {
@@ -61,7 +61,7 @@ pub struct Feed<'a> {
 }
 
 impl<'a> Feed<'a> {
-    pub const fn new(endpoint: &'a Endpoint, part: usize) -> Self {
+    pub fn new(endpoint: &'a Endpoint, part: usize) -> Self {
         Self { client: Client::new(endpoint, TIMEOUT, PAGE_BYTES_MAX), part }
     }
 
@@ -71,10 +71,9 @@ impl<'a> Feed<'a> {
             Position::Cursor(cursor) => ("cursor", cursor),
         };
         let value: String = form_urlencoded::byte_serialize(value.as_bytes()).collect();
-        let endpoint = self.client.endpoint;
-        let base = endpoint.path_and_query.trim_end_matches('/');
-        let target = format!("{base}/v1/events?part={}/{PARTS}&limit={limit}&{name}={value}", self.part);
-        let answer = self.client.send(endpoint.request(Method::GET, &target), Bytes::new()).await;
+        let base = self.client.endpoint.url.as_str().trim_end_matches('/');
+        let url = format!("{base}/v1/events?part={}/{PARTS}&limit={limit}&{name}={value}", self.part);
+        let answer = self.client.send(self.client.request(Method::GET, &url)).await;
         let answer = answer.map_err(|error| Error::Transient(error.into()))?;
         if answer.status != StatusCode::OK {
             return Err(refusal(&answer));

@@ -14,7 +14,7 @@
 //! | `feed`, `receiver` | one request to each end |
 //! | `client`, `signature` | HTTP and TLS; secrets |
 //! | `cursors` | the state directory |
-//! | `backoff`, `stop`, `metrics` | pauses after failures, signals, the port for Prometheus |
+//! | `backoff`, `metrics` | pauses after failures; the port for Prometheus |
 
 mod backoff;
 mod client;
@@ -40,8 +40,10 @@ use std::path::PathBuf;
 use std::time::Duration;
 use tracing::{info, warn};
 
-/// Each cursor names its part, so another number would not fit the cursors that are saved.
+/// The feed is read in this many parts. The number must never change, since each saved cursor belongs to one of the parts.
 const PARTS: usize = 8;
+/// How long deliveries may go on after TERM. Container runtimes kill a process ten seconds or more after that signal.
+const STOP_GRACE: Duration = Duration::from_secs(5);
 /// How long the exit waits for blocking work. A name lookup may hang, and an interrupted save does no harm.
 const EXIT_WAIT: Duration = Duration::from_secs(1);
 
@@ -100,7 +102,7 @@ async fn deliver_until_stopped(config: &Config, cursors: &Cursors) -> anyhow::Re
     };
     tokio::select! {
         ended = deliver => drop(ended?),
-        () = stop.deadline() => warn!("some pages are unfinished, and the next run sends their events again"),
+        () = stop.deadline_after(STOP_GRACE) => warn!("some pages are unfinished, and the next run sends their events again"),
     }
     info!("stopped");
     Ok(())

@@ -8,7 +8,8 @@ use hyper::Method;
 use hyper::header::CONTENT_TYPE;
 use jiff::Timestamp;
 
-/// The body of an answer is read only to keep the connection. A longer body costs the connection, and the status still counts.
+/// The body of an answer is read only so that the connection can be reused. If the body is longer than this, the connection is
+/// closed, and the status still counts.
 const ANSWER_BYTES_MAX: usize = 64 << 10;
 
 pub struct Receiver<'a> {
@@ -18,7 +19,7 @@ pub struct Receiver<'a> {
 }
 
 impl<'a> Receiver<'a> {
-    pub const fn new(config: &'a Config) -> Self {
+    pub fn new(config: &'a Config) -> Self {
         let client = Client::new(&config.receiver, config.timeout, ANSWER_BYTES_MAX);
         Self { client, content_type: config.content_type, secrets: &config.secrets }
     }
@@ -26,14 +27,15 @@ impl<'a> Receiver<'a> {
     /// Succeeds on a 2xx. An error quotes nothing of the answer, since error pages and redirects often repeat the URL.
     pub async fn post(&mut self, event: &Event) -> Result<(), Retry> {
         // Receivers refuse old timestamps, so each attempt is signed again.
-        let (endpoint, timestamp_s) = (self.client.endpoint, Timestamp::now().as_second());
-        let request = endpoint
-            .request(Method::POST, &endpoint.path_and_query)
+        let timestamp_s = Timestamp::now().as_second();
+        let request = self
+            .client
+            .request(Method::POST, self.client.endpoint.url.as_str())
             .header(CONTENT_TYPE, self.content_type)
             .header("webhook-id", &event.id)
             .header("webhook-timestamp", timestamp_s)
             .header("webhook-signature", self.secrets.sign(&event.id, timestamp_s, &event.json));
-        let answer = self.client.send(request, event.json.clone()).await?;
+        let answer = self.client.send(request.body(event.json.clone())).await?;
         if answer.status.is_success() {
             return Ok(());
         }

@@ -10,7 +10,6 @@
 use super::tally::Sample;
 use crate::page::number::{float, short};
 use serde::Serialize;
-use statrs::distribution::{ContinuousCDF, StudentsT};
 use std::fmt;
 
 /// The reduction never goes below this many, nor further than for such a correlation.
@@ -72,7 +71,7 @@ impl Measure {
         let degrees =
             (a + b).powi(2) / (a.powi(2) / (one.effective - 1.0) + b.powi(2) / (other.effective - 1.0));
         // Without any variance there are no degrees of freedom, and no margin either.
-        let t = StudentsT::new(0.0, 1.0, degrees).map_or(1.0, |student| student.inverse_cdf(quantile));
+        let t = if degrees > 0.0 { students_t(degrees, quantile) } else { 1.0 };
         let margin = (t * (a + b).sqrt()).exp();
         let ratio = other.mean / one.mean;
         let (low, high) = (ratio / margin, ratio * margin);
@@ -86,6 +85,23 @@ impl Measure {
         let (before, after) = (one.mean, other.mean);
         Self { name, before, after, ratio, low, high, change: ratio - 1.0, margin: margin - 1.0, verdict }
     }
+}
+
+/// A quantile above 0.5 of Student's t distribution, to four digits, for one or more degrees of freedom.
+///
+/// The density is summed by the midpoint rule over `u`, where `t = sinh(u)`. That substitution makes the long tail short.
+fn students_t(degrees: f64, quantile: f64) -> f64 {
+    const STEP: f64 = 1.0 / 256.0;
+    const NEGLIGIBLE: f64 = 1e-10;
+    let density = |u: f64| (1.0 + u.sinh().powi(2) / degrees).powf(-(degrees + 1.0) / 2.0) * u.cosh();
+    let areas = (0..u16::MAX).map(|step| density((f64::from(step) + 0.5) * STEP));
+    let areas: Vec<f64> = areas.take_while(|&area| area > NEGLIGIBLE).collect();
+    let (mut missing, mut u) = (areas.iter().sum::<f64>() * (2.0 * quantile - 1.0), 0.0);
+    for area in areas {
+        u += STEP * (missing / area).clamp(0.0, 1.0);
+        missing -= area;
+    }
+    f64::sinh(u)
 }
 
 /// What can be said of the change.
@@ -147,6 +163,21 @@ mod tests {
 
     fn rates(before: &[f64], after: &[f64]) -> Measure {
         Measure::new("a second", [before, after], true, OF_SAMPLES)
+    }
+
+    #[test]
+    fn quantiles_agree_with_the_printed_tables() {
+        for (degrees, row) in [
+            (1.0, [12.7062, 63.6567]),
+            (2.0, [4.3027, 9.9248]),
+            (30.0, [2.0423, 2.75]),
+            (1e6, [1.96, 2.5758]),
+        ] {
+            for (quantile, expected) in [0.975, 0.995].into_iter().zip(row) {
+                let t = students_t(degrees, quantile);
+                assert!((t / expected - 1.0).abs() < 1e-4, "{degrees} degrees: {t}");
+            }
+        }
     }
 
     #[test]

@@ -156,10 +156,7 @@ pub fn run(args: &BenchArgs, start_noop: noop::Start) -> anyhow::Result<Exit> {
     let before = args.compare.as_deref().map(earlier).transpose()?;
     let page = args.report.as_deref().map(|path| create("--report", path)).transpose()?;
     let hdr = args.hdr.as_deref().map(|path| create("--hdr", path)).transpose()?;
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .context("cannot start a runtime")?;
+    let runtime = kassa_client::runtime()?;
     let mut report = runtime.block_on(measure(&targets, &meter(args), &load, args.overwrite))?;
     if args.noop {
         report.noop =

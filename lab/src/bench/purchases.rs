@@ -4,7 +4,7 @@ use super::chance::Chance;
 use super::load::Source;
 use super::shop::{Shop, UNITS};
 use crate::crowd::{self, Ask};
-use crate::http::field;
+use kassa_client::http::json_field;
 use kassa_contract::fail;
 use serde_json::{Value, json};
 
@@ -84,7 +84,7 @@ impl Shop {
         let mut paid = 0;
         for (ask, told) in asks.iter().zip(told) {
             if !told.as_ref().is_ok_and(|answer| answer.status == 404) {
-                paid += usize::from(field(&ask.good(told)?, "state") == Some("paid"));
+                paid += usize::from(json_field(&crowd::good(ask, told)?, "state").as_deref() == Some("paid"));
             }
         }
         Ok(paid)

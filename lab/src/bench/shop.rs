@@ -4,9 +4,10 @@ use super::chance::Chance;
 use super::load::{Load, Source};
 use super::tally::Tally;
 use crate::crowd::{self, Ask};
-use crate::http::{ANSWER_WAIT_MAX, Connection, Target, field};
+use crate::http::{ANSWER_WAIT_MAX, Connection, Target};
 use anyhow::Context;
 use indicatif::ProgressBar;
+use kassa_client::http::json_field;
 use kassa_contract::fail;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -133,7 +134,8 @@ impl Shop {
             let (asks, loaded) =
                 (ids.iter().map(|id| Ask::get(format!("{path}/{id}"))), self.began_with.to_string());
             let found = self.ask(asks.collect()).await?;
-            if let Some((id, _)) = ids.iter().zip(&found).find(|(_, body)| field(body, name) != Some(&loaded))
+            if let Some((id, _)) =
+                ids.iter().zip(&found).find(|(_, body)| json_field(body, name).as_deref() != Some(&loaded))
             {
                 let why = format!(
                     "--overwrite cannot replace {what} {id}: /v1 has used that id, or somebody else uses it now"
@@ -154,7 +156,9 @@ impl Shop {
             let answer = target.get(&format!("/orders/find/{order}"), ANSWER_WAIT_MAX).await;
             let answer = answer.with_context(|| target.url())?;
             let why = match answer.status {
-                200 if field(&answer.body, "paid") == Some("true") => "is paid; name a later one",
+                200 if json_field(&answer.body, "paid").as_deref() == Some("true") => {
+                    "is paid; name a later one"
+                }
                 200 => continue,
                 404 => "does not exist; first load more orders, with a larger --count and no --from-order",
                 _ => anyhow::bail!("order {order} cannot be read: {}", answer.detail()),
@@ -202,10 +206,7 @@ impl Shop {
         paths: impl Iterator<Item = String>,
         name: &str,
     ) -> anyhow::Result<Vec<String>> {
-        let id = |body: &String| {
-            field(body, name).map(str::to_owned).with_context(|| format!("no {name}: {body}"))
-        };
-        self.post(paths).await?.iter().map(id).collect()
+        crowd::fields(&self.post(paths).await?, name)
     }
 
     /// # Errors
@@ -266,14 +267,14 @@ impl Shop {
         }
         let found =
             self.ask(orders.iter().map(|order| Ask::get(format!("/orders/find/{order}"))).collect()).await?;
-        Ok(found.iter().filter(|body| field(body, "paid") == Some("true")).count())
+        Ok(found.iter().filter(|body| json_field(body, "paid").as_deref() == Some("true")).count())
     }
 
     /// By how much they have less than they began with, in all. Each is read under `path`, in the field `name`.
     async fn gone(&self, ids: &[String], (path, name): (&str, &str)) -> anyhow::Result<i64> {
         let mut sum = 0;
         for body in self.ask(ids.iter().map(|id| Ask::get(format!("{path}/{id}"))).collect()).await? {
-            let now = field(&body, name).and_then(|text| text.parse::<i64>().ok());
+            let now = json_field(&body, name).and_then(|text| text.parse::<i64>().ok());
             let now = now.with_context(|| format!("no whole {name} in the answer {body}"))?;
             sum += i64::try_from(self.began_with)? - now;
         }

@@ -89,10 +89,7 @@ pub fn run(args: &CompareArgs, prepare: Prepare) -> anyhow::Result<Exit> {
     let out = &args.out;
     std::fs::create_dir_all(out)
         .map_err(|error| fail::usage(format!("--out {}: it cannot be made ({error})", out.display())))?;
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .context("cannot start a runtime")?;
+    let runtime = kassa_client::runtime()?;
     if !args.json {
         let (count, plan) = (args.configurations().count() as u64, args.plan());
         print::line(&format!(

@@ -10,8 +10,9 @@
 use super::report::Tally;
 use super::weather::Weather;
 use crate::crowd::{Ask, Caller};
-use crate::http::{Broken, Kept, Target, field};
+use crate::http::{Broken, Kept, Target};
 use crate::wire;
+use kassa_client::http::json_field;
 use kassa_contract::request::{Answer, Op, Outcome};
 use kassa_histories::answers::edits;
 use kassa_histories::books;
@@ -293,7 +294,7 @@ impl Load {
     ) -> Outcome {
         let (word, outcome) = match heard {
             Ok(Kept { status, body }) => {
-                let code = field(&body, "code").filter(|_| status != 200).unwrap_or_default();
+                let code = json_field(&body, "code").filter(|_| status != 200).unwrap_or_default();
                 let outcome = wire::outcome(op, status, &body).unwrap_or_else(|strange| {
                     self.found.borrow_mut().push((None, strange));
                     Outcome::Unknown

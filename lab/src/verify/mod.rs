@@ -8,11 +8,12 @@
 mod books;
 
 use crate::crowd::{self, Ask, Caller, fields};
-use crate::http::{Kept, Target, field};
+use crate::http::{Kept, Target};
 use crate::{place, wire};
 use anyhow::Context;
 use books::{Books, Item, Order, User, sum};
 use clap::Args;
+use kassa_client::http::json_field;
 use kassa_contract::exit::say;
 use kassa_contract::fail::Exit;
 use kassa_contract::money::Money;
@@ -78,10 +79,7 @@ pub struct VerifyArgs {
 /// Where the cluster cannot be asked.
 pub fn run(args: &VerifyArgs) -> anyhow::Result<Exit> {
     let targets = place::shop(&args.url, args.data.as_deref())?;
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .context("cannot start a runtime")?;
+    let runtime = kassa_client::runtime()?;
     let report = runtime.block_on(verify(targets, args))?;
     for (what, count) in report.lines() {
         print::line(&format!("verify - {what}: {count}"));
@@ -207,14 +205,14 @@ impl Shop {
     async fn all_good(&self, asks: Vec<Ask>) -> anyhow::Result<Vec<String>> {
         let mut told = crowd::ask_all(&self.targets, self.clients, asks.clone(), |_| {}).await;
         let began = Instant::now();
-        let is_late = |answer: &Kept| field(&answer.body, "code") == Some("order_not_found");
+        let is_late = |answer: &Kept| json_field(&answer.body, "code").as_deref() == Some("order_not_found");
         for (told, ask) in told.iter_mut().zip(&asks) {
             while self.partitions && told.as_ref().is_ok_and(is_late) && began.elapsed() < SPREAD_MAX {
                 tokio::time::sleep(READ_AGAIN_AFTER).await;
                 *told = Caller::new(&self.targets, 0).know(ask).await;
             }
         }
-        told.into_iter().zip(&asks).map(|(told, ask)| ask.good(told)).collect()
+        told.into_iter().zip(&asks).map(|(told, ask)| crowd::good(ask, told)).collect()
     }
 
     /// Whether the books disagree in a way that passes by itself.
@@ -282,7 +280,7 @@ impl Shop {
             user.has = Money::parse(&credit)?;
         }
         for (order, body) in orders.iter_mut().zip(views) {
-            order.is_paid = field(body, "paid").with_context(|| format!("no paid: {body}"))? == "true";
+            order.is_paid = json_field(body, "paid").with_context(|| format!("no paid: {body}"))? == "true";
             if self.partitions && order.is_paid {
                 let charged = wire::view(body).with_context(|| format!("no order: {body}"))?.items;
                 order.lines.retain(|&(item, _)| charged.iter().any(|(id, _)| id.as_str() == items[item].id));

@@ -38,7 +38,6 @@ pub mod vitals;
 pub use cluster::{Cluster, Question};
 pub use guard::Guard;
 pub use metrics::Sources;
-pub use otlp::retry_after;
 pub use peers::Letter;
 
 use kassa_protocols::ids::PodId;

@@ -7,46 +7,42 @@ mod spans;
 
 use super::trace::Trace;
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full, Limited};
-use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper::header::{CONTENT_TYPE, HOST, HeaderMap, RETRY_AFTER};
-use hyper::{Request, Response, Uri};
-use hyper_util::rt::TokioIo;
+use hyper::header::CONTENT_TYPE;
+use hyper::{Response, Uri};
 use kassa_contract::text::escape;
+use kassa_net::http::{self, retry_after};
+use kassa_net::trust::Trust;
 use serde_json::Value;
 use std::collections::HashMap;
-use std::error::Error;
 use std::mem::{Discriminant, discriminant};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 const PATH: &str = "/v1/traces";
-/// For one attempt, from the connection to the end of the answer.
+/// The time-out of one attempt, from the connection to the end of the answer.
 const WAIT: Duration = Duration::from_secs(5);
-/// So many traces wait for a slow collector. Further ones are dropped.
+/// The most traces that wait for a slow collector. Further traces are dropped.
 const QUEUED_MAX: usize = 1_024;
 const BATCH_MAX: usize = 256;
 /// The pause before a retry begins at the first of these, and doubles up to the second.
 const BACKOFF_MIN: Duration = Duration::from_millis(250);
 const BACKOFF_MAX: Duration = Duration::from_secs(8);
-/// A batch that fails after so long is dropped, so that one which the collector cannot digest does not hold up all others.
+/// A batch that still fails after this time is dropped, so that it does not block all later batches.
 const RETRY_FOR: Duration = Duration::from_secs(60);
-/// A longer `Retry-After` is taken for a mistake, and shortened to this.
-const RETRY_AFTER_MAX: Duration = Duration::from_secs(600);
 const ANSWER_BYTES_MAX: usize = 64 << 10;
-/// So much of a collector's own message goes into the log.
+/// The most characters of a collector's message that are logged.
 const MESSAGE_CHARS_MAX: usize = 300;
 /// Each kind of trouble is logged at most this often.
 const WARN_EVERY: Duration = Duration::from_secs(60);
 
-/// The queue before a collector.
+/// The queue of traces that wait to be sent to the collector.
 pub struct Exporter {
     queue: mpsc::Sender<Trace>,
-    /// Traces that found the queue full, since the log last told of them.
+    /// The number of traces that were dropped because the queue was full, and that are not logged yet.
     overflowed: Arc<AtomicU64>,
 }
 
@@ -59,7 +55,7 @@ impl Exporter {
         Self { queue, overflowed }
     }
 
-    /// Never waits.
+    /// Queues the traces without waiting. If the queue is full, they are dropped.
     pub fn export(&self, traces: &[Trace]) {
         for trace in traces {
             match self.queue.try_reserve() {
@@ -70,7 +66,7 @@ impl Exporter {
     }
 }
 
-/// Why not all traces have arrived.
+/// Why some traces have not reached the collector.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 enum Trouble {
     #[error("traces cannot be exported just now, and are sent again: {why}")]
@@ -85,22 +81,22 @@ enum Trouble {
 }
 
 struct Collector {
-    /// `HOST:PORT`.
-    address: String,
-    path: String,
-    connection: Option<SendRequest<Full<Bytes>>>,
+    url: String,
+    client: reqwest::Client,
     warned_at: HashMap<Discriminant<Trouble>, Instant>,
-    /// Whether the log's last word is that exports fail.
+    /// Whether a failure has been logged, and no recovery since.
     is_failing: bool,
 }
 
 impl Collector {
     fn new(endpoint: &Uri) -> Self {
         let base = endpoint.path().trim_end_matches('/');
+        let (host, port) = (endpoint.host().unwrap_or_default(), endpoint.port_u16().unwrap_or(80));
+        // The addresses of a name share the time to connect, so a dead address does not hide the others.
+        let client = http::builder(Trust::public().client_config()).connect_timeout(WAIT).build();
         Self {
-            address: format!("{}:{}", endpoint.host().unwrap_or_default(), endpoint.port_u16().unwrap_or(80)),
-            path: format!("{}{PATH}", base.strip_suffix(PATH).unwrap_or(base)),
-            connection: None,
+            url: format!("http://{host}:{port}{}{PATH}", base.strip_suffix(PATH).unwrap_or(base)),
+            client: client.expect("the settings are valid"),
             warned_at: HashMap::new(),
             is_failing: false,
         }
@@ -137,34 +133,26 @@ impl Collector {
         }
     }
 
-    async fn attempt(&mut self, body: Bytes) -> Result<(), Trouble> {
+    async fn attempt(&self, body: Bytes) -> Result<(), Trouble> {
         let unanswered = |why: String| Trouble::Retryable { why, retry_after: None };
         match timeout(WAIT, self.post(body)).await {
             Ok(Ok(answer)) => judge(&answer),
-            Ok(Err(error)) => Err(unanswered(error.to_string())),
+            Ok(Err(error)) => Err(unanswered(http::cause(&error).to_string())),
             Err(_) => Err(unanswered("no answer in time".to_owned())),
         }
     }
 
     /// The answer's body is `null` if it is not JSON, since the status alone decides about a retry.
-    async fn post(&mut self, body: Bytes) -> Result<Response<Value>, Box<dyn Error + Send + Sync>> {
-        // A connection that fails, or whose answer is not waited for any more, is not put back.
-        let mut connection = match self.connection.take().filter(SendRequest::is_ready) {
-            Some(connection) => connection,
-            None => {
-                let stream = kassa_net::connect(&self.address, WAIT).await?;
-                let (connection, driver) = handshake(TokioIo::new(stream)).await?;
-                tokio::spawn(driver);
-                connection
-            }
-        };
-        let request =
-            Request::post(&self.path).header(HOST, &self.address).header(CONTENT_TYPE, "application/json");
-        let (head, answer) = connection.send_request(request.body(Full::new(body))?).await?.into_parts();
-        let answer = Limited::new(answer, ANSWER_BYTES_MAX).collect().await.ok();
-        self.connection = Some(connection);
-        let json = answer.and_then(|answer| serde_json::from_slice(&answer.to_bytes()).ok());
-        Ok(Response::from_parts(head, json.unwrap_or_default()))
+    async fn post(&self, body: Bytes) -> reqwest::Result<Response<Value>> {
+        let response =
+            self.client.post(&self.url).header(CONTENT_TYPE, "application/json").body(body).send().await?;
+        let mut answer = Response::new(Value::Null);
+        *answer.status_mut() = response.status();
+        *answer.headers_mut() = response.headers().clone();
+        if let Ok(Some(json)) = http::read_body(response, ANSWER_BYTES_MAX).await {
+            *answer.body_mut() = serde_json::from_slice(&json).unwrap_or_default();
+        }
+        Ok(answer)
     }
 
     /// Gives whether the trouble was logged.
@@ -172,7 +160,7 @@ impl Collector {
         let kind = discriminant(trouble);
         let is_due = self.warned_at.get(&kind).is_none_or(|at| at.elapsed() >= WARN_EVERY);
         if is_due {
-            warn!("http://{}{}: {trouble}", self.address, self.path);
+            warn!("{}: {trouble}", self.url);
             self.warned_at.insert(kind, Instant::now());
             self.is_failing |= matches!(trouble, Trouble::Retryable { .. } | Trouble::Dropped(_));
         }
@@ -204,16 +192,10 @@ fn judge(answer: &Response<Value>) -> Result<(), Trouble> {
     })
 }
 
-/// The header has seconds or a date (RFC 9110, section 10.2.3).
-pub fn retry_after(headers: &HeaderMap) -> Option<Duration> {
-    let text = headers.get(RETRY_AFTER)?.to_str().ok()?;
-    let until_date = || httpdate::parse_http_date(text).ok()?.duration_since(SystemTime::now()).ok();
-    Some(text.parse().ok().map(Duration::from_secs).or_else(until_date)?.min(RETRY_AFTER_MAX))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use hyper::header::RETRY_AFTER;
     use serde_json::json;
 
     fn answer(status: u16, retry_after: &str, body: Value) -> Result<(), Trouble> {
@@ -229,7 +211,7 @@ mod tests {
             ("http://[::1]:4318/otel/v1/traces/", "[::1]:4318", "/otel/v1/traces"),
         ] {
             let collector = Collector::new(&endpoint.parse().unwrap());
-            assert_eq!((&*collector.address, &*collector.path), (address, path));
+            assert_eq!(collector.url, format!("http://{address}{path}"));
         }
     }
 

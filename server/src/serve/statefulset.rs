@@ -1,42 +1,36 @@
 //! On Kubernetes, the `replicas` of the pods' StatefulSet say how many pods are to hold data.
 //!
-//! Nobody tells a pod why it is stopped. So each pod reads the number again and again, also once it is told to stop. If it
-//! is no longer wanted, it serves on until others have all that it has. A number below the copies of each shard is a pause: nothing
-//! moves then.
+//! Kubernetes does not tell a pod why it is stopped. So each pod polls `replicas`, also after TERM. A pod that is no longer
+//! wanted keeps serving until its shards have moved to other pods. If `replicas` is below the number of copies of each shard, the
+//! cluster is being paused, and nothing moves.
 //!
-//! While the API server does not answer, a pod goes by the last number that it read, and by the cluster's plan. Kubernetes does not
-//! start an unwanted pod again, so a pod that either of them calls unwanted waits, for as long as its grace period allows.
+//! While the API server does not answer, a pod uses the last `replicas` that it read, and the cluster's plan. If either says that
+//! the pod is unwanted, the pod waits for its shards to move, for as long as its grace period allows: Kubernetes will not start
+//! that pod again.
 
 use crate::config::Config;
-use anyhow::Context;
-use bytes::Bytes;
-use http_body_util::{BodyExt, Empty};
-use hyper::StatusCode;
-use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper::header::{AUTHORIZATION, HOST};
-use hyper_util::rt::TokioIo;
+use anyhow::{Context, anyhow};
 use kassa_contract::fail;
 use kassa_contract::request::{Op, Outcome, Request};
 use kassa_contract::status::Status;
+use kassa_net::http;
 use kassa_net::trust::Trust;
 use kassa_protocols::ids::{OpId, PodId};
 use kassa_runtime::Handle;
 use kassa_runtime::figures::Figures;
 use parking_lot::Mutex;
-use rustls::pki_types::ServerName;
+use reqwest::{Client, StatusCode};
 use serde::Deserialize;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
-use tokio_rustls::TlsConnector;
 use tracing::{info, warn};
 
-/// How often the number is read.
+/// How often `replicas` is read.
 const EVERY: Duration = Duration::from_secs(2);
 const WAIT: Duration = Duration::from_secs(5);
-/// A pod that is told to stop waits this long for a fresh number. It may be wanted, and then has to hand over.
+/// The time-out of the first read after TERM. It is short, since a pod that only restarts must soon hand over its leaders.
 const WAIT_AT_STOP: Duration = Duration::from_secs(1);
 
 /// The StatefulSet of this pod.
@@ -45,7 +39,7 @@ pub struct StatefulSet {
     name: String,
     /// This pod's number.
     pod: u8,
-    /// Fewer pods than these are a pause.
+    /// The number of copies of each shard. Fewer pods than this mean that the cluster is paused.
     least: u8,
     host: String,
     port: u16,
@@ -69,9 +63,6 @@ fn suggests_deletion(error: &anyhow::Error) -> bool {
     let deleted = [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN, StatusCode::NOT_FOUND];
     error.downcast_ref::<Unread>().is_some_and(|unread| deleted.contains(&unread.status))
 }
-
-/// It is kept between two questions: a TLS handshake costs the API server several times as much as an answer.
-type Connection = SendRequest<Empty<Bytes>>;
 
 #[derive(Deserialize)]
 struct Object {
@@ -107,7 +98,7 @@ impl StatefulSet {
         }))
     }
 
-    /// Tells the cluster how many pods are wanted, whenever it knows another number.
+    /// Polls the StatefulSet, and scales the cluster whenever `replicas` differs from the cluster's plan.
     pub async fn follow(self, handle: Handle) {
         let (mut problem, mut kept) = (String::new(), None);
         loop {
@@ -147,10 +138,10 @@ impl StatefulSet {
         self.last_read.lock().is_some_and(|pods| pods < self.least && pods <= self.pod)
     }
 
-    /// Serves on until others have all that this pod has, if it is no longer wanted. Gives whether the pod has left the cluster, or
-    /// the cluster is being removed: nothing can depend on the pod then.
+    /// If this pod is no longer wanted, waits until its shards have moved. Gives `true` if the pod has left the cluster or the
+    /// whole cluster is being deleted, so that nothing depends on the pod any more.
     pub async fn move_data_away(&self, handle: &Handle) -> bool {
-        // The first pods keep their data whatever the number is, so they need not ask.
+        // No scale-down removes the first pods, so they need not ask the API server.
         if self.pod < self.least {
             return false;
         }
@@ -184,26 +175,26 @@ impl StatefulSet {
         }
     }
 
-    /// Whether a cluster of so many pods does without this one.
+    /// Whether scaling to `pods` pods removes this pod.
     fn is_beyond(&self, pods: u8) -> bool {
         (self.least..=self.pod).contains(&pods)
     }
 
-    /// Whether the pods that no smaller number removes are all stopping or down. Then nobody is left to take the data.
+    /// Whether the first pods, which no scale-down removes, are all stopping or down. Then no pod is left to take the data.
     fn first_pods_stop(&self, figures: &Figures) -> bool {
         let mut first = figures.status.peers.iter().filter(|peer| peer.pod < self.least);
         first.all(|peer| !peer.up || figures.node.told_to_stop.contains(&PodId(peer.pod)))
     }
 
-    /// How many pods the StatefulSet asks for. After a failure no connection is `kept`.
-    async fn replicas(&self, kept: &mut Option<Connection>, wait: Duration) -> anyhow::Result<u8> {
+    /// Reads how many pods the StatefulSet asks for.
+    ///
+    /// `kept` holds the connection between two calls, since a TLS handshake costs the API server several times as much as an answer.
+    /// A failure empties `kept`, so the next call reads the CA's certificate again.
+    async fn replicas(&self, kept: &mut Option<Client>, wait: Duration) -> anyhow::Result<u8> {
         let asking = async {
-            let mut connection = match kept.take().filter(|connection| !connection.is_closed()) {
-                Some(connection) => connection,
-                None => self.connect().await?,
-            };
-            let pods = self.read(&mut connection).await?;
-            *kept = Some(connection);
+            let client = kept.take().map_or_else(|| self.client(), Ok)?;
+            let pods = self.read(&client).await?;
+            *kept = Some(client);
             *self.last_read.lock() = Some(pods);
             Ok(pods)
         };
@@ -216,32 +207,23 @@ impl StatefulSet {
         std::fs::read_to_string(&path).with_context(|| format!("{} cannot be read", path.display()))
     }
 
-    async fn connect(&self) -> anyhow::Result<Connection> {
+    fn client(&self) -> anyhow::Result<Client> {
         let trust = Trust::only(self.file("ca.crt")?.as_bytes());
         let tls = trust.context("the CA of the API server cannot be read")?.client_config();
-        let name = ServerName::try_from(self.host.clone())?;
-        let stream = TcpStream::connect((self.host.as_str(), self.port)).await?;
-        let stream = TlsConnector::from(Arc::new(tls)).connect(name, stream).await?;
-        let (connection, driver) = handshake(TokioIo::new(stream)).await?;
-        tokio::spawn(driver);
-        Ok(connection)
+        Ok(http::builder(tls).build()?)
     }
 
-    async fn read(&self, connection: &mut Connection) -> anyhow::Result<u8> {
+    async fn read(&self, client: &Client) -> anyhow::Result<u8> {
         let (token, namespace) = (self.file("token")?, self.file("namespace")?);
         let path = format!("/apis/apps/v1/namespaces/{}/statefulsets/{}", namespace.trim(), self.name);
         let host = if self.host.contains(':') { format!("[{}]", self.host) } else { self.host.clone() };
-        let request = hyper::Request::get(&path)
-            .header(HOST, format!("{host}:{}", self.port))
-            .header(AUTHORIZATION, format!("Bearer {}", token.trim()))
-            .body(Empty::<Bytes>::new())?;
-        connection.ready().await?;
-        let response = connection.send_request(request).await?;
+        let request = client.get(format!("https://{host}:{}{path}", self.port)).bearer_auth(token.trim());
+        let response = request.send().await.map_err(|error| anyhow!("{}", http::cause(&error)))?;
         let status = response.status();
         if !status.is_success() {
             return Err(Unread { path, status }.into());
         }
-        let body = response.into_body().collect().await?.to_bytes();
+        let body = response.bytes().await?;
         let object: Object =
             serde_json::from_slice(&body).context("the API server's answer is no StatefulSet")?;
         u8::try_from(object.spec.replicas).context("a cluster has 255 pods at the most")
@@ -292,7 +274,7 @@ mod tests {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
                 let mut stream = acceptor.accept(stream).await.unwrap();
-                for _ in 0..ANSWERS {
+                for number in 1..=ANSWERS {
                     let mut head = Vec::new();
                     while !head.ends_with(b"\r\n\r\n") {
                         let Ok(byte) = stream.read_u8().await else { return };
@@ -302,7 +284,9 @@ mod tests {
                     let line = "GET /apis/apps/v1/namespaces/shop/statefulsets/kassa HTTP/1.1";
                     assert!(head.starts_with(line), "{head}");
                     assert!(head.contains("authorization: Bearer secret\r\n"), "{head}");
-                    let answer = format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+                    let close = if number == ANSWERS { "connection: close\r\n" } else { "" };
+                    let answer =
+                        format!("HTTP/1.1 {status}\r\n{close}content-length: {}\r\n\r\n{body}", body.len());
                     stream.write_all(answer.as_bytes()).await.unwrap();
                     stream.flush().await.unwrap();
                 }
@@ -329,16 +313,9 @@ mod tests {
         let body = r#"{"kind": "StatefulSet", "spec": {"serviceName": "fabric", "replicas": 5}}"#;
         let (set, _account) = api_server("200 OK", body).await;
         let mut kept = None;
-        for _ in 0..ANSWERS {
+        for _ in 0..=ANSWERS {
             assert_eq!(set.replicas(&mut kept, WAIT).await.unwrap(), 5);
         }
-        let closing = async {
-            while !kept.as_ref().unwrap().is_closed() {
-                tokio::task::yield_now().await;
-            }
-        };
-        timeout(WAIT, closing).await.unwrap();
-        assert_eq!(set.replicas(&mut kept, WAIT).await.unwrap(), 5);
     }
 
     #[tokio::test]

@@ -3,10 +3,10 @@
 
 use super::BackupArgs;
 use super::keeper::{Keeper, withdraw};
-use crate::cli::books::Remote;
 use kassa_books::backup::format::{History, Manifest};
 use kassa_books::backup::{Error, Result};
 use kassa_books::{all_shards, heads, shapes};
+use kassa_client::books::Remote;
 use kassa_contract::exit::say;
 use kassa_contract::fail::Exit;
 use kassa_contract::ledger::LedgerOp;

@@ -1,12 +1,12 @@
 //! Drives a backup's [`Writer`], and reports the backup's state to the user and to the cluster.
 
-use crate::cli::books::Remote;
 use indicatif::HumanBytes;
 use kassa_books::backup::format::Manifest;
 use kassa_books::backup::inventory::Damage;
 use kassa_books::backup::writer::Writer;
 use kassa_books::backup::{Error, Result, Sizes, reader};
 use kassa_books::shapes;
+use kassa_client::books::Remote;
 use kassa_client::progress;
 use kassa_contract::exit::say;
 use kassa_contract::ledger::LedgerTime;

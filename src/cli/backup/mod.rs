@@ -11,9 +11,9 @@ pub mod restore;
 mod time;
 pub mod trim;
 
-use super::books::Remote;
-use super::operate::Cluster;
 use clap::Args;
+use kassa_client::books::Remote;
+use kassa_client::operate::Cluster;
 use kassa_contract::fail::Exit;
 use kassa_contract::print;
 use kassa_maintenance::target::{Place, Store, Use};

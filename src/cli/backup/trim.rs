@@ -1,8 +1,7 @@
 //! `kassa trim`: drops old entries of the ledger, once a backup has them.
 
 use super::time;
-use crate::cli::books::{Remote, failure, verdict};
-use crate::cli::operate::Cluster;
+use crate::cli::books::verdict;
 use clap::{ArgGroup, Args};
 use indicatif::{HumanBytes, HumanDuration};
 use kassa_books::audit::audit;
@@ -11,6 +10,8 @@ use kassa_books::backup::reader;
 use kassa_books::backup::writer::check_origin;
 use kassa_books::trim::{self, Preview};
 use kassa_books::{Cluster as _, shapes};
+use kassa_client::books::{Remote, failure};
+use kassa_client::operate::Cluster;
 use kassa_client::progress;
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit, Failure};

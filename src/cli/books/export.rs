@@ -1,11 +1,11 @@
 //! `kassa export`: the books at a cut, on standard output.
 
-use super::{Remote, failure};
-use crate::cli::operate::Cluster;
 use clap::{Args, ValueEnum};
 use kassa_books::cut::Settled;
 use kassa_books::{export, shapes};
+use kassa_client::books::{Remote, failure};
 use kassa_client::csv::{self, Rows};
+use kassa_client::operate::Cluster;
 use kassa_client::progress;
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit};

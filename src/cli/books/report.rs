@@ -1,13 +1,13 @@
 //! `kassa report`: the sums of one day.
 
-use super::{Remote, failure};
-use crate::cli::operate::Cluster;
 use clap::Args;
 use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use kassa_books::report::{Report, report};
 use kassa_books::shapes::{ledger_time, time};
+use kassa_client::books::{Remote, failure};
+use kassa_client::operate::Cluster;
 use kassa_client::progress;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::ledger::LedgerTime;

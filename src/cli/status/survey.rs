@@ -4,12 +4,12 @@
 //! are judged by whether that pod hears them.
 
 use super::{Holds, holds};
-use crate::cli::operate;
 use futures_util::future::join_all;
+use kassa_client::Target;
+use kassa_client::operate;
+use kassa_client::status::{self, NoStatus};
 use kassa_contract::fail::{self, Failure};
 use kassa_contract::status::Status;
-use kassa_lab::http::Target;
-use kassa_lab::status::{self, NoStatus};
 use kassa_server::operator::report::{self, Report};
 use serde::Serialize;
 use std::collections::BTreeMap;

@@ -3,8 +3,8 @@
 use super::survey::{Asked, Survey};
 use super::{Holds, MODULES, Shard, holds, moves};
 use comfy_table::{CellAlignment, Table, presets};
+use kassa_client::status::NoStatus;
 use kassa_contract::status::Status;
-use kassa_lab::status::NoStatus;
 use kassa_server::operator::builds;
 use std::collections::BTreeMap;
 
@@ -130,7 +130,7 @@ mod tests {
     use super::super::tests::{pod, shard, survey};
     use super::*;
     use expect_test::expect;
-    use kassa_lab::http::Broken;
+    use kassa_client::http::Broken;
 
     #[test]
     fn tables_read_well() {

@@ -2,8 +2,8 @@
 
 use super::Shard;
 use super::survey::{Asked, Survey};
+use kassa_client::status::NoStatus;
 use kassa_contract::status::Status;
-use kassa_lab::status::NoStatus;
 use kassa_server::operator::findings::{Kind, of_silent, of_statuses};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -65,8 +65,8 @@ mod tests {
     use super::super::newest;
     use super::super::tests::{pod, shard, survey};
     use super::*;
+    use kassa_client::http::Broken;
     use kassa_contract::status::PeerStatus;
-    use kassa_lab::http::Broken;
 
     fn judge(survey: &Survey) -> String {
         shown(survey, &newest(&survey.statuses()), &problems(survey, 0))

@@ -13,8 +13,9 @@ use futures_util::future::join_all;
 use hyper::header::CONTENT_TYPE;
 use hyper::{Method, StatusCode, Uri};
 use kassa_api::problem::{Code, PROBLEM_JSON, Problem};
-use kassa_lab::http::{Connection, Target};
-use kassa_lab::trial::{Fault, Trial};
+use kassa_client::Token;
+use kassa_client::http::{ANSWER_WAIT_MAX, Connection, Request, Target};
+use kassa_client::trial::{Fault, Trial};
 use kassa_server::config::Config;
 use kassa_server::operator::report::Report;
 use kassa_server::operator::{Guard, console};
@@ -31,16 +32,22 @@ const REPORT_WAIT: Duration = Duration::from_millis(800);
 struct Local {
     /// The operators' port of pod 0.
     first_port: u16,
+    token: Option<Token>,
     trial: Arc<Trial>,
 }
 
 /// Serves the console from now on. `first_port` and `config` are the operators' port and the configuration of pod 0.
-pub async fn start(first_port: u16, config: &Config, trial: Arc<Trial>) -> anyhow::Result<()> {
+pub async fn start(
+    first_port: u16,
+    config: &Config,
+    token: Option<Token>,
+    trial: Arc<Trial>,
+) -> anyhow::Result<()> {
     let port = console_port(first_port);
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
         .await
         .with_context(|| format!("port {port}, for the console"))?;
-    let local = Arc::new(Local { first_port, trial });
+    let local = Arc::new(Local { first_port, token, trial });
     let admit =
         |customers| post(async move |State(local): State<Arc<Local>>| local.trial.clone().admit(customers));
     let routes = console::routes(local.clone())
@@ -56,7 +63,7 @@ pub async fn start(first_port: u16, config: &Config, trial: Arc<Trial>) -> anyho
 
 impl Local {
     fn operators(&self, pod: u16) -> Target {
-        Target::local(self.first_port + pod)
+        Target::local(self.first_port + pod).with_token(self.token.as_ref())
     }
 }
 
@@ -94,24 +101,19 @@ async fn cause(
 
 /// The guard has checked the caller's token. The pod is shown that of `kassa up`.
 async fn pass_on(State(local): State<Arc<Local>>, method: Method, uri: Uri) -> Result<Response, Problem> {
-    if method != Method::GET && method != Method::POST {
-        return Err(Problem::new(Code::MethodNotAllowed, "the console takes GET and POST"));
-    }
+    let method = ["GET", "POST"].into_iter().find(|known| method == *known);
+    let method =
+        method.ok_or_else(|| Problem::new(Code::MethodNotAllowed, "the console takes GET and POST"))?;
     let statuses = console::Source::reports(&*local, 0).await.into_iter().map(|report| report.status);
     let fittest = statuses
         .max_by_key(|it| (it.peers.iter().filter(|peer| peer.up).count(), !it.aside, it.leads_cluster()));
     let target =
         local.operators(fittest.ok_or_else(|| Problem::new(Code::Unavailable, "no pod answers"))?.pod.into());
-    let request = target.request(method.as_str(), uri.path_and_query().map_or("/", |it| it.as_str()), None);
-    let mut connection = Connection::new(&target);
-    let answer = connection.send(&request).await;
-    let answer =
+    let request = Request::new(method, uri.path_and_query().map_or("/", |it| it.as_str()));
+    let answer = Connection::new(&target).send(&request, ANSWER_WAIT_MAX).await;
+    let (status, body) =
         answer.map_err(|broken| Problem::new(Code::OutcomeUnknown, format!("{}: {broken}", target.url())))?;
-    let status = StatusCode::from_u16(answer.status).unwrap_or(StatusCode::BAD_GATEWAY);
-    Ok((
-        status,
-        [(CONTENT_TYPE, if status.is_success() { "application/json" } else { PROBLEM_JSON })],
-        answer.body.to_vec(),
-    )
-        .into_response())
+    let status = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_GATEWAY);
+    let content_type = if status.is_success() { "application/json" } else { PROBLEM_JSON };
+    Ok((status, [(CONTENT_TYPE, content_type)], body).into_response())
 }

@@ -13,23 +13,23 @@ mod pods;
 mod ports;
 
 #[doc(hidden)]
-pub use kassa_maintenance::data::layout;
+pub use {super::prepare_for_laboratory as prepare_new, kassa_maintenance::data::layout};
 
 use super::{certs, token};
 use anyhow::Context;
 use clap::Args;
 use follow::{Child, Ended, Running};
 use kassa_api::access::{Grant, Right};
+use kassa_client::http::{ANSWER_WAIT_MAX, Connection, Request};
+use kassa_client::place::{self, DATA_DEFAULT};
+use kassa_client::trial::Trial;
+use kassa_client::{Target, Token, status};
 use kassa_contract::exit::say;
 use kassa_contract::{fail, print};
-use kassa_lab::http::{self, Connection, Target};
-use kassa_lab::place::{self, DATA_DEFAULT};
-use kassa_lab::status;
-use kassa_lab::trial::Trial;
 use kassa_server::config::Config;
 use kassa_server::loss;
 use kassa_supervisor::children::Spec;
-use kassa_supervisor::prepared::{self, Prepared, PreparedFront, Preparing};
+use kassa_supervisor::prepared::{self, Prepared, PreparedFront};
 use layout::{PODS_MAX, Size};
 use nginx::{Front, Nginx};
 use pods::Shared;
@@ -101,14 +101,14 @@ async fn run_cluster(args: &UpArgs) -> anyhow::Result<()> {
     let mut terminate = signal(SignalKind::terminate()).context("cannot listen for signals")?;
     let mut hang_up = signal(SignalKind::hangup()).context("cannot listen for signals")?;
 
-    let (mut cluster, config) = prepare(args, PODS_MAX, "gathered").await?;
-    let replicas = config.replicas;
+    let (mut cluster, config, token) = prepare(args, PODS_MAX, "gathered").await?;
+    let (replicas, token) = (config.replicas, token.as_ref());
     let all_pods: Vec<Spec> =
         cluster.pods.iter().chain(&cluster.later).cloned().map(Spec::with_faults).collect();
     let shop = cluster.front.as_ref().map_or_else(|| cluster.http_ports.clone(), |front| vec![front.port]);
-    let trial = Trial::new(all_pods.len(), shop.into_iter().map(Target::local).collect());
+    let trial = Trial::new(all_pods.len(), targets(&shop, token));
     let mut running = Running::new(trial.pods.clone());
-    console::start(cluster.operator_ports[0], &config, trial).await?;
+    console::start(cluster.operator_ports[0], &config, token.cloned(), trial).await?;
     let children = all_pods.iter().chain(cluster.front.iter().map(|front| &front.spec));
     logs::bound(children.map(|spec| spec.log.clone()).collect())?;
     let here = pods_here(&all_pods, cluster.pods.len(), replicas);
@@ -128,12 +128,12 @@ async fn run_cluster(args: &UpArgs) -> anyhow::Result<()> {
     let mut look = tokio::time::interval(FOLLOW_EVERY);
     while gave_up.is_none() {
         tokio::select! {
-            () = welcome(&cluster, replicas, &mut start), if !welcomed => welcomed = true,
+            () = welcome(&cluster, replicas, token, &mut start), if !welcomed => welcomed = true,
             _ = interrupt.recv() => break,
             _ = terminate.recv() => break,
             _ = hang_up.recv() => break,
             _ = look.tick() => {
-                let operators: Vec<Target> = cluster.operator_ports.iter().copied().map(Target::local).collect();
+                let operators = targets(&cluster.operator_ports, token);
                 if let Some(plan) = status::plan(&operators).await
                     // A pod that was leaving may be wanted again, without a start.
                     && (running.follow(&plan, &all_pods) || operators.len() < usize::from(plan.pods))
@@ -155,6 +155,10 @@ async fn run_cluster(args: &UpArgs) -> anyhow::Result<()> {
         ended.status?;
     }
     gave_up.map_or(Ok(()), |why| Err(fail::impossible(why).into()))
+}
+
+fn targets(ports: &[u16], token: Option<&Token>) -> Vec<Target> {
+    ports.iter().map(|&port| Target::local(port).with_token(token)).collect()
 }
 
 /// The pods that the cluster has: as many as it begins `with`, or those that have a directory, since `kassa scale` may have
@@ -206,10 +210,14 @@ fn last_line(log: &Path) -> String {
     text.lines().next_back().unwrap_or("it said nothing").to_owned()
 }
 
-/// A cluster that is ready to be started, and the configuration of its first pod.
+/// A cluster that is ready to be started, the configuration of its first pod, and the token for requests to the cluster.
 ///
 /// Up to `room` pods may come to it later.
-async fn prepare(args: &UpArgs, room: u16, leaders: &str) -> anyhow::Result<(Prepared, Config)> {
+async fn prepare(
+    args: &UpArgs,
+    room: u16,
+    leaders: &str,
+) -> anyhow::Result<(Prepared, Config, Option<Token>)> {
     conversion::resume(&args.data)?;
     // What can be refused is refused before anything is written.
     let size = if args.fresh { args.size } else { args.size.of_cluster_in(&args.data)? };
@@ -228,15 +236,16 @@ async fn prepare(args: &UpArgs, room: u16, leaders: &str) -> anyhow::Result<(Pre
     if !args.fresh {
         admission::admit(&data, &config).await?;
     }
+    let mut token = Token::from_env()?;
     if let Some(dir) = &config.tokens {
-        // Only this process ever knows the token, so its hash may stay behind.
+        // The token is never written down, so its hash may stay behind.
         let (own, grant) = Grant::new(vec![Right::Load, Right::Operate]);
         token::store(dir, &format!("kassa-up-{}", args.http_port), &grant).map_err(|error| {
             fail::usage(format!(
                 "[api] tokens: {error:#}\n`kassa up` adds a token of its own to that directory"
             ))
         })?;
-        http::send_token(&own)?;
+        token = Some(Token::new(&own)?);
     }
     layout::begin(&data, args.fresh, size)?;
 
@@ -264,19 +273,19 @@ async fn prepare(args: &UpArgs, room: u16, leaders: &str) -> anyhow::Result<(Pre
             None
         }
     };
-    Ok((Prepared { data, http_ports, operator_ports, pods, later, front, lock }, config))
+    Ok((Prepared { data, http_ports, operator_ports, pods, later, front, lock }, config, token))
 }
 
-/// A new cluster for a command that measures or breaks one of its own: who dies there stays dead. Every pod leads
-/// something, as on several machines.
-#[must_use]
-pub fn prepare_new(wanted: prepared::Wanted) -> Preparing {
-    Box::pin(async move {
-        let prepared::Wanted { pods, room, http_port, nginx, data, config, tls } = wanted;
-        let size = Size { pods: Some(pods), ..Size::default() };
-        let args = UpArgs { size, http_port, data, nginx, fresh: true, config, tls, no_restart: true };
-        Ok(prepare(&args, room, "spread").await?.0)
-    })
+/// Prepares a new cluster for a command that measures or breaks it. A pod that dies is not restarted, and the leaders are spread over
+/// all pods, as on several machines.
+pub(super) async fn prepare_with_token(
+    wanted: prepared::Wanted,
+) -> anyhow::Result<(Prepared, Option<Token>)> {
+    let prepared::Wanted { pods, room, http_port, nginx, data, config, tls } = wanted;
+    let size = Size { pods: Some(pods), ..Size::default() };
+    let args = UpArgs { size, http_port, data, nginx, fresh: true, config, tls, no_restart: true };
+    let (cluster, _, token) = prepare(&args, room, "spread").await?;
+    Ok((cluster, token))
 }
 
 /// The nginx to use and its port. That there is none matters only if it was asked for.
@@ -324,14 +333,13 @@ struct Start {
 }
 
 /// Waits until every pod answers, through nginx too, and says where and how to go on.
-async fn welcome(cluster: &Prepared, replicas: usize, start: &mut Start) {
+async fn welcome(cluster: &Prepared, replicas: usize, token: Option<&Token>, start: &mut Start) {
     let nginx = cluster.front.as_ref().map(|front| front.port);
     for port in cluster.http_ports.iter().copied().chain(nginx) {
-        let target = Target::local(port);
+        let target = Target::local(port).with_token(token);
         let mut connection = Connection::new(&target);
-        let request = target.request("GET", "/readyz", None);
         loop {
-            let why = match connection.ask(&request).await {
+            let why = match connection.ask(&Request::new("GET", "/readyz"), ANSWER_WAIT_MAX).await {
                 Ok(answer) if answer.status == 200 => break,
                 Ok(answer) => answer.body,
                 Err(broken) => broken.to_string(),
@@ -343,7 +351,7 @@ async fn welcome(cluster: &Prepared, replicas: usize, start: &mut Start) {
             tokio::time::sleep(POLL).await;
         }
     }
-    let asked: Vec<Target> = cluster.operator_ports.iter().copied().map(Target::local).collect();
+    let asked = targets(&cluster.operator_ports, token);
     let upgrade_hint = super::upgrade::hint(&asked, &cluster.data).await;
     let (shop, pods, operators) = write_place(cluster);
     print::line(&format!(

@@ -185,6 +185,15 @@ pub const UNLISTED: &[&str] = &[
     "kassa_api::v1::bodies::RefundLine",
     "kassa_api::v1::fields::List",
     "kassa_api::v1::fields::Object",
+    // The console's demo reads the feed as any client does, and takes the name of a fault from a path.
+    "kassa_client::trial::Fault",
+    "kassa_client::trial::books::Account",
+    "kassa_client::trial::books::Entry",
+    "kassa_client::trial::books::OrderName",
+    "kassa_client::trial::demo::Event",
+    "kassa_client::trial::demo::Page",
+    // One field of `Report`, which is listed.
+    "kassa_client::operate::ReportedStatus",
     // `kassa webhooks` reads the feed as any client does, and tests/operators reads its file of cursors.
     "kassa_webhooks::cursors::Position",
     "kassa_webhooks::feed::Event",

@@ -86,6 +86,18 @@ fn shipped() -> Vec<String> {
     folders.filter(|folder| root().join(folder).join("lib.rs").exists()).collect()
 }
 
+#[test]
+fn the_product_uses_the_laboratory_only_to_start_its_commands() {
+    let product = shipped().into_iter().filter(|folder| !folder.starts_with("lab/"));
+    let uses_lab = |source: &Source| {
+        !source.module.contains("::tests") && source.paths.iter().any(|path| begins_with(path, "kassa_lab"))
+    };
+    let users: Vec<_> =
+        product.flat_map(|folder| files(&folder)).filter(|file| uses_lab(&Source::read(file))).collect();
+    let is_allowed = |file: &Path| file.ends_with("src/cli/mod.rs") || file.ends_with("src/cli/noop.rs");
+    assert!(users.len() == 2 && users.iter().all(|file| is_allowed(file)), "{users:#?}");
+}
+
 /// The product's modules in a crate, by their paths.
 fn modules(folder: &str) -> BTreeMap<String, Source> {
     let sources =

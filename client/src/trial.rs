@@ -1,30 +1,33 @@
-//! What a visitor of the console does to the cluster of `kassa up`: faults that pass by themselves, and customers whose books are
-//! checked.
+//! The demo in the console of `kassa up`. A visitor causes faults that end by themselves, while simulated customers buy.
 //!
 //! Faults are signals, or lines on a pod's standard input. So only the process that started a pod can cause them.
 //!
-//! The customers are those of the `demo`, and the `books` compare what they were told with the ledger.
+//! `demo` plays the customers, and `books` compares the answers that they got with the ledger.
 
 mod books;
 mod demo;
 
 use crate::http::Target;
-use crate::verify::{VerifyArgs, verify};
+use crate::token::Token;
 use books::Findings;
 use demo::{Demo, Feed};
+use kassa_contract::fail::Exit;
 use kassa_supervisor::children::Remote;
 use kassa_supervisor::fault::PodFault;
 use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::process::{Output, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use tokio::process::Command;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 const FAULT_LASTS: Duration = Duration::from_secs(10);
 const SLOW_SYNC_MS: u64 = 100;
-/// Customers come in groups, whether or not the last group is done.
+/// A new group of customers starts at a fixed rate, whether or not the last group is done.
 const GROUP_ORDERS: u32 = 10;
 const GROUP_EVERY: Duration = Duration::from_millis(100);
 const GROUPS_MAX: usize = 50;
@@ -41,7 +44,7 @@ pub enum Fault {
     Slow,
 }
 
-/// How the trial stands.
+/// The state of the demo, as the console shows it.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct State {
     faults: BTreeMap<u16, Fault>,
@@ -50,11 +53,11 @@ pub struct State {
     problem: Option<String>,
     #[serde(skip)]
     has_task: bool,
-    /// Orders whose answers, stock and credit were compared; and those for which the cluster was away too long.
+    /// The number of orders that were checked, and of those that were not because the cluster was down for too long.
     checked: u32,
     unchecked: usize,
     first_unchecked: Option<String>,
-    /// How much disagreed, and the first of it.
+    /// The number of disagreements, and the message of the first one.
     wrong: usize,
     first_wrong: Option<String>,
 }
@@ -71,23 +74,30 @@ impl State {
 
 #[derive(Debug)]
 pub struct Trial {
-    /// By number: all that the cluster may have.
+    /// A handle for each pod that the cluster may grow to, indexed by the pod's number.
     pub pods: Vec<Remote>,
     shop: Vec<Target>,
+    /// The `kassa` program, for `kassa verify`.
+    program: PathBuf,
     state: Mutex<State>,
 }
 
 impl Trial {
     #[must_use]
-    pub fn new(pods: usize, shop: Vec<Target>) -> Arc<Self> {
-        Arc::new(Self { pods: (0..pods).map(|_| Remote::default()).collect(), shop, state: Mutex::default() })
+    pub fn new(pods: usize, shop: Vec<impl Into<Target>>) -> Arc<Self> {
+        Arc::new(Self {
+            pods: (0..pods).map(|_| Remote::default()).collect(),
+            shop: shop.into_iter().map(Into::into).collect(),
+            program: std::env::current_exe().unwrap_or_default(),
+            state: Mutex::default(),
+        })
     }
 
     pub fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether the pod runs, and had no other fault.
+    /// Starts a fault, which ends after ten seconds. Gives `false` if the pod is down or already has a fault.
     pub async fn cause(self: Arc<Self>, pod: u16, fault: Fault) -> bool {
         let Some(remote) = self.pods.get(usize::from(pod)).cloned() else { return false };
         if !remote.is_running().await || self.state().faults.contains_key(&pod) {
@@ -118,7 +128,7 @@ impl Trial {
         true
     }
 
-    /// Lets customers come, or no more of them.
+    /// Starts or stops the customers.
     pub fn admit(self: Arc<Self>, customers: bool) {
         let mut state = self.state();
         (state.customers, state.problem) = (customers, None);
@@ -183,24 +193,30 @@ impl Trial {
 
     /// For a cluster without `/v1`: the group is a small `kassa verify`, with items and users of its own.
     async fn verify_group(self: Arc<Self>) {
-        let args = VerifyArgs {
-            url: Vec::new(),
-            data: None,
-            orders: GROUP_ORDERS,
-            clients: 4,
-            seed: None,
-            partitions: true,
-            long_prices: false,
-        };
-        let findings = match verify(self.shop.clone(), &args).await {
-            Ok(report) => {
-                let wrong = report.wrong.into_iter().map(|wrong| wrong.text).collect();
-                Findings { checked: GROUP_ORDERS, wrong, ..Findings::default() }
+        let unchecked = |why| Findings { unchecked: vec![why; GROUP_ORDERS as usize], ..Findings::default() };
+        let findings = match self.verify_command().output().await {
+            Ok(Output { status, stderr, .. }) => {
+                // `kassa verify` writes one message for each disagreement, or the reason why it could not finish.
+                let stderr = String::from_utf8_lossy(&stderr);
+                let mut messages =
+                    stderr.lines().filter_map(|it| it.strip_prefix("kassa: ")).map(str::to_owned);
+                if status.success() || status.code() == Some(Exit::Wrong.code().into()) {
+                    Findings { checked: GROUP_ORDERS, wrong: messages.collect(), ..Findings::default() }
+                } else {
+                    unchecked(messages.next().unwrap_or_else(|| format!("`kassa verify` failed: {status}")))
+                }
             }
-            Err(error) => {
-                Findings { unchecked: vec![error.to_string(); GROUP_ORDERS as usize], ..Findings::default() }
-            }
+            Err(error) => unchecked(format!("cannot start `kassa verify`: {error}")),
         };
         self.state().add(findings);
+    }
+
+    fn verify_command(&self) -> Command {
+        let mut command = Command::new(&self.program);
+        command.args(["verify", "--partitions", "--clients=4", &format!("--orders={GROUP_ORDERS}")]);
+        command.args(self.shop.iter().map(|target| format!("--url={}", target.url())));
+        command.envs(self.shop.iter().find_map(Target::token).map(|token| (Token::VARIABLE, token.secret())));
+        command.stdin(Stdio::null()).kill_on_drop(true);
+        command
     }
 }

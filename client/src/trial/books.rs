@@ -1,4 +1,5 @@
-//! Compares what the demo's customers were told with the entries of the ledger. Pure, so that a test can cook the books.
+//! Compares the answers that the demo's customers got with the entries of the ledger. There is no IO here, so tests can supply
+//! wrong entries.
 //!
 //! A paid order must show its total once, take that total from the wallet unless a card paid, and take its units from each item. Any
 //! other order must leave money and units as they were. Each entry of an order must also continue its account's balance.
@@ -181,7 +182,7 @@ impl Books {
         std::mem::take(&mut self.findings)
     }
 
-    /// No more orders begin.
+    /// Makes [`Self::begin`] refuse further orders.
     pub const fn close(&mut self) {
         self.is_closed = true;
     }

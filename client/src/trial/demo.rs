@@ -4,15 +4,16 @@
 //! top-up. So some purchases are refused all the time, and the shop can still sell when the demo ends.
 
 use super::books::{Books, Entry, Sale};
-use crate::crowd::{Ask, Caller};
-use crate::http::{Kept, Target, field};
+use crate::http::{Reply, Request, Target};
+use crate::repeat::{Policy, Repeater};
 use kassa_contract::money::Money;
 use rand::seq::IndexedRandom;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
-/// SKUs and prices. The ending keeps the demo away from the items of a shop on the same cluster.
+/// SKUs and prices. The suffix "(demo)" keeps these SKUs apart from those of a real shop on the same cluster.
 const CATALOGUE: [(&str, &str); 8] = [
     ("Apron (demo)", "14.95"),
     ("Candle (demo)", "3.45"),
@@ -28,20 +29,24 @@ const DELIVERY_UNITS: u32 = 40;
 const TOP_UP: &str = "250";
 /// Far longer than a fault of the trial lasts.
 const HOLD_SECONDS: u32 = 120;
-/// The most that the feed gives at once.
+/// The largest page that the feed gives.
 const PAGE_EVENTS: usize = 1_000;
+const POLICY: Policy = Policy {
+    // 501 is final: this cluster never takes the request.
+    repeats_status: |status| matches!(status, 429 | 500 | 502..),
+    pause_min: Duration::from_millis(50),
+    pause_max: Duration::from_millis(50),
+};
 
 /// One run, from a press of "Start customers" until they stop.
-#[derive(Debug)]
 pub struct Demo {
     targets: Vec<Target>,
     books: Mutex<Books>,
 }
 
 /// A reader of the feed.
-#[derive(Debug)]
 pub struct Feed {
-    caller: Caller,
+    repeater: Repeater,
     cursor: String,
 }
 
@@ -60,31 +65,31 @@ struct Event {
 impl Demo {
     /// Creates the items and customers that are missing. Gives `None` if the cluster has no `/v1`.
     pub async fn open(targets: &[Target]) -> Result<Option<(Self, Feed)>, String> {
-        let mut caller = Caller::new(targets, 0);
-        let now = caller.know(&Ask::get("/v1/events?from=now&limit=1".to_owned())).await?;
-        if matches!(field(&now.body, "code"), Some("upgrade_needed" | "not_supported")) {
+        let mut repeater = Repeater::new(targets, 0, POLICY);
+        let now = repeater.ask(&Request::get("/v1/events?from=now&limit=1".to_owned())).await?;
+        if matches!(now.field("code").as_str(), "upgrade_needed" | "not_supported") {
             return Ok(None);
         }
         let cursor = page(&now)?.cursor;
         let items = CATALOGUE.map(|(sku, price)| delivery(sku, price, "opening"));
-        put_rows(&mut caller, "/v1/items", items.into()).await?;
+        put_rows(&mut repeater, "/v1/items", items.into()).await?;
         let customers = (1..=CUSTOMERS).map(|number| top_up(&customer(number), "opening"));
-        put_rows(&mut caller, "/v1/customers", customers.collect()).await?;
+        put_rows(&mut repeater, "/v1/customers", customers.collect()).await?;
         let books = Books::new(format!("{:06x}-", rand::random_range(0..1_u32 << 24)));
-        Ok(Some((Self { targets: targets.to_vec(), books: Mutex::new(books) }, Feed { caller, cursor })))
+        Ok(Some((Self { targets: targets.to_vec(), books: Mutex::new(books) }, Feed { repeater, cursor })))
     }
 
     pub fn books(&self) -> MutexGuard<'_, Books> {
         self.books.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes so many purchases one after the other, or fewer if the demo ends. Notes in the books how each has ended.
+    /// Makes `purchases` purchases one after the other, or fewer if the demo ends. Records each outcome in the books.
     pub async fn serve(self: Arc<Self>, purchases: u32) {
-        let mut caller = Caller::new(&self.targets, rand::random::<u16>().into());
+        let mut repeater = Repeater::new(&self.targets, rand::random::<u16>().into(), POLICY);
         for _ in 0..purchases {
             let Some(id) = self.books().begin() else { return };
             let sale = draw_sale();
-            let is_paid = buy(&mut caller, &id, &sale).await;
+            let is_paid = buy(&mut repeater, &id, &sale).await;
             self.books().end(&id, is_paid.map(|is_paid| is_paid.then_some(&sale)));
         }
     }
@@ -95,14 +100,14 @@ impl Demo {
     /// If the feed refuses its reader. A cluster that does not answer is no error, since the next call asks again.
     pub async fn read(&self, feed: &mut Feed) -> Result<(), String> {
         loop {
-            let ask = Ask::get(format!("/v1/events?limit={PAGE_EVENTS}&cursor={}", feed.cursor));
-            let Ok(answer) = feed.caller.know(&ask).await else { return Ok(()) };
+            let request = Request::get(format!("/v1/events?limit={PAGE_EVENTS}&cursor={}", feed.cursor));
+            let Ok(answer) = feed.repeater.ask(&request).await else { return Ok(()) };
             let Page { data, cursor, has_more } = page(&answer)?;
             feed.cursor = cursor;
             let mut books = self.books();
             data.iter().for_each(|event| books.record(&event.data));
             books.end_page(!has_more);
-            // A page that is not full has more only if a shard is silent, or has just written.
+            // After a short page, `has_more` only means that a shard is silent or has just written. The next call reads on.
             if data.len() < PAGE_EVENTS {
                 return Ok(());
             }
@@ -120,8 +125,8 @@ fn draw_sale() -> Sale {
     }
 }
 
-/// Whether the order is paid in the end.
-async fn buy(caller: &mut Caller, id: &str, sale: &Sale) -> Result<bool, String> {
+/// Places one order and finishes it. Gives whether the order is paid.
+async fn buy(repeater: &mut Repeater, id: &str, sale: &Sale) -> Result<bool, String> {
     let order = format!("/v1/customers/{}/orders/{id}", sale.customer);
     let line = |(sku, price, quantity): &(&str, Money, u64)| json!({"sku": sku, "quantity": quantity, "unit_price": price.to_string()});
     let body = json!({
@@ -129,22 +134,22 @@ async fn buy(caller: &mut Caller, id: &str, sale: &Sale) -> Result<bool, String>
         "payment": if sale.is_by_card { "external" } else { "wallet" },
         "hold_seconds": sale.is_by_card.then_some(HOLD_SECONDS),
     });
-    let placed = send(caller, "PUT", order.clone(), &body).await?;
-    let last = match word(&placed) {
+    let placed = send(repeater, "PUT", order.clone(), &body).await?;
+    let last = match state_or_code(&placed).as_str() {
         "held" => {
-            send(caller, "POST", format!("{order}/capture"), &json!({"reference": format!("card-{id}")}))
+            send(repeater, "POST", format!("{order}/capture"), &json!({"reference": format!("card-{id}")}))
                 .await?
         }
         "out_of_stock" | "insufficient_credit" => {
             // After a failover a late copy of the refused request may still succeed, unless the order is released.
-            let released = send(caller, "POST", format!("{order}/release"), &json!({})).await?;
+            let released = send(repeater, "POST", format!("{order}/release"), &json!({})).await?;
             // If this fails, the next refusal makes up for it.
-            let _ = replenish(caller, id, sale, field(&placed.body, "item_id")).await;
+            let _ = replenish(repeater, id, sale, &placed.field("item_id")).await;
             released
         }
         _ => placed,
     };
-    match word(&last) {
+    match state_or_code(&last).as_str() {
         "paid" | "order_paid" => Ok(true),
         "released" | "expired" | "order_expired" => Ok(false),
         _ => Err(format!("order {id}: {}", last.detail())),
@@ -152,10 +157,10 @@ async fn buy(caller: &mut Caller, id: &str, sale: &Sale) -> Result<bool, String>
 }
 
 /// Delivers the item that has sold out, or else tops up the customer's wallet.
-async fn replenish(caller: &mut Caller, id: &str, sale: &Sale, sold_out: Option<&str>) -> Result<(), String> {
-    match CATALOGUE.into_iter().find(|(sku, _)| Some(*sku) == sold_out) {
-        Some((sku, price)) => put_rows(caller, "/v1/items", vec![delivery(sku, price, id)]).await,
-        None => put_rows(caller, "/v1/customers", vec![top_up(&sale.customer, id)]).await,
+async fn replenish(repeater: &mut Repeater, id: &str, sale: &Sale, sold_out: &str) -> Result<(), String> {
+    match CATALOGUE.into_iter().find(|(sku, _)| *sku == sold_out) {
+        Some((sku, price)) => put_rows(repeater, "/v1/items", vec![delivery(sku, price, id)]).await,
+        None => put_rows(repeater, "/v1/customers", vec![top_up(&sale.customer, id)]).await,
     }
 }
 
@@ -171,8 +176,8 @@ fn top_up(customer: &str, id: &str) -> Value {
     json!({"id": customer, "adjustment": {"id": id, "delta": TOP_UP, "reason": "top-up"}})
 }
 
-async fn put_rows(caller: &mut Caller, path: &str, rows: Vec<Value>) -> Result<(), String> {
-    let answer = send(caller, "POST", path.to_owned(), &json!({"rows": rows})).await?;
+async fn put_rows(repeater: &mut Repeater, path: &str, rows: Vec<Value>) -> Result<(), String> {
+    let answer = send(repeater, "POST", path.to_owned(), &json!({"rows": rows})).await?;
     let body: Value = serde_json::from_str(&answer.body).unwrap_or_default();
     match body["refused"][0]["problem"]["detail"].as_str() {
         Some(why) => Err(format!("POST {path} refused a row: {why}")),
@@ -182,16 +187,21 @@ async fn put_rows(caller: &mut Caller, path: &str, rows: Vec<Value>) -> Result<(
 }
 
 /// Every request of the demo has an id in its path or body, and so needs no key to be repeated.
-async fn send(caller: &mut Caller, method: &'static str, path: String, body: &Value) -> Result<Kept, String> {
-    caller.know(&Ask { method, path, key: None, body: Some(body.to_string()) }).await
+async fn send(
+    repeater: &mut Repeater,
+    method: &'static str,
+    path: String,
+    body: &Value,
+) -> Result<Reply, String> {
+    repeater.ask(&Request { method, path, key: None, body: Some(body.to_string()) }).await
 }
 
 /// The order's state, or the code of the refusal.
-fn word(answer: &Kept) -> &str {
-    field(&answer.body, if answer.status == 200 { "state" } else { "code" }).unwrap_or_default()
+fn state_or_code(answer: &Reply) -> String {
+    answer.field(if answer.status == 200 { "state" } else { "code" })
 }
 
-fn page(answer: &Kept) -> Result<Page, String> {
+fn page(answer: &Reply) -> Result<Page, String> {
     let why = |error| if answer.status == 200 { format!("{error}") } else { answer.detail() };
     serde_json::from_str(&answer.body).map_err(|error| format!("the feed cannot be read: {}", why(error)))
 }

@@ -1,0 +1,129 @@
+//! Reads the ledger of a running cluster, over the operators' port of any pod that answers.
+
+use crate::http::{Connection, Reply, Request, Target, is_transient};
+use crate::operate;
+use kassa_books::backup::levels;
+use kassa_books::cut::Cut;
+use kassa_books::{Cluster, Error};
+use kassa_contract::fail;
+use kassa_contract::ledger::{LedgerAnswer, LedgerOp, LedgerTime, Origin};
+use kassa_contract::level::Level;
+use kassa_protocols::ids::Shard;
+use serde::de::DeserializeOwned;
+use std::cell::{Cell, RefCell};
+use std::time::{Duration, Instant};
+use tokio::sync::Semaphore;
+
+/// The time-outs of one question: for one pod, and for all attempts together.
+const POD_WAIT: Duration = Duration::from_secs(25);
+const CLUSTER_WAIT: Duration = Duration::from_secs(40);
+const PAUSE: Duration = Duration::from_millis(50);
+/// The operators' port takes 64 connections, and monitoring needs some.
+const CONNECTIONS_MAX: usize = 8;
+
+/// A running cluster, as the audit, the reports and the backup of [`kassa_books`] read it.
+pub struct Remote {
+    pods: Vec<Target>,
+    /// The pod that answered last.
+    current: Cell<usize>,
+    idle: RefCell<Vec<(usize, Connection)>>,
+    permits: Semaphore,
+    /// `origin.shards` is 0 until a pod has answered.
+    pub origin: Origin,
+}
+
+impl Remote {
+    /// # Errors
+    /// If no pod answers, or the cluster has no ledger.
+    pub async fn connect(cluster: &operate::Cluster) -> anyhow::Result<Self> {
+        let (pods, permits) = (cluster.pods()?, Semaphore::new(CONNECTIONS_MAX));
+        let remote = Self {
+            pods,
+            current: Cell::new(0),
+            idle: RefCell::default(),
+            permits,
+            origin: Origin::default(),
+        };
+        Ok(Self { origin: remote.post("/ledger/origin").await.map_err(failure)?, ..remote })
+    }
+
+    /// Tells the cluster that a backup has everything up to this time.
+    pub async fn note_backup(&self, time: LedgerTime) -> kassa_books::Result<()> {
+        self.post(&format!("/ledger/backed-up/{}", time.0)).await
+    }
+
+    /// Asks one pod after the other, and begins again while the failures may be temporary.
+    async fn post<T: DeserializeOwned>(&self, path: &str) -> kassa_books::Result<T> {
+        let (_permit, until) = (self.permits.acquire().await, Instant::now() + CLUSTER_WAIT);
+        loop {
+            let mut failures = Vec::new();
+            for at in (0..self.pods.len()).map(|n| n + self.current.get()).collect::<Vec<_>>() {
+                match self.post_to(at % self.pods.len(), path).await {
+                    Ok(answer) => return Ok(answer),
+                    Err(failure) => failures.push(failure),
+                }
+            }
+            // An error that a pod has sent is more informative than a failed connection.
+            let (status, why) = failures
+                .into_iter()
+                .max_by_key(|(status, _)| (status.is_some_and(is_transient), *status))
+                .unwrap_or_default();
+            let may_come_back =
+                status.is_some_and(is_transient) || status.is_none() && self.origin.shards > 0;
+            if !may_come_back || Instant::now() >= until {
+                return Err(Error::Unavailable(why));
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+
+    /// Asks one pod once. An error includes the HTTP status, if the pod answered.
+    async fn post_to<T: DeserializeOwned>(&self, at: usize, path: &str) -> Result<T, (Option<u16>, String)> {
+        let (pod, idle) = (&self.pods[at], self.idle.borrow_mut().pop_if(|(of, _)| *of == at));
+        let mut connection = idle.map_or_else(|| Connection::new(pod), |(_, connection)| connection);
+        let answer = connection.send(&Request::new("POST", path), POD_WAIT).await;
+        let (status, body) = answer.map_err(|why| {
+            (None, format!("no cluster at {}: {why}\nname a pod that runs with --url", pod.url()))
+        })?;
+        let failed = |why: &str| (Some(status), format!("{}: {why}", pod.url()));
+        let value = match status {
+            200 => postcard::from_bytes(&body)
+                .map_err(|_| failed("its answer is not understood: use a kassa of its release")),
+            404 => Err(failed(
+                "it has no ledger: name the operators' port of a pod, and upgrade pods that are older than this kassa",
+            )),
+            _ => Err(failed(&Reply::new(status, &body).detail())),
+        }?;
+        self.current.set(at);
+        self.idle.borrow_mut().retain(|(of, _)| *of == at);
+        self.idle.borrow_mut().push((at, connection));
+        Ok(value)
+    }
+}
+
+impl Cluster for Remote {
+    fn shards(&self) -> u16 {
+        self.origin.shards
+    }
+
+    async fn ask(&self, shard: Shard, op: LedgerOp) -> kassa_books::Result<LedgerAnswer> {
+        let question = postcard::to_allocvec(&(shard, op)).expect("a question serializes");
+        self.post(&format!("/ledger/ask/{}", hex::encode(question))).await
+    }
+
+    async fn pause(&self) {
+        tokio::time::sleep(PAUSE).await;
+    }
+
+    async fn cut(&self) -> kassa_books::Result<Cut> {
+        self.post("/ledger/cut").await
+    }
+
+    async fn level(&self) -> kassa_books::Result<Level> {
+        Ok(levels::level_at(&self.post("/ledger/origin").await?, LedgerTime(0)))
+    }
+}
+
+pub fn failure(error: Error) -> fail::Failure {
+    fail::impossible(error.to_string())
+}

@@ -1,0 +1,142 @@
+//! Sends the commands of operators, such as `drain` and `scale`. Any running pod takes them.
+
+use crate::http::{Broken, Connection, Reply, Request, Target, is_transient};
+use crate::place;
+use crate::status::{self, NoStatus};
+use anyhow::Context;
+use clap::Args;
+use kassa_contract::fail;
+use kassa_contract::status::Status;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+/// To answer a GET, a pod may have to ask the other pods up to three times.
+const GET_WAIT: Duration = Duration::from_secs(5);
+/// The time-out of one attempt at a command, on which the cluster has to agree.
+const COMMAND_WAIT: Duration = Duration::from_secs(15);
+/// While the cluster cannot decide, a command is repeated after this pause, for up to [`DECIDES_WITHIN`].
+const AGAIN_AFTER: Duration = Duration::from_millis(300);
+const DECIDES_WITHIN: Duration = Duration::from_secs(30);
+/// How often a command polls the progress of a refill or of a move.
+pub const LOOK_EVERY: Duration = Duration::from_millis(200);
+
+/// Which cluster is meant.
+#[derive(Args, Clone, Debug)]
+pub struct Cluster {
+    /// The operators' port of a pod; may be given several times. A name with several addresses is that of several pods
+    /// [default: all of ./kassa-data, else port 8100]
+    #[arg(long, value_name = "URL")]
+    url: Vec<String>,
+    /// Or the data directory of its `kassa up`
+    #[arg(long, value_name = "DIR", conflicts_with = "url")]
+    data: Option<PathBuf>,
+}
+
+impl Cluster {
+    /// The operators' port of each pod that is known.
+    ///
+    /// # Errors
+    /// If a URL is invalid, or no cluster runs in the data directory.
+    pub fn pods(&self) -> anyhow::Result<Vec<Target>> {
+        place::operators(&self.url, self.data.as_deref())
+    }
+
+    /// The cluster's data directory. `None` if the cluster was named by `--url`.
+    pub fn data(&self) -> Option<&Path> {
+        self.url.is_empty().then(|| self.data.as_deref().unwrap_or(Path::new(place::DATA_DEFAULT)))
+    }
+}
+
+/// Posts to the path `command` on one pod after the other, until one succeeds. Gives the body of that answer.
+///
+/// # Errors
+/// If the command is refused, or no pod can carry it out in time.
+pub async fn tell(pods: &[Target], command: &str) -> anyhow::Result<String> {
+    let until = Instant::now() + DECIDES_WITHIN;
+    loop {
+        let mut failures = Vec::new();
+        for pod in pods {
+            match Connection::new(pod).ask(&Request::new("POST", command), COMMAND_WAIT).await {
+                Ok(reply) if reply.status == 200 => return Ok(reply.body),
+                Ok(reply) if reply.status == 404 && reply.field("code") == "pod_not_found" => {
+                    return Err(fail::usage(reply.detail()).into());
+                }
+                // This pod may be cut off, so the next pod is asked.
+                answer => failures.push((pod.url(), answer)),
+            }
+        }
+        // Report the most informative failure. A pod that is down matters only if no pod answers.
+        let weight = |(_, answer): &(String, Result<Reply, Broken>)| {
+            answer
+                .as_ref()
+                .ok()
+                .map(|reply| (reply.status == 409, is_transient(reply.status), reply.is_denied()))
+        };
+        let (url, answer) = failures.into_iter().max_by_key(weight).context("no pod to ask")?;
+        match answer {
+            Ok(reply) if reply.status == 409 => return Err(fail::impossible(reply.detail()).into()),
+            Ok(reply) if is_transient(reply.status) && Instant::now() < until => {}
+            Ok(reply) => return Err(fail::impossible(format!("{url}: {}", reply.detail())).into()),
+            Err(broken) => {
+                let why = format!("no cluster at {url}: {broken}\nname a pod that lives with --url");
+                return Err(fail::impossible(why).into());
+            }
+        }
+        tokio::time::sleep(AGAIN_AFTER).await;
+    }
+}
+
+/// Reads the JSON at `path`. Gives `None` if the pod does not answer.
+///
+/// # Errors
+/// If the status is not 200, or the body is not a `T`.
+pub async fn get<T: DeserializeOwned>(pod: &Target, path: &str) -> anyhow::Result<Option<T>> {
+    let Ok(answer) = pod.get(path, GET_WAIT).await else { return Ok(None) };
+    if answer.status != 200 {
+        return Err(fail::impossible(format!("{}: {}", pod.url(), answer.detail())).into());
+    }
+    serde_json::from_str(&answer.body).with_context(|| format!("{}{path} is not understood", pod.url()))
+}
+
+/// The status of a pod, or `None` if the pod gives none.
+///
+/// # Errors
+/// If the pod refuses the token.
+pub async fn status(pod: &Target) -> anyhow::Result<Option<Status>> {
+    match status::of(pod).await {
+        Err(NoStatus::Denied(why)) => Err(fail::impossible(format!("{}: {why}", pod.url())).into()),
+        answer => Ok(answer.ok()),
+    }
+}
+
+/// The status of the cluster group's leader, which has the newest plan. If the leader is not among `pods`, one of them fetches
+/// its status. While there is no leader, this is the status of any pod.
+///
+/// # Errors
+/// If a pod refuses the token.
+pub async fn planner(pods: &[Target]) -> anyhow::Result<Option<Status>> {
+    let mut follower = None;
+    for pod in pods {
+        match status(pod).await? {
+            Some(status) if status.leads_cluster() => return Ok(Some(status)),
+            Some(status) => follower = Some((pod, status)),
+            None => {}
+        }
+    }
+    let Some((pod, own)) = follower else { return Ok(None) };
+    let reports: Vec<ReportedStatus> = reports(pod).await;
+    Ok(reports.into_iter().map(|report| report.status).find(Status::leads_cluster).or(Some(own)))
+}
+
+/// The part of a pod's report that [`planner`] needs.
+#[derive(Deserialize)]
+struct ReportedStatus {
+    status: Status,
+}
+
+/// The reports of `pod` and of all pods that it reaches. Empty if the request fails, as it does on the shops' port.
+pub async fn reports<T: DeserializeOwned>(pod: &Target) -> Vec<T> {
+    get(pod, "/reports").await.ok().flatten().unwrap_or_default()
+}

@@ -1,0 +1,101 @@
+//! Finds a running cluster: by `--url`, else by the file that `kassa up` writes, else on the default ports.
+
+use crate::http::Target;
+use crate::token::Token;
+use kassa_contract::fail;
+use kassa_supervisor::files::write_whole;
+use std::path::Path;
+
+/// This file is in the data directory while `kassa up` runs. Its first line is the URL for shops, and each further line is the
+/// operators' URL of one pod.
+const FILE: &str = "urls";
+/// The data directory if the user names none.
+pub const DATA_DEFAULT: &str = "kassa-data";
+/// The default ports of a pod.
+const SHOP: &str = "http://127.0.0.1:8000";
+const OPERATORS: &str = "http://127.0.0.1:8100";
+
+/// Records the cluster's URLs in its data directory, for other commands.
+///
+/// # Errors
+/// If the directory cannot be written.
+pub fn write(data: &Path, shop: &str, operators: &[String]) -> anyhow::Result<()> {
+    write_whole(&data.join(FILE), &format!("{shop}\n{}\n", operators.join("\n")))
+}
+
+/// Removes the record of the URLs, when the cluster stops.
+pub fn remove(data: &Path) {
+    // The file may never have been written.
+    let _ = std::fs::remove_file(data.join(FILE));
+}
+
+/// The ports for shops: all of `urls`, or else the port that `kassa up` has recorded in `data` or in `./kassa-data`.
+///
+/// # Errors
+/// If a URL is invalid, or no cluster runs in `data`.
+pub fn shop(urls: &[String], data: Option<&Path>) -> anyhow::Result<Vec<Target>> {
+    let known = known(data)?;
+    choose(urls, known.get(..1).unwrap_or_default(), SHOP)
+}
+
+/// The operators' port of every pod, found in the same order as in [`shop`].
+///
+/// # Errors
+/// As [`shop`].
+pub fn operators(urls: &[String], data: Option<&Path>) -> anyhow::Result<Vec<Target>> {
+    let known = known(data)?;
+    let names = choose(urls, known.get(1..).unwrap_or_default(), OPERATORS)?;
+    Ok(names.into_iter().flat_map(Target::into_pods).collect())
+}
+
+/// The targets of `urls`, else of `known`, else of `default`. They carry the user's token.
+fn choose(urls: &[String], known: &[String], default: &str) -> anyhow::Result<Vec<Target>> {
+    let (default, token) = ([default.to_owned()], Token::from_env()?);
+    let urls = [urls, known].into_iter().find(|urls| !urls.is_empty()).unwrap_or(&default);
+    urls.iter().map(|url| Ok(Target::parse(url)?.with_token(token.as_ref()))).collect()
+}
+
+/// The lines of [`FILE`]. A missing file is an error only if the user has named the directory.
+fn known(data: Option<&Path>) -> anyhow::Result<Vec<String>> {
+    match (std::fs::read_to_string(data.unwrap_or(Path::new(DATA_DEFAULT)).join(FILE)), data) {
+        (Ok(text), _) => Ok(text.lines().map(str::to_owned).collect()),
+        (Err(_), None) => Ok(Vec::new()),
+        (Err(error), Some(data)) if error.kind() != std::io::ErrorKind::NotFound => {
+            Err(fail::impossible(format!("--data: {} cannot be read: {error}", data.join(FILE).display()))
+                .into())
+        }
+        (Err(_), Some(data)) => {
+            let data = kassa_contract::shell::path(data);
+            Err(fail::impossible(format!(
+                "--data {data}: no cluster runs there\nstart it with `kassa up --data {data}`, or say where it is with --url"
+            ))
+            .into())
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cluster_is_found_where_it_was_written_down() {
+        let data = tempfile::tempdir().unwrap();
+        let operators_of = |urls: &[String]| {
+            let found = operators(urls, Some(data.path()))?;
+            anyhow::Ok(found.iter().map(Target::url).collect::<Vec<_>>())
+        };
+        let error = operators_of(&[]).unwrap_err().to_string();
+        assert!(error.contains("no cluster runs there"), "{error}");
+        let pods = ["http://127.0.0.1:8100".to_owned(), "http://127.0.0.1:8101".to_owned()];
+        write(data.path(), "http://127.0.0.1:7900", &pods).unwrap();
+        assert_eq!(operators_of(&[]).unwrap(), pods);
+        assert_eq!(operators_of(&["127.0.0.1:1".to_owned()]).unwrap(), ["http://127.0.0.1:1"]);
+        assert_eq!(
+            shop(&[], Some(data.path())).unwrap(),
+            [Target::local(7900).with_token(Token::from_env().unwrap().as_ref())]
+        );
+        remove(data.path());
+        assert!(operators_of(&[]).is_err());
+    }
+}

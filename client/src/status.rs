@@ -1,0 +1,67 @@
+//! Reads `/status` from pods.
+
+use crate::http::{Broken, Target};
+use kassa_contract::status::{PlanStatus, Status};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// A pod that does not answer within this time counts as silent.
+const WAIT: Duration = Duration::from_secs(2);
+/// [`plan`] asks one pod after the other, so it waits less for each.
+const PLAN_WAIT: Duration = Duration::from_millis(500);
+
+/// Why there is no status at an address.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum NoStatus {
+    /// Nothing answers at the address.
+    #[error("{0}")]
+    Silent(Broken),
+    /// The pod refuses the token or the `Host` header.
+    #[error("{0}")]
+    Denied(String),
+    /// Something answers, but with no status: a pod that starts or hangs, or another server.
+    #[error("{0}")]
+    Other(String),
+}
+
+/// The status of one pod.
+///
+/// # Errors
+/// If the pod is silent, denies access, or answers with something else.
+pub async fn of(target: &Target) -> Result<Status, NoStatus> {
+    within(target, WAIT).await
+}
+
+async fn within(target: &Target, wait: Duration) -> Result<Status, NoStatus> {
+    let answer = target.get("/status", wait).await.map_err(NoStatus::Silent)?;
+    match answer.status {
+        200 => serde_json::from_str(&answer.body)
+            .map_err(|error| NoStatus::Other(format!("its /status is not understood: {error}"))),
+        404 => Err(NoStatus::Other(
+            "this port is not the operators': theirs is 100 above it, if `kassa up` started the pod"
+                .to_owned(),
+        )),
+        _ if answer.is_denied() => Err(NoStatus::Denied(answer.detail())),
+        _ => Err(NoStatus::Other(answer.detail())),
+    }
+}
+
+/// The cluster's plan: which pods are wanted, and which still hold shards. The plan comes from the leader of the cluster group,
+/// since other pods may be behind. That leader may be deposed without knowing it, so a pod that reports shards of its own also
+/// counts as holding some. Gives `None` if no leader answers.
+pub async fn plan(operators: &[Target]) -> Option<PlanStatus> {
+    let mut plan = None;
+    let mut held = BTreeMap::new();
+    for target in operators {
+        let Ok(status) = within(target, PLAN_WAIT).await else { continue };
+        if status.shards.iter().any(|shard| shard.module != "cluster") {
+            held.insert(status.pod, 1);
+        }
+        if status.leads_cluster() {
+            plan = Some(status.plan);
+        }
+    }
+    let mut plan = plan?;
+    held.into_iter().for_each(|(pod, shards)| *plan.held.entry(pod).or_default() += shards);
+    Some(plan)
+}

@@ -1,8 +1,10 @@
-//! Batches: up to a million entities under the ids "0" … "n-1" as one record.
+//! Batches: one record stands for up to a million items, users or carts, with the ids "0" to "n-1".
 //!
-//! A `batch_init` is logged once; what it says of an id is a pure function of the record and the id, so
-//! an entity of a batch costs storage from its first change on. A batch overwrites what stands under its
-//! ids: an entity's own record counts only if it is not older than the newest batch that covers the id.
+//! A `batch_init` is logged once. Each entity is computed from the batch's record and the entity's id, so an entity
+//! takes no storage until it first changes.
+//!
+//! A batch overwrites the entities that had its ids before. Each batch has a number, its *incarnation*, and each entity
+//! records the incarnation that it descends from. An entity's own record is ignored if a newer batch covers its id.
 
 use kassa_contract::money::Money;
 use kassa_protocols::ids::{Incarnation, OpId};
@@ -12,14 +14,14 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 /// One `batch_init`, as logged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BatchRecord {
-    /// Its index in the cluster group's log: later batches have higher ones.
+    /// The number that the cluster group gave the batch. Later batches have higher numbers.
     pub incarnation: Incarnation,
     pub key: OpId,
     pub seed: u64,
     pub load: Load,
 }
 
-/// What is loaded.
+/// The kind of entities that a batch creates, their number and their initial values.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Load {
     Orders { n: u64, n_items: u64, n_users: u64, item_price: Money },
@@ -28,7 +30,7 @@ pub enum Load {
 }
 
 impl Load {
-    /// How many entities it makes.
+    /// The number of entities in the batch.
     #[must_use]
     pub const fn n(&self) -> u64 {
         match self {
@@ -38,14 +40,13 @@ impl Load {
 }
 
 impl BatchRecord {
-    /// Whether it makes the entity of this index.
+    /// Whether the batch creates the entity with this index.
     #[must_use]
     pub const fn covers(&self, index: u64) -> bool {
         index < self.load.n()
     }
 
-    /// Whether whoever has logged this one need not know `other`: it is the same one, or overwrites all
-    /// of it.
+    /// Whether this batch makes `other` redundant: both are the same batch, or this one overwrites all of `other`.
     #[must_use]
     pub fn stands_for(&self, other: &Self) -> bool {
         let same_kind = std::mem::discriminant(&self.load) == std::mem::discriminant(&other.load);
@@ -53,8 +54,8 @@ impl BatchRecord {
             || (same_kind && self.incarnation > other.incarnation && self.load.n() >= other.load.n())
     }
 
-    /// The user and the two items of order `i`, as indexes; the same item twice is a quantity of two.
-    /// `None` if this is not a batch of orders, or not one with this order.
+    /// The indexes of the user and the two items of cart `i`. The same item twice means a quantity of two. Returns
+    /// `None` if the batch has no such cart.
     #[must_use]
     pub fn order(&self, i: u64) -> Option<(u64, [u64; 2])> {
         match &self.load {
@@ -66,7 +67,7 @@ impl BatchRecord {
         }
     }
 
-    /// The `k`-th random number of order `i`: the same on every pod and at any time.
+    /// The `k`-th pseudo-random number of cart `i`. Every pod computes the same number.
     fn draw(&self, i: u64, k: u8) -> u64 {
         let mut input = [0; 9];
         input[..8].copy_from_slice(&i.to_be_bytes());
@@ -81,8 +82,8 @@ pub fn newest_covering(batches: &[BatchRecord], index: u64) -> Option<&BatchReco
     batches.iter().filter(|batch| batch.covers(index)).max_by_key(|batch| batch.incarnation)
 }
 
-/// Adds `batch` to the known ones of its kind, in order of incarnation, and drops those that it or newer
-/// ones wholly cover; their incarnations.
+/// Inserts `batch` into `batches`, which are all of one kind and sorted by incarnation. Removes each batch that a newer
+/// one overwrites completely, and returns the removed incarnations.
 pub fn insert_and_prune(batches: &mut Vec<BatchRecord>, batch: BatchRecord) -> Vec<Incarnation> {
     let at = batches.partition_point(|known| known.incarnation < batch.incarnation);
     if batches.get(at).is_none_or(|known| known.incarnation != batch.incarnation) {

@@ -1,9 +1,9 @@
-//! The cluster group's records: batches, in the order in which they overwrite each other.
+//! The state machine of the cluster group, whose log orders all that concerns the whole cluster: batches, the placement
+//! of shards ([`super::plan`]), replaced disks ([`super::disks`]), the cluster level and the time of the last backup.
 //!
-//! A `batch_init` is first logged here, with its key, its arguments and a seed derived from the key; its
-//! number is the incarnation of what it makes. A retry finds the record. One that newer ones wholly cover
-//! is dropped once every shard has logged those; its key lives as long as any other. Which disks were replaced
-//! is agreed on here as well, see [`super::disks`], and so are the cluster level and the time of the last backup.
+//! A `batch_init` is logged here first, and gets its incarnation. A retry finds the batch by its idempotency key. A
+//! batch is dropped once every shard has logged a newer batch that overwrites all of it. The dropped batch's key
+//! expires like any other key.
 
 use super::batch::{BatchRecord, Load};
 use super::context::{Context, View};
@@ -24,8 +24,8 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 
 const BATCHES: u8 = b'b';
-/// Batches of one kind that stand at a time. Each leaves something of an older and larger one, and whatever reads an
-/// entity looks through them.
+/// The most batches of one kind that are in force at a time. A batch stays in force while all newer ones are smaller,
+/// and each read of an entity searches them all.
 const BATCHES_MAX: usize = 1_024;
 const COUNTER: &[u8] = b"n";
 const LEVEL: &[u8] = b"l";
@@ -39,9 +39,9 @@ pub enum Command {
     },
     /// Every shard has logged the batch.
     Loaded(Incarnation),
-    /// Never logged. It keeps its place, since the variants after it are released.
+    /// Never logged. Removing it would change the encoding of the later variants.
     Nothing,
-    /// The disk of a pod is lost: it has a new one.
+    /// Replaces a pod's lost disk with a new one.
     Replace {
         pod: PodId,
         old: DiskId,
@@ -52,7 +52,7 @@ pub enum Command {
         pod: PodId,
         disk: DiskId,
     },
-    /// So many pods are to hold data.
+    /// Sets the number of pods that hold data.
     Scale {
         key: OpId,
         scale: Scale,
@@ -62,17 +62,17 @@ pub enum Command {
         shard: Shard,
         wanted: Vec<PodId>,
     },
-    /// These decide about a shard by now.
+    /// A shard's leader reports the shard's current voting members.
     Placed {
         shard: Shard,
         members: Members,
     },
-    /// An operator gives up what a pod has that was to leave and is gone.
+    /// An operator gives up the replicas of a leaving pod that will not return.
     Forget {
         key: OpId,
         pod: PodId,
     },
-    /// A replica of a shard that its pod should not hold is of no use any more, as of this plan for the shard.
+    /// A replica that was to leave under this `plan` reports that the shard no longer needs it.
     Left {
         shard: Shard,
         member: Member,
@@ -87,7 +87,7 @@ pub enum Command {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     Logged(BatchRecord),
-    /// Of a batch: logged everywhere long since, and overwritten; the key is known.
+    /// The answer to a client. A retry of a batch gets this if the batch has been dropped, and only its key remains.
     Done(Answer),
     #[default]
     Acknowledged,
@@ -103,11 +103,11 @@ impl From<Result<Answer, Refusal>> for Outcome {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     batch: BatchRecord,
-    /// Whether every shard has logged it.
+    /// Whether every shard has logged the batch.
     loaded: bool,
 }
 
-/// The transition function of the cluster group.
+/// The state machine of the cluster group.
 #[derive(Debug, Default)]
 pub struct Cluster {
     batches: BTreeMap<Incarnation, Entry>,
@@ -119,7 +119,7 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// The newest batch of orders that covers `index`.
+    /// The newest batch of carts that covers `index`.
     #[must_use]
     pub fn order_batch(&self, index: u64) -> Option<&BatchRecord> {
         let mut newest_first = self.batches.values().rev().map(|entry| &entry.batch);
@@ -131,7 +131,7 @@ impl Cluster {
         self.batches.values().filter(|entry| !entry.loaded).map(|entry| &entry.batch)
     }
 
-    /// Stores a batch of a converted or restored cluster. They come oldest first.
+    /// Stores a batch of a converted or restored cluster. Batches must be imported oldest first.
     pub fn import(&mut self, view: &mut State, batch: BatchRecord, loaded: bool) {
         Self::count_from(view, batch.incarnation);
         self.save(view, Entry { batch, loaded });
@@ -167,7 +167,7 @@ impl Cluster {
 
     fn forget(&mut self, view: &mut State, pod: PodId) -> Result<Answer, Refusal> {
         let shards = self.plan.forget(view, pod).map_err(Refusal::NotForgotten)?;
-        // Its disk is not to be refilled any more.
+        // A forgotten pod's disk no longer needs a refill.
         if let Some(disk) = self.disks.replaced().get(&pod).map(|known| known.replacement.disk) {
             self.disks.whole(view, pod, disk);
         }
@@ -230,7 +230,7 @@ impl Machine for Cluster {
                 self.disks.whole(view, *pod, *disk);
                 Outcome::Acknowledged
             }
-            // Without the key, a late copy would undo what an operator has asked for since.
+            // The idempotency key keeps a delayed duplicate from undoing a later change of size.
             Command::Scale { key, scale } => Outcome::from(cx.once(*key, Incarnation(0), |cx| {
                 self.plan.scale(cx.records, *scale).map_err(Refusal::NotScaled)?;
                 Ok(Answer::Scaled(scale.pods))

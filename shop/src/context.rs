@@ -1,4 +1,4 @@
-//! What a module's rules and queries get to work with.
+//! Access to a shard's records: commands write through a [`Context`], and queries read through a [`View`].
 
 use super::keys;
 use super::record::decode;
@@ -10,7 +10,7 @@ use kassa_protocols::time::ShardTime;
 use serde::de::DeserializeOwned;
 use std::convert::Infallible;
 
-/// What a rule gets when its command is applied. `E` is what the rule may emit.
+/// The environment in which a command is applied. `E` is the type of the events that the command may emit.
 pub struct Context<'a, E = Infallible> {
     pub records: &'a mut State,
     emitted: &'a mut Vec<E>,
@@ -31,8 +31,8 @@ impl<'a, E> Context<'a, E> {
         self.emitted.push(event);
     }
 
-    /// Runs `rule` unless it has taken effect under this idempotency key, on this incarnation of its record. Then the first
-    /// answer is repeated.
+    /// Runs `rule` at most once for this idempotency key and this incarnation of the record. A repeated request gets
+    /// the stored answer of the first.
     ///
     /// # Errors
     /// The refusal of `rule`, which is not stored.
@@ -51,7 +51,7 @@ impl<'a, E> Context<'a, E> {
 
 /// A shard's records, for reading only.
 pub trait View {
-    /// What `look` makes of a record's stored value.
+    /// Calls `look` with the record's stored value, if the record exists.
     fn read<R>(&mut self, key: &[u8], look: impl FnOnce(&[u8]) -> R) -> Option<R>;
 
     fn record<T: DeserializeOwned>(&mut self, key: &[u8]) -> Option<T> {
@@ -61,7 +61,7 @@ pub trait View {
     /// A record's stored value, if it can be had without a read of the disk.
     fn in_memory(&mut self, key: &[u8]) -> Option<Bytes>;
 
-    /// A record's stored value. One that is read from the disk does not stay in memory.
+    /// Reads a record's stored value without caching it.
     fn peek(&mut self, key: &[u8]) -> Option<Bytes>;
 
     /// Up to `count_max` records under `prefix` with keys above `after`, in key order. The page also ends with the record
@@ -69,10 +69,10 @@ pub trait View {
     fn list(&self, prefix: &[u8], after: &[u8], count_max: usize) -> Listed;
 }
 
-/// Queries run on the event loop, and their answers have to fit a message.
+/// The size limit of a page. Queries run on the event loop, and their answers have to fit into one message.
 pub const PAGE_BYTES_MAX: usize = 256 << 10;
 
-/// One page of records. It may be empty and not be the last.
+/// One page of records. Even an empty page may be followed by more.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Listed {
     pub records: Vec<(Bytes, Bytes)>,
@@ -96,7 +96,7 @@ impl View for State {
     fn list(&self, prefix: &[u8], after: &[u8], count_max: usize) -> Listed {
         let count_max = count_max.max(1);
         let (mut page, last) = self.page(prefix, &Bytes::copy_from_slice(after), count_max, PAGE_BYTES_MAX);
-        // Records that no checkpoint has written yet come on top of the stored ones.
+        // The page can exceed `count_max`, since records that are only in memory are added to those from the disk.
         let cut = (page.records.len() > count_max).then(|| page.records[count_max - 1].0.clone());
         page.records.truncate(count_max);
         Listed { records: page.records, next: cut.or((!page.at_end).then_some(last)) }

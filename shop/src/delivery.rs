@@ -1,8 +1,11 @@
-//! The outbox of a payment shard, which carries its later decisions about orders to stock, exactly once.
+//! The transactional outbox of a payment shard. It carries decisions about existing orders to stock, exactly once.
 //!
-//! A capture, a release, an expiry and a restock each put a delivery into the queue of each stock shard concerned, in the command
-//! that decides them. The leader sends a queue from its oldest delivery on. Stock applies the deliveries above its mark for this
-//! payment shard, and raises the mark in the same command. After the acknowledgement, `Delivered` shortens the queue.
+//! The command that decides a capture, a release, an expiry or a restock also queues a *delivery* for each stock shard
+//! concerned. The leader sends each queue, oldest delivery first.
+//!
+//! For each payment shard, stock keeps a *mark*: the number of the last delivery that it has applied. Stock skips
+//! deliveries up to the mark, and raises the mark in the command that applies the others. Once stock has acknowledged,
+//! payment logs `Delivered`, which shortens the queue.
 
 use super::ledger::Move;
 use super::machine::{Records, from_pages, to_pages};
@@ -17,20 +20,22 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// The table of payment's queues, and of stock's marks.
 pub const TABLE: u8 = b'd';
-/// A queue of this size is full. It bounds what a stock shard that is down costs.
+/// A queue of this size is full. The limit bounds the backlog for a stock shard that is down.
 const QUEUE_BYTES: usize = 64 << 10;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Delivery {
     pub number: DeliveryNo,
-    /// The order's transaction, if it was unfinished at the decision. Stock confirms it first.
+    /// The transaction that reserved the order's units, if stock may not have confirmed it yet. Stock confirms the
+    /// transaction before it applies the delivery.
     pub confirm: Option<TxnId>,
     pub cause: Move,
     pub lines: Vec<(ItemId, u64)>,
 }
 
 impl Delivery {
-    /// About its size when it is encoded. It decides when a queue is full, so it is part of the format.
+    /// An estimate of the encoded size. All replicas must agree on when a queue is full, so the formula must never
+    /// change.
     #[must_use]
     pub fn bytes(&self) -> usize {
         let OrderName { customer, id } = &self.cause.order;
@@ -58,7 +63,8 @@ struct Queue {
     bytes: usize,
 }
 
-/// A queue for each stock shard that has deliveries to get. They are deferred records.
+/// The outbox: a queue of unacknowledged deliveries for each stock shard. The queues are kept in memory and saved at
+/// checkpoints.
 #[derive(Debug, Default)]
 pub struct Queues(BTreeMap<ShardNo, Queue>);
 
@@ -125,7 +131,7 @@ impl Queues {
         self.each().filter_map(|(shard, queue)| Some((shard, newest(queue)?))).collect()
     }
 
-    /// The lowest and the highest number in all queues.
+    /// The lowest and the highest delivery number in all queues.
     #[must_use]
     pub fn numbers(&self) -> Option<(DeliveryNo, DeliveryNo)> {
         let lowest = self.each().filter_map(|(_, queue)| queue.front()).map(|it| it.number).min();

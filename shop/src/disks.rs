@@ -1,10 +1,11 @@
 //! Which pods' disks were replaced: part of what the cluster group agrees on.
 //!
-//! A pod whose disk was lost has forgotten what it promised. So it is not let in again before all who know it
-//! agree that its disk is another one: `Replace` swaps the disk that the cluster knows for a new one, and names
-//! the old one, so that of two who ask, or of one who asks again late, only the first gets it done. The
-//! new disk is another member of every shard that the pod holds (see `kassa_protocols::members`). It is
-//! *whole* once its pod says that all of them have their members again.
+//! A pod that has lost its disk has forgotten its Paxos promises, so it may rejoin only once the cluster has agreed on
+//! its new disk. `Replace` is a compare-and-swap: it names the old disk, so a concurrent or delayed request fails.
+//!
+//! With the new disk, the pod is a new member of each of its shards (see `kassa_protocols::members`), and is *refilled*
+//! from the other replicas. The disk is *whole* once the pod reports that all these shards have all their members
+//! again.
 
 use super::machine::{decode, encode};
 use super::plan::Plan;
@@ -30,7 +31,7 @@ fn key(pod: PodId) -> Bytes {
     Bytes::copy_from_slice(&[DISKS, pod.0])
 }
 
-/// The replaced disks, and the rule by which more may be.
+/// The disks that have replaced lost ones.
 #[derive(Debug, Default)]
 pub struct Disks {
     replaced: BTreeMap<PodId, NewDisk>,
@@ -47,11 +48,11 @@ impl Disks {
         self.replaced = stored.map(|(key, stored)| (PodId(key[1]), decode(&stored))).collect();
     }
 
-    /// Puts `new` in the place of `old`, the disk that the requester knows of `pod`; of one that has just come, none.
-    /// Asked again, it is done.
+    /// Replaces the disk of `pod` with `new`. `old` is the disk that the requester believes to be current. A repeated
+    /// request succeeds and changes nothing.
     ///
     /// # Errors
-    /// If the disk of `pod` is another one by now, or too many others are being refilled.
+    /// If the pod has another disk by now, or if too few of the other replicas are whole.
     pub fn replace(
         &mut self,
         view: &mut State,
@@ -81,7 +82,7 @@ impl Disks {
         Ok(replacement)
     }
 
-    /// `pod` says that on `disk` it holds all of its shards.
+    /// Notes that `pod` has refilled all of its shards on `disk`.
     pub fn whole(&mut self, view: &mut State, pod: PodId, disk: DiskId) {
         if let Some(known) = self.replaced.get(&pod).copied()
             && known.replacement.disk == disk
@@ -91,7 +92,7 @@ impl Disks {
         }
     }
 
-    /// A pod that has left needs no refill, and may stop before it says so.
+    /// Marks the disks of pods that have left as whole. Such a pod needs no refill, and may stop without reporting.
     pub fn end_refills(&mut self, view: &mut State, plan: &Plan) {
         for (pod, disk) in self.replaced.clone() {
             if !disk.whole && !plan.is_wanted(pod) && !plan.holds(pod) {

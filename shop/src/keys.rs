@@ -1,8 +1,9 @@
-//! Idempotency keys of a shard: key → answer, written in the same replicated write as the effect.
+//! The idempotency keys of a shard. Each key maps to its request's answer, and is stored by the command that carries
+//! the request out.
 //!
-//! Keys live in buckets of shard time that are dropped whole: a key is found for at least
-//! [`KEPT`] and at most twice that. A key names the incarnation of the entity that it acted on, so
-//! that a batch over the id voids it.
+//! Keys are grouped into buckets by shard time, and a bucket expires as a whole. So a key is found for at least
+//! [`KEPT`], and for at most twice as long. A key is stored with the incarnation of the entity that its request
+//! changed, so a batch that overwrites the entity also invalidates the key.
 
 use super::record::{Key, decode, key_in, save};
 use kassa_contract::request::Answer;
@@ -12,21 +13,20 @@ use kassa_protocols::tables::{Change, State};
 use kassa_protocols::time::{ShardTime, Span};
 use serde::{Deserialize, Serialize};
 
-/// How long a key is honoured at the least. The contract promises ten minutes from the answer to the repeat: either may take a
-/// while, and the clock of a leader may be a little fast.
+/// The minimum lifetime of a key. The contract promises ten minutes between an answer and a retry. The extra minute
+/// allows for network delays, and for a leader whose clock runs fast.
 pub const KEPT: Span = Span::from_millis(11 * 60 * 1_000);
 
 /// The table of keys in a shard's records.
 pub const TABLE: u8 = b'k';
 
-/// The bucket of a moment. A key is looked for in the current bucket and in the one before.
+/// The bucket that contains `time`. A lookup searches the current bucket and the previous one.
 #[must_use]
 pub fn bucket(time: ShardTime) -> u64 {
     time.0 / if breaks::is("key-dropped-early") { 250_000 } else { KEPT.0 }
 }
 
-/// The earliest moment of which keys are still kept at `time`: what was stamped before it may have
-/// taken effect under a key that is forgotten.
+/// The start of the oldest bucket that is still kept at `time`. The key of an earlier request may be forgotten.
 #[must_use]
 pub const fn kept_since(time: ShardTime) -> ShardTime {
     ShardTime((time.0 / KEPT.0).saturating_sub(1) * KEPT.0)
@@ -36,9 +36,11 @@ fn record_key(bucket: u64, op: OpId) -> Key {
     key_in(TABLE, &[&bucket.to_be_bytes(), &op.0.to_be_bytes()])
 }
 
-/// How far a replica has deleted expired keys. Nobody finds these any more, so each replica deletes them by itself.
+/// A replica's progress in deleting expired keys. Lookups ignore expired keys, so replicas delete them without
+/// coordination.
 ///
-/// A deleted key stays in the store's files as a marker for a long time. A search from the table's beginning would read all of them.
+/// A deleted key leaves a tombstone in the store for a long time. Resuming from this position avoids scanning the
+/// tombstones.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Expiry {
     /// Invariant: all stored keys are greater.
@@ -47,7 +49,8 @@ pub struct Expiry {
 
 impl Expiry {
     const PAGE: usize = 256;
-    /// A checkpoint deletes up to so many more keys than it writes records, so keys go faster than they come.
+    /// A checkpoint may delete as many keys as it writes records, plus this number. So deletion outpaces the arrival of
+    /// new keys.
     const EXTRA: usize = 4_096;
 
     /// Adds some deletions to the `changes` of a checkpoint that is not stored yet.
@@ -64,7 +67,8 @@ impl Expiry {
             self.deleted_to = last.to_vec();
             changes.extend(expired.iter().map(|(key, _)| (key.clone(), None)));
         }
-        // A key may have expired before its first checkpoint, or come with a snapshot.
+        // Move the position back if this checkpoint writes a key below it. Such a key expired before its first
+        // checkpoint, or came with a snapshot.
         for (key, value) in &changes[..written] {
             if key.first() == Some(&TABLE) && value.is_some() && key[..] <= self.deleted_to[..] {
                 self.deleted_to = key[..key.len() - 1].to_vec();
@@ -73,7 +77,7 @@ impl Expiry {
     }
 }
 
-/// What `op` was answered, if it took effect on this incarnation.
+/// The stored answer to `op`, if `op` took effect on this incarnation.
 pub fn find(view: &mut State, op: OpId, incarnation: Incarnation) -> Option<Answer> {
     let current = bucket(view.time);
     let stored = view
@@ -83,12 +87,12 @@ pub fn find(view: &mut State, op: OpId, incarnation: Incarnation) -> Option<Answ
     (of == incarnation).then_some(answer)
 }
 
-/// Remembers what `op` is answered, with its effect.
+/// Stores the answer to `op`. Call this in the command that carries `op` out.
 pub fn remember(view: &mut State, op: OpId, incarnation: Incarnation, answer: &Answer) {
     remember_since(view, view.time, op, incarnation, answer);
 }
 
-/// The same of one that took effect at `time`.
+/// Like [`remember`], for an operation that took effect at `time`.
 pub fn remember_since(
     view: &mut State,
     time: ShardTime,

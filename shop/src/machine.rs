@@ -1,4 +1,5 @@
-//! What a module is to the layer that replicates it: commands in, outcomes and record changes out.
+//! The interface between a module and the node that replicates it: a state machine that applies commands and answers
+//! queries.
 
 pub use super::record::{Key, decode, decode_each, encode, encode_as, key_in, save};
 
@@ -16,18 +17,18 @@ use std::fmt::Debug;
 
 /// One module's rules. They are pure: a result depends only on the arguments and the records.
 ///
-/// [`Machine::rebuild`] makes the machine anew from the records. That loses its [`Machine::deferred`] records, unless they were
-/// saved.
+/// [`Machine::rebuild`] reconstructs the machine from the records. Unsaved [`Machine::deferred`] records are lost by
+/// that.
 pub trait Machine: Default {
-    /// What is logged, and applied by every replica.
+    /// A write. Commands are logged, and every replica applies them.
     type Command: Clone + Debug + Serialize + DeserializeOwned;
-    /// What one replica answers without the log.
+    /// A read. One replica answers a query, and logs nothing.
     type Query;
-    /// The default is a bare acknowledgement.
+    /// The result of a command or a query. The default value is a bare acknowledgement.
     type Outcome: Clone + Debug + Default;
-    /// What rules tell the pod, on every replica.
+    /// A notification from a rule to the pod. Every replica emits it.
     type Event;
-    /// The table whose changes the layer above is told.
+    /// A table whose changed records are reported to the node.
     const WATCHED: Option<u8> = None;
     /// The tables of the [`Machine::deferred`] records.
     const DEFERRED: &[u8] = &[];
@@ -37,15 +38,16 @@ pub trait Machine: Default {
 
     fn query(&self, view: &mut impl View, query: &Self::Query) -> Self::Outcome;
 
-    /// When the leader is to propose a command by itself, by the cluster clock, and that command as of `now`.
+    /// The machine's next timer: a time on the cluster clock, and the command that the leader is to propose then. `now`
+    /// is put into that command.
     ///
-    /// Shard time would not do, since it advances by a second for each entry at the most. Nor would ledger time, which may be stuck
-    /// ahead.
+    /// The other clocks are unsuitable. Shard time advances by at most a second per log entry, and ledger time may be
+    /// stuck in the future.
     fn next_deadline(&self, _now: LedgerTime) -> Option<(LedgerTime, Self::Command)> {
         None
     }
 
-    /// If a query has to read more of the disk than the event loop can wait for, its outcome says what another thread is to read.
+    /// The disk read that a query has left to another thread, because it would block the event loop for too long.
     fn cold_read(_outcome: &Self::Outcome) -> Option<&ColdRead> {
         None
     }
@@ -55,11 +57,11 @@ pub trait Machine: Default {
         self.apply(&mut Context::new(state, &mut Vec::new()), command)
     }
 
-    /// Derives what is kept besides the records from the records, as `view` sees them.
+    /// Rebuilds the machine's in-memory state from the records.
     fn rebuild(&mut self, view: &State);
 
-    /// The records that commands change in the machine alone: those of open transactions. Most of them end before the next
-    /// checkpoint, and are never encoded. [`Saved`] writes the others to the state.
+    /// Encodes the state that commands change only in memory, such as open transactions. [`Saved`] writes these records
+    /// at a checkpoint. Most transactions end before the next checkpoint, and so are never encoded.
     fn deferred(&self) -> Records {
         Records::new()
     }
@@ -71,9 +73,9 @@ pub type Records = BTreeMap<Bytes, Bytes>;
 /// A page ends with the element that reaches this size.
 const PAGE_BYTES: usize = 256;
 
-/// A list as the numbered pages of `table`. Each checkpoint writes over the same few keys.
+/// Encodes a list as numbered pages in `table`, so that each checkpoint overwrites the same few keys.
 ///
-/// A key for each element would leave a deletion marker for each, and a start would have to read past all of them.
+/// With a key for each element, each removal would leave a tombstone, and a starting pod would have to scan them all.
 pub fn to_pages<T: Serialize>(table: u8, list: impl IntoIterator<Item = T>) -> Records {
     let mut list = list.into_iter().peekable();
     let pages = (0_u32..).map_while(|number| {
@@ -105,18 +107,19 @@ pub fn from_pages<T: DeserializeOwned>(table: u8, view: &State) -> Vec<T> {
     list
 }
 
-/// A machine's deferred records, as its state has them.
+/// A machine's deferred records as they were last saved.
 #[derive(Debug, Default)]
 pub struct Saved(Records);
 
 impl Saved {
-    /// Rebuilds the machine from the state. The build that wrote the pages may have split them elsewhere.
+    /// Rebuilds the machine from the state. The pages are remembered as stored, since another release may have split
+    /// them differently.
     pub fn load<M: Machine>(machine: &mut M, state: &State) -> Self {
         machine.rebuild(state);
         Self(M::DEFERRED.iter().flat_map(|&table| state.scan(&[table])).collect())
     }
 
-    /// Gives the state all that the machine has deferred.
+    /// Writes the machine's deferred records to the state.
     pub fn save<M: Machine>(&mut self, machine: &M, state: &mut State) {
         let present = machine.deferred();
         debug_assert!(present.keys().all(|key| M::DEFERRED.contains(&key[0])), "a table is not in DEFERRED");
@@ -124,7 +127,7 @@ impl Saved {
         self.0 = present;
     }
 
-    /// What the state lacks of the `present` records.
+    /// The writes and deletions that turn the saved records into the `present` ones.
     pub fn changes(&self, present: &Records) -> impl Iterator<Item = Change> {
         let gone = self.0.keys().filter(|key| !present.contains_key(*key)).map(|key| (key.clone(), None));
         let changed = present.iter().filter(|(key, value)| self.0.get(*key) != Some(value));
@@ -132,7 +135,7 @@ impl Saved {
     }
 }
 
-/// What a command that is accepted and not applied may do to the answer of a query.
+/// How a command that is accepted, but not yet applied, may affect the answer to a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
     Nothing,

@@ -1,6 +1,6 @@
-//! Which module carries out each operation of the contract, in which shard, and as which command or query.
+//! Routing: maps each operation of the contract to a module, a shard, and a command or query.
 //!
-//! [`Op`] is one flat list, because releases send it so. The engine works with [`Typed`] alone.
+//! [`Op`] is one flat list, because that is the released wire format. The node works only with [`Typed`].
 
 use super::batch::Load;
 use super::cluster;
@@ -21,11 +21,11 @@ use std::sync::Arc;
 pub enum Typed {
     Stock(ShardNo, Access<Stock>),
     Payment(ShardNo, Access<Payments>),
-    /// The leader of the customer's payment shard coordinates it.
+    /// A purchase, which the leader of the customer's payment shard coordinates.
     Purchase(ShardNo, Arc<Purchase>),
     Cluster(cluster::Command),
     CreateOrder(UserId),
-    /// The order's id or its batch says in which shard the order lives.
+    /// An operation on a cart. The cart's shard follows from its id, or from the batch that created the cart.
     Order(OrderId, CartOp),
 }
 
@@ -49,7 +49,7 @@ pub enum CartOp {
     Edit(Edit),
     Remove,
     Checkout,
-    /// The shard of this user carries it out, once the order is known to exist.
+    /// A payment operation. The paying user's shard carries it out, once the cart is known to exist.
     OfPayer(UserId, PayerOp),
 }
 

@@ -1,14 +1,14 @@
 //! Which pods should hold which shard, and which do: part of what the cluster group agrees on.
 //!
-//! The wanted number of pods is a *level*: pods numbered below it hold data, and the others leave. A shard moves when
-//! its wanted pods change. A new replica is sent the shard, its leader changes the members one by one (`node/placement`), and
-//! a replica that left says so once a majority of the others has all that it had. So nothing depends on the moment at which
-//! anybody asked.
+//! The plan describes a desired state. With a size of n, the pods numbered below n hold data, and the others leave. A
+//! shard moves when its wanted pods change: the new replica is sent a copy, and the leader changes the members one by
+//! one (`node/src/placement`). The old replica leaves once a majority of the others has all its data. Pods keep working
+//! towards the plan, so it does not matter when a change was requested.
 //!
-//! Each replica has a number that no other replica of the shard on that pod ever had. One that starts empty has
-//! forgotten what an earlier one promised, and is another member.
+//! Each new replica gets a number that no earlier replica of the shard on that pod had. A replica that starts empty
+//! does not know its predecessor's Paxos promises, so it must count as a different member.
 //!
-//! [`moves`] chooses the next move.
+//! `moves` chooses the next move, and [`Schedule`] sets the pace.
 
 mod moves;
 mod schedule;
@@ -33,40 +33,40 @@ const DEGRADED: &[u8] = b"g";
 /// The most pods that vote in the cluster group; the others follow its log.
 const CLUSTER_VOTERS_MAX: usize = 5;
 
-/// Who should hold a shard, and who does.
+/// The pods that should hold a shard, and those that do.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Holding {
-    /// Who should, the preferred leader first.
+    /// The pods that should hold the shard, the preferred leader first.
     pub wanted: Vec<PodId>,
-    /// Who does or is about to, each with the number of its replica.
+    /// The pods that hold the shard or are about to, each with the number of its replica.
     pub held: BTreeMap<PodId, u32>,
-    /// Whether those who should hold it decide about it, and nobody else does. Pods that left may have yet to say so.
+    /// Whether the shard's voting members are exactly the wanted pods. Former members may still be in `held`.
     pub is_placed: bool,
-    /// How many plans there were for the shard before this one.
+    /// The version of the shard's plan. It rises whenever the wanted members change.
     pub plan: u32,
 }
 
 impl Holding {
-    /// As a cluster begins.
+    /// The holding of a shard in a new cluster.
     #[must_use]
     pub fn first(wanted: Vec<PodId>) -> Self {
         let held = wanted.iter().map(|&pod| (pod, 0)).collect();
         Self { wanted, held, is_placed: true, plan: 0 }
     }
 
-    /// Those who should decide about the shard.
+    /// The voting members that the shard should have.
     #[must_use]
     pub fn members(&self) -> Members {
         let disk = |pod| self.held.get(pod).copied().unwrap_or_default();
         Members::of(self.wanted.iter().map(|pod| Member { pod: *pod, disk: disk(pod) })).by_plan(self.plan)
     }
 
-    /// Those who have it yet and should not.
+    /// The pods that still hold the shard but are no longer wanted.
     pub fn spare(&self) -> impl Iterator<Item = PodId> + '_ {
         self.held.keys().copied().filter(|pod| !self.wanted.contains(pod))
     }
 
-    /// Whether somebody is yet to come or to go. A pod that left and is away is not waited for.
+    /// Whether a replica has yet to join or leave. A former member that is down does not count.
     #[must_use]
     pub fn is_moving(&self, is_up: impl Fn(PodId) -> bool) -> bool {
         !self.is_placed || self.spare().any(is_up)
@@ -77,24 +77,24 @@ impl Holding {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Size {
     pods: u8,
-    /// So many of them hold payment, and so many stock; all if nothing is said.
+    /// The numbers of pods that hold payment and stock. `None` means all pods.
     payment: Option<u8>,
     stock: Option<u8>,
     replicas: u32,
 }
 
-/// The holdings of all shards. Order shards go with payment and have none of their own.
+/// The placement of all shards. A shard of carts is not listed, since it lives with its payment shard.
 #[derive(Debug, Default)]
 pub struct Plan {
-    /// All pods that there ever were.
+    /// Every pod that has ever been in the cluster.
     pods: BTreeSet<PodId>,
     shards: BTreeMap<Shard, Holding>,
-    /// Who held each as the cluster formed.
+    /// Each shard's members when the cluster formed.
     formed: BTreeMap<Shard, Members>,
     size: Size,
-    /// Shards that lost a member with the disk of a pod, and have not had all their members since.
+    /// Shards that lost a member when this pod lost its disk, and that still lack a member.
     degraded: BTreeSet<(PodId, Shard)>,
-    /// Counts changes, for those who follow them.
+    /// Rises with every change, so that readers can detect changes.
     pub version: u64,
 }
 
@@ -122,7 +122,7 @@ fn shard_of(key: &[u8]) -> Option<Shard> {
 }
 
 impl Plan {
-    /// As the cluster formed.
+    /// Sets the pods and the placement with which the cluster formed.
     pub fn begin(&mut self, pods: &[PodId], shards: BTreeMap<Shard, Holding>) {
         self.pods = pods.iter().copied().collect();
         self.size =
@@ -131,13 +131,13 @@ impl Plan {
         self.shards = shards;
     }
 
-    /// As the cluster formed, so many pods held each module.
+    /// Sets how many pods held each module when the cluster formed.
     pub fn spread(&mut self, payment: usize, stock: usize) {
         let some = |count: usize| u8::try_from(count).ok().filter(|count| *count < self.size.pods);
         (self.size.payment, self.size.stock) = (some(payment), some(stock));
     }
 
-    /// What is stored stands above that.
+    /// Loads the stored changes on top of the initial plan from [`Self::begin`].
     pub fn rebuild(&mut self, view: &State) {
         for (key, stored) in view.scan(&[HOLDINGS]) {
             self.shards.extend(shard_of(&key).map(|shard| (shard, decode::<Holding>(&stored))));
@@ -149,11 +149,11 @@ impl Plan {
         self.version += 1;
     }
 
-    /// There is such a pod, also.
+    /// Adds a pod to the known pods.
     pub fn admit(&mut self, pod: PodId) {
         self.version += u64::from(self.pods.insert(pod));
     }
-    /// All pods that there ever were.
+    /// Every pod that has ever been in the cluster.
     pub fn known(&self) -> impl Iterator<Item = PodId> {
         self.pods.iter().copied()
     }
@@ -162,7 +162,8 @@ impl Plan {
     pub const fn is_wanted(&self, pod: PodId) -> bool {
         pod.0 < self.size.pods
     }
-    /// Whether any shard is on the pod, or about to be, or is yet to make up for its lost disk.
+    /// Whether the pod holds a shard or is about to, or a shard still lacks the replica that was on the pod's lost
+    /// disk.
     #[must_use]
     pub fn holds(&self, pod: PodId) -> bool {
         self.shards.values().any(|holding| holding.held.contains_key(&pod))
@@ -172,19 +173,19 @@ impl Plan {
     pub fn degraded_by(&self, pod: PodId) -> impl Iterator<Item = Shard> {
         self.degraded.iter().filter(move |(by, _)| *by == pod).map(|(_, shard)| *shard)
     }
-    /// The pods that the cluster consists of: those that may hold data, or have some yet.
+    /// The cluster's current pods: those that may hold data, and leaving pods that still hold some.
     #[must_use]
     pub fn pods(&self) -> Vec<PodId> {
         self.pods.iter().copied().filter(|&pod| self.is_wanted(pod) || self.holds(pod)).collect()
     }
 
-    /// The pods that may hold data, as the cluster is to be.
+    /// The known pods that may hold data at the wanted size.
     #[must_use]
     pub fn wanted_pods(&self) -> Vec<PodId> {
         self.pods.iter().copied().filter(|&pod| self.is_wanted(pod)).collect()
     }
 
-    /// The pods that may hold each module: the first ones payment, and the last ones stock.
+    /// The pods that may hold each module. Payment uses the lowest-numbered pods, and stock the highest.
     #[must_use]
     pub fn pods_by_module(&self) -> BTreeMap<Module, Vec<PodId>> {
         let pods = self.wanted_pods();
@@ -217,7 +218,7 @@ impl Plan {
         PlanStatus { pods, payment_pods, stock_pods, moving, held, moves, ..PlanStatus::default() }
     }
 
-    /// Those of them that decide in the cluster group.
+    /// The pods that should vote in the cluster group.
     #[must_use]
     pub fn cluster_voters(&self) -> Vec<PodId> {
         self.wanted_pods().into_iter().take(CLUSTER_VOTERS_MAX).collect()
@@ -231,10 +232,11 @@ impl Plan {
         self.formed.get(&shard).copied().unwrap_or_default()
     }
 
-    /// Nothing if the other pods that `count` are a majority of every set that `pod` decides in; else those of a set
-    /// that do not, none of them if the set is too small for any majority without `pod`.
+    /// Checks that each group in which `pod` votes has a majority without it, of pods for which `count` is true.
+    /// Returns `None` if so. Otherwise returns the pods that do not count in the first group that fails. An empty list
+    /// means that the group is too small to do without `pod`.
     ///
-    /// While a shard moves, the pod that is to come may not have its data yet, and counts for nothing.
+    /// The destination of a moving shard never counts, since it may not have the data yet.
     pub fn lacks(&self, pod: PodId, count: impl Fn(PodId) -> bool) -> Option<Vec<PodId>> {
         let of_shard = |it: &Holding| {
             if it.is_placed || breaks::is("learner-counts") {
@@ -253,10 +255,10 @@ impl Plan {
         })
     }
 
-    /// So many pods are to hold data.
+    /// Sets the number of pods that hold data.
     ///
     /// # Errors
-    /// If they cannot hold all copies of a shard, or a module is to be on more of them than there are.
+    /// If the pods are too few for a shard's replicas, or if a module is given more pods than the cluster.
     pub fn scale(&mut self, view: &mut State, scale: impl Into<Scale>) -> Result<(), NotScaled> {
         let Scale { pods, payment, stock } = scale.into();
         let replicas = self.shards.values().map(|holding| holding.wanted.len()).max().unwrap_or_default();
@@ -299,7 +301,7 @@ impl Plan {
         self.save(view, shard, holding);
     }
 
-    /// The leader of a shard says who decides about it.
+    /// Handles a leader's report of its shard's voting members. The shard is placed if they match the plan.
     pub fn placed(&mut self, view: &mut State, shard: Shard, members: &Members) {
         let Some(mut holding) = self.shards.get(&shard).cloned() else { return };
         if !holding.is_placed && holding.members().are(members) {
@@ -310,7 +312,7 @@ impl Plan {
         }
     }
 
-    /// Gives up what a pod has that was to leave and is gone. Gives the number of its shards.
+    /// Gives up the replicas of a leaving pod that will not return. Returns their number.
     ///
     /// # Errors
     /// If the pod is wanted, or a shard has not moved away from it yet.
@@ -333,8 +335,8 @@ impl Plan {
         Ok(count)
     }
 
-    /// A pod says that the others have all that its replica had under this plan. While the shard moves, it may be a member
-    /// again, or still, and not have heard of it.
+    /// Removes a replica which reports that the other replicas have all its data. The report is ignored while the shard
+    /// moves, or if the plan has changed, since the replica may then be a member without knowing it.
     pub fn left(&mut self, view: &mut State, shard: Shard, member: Member, plan: u32) {
         let Some(mut holding) = self.shards.get(&shard).cloned() else { return };
         let Member { pod, disk } = member;
@@ -345,8 +347,8 @@ impl Plan {
         }
     }
 
-    /// The disk of a pod is lost, and with it all that it held: it holds the same shards anew, but for those that it was
-    /// to leave.
+    /// Handles the loss of a pod's disk. The pod gets a new, empty replica of each of its shards, except those that it
+    /// was leaving.
     pub fn lost(&mut self, view: &mut State, pod: PodId) {
         let held: Vec<Shard> = self
             .shards
@@ -372,7 +374,8 @@ impl Plan {
         self.save_degraded(view);
     }
 
-    /// The records of a cluster in which each shard is held by replicas of this number alone.
+    /// The records of a plan in which each shard is on exactly its wanted pods, and all replicas have the number
+    /// `replica`.
     pub fn anew(&self, replica: u32) -> impl Iterator<Item = (Bytes, Bytes)> {
         let holding = move |wanted: &Vec<PodId>| {
             let held = wanted.iter().map(|&pod| (pod, replica)).collect();

@@ -1,21 +1,21 @@
-//! The receipt: what a checkout charged. Payment keeps it with the charge, and every replica of the order
-//! gets it from there.
+//! Payments for carts, and the receipts that record what a checkout charged. Payment stores each receipt, and every
+//! replica of the cart copies the receipt from there.
 
 use kassa_contract::money::Money;
 use kassa_contract::request::ItemId;
 use kassa_protocols::ids::{Incarnation, OpId, ShardNo, TxnId};
 use serde::{Deserialize, Serialize};
 
-/// The refunded charge that edits build on; `None` before the first.
+/// Identifies a round of edits to a cart, by the refunded charge that the round follows. The first round is `None`.
 pub type Generation = Option<TxnId>;
 
-/// What was charged, as it was when it was charged.
+/// The lines and the total of a cart at the moment of its charge.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Receipt {
     pub txn: TxnId,
-    /// The generation that it closes.
+    /// The generation of edits that this receipt closes.
     pub generation: Generation,
-    /// In order of adding; an item that was added at two prices has a line for each.
+    /// The lines, in the order in which they were added. An item that was added at two prices has two lines.
     pub lines: Vec<ReceiptLine>,
     pub total: Money,
     /// The edits that the charge covers, sorted.
@@ -23,7 +23,7 @@ pub struct Receipt {
 }
 
 impl Receipt {
-    /// Whether the edit is among those that it charged.
+    /// Whether the charge includes this edit.
     #[must_use]
     pub fn covers(&self, edit: OpId) -> bool {
         self.covered.binary_search(&edit).is_ok()

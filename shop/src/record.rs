@@ -7,17 +7,17 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use smallvec::SmallVec;
 use std::cell::RefCell;
 
-/// The format of every record below; a reader of an older version must still read it.
+/// The first byte of an encoded record. Released builds expect this value.
 pub(super) const RECORD_VERSION: u8 = 1;
 
-/// What the buffer below keeps between two uses at the most; a larger record is rare.
+/// The largest encoding buffer that is kept for reuse. Larger records are rare.
 const SCRATCH_BYTES_MAX: usize = 1 << 20;
 
 thread_local! {
     static SCRATCH: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
 }
 
-/// The key of a record. Those of the usual ids take no allocation.
+/// The key of a record. Keys with ids of the usual length need no allocation.
 pub type Key = SmallVec<[u8; 72]>;
 
 /// The key in `table` that consists of these parts.
@@ -30,12 +30,12 @@ pub fn key_in(table: u8, parts: &[&[u8]]) -> Key {
     key
 }
 
-/// Sets a record to what [`encode`] gives, without an allocation.
+/// Stores a record in the format of [`encode`], without an allocation.
 pub fn save<T: Serialize>(view: &mut State, key: &[u8], record: &T) {
     save_as(RECORD_VERSION, view, key, record);
 }
 
-/// Likewise for [`encode_as`].
+/// Like [`save`], with the given version byte.
 pub fn save_as<T: Serialize>(version: u8, view: &mut State, key: &[u8], record: &T) {
     with_encoded(version, record, |value| view.set(key, value));
 }
@@ -49,8 +49,8 @@ pub fn encode<T: Serialize + ?Sized>(record: &T) -> Bytes {
     encode_as(RECORD_VERSION, record)
 }
 
-/// A record of a format of its own: its version, then postcard. Serialized into a buffer that is used again
-/// and again, since to grow a new one for every record costs more than to copy it once.
+/// Like [`encode`], with the given version byte. The record is serialized into a reused buffer and then copied, which
+/// is cheaper than growing a new buffer.
 ///
 /// # Panics
 /// Never: postcard serializes every type used here into a growing buffer.
@@ -73,11 +73,11 @@ fn with_encoded<T: Serialize + ?Sized, R>(version: u8, record: &T, take: impl Fn
     })
 }
 
-/// The record that [`encode`] made.
+/// Decodes a record that [`encode`] made.
 ///
 /// # Panics
-/// If it is of another version or does not decode: storage has verified its checksum and the store's
-/// format, so that this is a bug, and serving on from a guess would be worse.
+/// If the record has another version or does not decode. Storage has already verified the checksum and the store's
+/// format, so that is a bug.
 #[must_use]
 pub fn decode<T: DeserializeOwned>(stored: &[u8]) -> T {
     postcard::from_bytes(body(stored)).expect(DECODES)

@@ -1,4 +1,5 @@
-//! What a module is to a restore: a scan copies some of its tables, and its ledger says what has changed since.
+//! The interface through which a module is restored from a backup. A restore imports a *scan*, which is a copy of the
+//! module's tables, and then replays the ledger.
 
 use super::batch::BatchRecord;
 use super::ledger::{ColdRead, Entry, Ledger};
@@ -23,13 +24,13 @@ pub trait Restorable: Sharded {
 
     fn with_ledger(ledger: Ledger) -> Self;
 
-    /// The shard of a scanned record that is no batch.
+    /// The shard in which a scanned record belongs. Not for batches, which every shard stores.
     fn home(key: &[u8], shards: u16) -> ShardNo;
 
-    /// Stores a scanned record that is no batch. Gives the highest round of a transaction in it.
+    /// Stores a scanned record other than a batch. Returns the highest ballot round of any transaction in the record.
     fn import(&mut self, state: &mut State, key: Bytes, stored: Bytes, shape: Shape) -> u64;
 
-    /// Stores a batch, without an entry.
+    /// Stores a batch without appending a ledger entry.
     fn import_batch(&mut self, state: &mut State, batch: &BatchRecord);
 
     /// Appends an entry of a backup, and applies its after-images. `is_scanned` says that the entry is older than the scan.

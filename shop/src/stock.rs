@@ -1,10 +1,20 @@
-//! Stock: items, and the units set aside for checkouts in flight.
+//! Stock: items, and the units that are reserved for checkouts in progress.
 //!
-//! A reservation is never a lock: reserved units leave `available` at once and others carry on with the
-//! rest. (In the blocking commit it is one: others wait until the item has no unit set aside.) It is granted for all of its lines or none. Below a payment shard's watermark every charge
-//! is confirmed here and no other can follow, so that a reservation still held there was aborted and is released, and one that
-//! was sold need not be remembered. Reservations name the incarnation of each item: a batch over an item
-//! makes their effect on it nil.
+//! A reservation is granted for all of its lines or for none. It does not lock the item: the reserved units leave
+//! `available`, and other checkouts use the rest. Only in the blocking commit do others wait until the item has no
+//! reserved units.
+//!
+//! Each payment shard sends a *watermark*, which is a transaction id. Every transaction below the watermark is either
+//! confirmed here already or will never be charged. So stock releases the unconfirmed reservations below the watermark,
+//! and forgets the confirmed ones.
+//!
+//! A reservation records each item's incarnation, and has no effect on an item that a batch has overwritten since.
+//!
+//! # Layout
+//! - `commands` and `queries`: what a shard logs and answers.
+//! - `reservations`: the open reservations and the watermarks.
+//! - `adjust` and `deliveries`: the writes of `/v1`, and the moves that payment's outbox asks for.
+//! - `restore` and `recovery`: changes made while no pod runs.
 
 mod adjust;
 mod commands;
@@ -44,17 +54,18 @@ use xxhash_rust::xxh3::xxh3_64;
 const ITEMS: u8 = b'i';
 pub const BATCHES: u8 = b'b';
 
-/// One item. What is on hand obeys the bound of stock, so that a release always fits.
+/// One item. Available, reserved and held units together never exceed [`UNITS_MAX`], so a release cannot overflow.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Item {
     pub incarnation: Incarnation,
     pub price: Money,
     pub available: u64,
     pub reserved: u64,
-    /// Units that wait for an outside payment. They count as taken, and nobody waits for them.
+    /// Units of orders that wait for an outside payment. Unlike reserved units, they count as gone: no checkout waits
+    /// for their release.
     #[serde(skip)]
     pub held: u64,
-    /// See [`Balance`].
+    /// Whether `/v1` has used the item. If so, no batch overwrites it.
     #[serde(skip)]
     pub kept: bool,
 }
@@ -81,14 +92,14 @@ impl Item {
         self.available + self.reserved + self.held
     }
 
-    /// How many units can be added. Held units count. This forbids: an addition fills the item, and a release then breaks the bound
-    /// of stock on every replica.
+    /// How many units can be added. Held units take up room too. Otherwise releasing them after an addition could
+    /// exceed [`UNITS_MAX`] on every replica.
     fn room(&self) -> u64 {
         UNITS_MAX - self.on_hand() + if breaks::is("held-units-take-no-room") { self.held } else { 0 }
     }
 
-    /// Whether so many units can be set aside now. In the blocking commit every checkout that has some of the item
-    /// set aside has locked it: an `exclusive` one waits for that, even if units are left.
+    /// Whether `units` can be reserved now. An `exclusive` reservation, which the blocking commit uses, also requires
+    /// that no other checkout has reserved units of the item.
     #[must_use]
     pub fn covers(&self, units: u64, exclusive: bool) -> bool {
         let locked = exclusive && self.reserved > 0 && !breaks::is("item-not-locked");
@@ -96,7 +107,7 @@ impl Item {
     }
 }
 
-/// Units of one item, set aside.
+/// The reserved units of one item.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ReservedLine {
     pub item: ItemId,
@@ -104,12 +115,12 @@ pub struct ReservedLine {
     pub units: u64,
 }
 
-/// The transition function of a stock shard.
+/// The state machine of a stock shard.
 #[derive(Debug, Default)]
 pub struct Stock {
     items: Items,
     open: Reservations,
-    /// The newest delivery that is applied, of each payment shard.
+    /// For each payment shard, the number of the last delivery that was applied.
     marks: BTreeMap<ShardNo, DeliveryNo>,
     ledger: Ledger,
 }
@@ -132,13 +143,13 @@ impl Accounts for Items {
     }
 }
 
-/// Where an item's own record is.
+/// The key of an item's record.
 #[must_use]
 pub fn item_key(item: &ItemId) -> Key {
     key_in(ITEMS, &[item.0.as_bytes()])
 }
 
-/// A transaction id as the bytes of a key: ordered as the ids are.
+/// The key of a transaction in `table`. Keys sort in the order of transaction ids.
 pub(super) fn txn_key(table: u8, txn: TxnId) -> [u8; 24] {
     let mut key = [table; 24];
     let mut rest = &mut key[1..];
@@ -150,7 +161,7 @@ pub(super) fn txn_key(table: u8, txn: TxnId) -> [u8; 24] {
     key
 }
 
-/// Where the record of a batch is.
+/// The key of a batch's record.
 #[must_use]
 pub fn batch_key(incarnation: Incarnation) -> Key {
     key_in(BATCHES, &[&incarnation.0.to_be_bytes()])
@@ -164,7 +175,8 @@ pub(super) fn store_batch(view: &mut State, known: &mut Vec<BatchRecord>, batch:
     save(view, &batch_key(batch.incarnation), batch);
 }
 
-/// An item of whose id `batch` is the newest that covers it: its own record, unless that is older and not kept.
+/// Chooses between an item's `own` record and the newest `batch` that covers its id. A newer batch wins, unless the
+/// item is kept.
 #[must_use]
 pub fn load(own: Option<Item>, batch: Option<&BatchRecord>) -> Option<Item> {
     match (own, batch) {
@@ -195,7 +207,7 @@ impl Stock {
         self.items.0.iter().any(|known| known.stands_for(batch))
     }
 
-    /// The reservations still held, oldest first, with the items they hold.
+    /// The unconfirmed reservations in the order of their ids, each with its items.
     pub fn held(&self) -> impl Iterator<Item = (TxnId, impl Iterator<Item = &ItemId>)> {
         self.open
             .iter()
@@ -203,13 +215,13 @@ impl Stock {
             .map(|(txn, reservation)| (*txn, reservation.lines.iter().map(|line| &line.item)))
     }
 
-    /// Reservations remembered, held or sold.
+    /// The number of remembered reservations, confirmed or not.
     #[must_use]
     pub fn open(&self) -> usize {
         self.open.len()
     }
 
-    /// Lines of reservations still held.
+    /// The number of lines in all unconfirmed reservations.
     #[must_use]
     pub fn held_lines(&self) -> usize {
         self.held().map(|(_, items)| items.count()).sum()
@@ -308,7 +320,7 @@ impl Stock {
                 item.available -= units;
                 item.reserved += units;
                 item.kept |= is_order;
-                // Of one in a thousand transactions, whichever replica evaluates it.
+                // This deliberate break hits one transaction in a thousand, and the same ones on every replica.
                 let hits = || xxh3_64(&txn_key(RESERVATIONS, txn)).is_multiple_of(1_000);
                 if breaks::is("lost-unit") && item.available > 0 && hits() {
                     item.available -= 1;
@@ -322,7 +334,8 @@ impl Stock {
         self.grant(view, reserved, is_order)
     }
 
-    /// A checkout needs the incarnations of its items. An order needs their prices, and its items are kept.
+    /// The answer to a successful reservation. A cart's checkout gets the items' incarnations. A purchase gets their
+    /// prices instead, since no batch can overwrite its items.
     fn grant(&self, view: &mut State, lines: Reserved, is_order: bool) -> Outcome {
         if !is_order {
             return Outcome::Granted(lines);
@@ -384,7 +397,8 @@ impl Stock {
         self.resolve(view, &reservation.lines, None);
     }
 
-    /// Nothing of the payment shard below `watermark` can be charged any more.
+    /// Ends the payment shard's reservations below `watermark`. The unconfirmed ones can no longer be charged, so their
+    /// units are released.
     fn raise(&mut self, view: &mut State, watermark: TxnId) -> Outcome {
         while let Some(reservation) = self.open.pop_below(watermark) {
             if !reservation.sold {

@@ -9,13 +9,13 @@
 //!
 //! | phase | ends when | then |
 //! |---|---|---|
-//! | reserving | all stock shards have granted | the order is read again: charging if it is unchanged, else releasing |
+//! | reserving | all stock shards have granted | charging, or releasing if a cart has changed meanwhile |
 //! | | one is busy | releasing; a new attempt reserves in shard order and waits in each shard's queue |
 //! | | one refuses | releasing, then the refusal |
 //! | charging | the charge is applied | confirming, or releasing if payment refuses |
 //! | releasing | all stock shards have acknowledged | the client is told, or a new attempt begins |
-//! | | the client's deadline has passed | it is forgotten, and the watermark releases its units |
-//! | confirming | all have acknowledged and `Finished` is applied | it is over |
+//! | | the client's deadline has passed | the transaction is forgotten, and the watermark releases its units |
+//! | confirming | all have acknowledged and `Finished` is applied | the transaction is over |
 //!
 //! Everything here is volatile, and valid only under the ballot in which it began.
 
@@ -37,15 +37,16 @@ use kassa_protocols::time::{Span, Time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// How long a message to a stock shard waits for its answer before it is sent again. Links are FIFO and
-/// their ends are known, so this only covers a leader that was lost without a word.
+/// The time after which an unanswered message to a stock shard is sent again. A broken link or a new leader causes a
+/// resend at once, so this timer only covers a leader that fails silently.
 pub const RESEND_AFTER: Span = Span::from_millis(300);
 
 #[derive(Clone, Debug, Hash)]
 enum Phase {
-    /// At all shards at once, or one after the other.
+    /// Waits for the stock shards' votes. With `in_turn`, the shards are asked one after the other instead of all at
+    /// once.
     Reserving {
-        /// Of a cart, as they were when the attempt began.
+        /// The cart's lines when the attempt began. `None` for a purchase.
         lines: Option<CheckoutLines>,
         in_turn: bool,
     },
@@ -58,7 +59,8 @@ enum Phase {
 struct Txn<R> {
     phase: Phase,
     legs: Legs,
-    /// Until its outcome is told or another attempt goes on with it; none of a charge of an earlier leader.
+    /// The client's request, until it is answered or handed to a new attempt. `None` if an earlier leader began the
+    /// transaction.
     checkout: Option<Checkout<R>>,
     /// When its client stops waiting; none if an earlier leader began the transaction.
     deadline: Option<Time>,
@@ -78,14 +80,15 @@ pub struct Coordinator<R> {
     stock_shards: u16,
     next: u64,
     txns: BTreeMap<TxnId, Box<Txn<R>>>,
-    /// The attempt that each cart's checkout is at: one checkout of a cart at a time. Purchases under one id may race, and the log
-    /// decides.
+    /// The current attempt of each cart that is being checked out. A cart has one checkout at a time. Purchases are not
+    /// tracked here: if two have the same id, the first in the log wins.
     orders: BTreeMap<OrderId, TxnId>,
     open: Open,
 }
 
 impl<R> Coordinator<R> {
-    /// For a leader whose `Lead(ballot)` is applied, and the charges that its predecessors left unfinished.
+    /// Creates the coordinator of a leader whose `Lead(ballot)` is applied. The returned steps confirm the charges that
+    /// earlier leaders left unfinished.
     #[must_use]
     pub fn new(
         now: Time,
@@ -104,8 +107,8 @@ impl<R> Coordinator<R> {
         (this, steps)
     }
 
-    /// A transaction of an older ballot that may yet be charged, since only the pod that coordinated it knows: it
-    /// holds the watermark until [`Self::charged`], or [`Self::release`].
+    /// Takes over a transaction of the blocking commit whose decision only an earlier coordinator knows. The
+    /// transaction holds the watermark back until [`Self::charged`] or [`Self::release`] is called.
     pub fn inherit(&mut self, txn: TxnId, shards: &[ShardNo]) {
         if !breaks::is("watermark-passes-doubt") {
             self.adopt(txn, shards, Phase::Charging, None);
@@ -127,7 +130,7 @@ impl<R> Coordinator<R> {
     pub const fn ballot(&self) -> Ballot {
         self.ballot
     }
-    /// Transactions in flight or unfinished.
+    /// The number of transactions that are in flight or unfinished.
     #[must_use]
     pub fn len(&self) -> usize {
         self.txns.len()
@@ -136,7 +139,7 @@ impl<R> Coordinator<R> {
     pub fn is_empty(&self) -> bool {
         self.txns.is_empty()
     }
-    /// Checkouts that somebody waits for.
+    /// The number of checkouts whose clients still wait.
     #[must_use]
     pub fn active(&self) -> usize {
         self.txns.values().filter(|txn| txn.checkout.is_some()).count()
@@ -145,19 +148,19 @@ impl<R> Coordinator<R> {
     pub fn is_active(&self, order: &OrderId) -> bool {
         self.orders.contains_key(order)
     }
-    /// What `txn` sells, while its client waits.
+    /// The cart or purchase of `txn`, while its client waits.
     #[must_use]
     pub fn subject_of(&self, txn: TxnId) -> Option<&Subject> {
         Some(&self.txns.get(&txn)?.checkout.as_ref()?.subject)
     }
-    /// Whether the order's charge is proposed, and its outcome not told yet.
+    /// Whether the cart's charge is proposed, and its client has not been answered yet.
     #[must_use]
     pub fn is_charging(&self, order: &OrderId) -> bool {
         let txn = self.orders.get(order).and_then(|txn| self.txns.get(txn));
         txn.is_some_and(|txn| matches!(txn.phase, Phase::Charging | Phase::Confirming))
             && !breaks::is("edit-under-charge")
     }
-    /// Whether `txn` is in flight here: begun, not decided, not given back.
+    /// Whether `txn` has begun here, and is neither decided nor being released.
     #[must_use]
     pub fn in_flight(&self, txn: TxnId) -> bool {
         self.txns.get(&txn).is_some_and(|txn| match txn.phase {
@@ -181,7 +184,8 @@ impl<R> Coordinator<R> {
     pub fn has_open(&self, stock: ShardNo) -> bool {
         self.open.lowest(stock).is_some()
     }
-    /// The watermark for a stock shard: below it, whatever is charged or may yet be is confirmed at that shard.
+    /// The watermark for a stock shard. Each transaction below it is either confirmed at that shard or will never be
+    /// charged.
     #[must_use]
     pub fn watermark(&self, stock: ShardNo) -> TxnId {
         self.open.lowest(stock).unwrap_or_else(|| self.upcoming())
@@ -193,14 +197,14 @@ impl<R> Coordinator<R> {
         TxnId { shard: self.shard, ballot: self.ballot, n: self.next }
     }
 
-    /// A new id, above all before it.
+    /// Allocates the next transaction id.
     pub fn next_txn(&mut self) -> TxnId {
         let txn = self.upcoming();
         self.next += u64::from(!breaks::is("txn-reused"));
         txn
     }
 
-    /// Begins an attempt with the lines that the order has now.
+    /// Begins an attempt to check out a cart with its current lines.
     pub fn begin(
         &mut self,
         now: Time,
@@ -221,7 +225,7 @@ impl<R> Coordinator<R> {
         self.begin_with(now, checkout, units, Phase::Reserving { lines: None, in_turn })
     }
 
-    /// `units` are in the order of their items.
+    /// Begins a transaction that reserves `units`, which must be sorted by item.
     fn begin_with(
         &mut self,
         now: Time,
@@ -288,11 +292,11 @@ impl<R> Coordinator<R> {
                 return steps;
             }
             Vote::Refused(refusal) => return self.release(now, id, Then::Refuse(refusal)),
-            // The newer leader has spoken to that stock shard, and this pod will hear of it too: then what is
-            // under way here ends.
+            // The stock shard has heard from a newer leader. This pod will soon learn of that leader too, and then
+            // drops all its transactions.
             Vote::Fenced => return Vec::new(),
         };
-        // A second copy of the request was granted too: the next shard has its turn already.
+        // Ignore a duplicate grant. The first one has already triggered the next step.
         if leg.granted.is_some() {
             return Vec::new();
         }
@@ -304,7 +308,8 @@ impl<R> Coordinator<R> {
         next.map(|leg| reserve(now, id, leg, true)).into_iter().collect()
     }
 
-    /// The order was read again after all was granted: it is charged if it has not changed.
+    /// Charges a cart whose units are all reserved. `lines` are freshly read. If they have changed, the checkout
+    /// releases its units and starts again.
     pub fn charge(&mut self, now: Time, id: TxnId, lines: Option<CheckoutLines>) -> Vec<Step<R>> {
         let Some(txn) = self.txns.get_mut(&id) else { return Vec::new() };
         let (Phase::Reserving { lines: Some(before), .. }, Some(checkout)) = (&txn.phase, &mut txn.checkout)
@@ -336,7 +341,8 @@ impl<R> Coordinator<R> {
         vec![Step::Charge { charge: Charge { key, order, receipt, total }, reserved_in }]
     }
 
-    /// Gives everything back, undecided: no charge of `id` was proposed, or it was applied as a refusal.
+    /// Aborts a transaction and releases its reservations. Call this only if no charge was proposed, or if the charge
+    /// was refused.
     pub fn release(&mut self, now: Time, id: TxnId, then: Then) -> Vec<Step<R>> {
         let Some(txn) = self.txns.get_mut(&id) else { return Vec::new() };
         match txn.phase {
@@ -359,7 +365,8 @@ impl<R> Coordinator<R> {
         steps
     }
 
-    /// What follows a release, once the last stock shard has acknowledged it.
+    /// Ends an aborted transaction once all stock shards have acknowledged its release, and returns the next step for
+    /// its client.
     fn released(&mut self, now: Time, id: TxnId) -> Option<Step<R>> {
         self.txns.get(&id).filter(|txn| txn.legs.is_empty())?;
         let checkout = self.take_checkout(id);
@@ -380,9 +387,9 @@ impl<R> Coordinator<R> {
     /// A stock shard has acknowledged a release or a confirmation. From now on that shard's watermark may pass the
     /// transaction, and no other shard's.
     ///
-    /// The latter forbids: s0 confirms a charge, and the confirmation to s1 is lost. The watermark of s1 passes the charge,
-    /// and s1 puts the units on sale again. At s0 the units are sold for good: a new leader's confirmation finds nothing to do,
-    /// and the watermark fences a late `Reserve`.
+    /// If the other watermarks passed too, a shard whose confirmation was lost would put sold units on sale again. The
+    /// acknowledging shard is safe: a new leader's repeated confirmation does nothing there, and the watermark fences a
+    /// late `Reserve`.
     pub fn acknowledged(&mut self, now: Time, shard: ShardNo, id: TxnId) -> Option<Step<R>> {
         let txn = self.txns.get_mut(&id)?;
         match txn.phase {
@@ -423,7 +430,7 @@ impl<R> Coordinator<R> {
         txn.legs.iter_mut().map(confirm).collect()
     }
 
-    /// The outcome of a charge is known: its client can be told.
+    /// Takes the request of a charged transaction, so that its client can be answered.
     pub fn take_charged(&mut self, id: TxnId) -> Option<Checkout<R>> {
         let checkout = self.take_checkout(id);
         if self.txns.get(&id).is_some_and(|txn| txn.legs.is_empty()) {
@@ -453,8 +460,8 @@ impl<R> Coordinator<R> {
 
     /// Stops waiting for the acknowledgements of a release. The transaction can never be charged, so watermarks may pass it.
     ///
-    /// The client is not told why the checkout failed. This forbids: a client is refused, reads the item, and finds fewer units
-    /// than there are, since they are still reserved for its own checkout.
+    /// The client gets `Unknown` instead of a refusal. A refused client could otherwise read the item and find too few
+    /// units, since some are still reserved for its own checkout.
     fn abandon(&mut self, id: TxnId) -> Vec<Step<R>> {
         let checkout = self.take_checkout(id);
         let Some(txn) = self.forget(id) else { return Vec::new() };
@@ -464,8 +471,8 @@ impl<R> Coordinator<R> {
             .collect()
     }
 
-    /// Whatever a stock shard still owes an answer to, again: its leader changed, the link to it was new
-    /// (`all`), or it has been silent for [`RESEND_AFTER`].
+    /// Resends the unanswered messages to the stock shard `to`, or to every shard. After a new leader or a new link,
+    /// `all` resends them at once. Otherwise only those older than [`RESEND_AFTER`] are resent.
     pub fn resend(&mut self, now: Time, to: Option<ShardNo>, all: bool) -> Vec<Step<R>> {
         let mut steps = Vec::new();
         for (&id, txn) in &mut self.txns {
@@ -476,7 +483,7 @@ impl<R> Coordinator<R> {
                     continue;
                 }
                 steps.push(match txn.phase {
-                    // One that waits in turn keeps its place; but a new leader may have turned it away.
+                    // A queued request keeps its place when it is resent, and a new leader may not have it at all.
                     Phase::Reserving { in_turn, .. } => reserve(now, id, leg, in_turn),
                     Phase::Releasing(_) => Step::Release { shard, txn: id },
                     Phase::Confirming => Step::Confirm { shard, txn: id },
@@ -488,8 +495,9 @@ impl<R> Coordinator<R> {
         steps
     }
 
-    /// Gives back what nobody waits for any more. A charge that is proposed may be applied at any time; `withdraw`
-    /// takes back one that was not yet. A release that is still unacknowledged at the next call is abandoned.
+    /// Aborts the transactions whose clients' deadlines have passed. A proposed charge may still be applied, so a
+    /// charging transaction is aborted only if `withdraw` can take the charge back. A release that is still
+    /// unacknowledged at the next call is abandoned.
     pub fn expire(&mut self, now: Time, mut withdraw: impl FnMut(TxnId) -> bool) -> Vec<Step<R>> {
         let early = breaks::is("release-under-charge");
         let late = |txn: &Txn<R>| txn.is_overdue(now) || early && matches!(txn.phase, Phase::Charging);
@@ -509,7 +517,8 @@ impl<R> Coordinator<R> {
         steps
     }
 
-    /// This pod leads no longer: whoever waits is to ask the next leader.
+    /// Ends the coordinator when the pod loses leadership. Returns the waiting clients, who have to ask the next
+    /// leader.
     pub fn into_requesters(self) -> impl Iterator<Item = R> {
         self.txns.into_values().filter_map(|txn| Some(txn.checkout?.requester))
     }

@@ -1,10 +1,10 @@
 //! Sends the outbox of one payment shard to stock, and keeps answers back until stock has acknowledged their deliveries.
 //!
-//! One message is under way for each stock shard. It begins with the oldest delivery that is not acknowledged, so stock's mark never
-//! passes one that it has not seen. Messages are small, and each repeat waits twice as long as the one before. This forbids: a slow
-//! stock shard is sent whole queues again and again, and they overflow its links.
+//! At most one message is in flight to each stock shard. The message begins with the oldest unacknowledged delivery, so
+//! stock never skips a delivery. Messages are small, and resends back off exponentially. Otherwise a slow stock shard
+//! would be sent whole queues again and again, until its links overflowed.
 //!
-//! Everything here is volatile: a new leader sends the queues again, and the mark drops duplicates.
+//! Nothing here is stored. A new leader sends the queues again, and stock ignores the duplicates.
 
 use super::coordinator::RESEND_AFTER;
 use super::outgoing::SERVES_WITHIN;
@@ -19,12 +19,12 @@ use std::collections::BTreeMap;
 /// The longest wait for a silent stock shard. A new leader or a new link ends the wait at once.
 const RESEND_AFTER_MAX: Span = Span::from_millis(2_400);
 
-/// `A` is an answer that waits.
+/// Sends a payment shard's deliveries to stock. `A` is an answer to a client that is held back until they arrive.
 #[derive(Clone, Debug, Hash)]
 pub struct Courier<A> {
     /// A message ends with the delivery that reaches this size.
     message_bytes: usize,
-    /// The mark that each stock shard has acknowledged.
+    /// The number of the last delivery that each stock shard has acknowledged.
     marks: BTreeMap<ShardNo, DeliveryNo>,
     sent: BTreeMap<ShardNo, Sent>,
     waiting: Vec<Waiting<A>>,
@@ -58,7 +58,7 @@ impl<A> Courier<A> {
         Self { message_bytes, marks: BTreeMap::new(), sent: BTreeMap::new(), waiting: Vec::new() }
     }
 
-    /// The messages to send now, each with whether it follows one that was not answered.
+    /// The messages to send now. The flag says whether the previous message to that shard went unanswered.
     pub fn take_due(&mut self, now: Time, queues: &Queues) -> Vec<(ShardNo, Vec<Delivery>, bool)> {
         let mut due = Vec::new();
         for (shard, queue) in queues.each() {
@@ -95,7 +95,7 @@ impl<A> Courier<A> {
         self.sent.remove(&shard);
     }
 
-    /// The pod that got the message does not serve the stock shard yet. It may do so in a moment, or never.
+    /// Resends sooner, because the receiver has replied that it does not serve the stock shard yet.
     pub fn not_serving(&mut self, shard: ShardNo) {
         if let Some(sent) = self.sent.get_mut(&shard) {
             sent.again_at = sent.at + back_off(SERVES_WITHIN, RESEND_AFTER, sent.repeats);
@@ -108,9 +108,10 @@ impl<A> Courier<A> {
         waiting.into_iter().map(|waiting| waiting.answer).collect()
     }
 
-    /// Keeps an answer about an order until stock has all deliveries of that order. Gives it back if stock has them now.
+    /// Holds back an answer about an order until stock has applied all of the order's deliveries. Returns the answer if
+    /// there is nothing to wait for.
     ///
-    /// This forbids: a release is answered, and the next buyer hears "out of stock".
+    /// Otherwise a release could be answered, and the next buyer still be told "out of stock".
     pub fn hold(&mut self, queues: &Queues, order: &OrderName, answer: A, deadline: Time) -> Option<A> {
         let mut deliveries = queues.of_order(order);
         deliveries.retain(|(shard, number)| self.marks.get(shard) < Some(number));
@@ -121,13 +122,15 @@ impl<A> Courier<A> {
         None
     }
 
-    /// A stock shard has applied the deliveries up to `mark`. `None` if that was known. Else the answers that waited only for this.
+    /// Notes that a stock shard has applied the deliveries up to `mark`. Returns the answers that can now be sent, or
+    /// `None` if the mark was already known.
     pub fn acknowledged(&mut self, shard: ShardNo, mark: DeliveryNo) -> Option<Vec<A>> {
         if self.marks.get(&shard) >= Some(&mark) {
             return None;
         }
         self.marks.insert(shard, mark);
-        // Also if this answers an earlier message: stock drops one that comes while another is under way.
+        // Send again even if this acknowledges an earlier message, since stock drops a message that arrives while it
+        // handles another.
         self.sent.remove(&shard);
         let is_done = |waiting: &mut Waiting<A>| {
             waiting.deliveries.retain(|(to, number)| *to != shard || *number > mark);

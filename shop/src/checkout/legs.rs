@@ -1,4 +1,5 @@
-//! Which transaction involves which stock shard, both ways. Each list is short, so it is a sorted array and no tree.
+//! The stock shards of each transaction, and the transactions of each stock shard. The lists are short, so they are
+//! sorted arrays.
 
 use super::Units;
 use crate::stock::{Prices, Reserved, ReservedLine};
@@ -14,10 +15,10 @@ use std::ops::{Deref, DerefMut};
 #[derive(Clone, Debug, Hash)]
 pub struct Leg {
     pub shard: ShardNo,
-    /// In order of item, as is what was granted.
+    /// The units to reserve. `units`, `granted` and `prices` are all sorted by item.
     pub units: Units,
     pub granted: Option<Reserved>,
-    /// What the shard has granted to a purchase.
+    /// The items' prices, which the shard sends when it grants a purchase.
     pub prices: Prices,
     /// When the message that waits for its answer was sent.
     pub sent: Option<Time>,
@@ -41,7 +42,7 @@ impl Leg {
 pub struct Legs(SmallVec<[Leg; 2]>);
 
 impl Legs {
-    /// The leg in `shard`, which may be there already.
+    /// Returns the leg in `shard`, and creates it if necessary.
     pub fn add(&mut self, shard: ShardNo) -> &mut Leg {
         let at = self.0.binary_search_by_key(&shard, |leg| leg.shard).unwrap_or_else(|at| {
             self.0.insert(

@@ -1,20 +1,24 @@
-//! How a checkout commits. Pure: the node carries out what the machines here say.
+//! The commit protocol of a checkout, between one payment shard and several stock shards. The state machines here do no
+//! IO: they return steps, which the node carries out.
 //!
-//! The *reserving commit* is two-phase commit (Gray 1978) with reservations instead of locks, whose decision
-//! is one command in the coordinator's own replicated log (the last-agent optimisation). Departures from the
-//! textbook: the vote of the coordinator's side *is* the decision, so there is no coordinator log and no
-//! blocking window; a participant in doubt asks the payment shard, which any leader of it can answer;
-//! participants learn in bulk what can no longer be decided (watermarks) instead of one message for each outcome.
+//! The *reserving commit* is two-phase commit (Gray 1978) with reservations instead of locks. It departs from the
+//! textbook in three ways:
+//! - Payment votes last, and its vote is the decision (the last-agent optimisation). The decision is one command in
+//!   payment's replicated log, so the coordinator needs no log of its own.
+//! - A participant in doubt asks the payment shard. Any leader can answer, so a failed coordinator blocks nobody.
+//! - A *watermark* tells a participant in one message that all older transactions have ended.
 //!
-//! The textbook's *blocking commit* is there beside it for comparison. It has the same coordinator and
-//! participants. But what is set aside is locked until the outcome, and the outcome is a decision of the
-//! coordinator's pod alone.
+//! The textbook's *blocking commit* exists for comparison, with the same coordinator and participants. It locks items
+//! until the outcome is known, and only the coordinator's pod stores the decision.
 //!
 //! # Layout
-//! [`coordinator`] follows the checkouts of one payment shard, each with its `legs`, and answers with [`step`]s, [`outgoing`] gathers what they say to stock shards,
-//! and [`participant`] has the queue and the doubts of one stock shard. A purchase of `/v1` is such a checkout too, and the [`courier`]
-//! tells stock what is decided about its order later.
-//! What the blocking commit needs besides is in `node/src/shards/payment/blocking`.
+//! - [`coordinator`] runs the checkouts and purchases of one payment shard, and returns [`step`]s.
+//! - `legs` tracks each transaction's part in each stock shard.
+//! - [`outgoing`] batches the messages to stock shards.
+//! - [`participant`] has a stock shard's waiting requests, and its reservations that are in doubt.
+//! - [`courier`] sends later decisions about an order to stock.
+//!
+//! The rest of the blocking commit is in `node/src/shards/payment/blocking`.
 
 pub mod coordinator;
 pub mod courier;
@@ -31,15 +35,15 @@ use crate::stock::{Prices, Reserved};
 use kassa_contract::request::Refusal;
 use serde::{Deserialize, Serialize};
 
-/// What a stock shard says of a request to reserve.
+/// A stock shard's answer to a request to reserve units.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Vote {
     Granted(Reserved),
-    /// Not now, but maybe once units come back.
+    /// Too few units are available now, but there may be enough once other reservations are released.
     Busy,
     Refused(Refusal),
-    /// Below a newer leader's watermark: this coordinator is deposed.
+    /// The transaction is below a newer leader's watermark, so this coordinator is deposed.
     Fenced,
-    /// `Granted`, for a purchase. From level 2 on.
+    /// The units of a purchase are reserved, at these prices. Sent from cluster level 2 on.
     Priced(Prices),
 }

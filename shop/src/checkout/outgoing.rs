@@ -1,5 +1,5 @@
-//! What the checkouts of a payment shard say to stock shards, gathered until it is due: requests to reserve and
-//! releases at once, confirmations on a common beat, watermarks now and then.
+//! Batches the messages from a payment shard to stock shards. Reservations and releases are sent at once. Confirmations
+//! and watermarks are sent periodically.
 
 use super::Units;
 use super::coordinator::Coordinator;
@@ -8,28 +8,29 @@ use kassa_protocols::ids::{ShardNo, TxnId};
 use kassa_protocols::time::{Span, Time};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Finished charges logged in one entry at the most.
+/// The number of finished charges at which they are logged without waiting for the timer.
 const FINISH_BATCH_MAX: usize = 1_024;
-/// How often what is unanswered is looked over.
+/// How often to check for unanswered messages.
 const RESEND_EVERY: Span = Span::from_millis(100);
-/// A leader that is known before it serves does so within a few rounds.
+/// The wait before retrying a new leader that does not serve yet. Such a leader needs only a few round trips.
 pub(super) const SERVES_WITHIN: Span = Span::from_millis(10);
 
-/// When something is due.
+/// The intervals and limits of batching.
 #[derive(Clone, Copy, Debug)]
 pub struct Timing {
-    /// The beat on which confirmations are sent, so that a stock shard writes at once what all shards of a pod
-    /// confirm; at once if none: in the blocking commit others wait for the locks.
+    /// The interval at which confirmations are sent. All shards of a pod send at the same moments, so that a stock
+    /// shard logs their confirmations in one write. `None` sends at once, for the blocking commit, in which others wait
+    /// for locks.
     pub confirm_after: Option<Span>,
     pub finish_after: Span,
     pub watermark_every: Span,
     pub confirm_batch_max: usize,
 }
 
-/// To the leader of a stock shard.
+/// A message to the leader of a stock shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ToStock {
-    /// `again`: it was sent before, and not answered.
+    /// Asks to reserve units. `again` marks a resend of an unanswered request.
     Reserve {
         txn: TxnId,
         units: Units,
@@ -108,7 +109,8 @@ impl Outgoing {
         self.moved.insert(shard);
     }
 
-    /// A stock shard has logged the watermark. One that has nothing open and knows it need not be told again.
+    /// Notes that a stock shard has logged `watermark`. The shard needs no further update if that watermark is current
+    /// and the shard has no open transactions.
     pub fn heard<R>(&mut self, coordinator: &Coordinator<R>, shard: ShardNo, watermark: TxnId) {
         self.told.insert(shard, watermark);
         if coordinator.has_open(shard) || coordinator.watermark(shard) != watermark {
@@ -118,13 +120,14 @@ impl Outgoing {
         }
     }
 
-    /// Whoever leads the stock shard, as far as is known, does not serve yet.
+    /// Schedules an early resend, because the stock shard's presumed leader does not serve yet.
     pub fn not_serving(&mut self, now: Time, shard: ShardNo) {
         self.not_serving.insert(shard);
         self.resend_at = self.resend_at.min(now + SERVES_WITHIN);
     }
 
-    /// If it is time to look over what is unanswered: the stock shards that may serve by now.
+    /// Returns `Some` when it is time to check for unanswered messages. The set has the stock shards that were not
+    /// serving and should be tried again.
     pub fn look_over(&mut self, now: Time) -> Option<BTreeSet<ShardNo>> {
         (self.resend_at <= now).then(|| {
             self.resend_at = now + RESEND_EVERY;
@@ -132,7 +135,7 @@ impl Outgoing {
         })
     }
 
-    /// Requests to reserve from the `first` on were sent before.
+    /// Marks the queued requests to reserve as resends, from index `first` on.
     pub fn repeated(&mut self, first: usize) {
         for (_, reserve) in &mut self.reserves[first..] {
             if let ToStock::Reserve { again, .. } = reserve {
@@ -145,7 +148,7 @@ impl Outgoing {
         self.reserves.len()
     }
 
-    /// What is due for stock shards, each with its watermark.
+    /// Takes the messages that are due, each with its stock shard and that shard's watermark.
     pub fn take<R>(
         &mut self,
         now: Time,
@@ -157,7 +160,8 @@ impl Outgoing {
         all.map(|(shard, message)| (shard, coordinator.watermark(shard), message))
     }
 
-    /// What each stock shard is to confirm and to release. Nothing of either tells it the watermark.
+    /// The transactions that each stock shard is to confirm and to release. An empty message still carries the
+    /// watermark.
     fn take_resolves<R>(
         &mut self,
         now: Time,
@@ -184,7 +188,7 @@ impl Outgoing {
         due
     }
 
-    /// The charges whose end is to be logged now.
+    /// Takes the charges for which `Finished` is to be logged now.
     pub fn take_finished(&mut self, now: Time) -> Vec<TxnId> {
         if self.finished.len() < FINISH_BATCH_MAX && self.finish_at.is_none_or(|at| now < at) {
             return Vec::new();

@@ -1,9 +1,9 @@
-//! The stock side's volatile part: who waits for units, and which reservations are in doubt.
+//! The in-memory state of a stock shard's leader: the requests that wait for units, and the reservations that are in
+//! doubt.
 //!
-//! Waiting is first come, first served at each shard, and coordinators visit shards in shard order, one
-//! after the other, so that no cycle of waiting is possible. The queue holds no dead: a release removes a
-//! queued reserve, a newer ballot of a payment shard drops what its older ones queued, and one that can no
-//! longer be covered is answered at once when it is tried again.
+//! Each shard serves waiting requests first come, first served. Coordinators that wait visit the shards one by one in
+//! shard order, so they cannot deadlock. Obsolete requests do not block the queue: a release or a watermark removes
+//! them, and a request that can no longer be satisfied is refused without waiting for its turn.
 
 use super::Units;
 use crate::stock::Purpose;
@@ -12,53 +12,53 @@ use kassa_protocols::ids::{PodId, TxnId};
 use kassa_protocols::time::{Span, Time};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// A reservation that somebody waits for is in doubt after this.
+/// The age at which stock asks payment about an unconfirmed reservation, if another request waits for its items.
 pub const DOUBT_WANTED: Span = Span::from_millis(200);
-/// Any other is in doubt after this.
+/// The age at which stock asks payment about any other unconfirmed reservation.
 pub const DOUBT: Span = Span::from_millis(2_000);
 /// How long a question waits for its answer before it is asked again.
 pub const ASK_AGAIN: Span = Span::from_millis(300);
-/// The most reserves that wait at one shard: past it the newcomer is told busy and sheds itself.
+/// The most requests that wait at one shard. Further requests are answered with `Busy`.
 pub const QUEUE_MAX: usize = 16_384;
 
-/// Whether units can be had.
+/// When an item can supply the requested units.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Cover {
     Now,
-    /// If units come back.
+    /// Only if other reservations are released.
     Later,
     /// Not even if every checkout in flight aborts.
     Never,
 }
 
-/// A queued reserve: its lines, and how to answer it.
+/// A request to reserve that waits in the queue.
 #[derive(Clone, Debug)]
 pub struct Waiting {
     pub txn: TxnId,
     pub lines: Units,
     pub purpose: Option<Purpose>,
     pub answer_to: PodId,
-    /// Handed out to be tried; its outcome is awaited.
+    /// Whether the request is being tried, and its outcome is not known yet.
     trying: bool,
 }
 
-/// The queue and the doubts of one stock shard, under one coordinator's ballot.
+/// The waiting requests and the unconfirmed reservations that a stock shard's leader tracks.
 #[derive(Debug, Default)]
 pub struct Participant {
     queue: VecDeque<Waiting>,
-    /// Reservations seen held, since when, and when they were last asked about.
+    /// For each unconfirmed reservation: when it was first seen, and when payment was last asked about it.
     held: BTreeMap<TxnId, (Time, Option<Time>)>,
 }
 
 impl Participant {
-    /// Whether somebody waits for one of the items: a newcomer goes behind.
+    /// Whether a queued request wants one of these items. If so, a new request has to queue behind it.
     #[must_use]
     pub fn is_wanted(&self, lines: &[(ItemId, u64)]) -> bool {
         !self.queue.is_empty() && self.queue.iter().any(|waiting| shares(&waiting.lines, lines))
     }
 
-    /// Puts a reserve at the end of the queue; `false` if the queue is full. One that waits already (a
-    /// repeat) keeps its place and is answered where it was last asked from.
+    /// Appends a request to the queue, or returns `false` if the queue is full. A resent request keeps its place, and
+    /// its answer goes to the latest sender.
     pub fn enqueue(&mut self, txn: TxnId, lines: Units, purpose: Option<Purpose>, answer_to: PodId) -> bool {
         if let Some(waiting) = self.queue.iter_mut().find(|waiting| waiting.txn == txn) {
             waiting.answer_to = answer_to;
@@ -77,14 +77,13 @@ impl Participant {
         self.queue.remove(at)
     }
 
-    /// A payment shard's watermark has passed: what is queued below it is dead.
+    /// Drops a payment shard's queued requests below its watermark, since they can no longer be charged.
     pub fn raise(&mut self, watermark: TxnId) {
         self.queue.retain(|waiting| waiting.txn.shard != watermark.shard || waiting.txn >= watermark);
     }
 
-    /// The reserves to try now: those that share no item with an earlier one that still waits and whose
-    /// units are there, and those that can never be covered. Each is handed out once until
-    /// [`Self::still_busy`].
+    /// The requests to try now: those whose units are available and not wanted by an earlier request, and those that
+    /// can never be satisfied. A request is not returned again until [`Self::still_busy`] is called for it.
     pub fn turns(&mut self, mut cover: impl FnMut(&ItemId, u64) -> Cover) -> Vec<Waiting> {
         let mut ahead: BTreeSet<ItemId> = BTreeSet::new();
         let mut turns = Vec::new();
@@ -119,8 +118,8 @@ impl Participant {
         self.queue.len()
     }
 
-    /// The reservations to ask their payment shards about, given all that are held now (with whether
-    /// somebody waits for one of their items).
+    /// The reservations whose outcome stock should now ask payment for. `held` lists all unconfirmed reservations, each
+    /// with whether a request waits for one of its items.
     pub fn doubts(&mut self, now: Time, held: impl Iterator<Item = (TxnId, bool)>) -> Vec<TxnId> {
         let mut known = std::mem::take(&mut self.held);
         let mut doubts = Vec::new();
@@ -136,7 +135,8 @@ impl Participant {
         doubts
     }
 
-    /// How many reservations are held, and since when the oldest is: as of the last call of [`Self::doubts`].
+    /// The number of unconfirmed reservations, and when the oldest was first seen, as of the last call of
+    /// [`Self::doubts`].
     #[must_use]
     pub fn held(&self) -> (usize, Option<Time>) {
         (self.held.len(), self.held.values().map(|(since, _)| *since).min())
@@ -148,7 +148,7 @@ impl Participant {
         self.queue.iter().any(|waiting| waiting.lines.iter().any(|(wanted, _)| wanted == item))
     }
 
-    /// All that wait are to be told that this pod coordinates no longer.
+    /// Clears all state when the pod loses leadership. Returns the waiting requests, so that their senders can be told.
     pub fn drain(&mut self) -> Vec<Waiting> {
         self.held.clear();
         self.queue.drain(..).collect()

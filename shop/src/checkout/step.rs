@@ -1,4 +1,4 @@
-//! What the checkout machine is asked, and what it answers.
+//! The coordinator's input, a [`Checkout`], and its output, a list of [`Step`]s.
 
 use super::Units;
 use crate::ledger::Move;
@@ -11,10 +11,10 @@ use kassa_protocols::ids::{OpId, ShardNo, TxnId};
 use kassa_protocols::time::{Span, Time};
 use std::sync::Arc;
 
-/// What a checkout sells.
+/// The cart or purchase that a checkout sells.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Subject {
-    /// An order of the routes under `/orders`. Its lines may change until it is charged.
+    /// A cart of the routes under `/orders`. Its lines may change until it is charged.
     Cart(CartRef),
     Purchase(Arc<Purchase>),
 }
@@ -36,23 +36,24 @@ impl Subject {
     }
 }
 
-/// A request to check an order out; `R` is who made it.
+/// A request to check out a cart or to make a purchase. `R` identifies the client to answer.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Checkout<R> {
     pub subject: Subject,
-    /// The charge is stored under it.
+    /// The request's idempotency key.
     pub key: OpId,
     pub requester: R,
-    /// The client waits until then.
+    /// The time at which the client stops waiting.
     pub deadline: Time,
-    /// When it began to reserve, or to charge.
+    /// The start of the current phase, reserving or charging.
     pub since: Time,
 }
 
-/// What to do next; in order.
+/// An action that the coordinator asks of the node. Steps must be carried out in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step<R> {
-    /// Send it to the stock shard's leader; with `wait` it queues for its turn.
+    /// Ask the stock shard's leader to reserve units. With `wait`, the request queues if the units are not available
+    /// yet.
     Reserve {
         shard: ShardNo,
         txn: TxnId,
@@ -67,14 +68,15 @@ pub enum Step<R> {
         shard: ShardNo,
         txn: TxnId,
     },
-    /// The stock shard's watermark has passed units that the shard may still hold: send it until it is acknowledged.
+    /// Send the stock shard its watermark until the shard acknowledges it. The watermark releases units that the shard
+    /// may still have reserved.
     Watermark(ShardNo),
-    /// Read the order and call [`super::coordinator::Coordinator::begin`].
+    /// Start a new attempt. For a cart, read its lines and call [`super::coordinator::Coordinator::begin`].
     Begin {
         checkout: Checkout<R>,
         in_turn: bool,
     },
-    /// Every stock shard has granted: read the order again and call [`super::coordinator::Coordinator::charge`].
+    /// Every stock shard has granted: read the cart again and call [`super::coordinator::Coordinator::charge`].
     Granted {
         txn: TxnId,
         order: OrderId,
@@ -85,22 +87,22 @@ pub enum Step<R> {
         /// How long it took to reserve.
         reserved_in: Span,
     },
-    /// The same for a purchase. The time in `place` is yet to be set.
+    /// Propose the purchase, after setting `place.now`. The command's outcome is the decision.
     Place {
         place: Place,
         reserved_in: Span,
     },
-    /// Nothing is held. Tell the refusal after a round of reads, if it is still true.
+    /// All units are released. Send the refusal to the client, if it still applies after a read-index round.
     Refuse {
         checkout: Checkout<R>,
         refusal: Refusal,
     },
-    /// Nothing is held. It was paid before.
+    /// All units are released. Tell the client that the cart was already paid.
     Paid {
         checkout: Checkout<R>,
         total: Money,
     },
-    /// Tell the outcome. Nothing is held, unless the outcome is unknown.
+    /// Send the outcome to the client. All units are released, unless the outcome is `Unknown`.
     Respond {
         checkout: Checkout<R>,
         outcome: Outcome,
@@ -109,7 +111,7 @@ pub enum Step<R> {
     Finished(TxnId),
 }
 
-/// What follows once everything is given back, if the transaction still has a checkout.
+/// The next step for a waiting client, once an aborted transaction's units are released.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Then {
     Again,

@@ -27,7 +27,8 @@ pub trait Accounts {
     /// The table of the records, by id.
     const TABLE: u8;
 
-    /// The account as clients see it: its `own` record, unless a newer batch covers the id and the record is not kept.
+    /// The account as clients see it. This is its `own` record, unless a newer batch has overwritten the account.
+    /// Batches do not overwrite *kept* accounts, which are those that `/v1` has used.
     fn current(&self, id: &AccountId, own: Option<Self::Record>) -> Option<Self::Record>;
 
     /// The balance, and the units that are reserved.
@@ -64,10 +65,12 @@ pub(super) fn save_account<T: AccountRecord>(state: &mut State, key: &[u8], reco
 }
 
 impl Ledger {
-    /// Saves an account's new record, with an entry for the `change`. A reservation is no change. Gives the account's chain.
+    /// Saves an account's new record, and appends an entry if there is a `change`. Reserving units makes no entry.
+    /// Returns the account's chain.
     ///
-    /// Accounts open lazily: if the ledger does not explain the record that the account had so far, an `Opened` entry comes first.
-    /// The version and the chain survive a batch. This forbids: a batch resets the version, and a mirror ignores all later events.
+    /// Accounts are opened lazily: if the ledger does not explain the account's previous balance, an `Opened` entry
+    /// comes first. The version and the chain survive a batch. If a batch reset the version, a client that mirrors the
+    /// account would ignore all later events as stale.
     pub fn post<A: Accounts>(
         &mut self,
         state: &mut State,

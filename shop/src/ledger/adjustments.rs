@@ -38,7 +38,7 @@ pub fn find_adjustment(
     Ok(V1Answer::Adjusted(found).into())
 }
 
-/// What the adjustment did, if it has taken effect before.
+/// The stored result of this adjustment, if the request is a repeat.
 ///
 /// # Errors
 /// If another request has used its id.
@@ -55,7 +55,7 @@ pub fn adjusted_before(
 }
 
 impl Ledger {
-    /// Like [`Self::post`], and keeps the adjustment.
+    /// Like [`Self::post`], and also stores the adjustment under its id.
     pub fn adjust<A: Accounts>(
         &mut self,
         state: &mut State,

@@ -1,4 +1,5 @@
-//! What a ledger holds. An entry also has the after-image of what it changed, so the ledger is a redo log as well.
+//! The entries of a ledger. Each entry includes the new state of what it changed (the after-image), so the ledger is
+//! also a redo log.
 
 use super::orders::{Decision, Move, OrderEvent};
 use crate::batch::BatchRecord;
@@ -19,16 +20,17 @@ pub struct Entry {
     pub body: Body,
 }
 
-/// The feed shows postings, batches and forks.
+/// The content of an entry. The event feed shows only postings, batches and forks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Body {
     Posting(Posting),
     Batch(BatchRecord),
-    /// A cart was removed or folded. Its user need not exist, so this is no posting.
+    /// A cart was removed, or its edits were folded. The cart's user need not exist, so the entry belongs to no
+    /// account.
     Cart(UserId, Cart),
     /// A batch had replaced the item since its units were reserved, so the sale changed nothing.
     VoidedSale(ItemId, Sale),
-    /// From cluster level 3 on.
+    /// A restore or a forced recovery took place. Written from cluster level 3 on.
     Fork(Fork),
 }
 
@@ -56,14 +58,15 @@ pub struct Posting {
     /// One more than that of the account's `previous` entry. The first is 1.
     pub version: u64,
     pub previous: Option<Position>,
-    /// After the change.
+    /// The balance after the change.
     pub balance: Balance,
     pub change: Change,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
-    /// `delta` is the difference from the account's previous entry, or from zero.
+    /// The ledger starts or restarts tracking the account. `delta` is the difference from the account's previous entry,
+    /// or from zero.
     Opened {
         reason: Opening,
         delta: i128,
@@ -99,11 +102,11 @@ pub enum Opening {
     Kept,
 }
 
-/// What ties a decision at payment to its entries at stock.
+/// Links a decision in payment's ledger to the entries in stock's ledgers that carry it out.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Cause {
     Checkout(TxnId),
-    /// With the version that the decision gave the order.
+    /// An order, and the version that the decision gave the order.
     Order(OrderName, u64),
 }
 
@@ -128,7 +131,7 @@ pub enum CartEvent {
     Returned,
 }
 
-/// A cart's payment record, without what only recognizes repeats.
+/// A cart's payment record, without the idempotency keys and the ids of edits.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cart {
     pub id: OrderId,
@@ -198,7 +201,7 @@ impl Change {
         cart.receipt()
     }
 
-    /// What the change adds to a day's sales.
+    /// The change's contribution to the day's sales and refunds.
     #[must_use]
     pub fn sales(&self) -> Sales {
         let sale = |sold| Sales { sales: 1, sold, ..Sales::default() };
@@ -235,7 +238,8 @@ impl Entry {
         if let Body::Posting(posting) = &self.body { Some(posting) } else { None }
     }
 
-    /// The id of the item or user by which the entry is placed. Every shard has the entry of a batch or a fork.
+    /// The id of the item or user that determines the entry's shard. Batches and forks have none, since every shard
+    /// records them.
     #[must_use]
     pub const fn owner(&self) -> Option<&AccountId> {
         match &self.body {
@@ -256,7 +260,7 @@ impl Entry {
         }
     }
 
-    /// What an entry of payment decides for stock.
+    /// The decision that stock has to carry out, if this entry of payment records one.
     #[must_use]
     pub fn decides(&self) -> Option<Cause> {
         let Posting { account, change, .. } = self.posting()?;

@@ -4,8 +4,9 @@
 //! A ledger begins when its shard applies the first `Clock` command. Until then [`Ledger::append`] does nothing, and records keep
 //! the format of level 1.
 //!
-//! Entries are packed into pages. The open page is a deferred record, together with the [`Head`]. A full page becomes a record that
-//! never changes. The sizes here decide positions, so they are part of the format.
+//! Entries are packed into pages. The open page and the [`Head`] stay in memory, and are saved at checkpoints. A full
+//! page becomes a record that never changes. The page size determines the positions of entries, so it is part of the
+//! stored format.
 
 mod accounts;
 mod adjustments;
@@ -33,15 +34,15 @@ use kassa_protocols::{breaks, encoding};
 pub const PAGES: u8 = b'l';
 /// The table of one record: the head and the open page.
 pub const HEAD: u8 = b'h';
-/// A page is full with the entry that reaches this size, or with its last slot.
+/// A page is closed once it reaches this size, or once all its slots are used.
 const PAGE_BYTES: usize = 4 << 10;
-/// One command deletes so many pages at the most. The event loop reads each of them first.
+/// The most pages that one `Trim` deletes. Each page is first read on the event loop.
 const TRIMMED_MAX: usize = 64;
 
 #[derive(Debug, Default)]
 pub struct Ledger {
     head: Head,
-    /// The entries of the open page, each behind its length.
+    /// The encoded entries of the open page, each prefixed with its length.
     open: Vec<u8>,
     /// The entry that is being encoded.
     scratch: Vec<u8>,
@@ -53,7 +54,7 @@ pub fn page_key(page: u64) -> Key {
 }
 
 impl Ledger {
-    /// The ledger whose [`Self::record`] is among these records, if any is.
+    /// Loads the ledger from its saved [`Self::record`]. Without that record, the ledger has not begun.
     #[must_use]
     pub fn load(state: &State) -> Self {
         state.scan(&[HEAD]).first().map(|(_, stored)| Self::decode(stored)).unwrap_or_default()
@@ -64,15 +65,15 @@ impl Ledger {
         Self { head, open: open.into(), scratch: Vec::new() }
     }
 
-    /// The deferred record, once the ledger has begun.
+    /// The record that saves the head and the open page. `None` until the ledger has begun.
     #[must_use]
     pub fn record(&self) -> Option<(Bytes, Bytes)> {
         let value = || encode(&(self.head, Bytes::copy_from_slice(&self.open)));
         self.has_begun().then(|| (Bytes::from_static(&[HEAD]), value()))
     }
 
-    /// The value of [`Self::record`] for a shard after a forced recovery at `now`. Entries may be lost, and their positions will
-    /// be used again.
+    /// Rewrites a stored [`Self::record`] with a new epoch, for a forced recovery at `now`. Entries may have been lost,
+    /// and the epoch tells readers that positions will be reused.
     #[must_use]
     pub fn with_new_epoch(stored: &[u8], now: LedgerTime) -> Bytes {
         let mut ledger = Self::decode(stored);

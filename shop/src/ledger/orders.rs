@@ -1,4 +1,4 @@
-//! What the orders of `/v1` leave in the ledgers: a decision at payment, and then a move of units at stock.
+//! The ledger entries of the orders of `/v1`: payment records a decision, and stock then records a move of units.
 
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Order, OrderName, OrderState, Payment, Refund, RefundId};
@@ -6,11 +6,11 @@ use kassa_contract::request::{ItemId, OrderId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// A later decision about an order. Only the order's first entry has its lines.
+/// A capture, release, expiry or refund of an order. The order's lines are only in its first entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Decision {
     pub order: OrderId,
-    /// The order's, after the decision.
+    /// The order's version after the decision.
     pub version: u64,
     pub total: Money,
     pub payment: Option<Payment>,
@@ -19,7 +19,7 @@ pub struct Decision {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OrderEvent {
-    /// With the sum of the units that are sold, for reports.
+    /// A hold was paid. `units` is the total number of units sold, for reports.
     Captured {
         reference: Option<String>,
         units: u64,
@@ -52,7 +52,7 @@ pub enum MoveKind {
 }
 
 impl MoveKind {
-    /// By how much each unit changes the units on hand, and those that are held.
+    /// The change per moved unit in the item's units on hand, and in its held units.
     #[must_use]
     pub const fn signs(&self) -> (i128, i128) {
         match self {
@@ -66,13 +66,13 @@ impl MoveKind {
 }
 
 impl Move {
-    /// What becomes of the reserved units of a purchase.
+    /// An order's first move, which sells or holds the units that its purchase has reserved.
     #[must_use]
     pub const fn first(order: OrderName, is_hold: bool) -> Self {
         Self { order, version: 1, kind: if is_hold { MoveKind::Hold } else { MoveKind::Sell } }
     }
 
-    /// Why `kassa recover` changes an item's held units where no order explains that. No order has an empty id or version 0.
+    /// A move with which `kassa recover` corrects an item's held units. Its empty id and version 0 match no real order.
     #[must_use]
     pub fn recovery(kind: MoveKind) -> Self {
         Self { order: OrderName { customer: "".into(), id: "".into() }, version: 0, kind }
@@ -85,7 +85,8 @@ impl Move {
 }
 
 impl OrderEvent {
-    /// What stock has to do about the event, and with how many units of each item. `order` is as it was before.
+    /// The move that stock has to make for this event, and the units of each item. `order` is the order before the
+    /// event.
     #[must_use]
     pub fn moves(&self, order: &Order) -> (Move, BTreeMap<ItemId, u64>) {
         let (kind, units) = match self {

@@ -13,12 +13,12 @@ use kassa_contract::ledger::{AccountId, Head, LedgerAnswer, LedgerOp, LedgerTime
 use kassa_protocols::ids::Shard;
 use kassa_protocols::tables::Disk;
 
-/// One read ends after so many pages, or with the entry that reaches so many bytes.
+/// The most pages that one read visits. A read also ends once its entries reach `BYTES_MAX`.
 pub const PAGES_MAX: usize = 32;
 const BYTES_MAX: usize = 256 << 10;
-/// Accounts are read on the event loop: so many take a millisecond or two.
+/// The most accounts in one answer. Reading them blocks the event loop for a millisecond or two.
 const ACCOUNTS_MAX: u16 = 512;
-/// Records that are not decoded take less.
+/// The most raw records in one answer. These are cheaper than accounts, since they are not decoded.
 const RECORDS_MAX: u16 = 2_048;
 
 pub enum Read {
@@ -42,7 +42,8 @@ impl ColdRead {
 }
 
 impl Ledger {
-    /// `unfinished` is for [`LedgerAnswer::Head`]. The ledger knows no orders: payment answers for those.
+    /// Answers a read of the ledger. `unfinished` goes into [`LedgerAnswer::Head`]. Lists of orders and carts come back
+    /// empty, because the payment shard answers those itself.
     pub fn read<A: Accounts>(
         &self,
         view: &mut impl View,
@@ -99,7 +100,8 @@ pub fn list_records(view: &impl View, table: u8, after: &[u8], limit: u16) -> Le
     LedgerAnswer::Records { records, next }
 }
 
-/// Reads as far as `load` has the pages. What is trimmed is passed over, and ends a history.
+/// Reads entries until the limit, or until `load` lacks a page. A forward read skips trimmed entries, and an account's
+/// history ends at them.
 fn read_pages(op: &LedgerOp, head: Head, mut load: impl FnMut(u64) -> Option<Bytes>) -> LedgerAnswer {
     let (from, limit, is_forward) = match *op {
         LedgerOp::Entries { from, limit } => (from.max(head.floor), limit, true),
@@ -139,7 +141,8 @@ fn read_pages(op: &LedgerOp, head: Head, mut load: impl FnMut(u64) -> Option<Byt
     LedgerAnswer::Entries { head, entries, next }
 }
 
-/// The beginning of the last page whose first entry is older than `time`. Pages that `load` lacks are the newest.
+/// Finds the start of the last page whose first entry is older than `time`, by binary search. A page that `load` lacks
+/// counts as newer.
 fn seek(time: LedgerTime, head: Head, load: &mut impl FnMut(u64) -> Option<Bytes>) -> Position {
     let (mut older, mut newer) = (head.floor.page(), head.end.page());
     while newer - older > 1 {

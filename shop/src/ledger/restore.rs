@@ -10,7 +10,7 @@ use kassa_contract::ledger::{Chain, Head, LedgerTime};
 use kassa_contract::v1::Adjusted;
 use kassa_protocols::tables::State;
 
-/// Stores a scanned account, as `restored` makes it of the scanned record.
+/// Stores a scanned account, after passing its record through `restored`.
 pub fn import_account<T: AccountRecord>(
     state: &mut State,
     key: &[u8],
@@ -22,13 +22,14 @@ pub fn import_account<T: AccountRecord>(
 }
 
 impl Ledger {
-    /// An empty ledger in the place of older ones, which had `began` and were `trimmed`.
+    /// An empty ledger for a restored shard. The times `began` and `trimmed` come from the backed-up ledgers.
     #[must_use]
     pub fn restored(began: LedgerTime, trimmed: LedgerTime, epoch: u64) -> Self {
         Self { head: Head { began, time: began, trimmed, epoch, ..Head::default() }, ..Self::default() }
     }
 
-    /// Appends an entry of a backup. If the entry is newer than its account's record, `after_image` makes the new record of the old one.
+    /// Appends an entry of a backup. If the entry is newer than its account's record, `after_image` computes the new
+    /// record from the old one.
     pub fn replay<A: Accounts>(
         &mut self,
         state: &mut State,

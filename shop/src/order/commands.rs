@@ -1,4 +1,4 @@
-//! Commands: what a client asks of an order, as an operation to merge and the order as it then stands.
+//! The requests on a cart. An edit returns the operation to merge, and the cart as it will look afterwards.
 
 use super::fold::{CartState, Chunk, fold, total};
 use super::{CartSet, Edit, EditKind, Operation};
@@ -6,20 +6,20 @@ use kassa_contract::money::Money;
 use kassa_contract::request::{ItemId, OrderId, OrderView, Refusal, UNITS_MAX, UserId};
 use kassa_protocols::ids::OpId;
 
-/// Different items in an order. An order is read and written whole, so that its size bounds what one client can
-/// make a pod do; no cart has as many.
+/// The most distinct items in a cart. A cart is read and written whole, so this limit bounds the work of one request.
 pub const ITEMS_MAX: usize = 2_048;
-/// Edits in one generation before the order's owner folds them into lines.
+/// The number of edits in one generation at which the cart's owner folds them into lines.
 pub const EDITS_MAX: usize = 2_048;
 
-/// Creates an order; nothing to do if it is there. Its id is derived, so that this is a repeat.
+/// The operation that creates a cart. Returns `None` if the cart exists: its id is derived from the idempotency key, so
+/// the request is a repeat.
 #[must_use]
 pub fn create(set: Option<&CartSet>, user: &UserId) -> Option<Operation> {
     let there = set.is_some_and(|set| set.user().is_some());
     (!there).then(|| Operation::Created { user: user.clone() })
 }
 
-/// The order as it stands.
+/// The cart as clients see it.
 ///
 /// # Errors
 /// `OrderNotFound`.
@@ -31,8 +31,8 @@ fn state<'a>(set: &'a CartSet, order: &OrderId) -> Result<CartState<'a>, Refusal
     fold(set).ok_or_else(|| Refusal::OrderNotFound(order.clone()))
 }
 
-/// The order with the edit in it, and the operation that does it; none if this is a repeat of one that is
-/// known, in force or not: then the order shows as it now stands.
+/// Returns the operation that adds the units, and the resulting cart. A repeat of a known edit returns no operation,
+/// and the current cart.
 ///
 /// # Errors
 /// `OrderNotFound`; `OrderPaid`; `OrderFull`; `BadAmount` if the quantity or the total would overflow.
@@ -67,10 +67,10 @@ pub fn add_item(
     Ok((Some(Operation::Edit(Edit { generation: state.generation, change })), view))
 }
 
-/// As [`add_item`], taking away the newest units first.
+/// Like [`add_item`], but removes units. The units that were added last are removed first.
 ///
 /// # Errors
-/// `OrderNotFound`; `OrderPaid`; `ItemNotFound` if none is in the order; `BadAmount` if there are fewer.
+/// `OrderNotFound`; `OrderPaid`; `ItemNotFound` if the cart lacks the item; `BadAmount` if it has too few units.
 pub fn remove_item(
     set: &CartSet,
     order: &OrderId,
@@ -106,7 +106,7 @@ pub fn remove_item(
     Ok((Some(Operation::Edit(Edit { generation: state.generation, change })), view))
 }
 
-/// The answer to an edit that is known, before anything else is judged; a paid order takes no other.
+/// Whether the edit is a repeat, which succeeds even on a paid cart. A new edit of a paid cart is refused.
 fn repeat_or_paid(
     set: &CartSet,
     state: &CartState<'_>,

@@ -1,29 +1,30 @@
-//! The receipts that a new replica has fetched with its orders.
+//! Remembers which receipts a new replica has already received with its carts.
 //!
-//! The copy of the payments comes next, and each of them has a receipt for its order. Nearly all orders have theirs by then.
-//! Looking them up to find that out took about a fifth of the processor time of a move.
+//! A new replica copies the carts first and the payments next, and then merges each payment's receipt into its cart.
+//! Nearly all carts have their receipt already. Looking each cart up would cost about a fifth of a move's processor
+//! time.
 
 use super::{CartSet, receipt_id};
 use kassa_protocols::eventual::{entity_seed, item_digest};
 use kassa_protocols::ids::{Incarnation, TxnId};
 use std::collections::HashSet;
 
-/// So many take about 1 MiB. The orders of any further receipts are looked up.
+/// The most receipts to remember, which take about 1 MiB. The carts of further receipts are looked up.
 const RECEIPTS_MAX: usize = 100_000;
 
-/// Their digests.
+/// The digests of the receipts that arrived with carts.
 #[derive(Debug, Default)]
 pub struct FetchedReceipts(HashSet<u64>);
 
 impl FetchedReceipts {
-    /// This record of an order has been merged.
+    /// Remembers the receipt in a cart's record, once the record has been merged.
     pub fn note(&mut self, order: &[u8], record: &[u8]) {
         if self.0.len() < RECEIPTS_MAX {
             self.0.extend(CartSet::record_receipt(record).map(|(life, txn)| digest(order, life, txn)));
         }
     }
 
-    /// Whether the receipt of this charge is one of them, so that merging it would change nothing.
+    /// Whether this charge's receipt has arrived already, so that merging it would change nothing.
     #[must_use]
     pub fn has(&self, order: &[u8], life: Incarnation, txn: TxnId) -> bool {
         self.0.contains(&digest(order, life, txn))

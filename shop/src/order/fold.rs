@@ -1,4 +1,5 @@
-//! What a set of operations says: a pure fold, the same for every order of arrival.
+//! Computes a cart's contents from its set of operations. The result does not depend on the order in which they
+//! arrived.
 
 use super::ids::{batch_line_id, line_id};
 use super::set::Line;
@@ -8,53 +9,54 @@ use kassa_contract::request::{ItemId, OrderId, OrderView, Refusal, UserId};
 use kassa_protocols::ids::{Incarnation, OpId};
 use std::collections::BTreeMap;
 
-/// Units of one item that were added together, as far as they are still there.
+/// Units of one item that were added together, less those removed since.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Chunk<'a> {
-    /// The addition, or the line built on.
+    /// The id of the addition, or of the line that was carried over from a receipt or a batch.
     pub id: OpId,
     pub position: u32,
     pub item: &'a ItemId,
     pub units: u64,
-    /// Of one unit.
+    /// The price of one unit.
     pub price: Money,
 }
 
-/// An order as its operations have made it.
+/// The contents of a cart, computed from its operations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CartState<'a> {
     pub user: &'a UserId,
     pub incarnation: Incarnation,
-    /// The open one, or the one that the standing receipt has closed.
+    /// The current generation of edits. For a paid cart, this is the generation that was charged.
     pub generation: Generation,
-    /// In order of adding.
+    /// The units, in the order in which they were added.
     pub chunks: Vec<Chunk<'a>>,
     pub paid: bool,
-    /// `None` if it is more than the money type holds (possible only by merging: edits are refused).
+    /// `None` if the total overflows [`Money`]. Only merging concurrent edits can cause that, since a single such edit
+    /// is refused.
     pub total: Option<Money>,
     /// The position of the next addition.
     pub next_position: u32,
 }
 
-/// What a checkout needs of an order.
+/// The contents of a cart, in the form that a checkout needs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct CheckoutLines {
     pub user: UserId,
     pub incarnation: Incarnation,
     pub generation: Generation,
-    /// The edits that these lines come from, sorted: what its receipt is to list.
+    /// The sorted ids of the edits behind these lines. The receipt will list them.
     pub covered: Vec<OpId>,
-    /// In order of adding, at one price each; an item added at two prices has two. The receipt keeps
-    /// them so, since units leave a refunded order newest first too.
+    /// The lines, in the order in which they were added. An item that was added at two prices has two lines. The
+    /// receipt keeps this order, so that removals after a refund still take the newest units first.
     pub lines: Vec<Line>,
-    /// `None` if it is more than the money type holds.
+    /// `None` if the total overflows [`Money`].
     pub total: Option<Money>,
-    /// A receipt stands, as far as this copy knows: the lines are its.
+    /// Whether this replica has an unrefunded receipt. If so, the lines are those of the receipt.
     pub paid: bool,
 }
 
 impl CheckoutLines {
-    /// The units to reserve: one pair per item, in order of item; capped at what a `u64` holds.
+    /// The units to reserve of each item, sorted by item. Sums saturate at `u64::MAX`.
     #[must_use]
     pub fn units(&self) -> Vec<(ItemId, u64)> {
         let mut units: Vec<_> = self.lines.iter().map(|line| (line.item.clone(), line.units)).collect();
@@ -68,7 +70,8 @@ impl CheckoutLines {
     }
 }
 
-/// Folds a set; `None` if there is no such order: not created (here, yet), or removed.
+/// Computes the cart's contents. Returns `None` if the cart was removed, or if its creation has not reached this
+/// replica.
 #[must_use]
 pub fn fold(set: &CartSet) -> Option<CartState<'_>> {
     let user = set.user().filter(|_| !set.is_closed())?;
@@ -102,8 +105,8 @@ pub fn fold(set: &CartSet) -> Option<CartState<'_>> {
     Some(CartState { user, incarnation, generation, chunks, paid, total, next_position })
 }
 
-/// Takes away what was removed, the first removal first. Two replicas may have removed the same units in a partition: there
-/// are no fewer than none.
+/// Applies the removals in order. During a partition, two replicas may have removed the same units, so quantities stop
+/// at zero.
 fn take<'a>(chunks: &mut [Chunk<'a>], removals: Vec<(u32, OpId, &ItemId, u64)>) {
     // The chunks that a removal may take from, by item, the newest last.
     let mut of_item: BTreeMap<&'a ItemId, Vec<usize>> = BTreeMap::new();
@@ -153,7 +156,7 @@ fn base<'a>(set: &'a CartSet) -> Vec<Chunk<'a>> {
         .collect()
 }
 
-/// The sum over all units, if the money type holds it.
+/// The total price of the chunks, or `None` on overflow.
 #[must_use]
 pub(super) fn total(chunks: &[Chunk<'_>]) -> Option<Money> {
     chunks.iter().try_fold(Money::ZERO, |sum, chunk| {
@@ -162,8 +165,7 @@ pub(super) fn total(chunks: &[Chunk<'_>]) -> Option<Money> {
 }
 
 impl CartState<'_> {
-    /// As `find` shows it. A total too large for the money type, which only concurrent edits in a
-    /// partition can make, shows as the largest amount.
+    /// The cart as `find` shows it. A total that has overflowed through concurrent edits is shown as [`Money::MAX`].
     #[must_use]
     pub fn view(&self, order: &OrderId) -> OrderView {
         let mut items: Vec<(ItemId, u64)> = Vec::with_capacity(self.chunks.len());
@@ -186,16 +188,16 @@ impl CartState<'_> {
     }
 }
 
-/// What a checkout is to charge.
+/// The lines that a checkout of the cart would charge.
 ///
 /// # Errors
-/// `OrderNotFound` if there is no such order.
+/// `OrderNotFound` if there is no such cart.
 pub fn checkout_lines(set: &CartSet, order: &OrderId) -> Result<CheckoutLines, Refusal> {
     let state = fold(set).ok_or_else(|| Refusal::OrderNotFound(order.clone()))?;
     let mut lines: Vec<Line> = Vec::with_capacity(state.chunks.len());
     let mut newest: BTreeMap<&ItemId, usize> = BTreeMap::new();
     for chunk in &state.chunks {
-        // Only into the item's newest line, so that newest first stays what it was.
+        // Merge a chunk only into its item's newest line, to preserve the order in which units are removed.
         let line = newest.get(chunk.item).and_then(|&at| lines.get_mut(at));
         match line.filter(|line| line.price == chunk.price) {
             Some(line) => line.units = line.units.saturating_add(chunk.units),

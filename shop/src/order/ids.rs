@@ -1,10 +1,10 @@
-//! Ids that are derived, never drawn: a retry finds what the first attempt made.
+//! Ids are hashes and never random, so a retry arrives at the same id as the first attempt.
 
 use kassa_contract::request::{OrderId, UserId};
 use kassa_protocols::ids::{OpId, ShardNo, TxnId};
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
-/// Keeps hashes of different kinds apart.
+/// Each kind of id has its own seed, so that equal inputs give different ids.
 const CREATED_SEED: u64 = 1;
 const ORDER_SEED: u64 = 2;
 const RECEIPT_SEED: u64 = 3;
@@ -14,13 +14,13 @@ const LINE_SEED: u64 = 5;
 /// Hexadecimal digits of a hash in an id.
 const HASH_DIGITS: usize = 32;
 
-/// The id of a created user or item: never a batch index, which has at most seven characters.
+/// The id of a new user or item. It is too long to be mistaken for a batch index.
 #[must_use]
 pub fn mint_id(key: OpId) -> String {
     format!("{:032x}", xxh3_128_with_seed(&key.0.to_be_bytes(), CREATED_SEED))
 }
 
-/// The id of a created order: the number of its user's shard, so that any pod can route by it, and a hash.
+/// The id of a new cart: the number of its user's shard, by which any pod can route requests, and a hash.
 #[must_use]
 pub fn mint_order_id(shard: ShardNo, user: &UserId, key: OpId) -> OrderId {
     let mut input = Vec::with_capacity(16 + user.0.len());
@@ -29,7 +29,7 @@ pub fn mint_order_id(shard: ShardNo, user: &UserId, key: OpId) -> OrderId {
     OrderId(format!("{:02}-{:032x}", shard.0, xxh3_128_with_seed(&input, ORDER_SEED)).into())
 }
 
-/// The shard that a created order's id names; `None` if no order was ever created under such an id.
+/// The shard in a cart's id. Returns `None` if the id does not have the form that [`mint_order_id`] gives.
 #[must_use]
 pub fn parse_order_id(id: &str) -> Option<ShardNo> {
     let (shard, hash) = id.split_once('-')?;
@@ -46,7 +46,7 @@ pub fn parse_order_id(id: &str) -> Option<ShardNo> {
     shard.parse().ok().map(ShardNo)
 }
 
-/// The id of an order's removal, of which there is one.
+/// The id of the operation that removes a cart. A cart is removed only once, so a constant suffices.
 pub const CLOSE_ID: OpId = OpId(u128::MAX);
 
 /// The id of the receipt of a charge: the same on every replica that derives it.
@@ -61,7 +61,7 @@ pub fn refund_id(txn: TxnId) -> OpId {
     txn_hash(txn, 0, REFUND_SEED)
 }
 
-/// The name, for removals, of a line of the receipt that a generation builds on.
+/// The id of a receipt's line, when the next generation starts from that line.
 #[must_use]
 pub fn line_id(txn: TxnId, line: u32) -> OpId {
     txn_hash(txn, line, LINE_SEED)

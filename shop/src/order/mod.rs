@@ -1,38 +1,44 @@
-//! Orders: carts that any replica can edit, also in a partition, since nothing is sold here. Adding an item first needs its
-//! price from stock.
+//! Carts. The routes under `/orders` call a cart an order, which gives this module and its store their name. The orders
+//! of `/v1` are in [`crate::payment`].
 //!
-//! An order is a *set of operations* (a state-based CRDT after Shapiro et al., 2011): replicas merge by
-//! union, what a reader sees is a pure fold of the set. An operation's id is the hash of idempotency key,
-//! method and path, so that a repeated or twice-delivered one counts once by construction. Two owners may have
-//! taken one edit, each on its own cart: the merge law chooses one of both (`rank` in `set.rs`).
+//! Any replica can edit a cart, even during a partition, since an edit sells nothing. Adding an item only needs the
+//! item's price from stock.
+//!
+//! A cart is a *set of operations* (a state-based CRDT after Shapiro et al., 2011). Replicas merge their sets by union,
+//! and the cart's contents are computed from the set. An operation's id is a hash of the idempotency key, the method
+//! and the path, so a repeated operation counts once. If two replicas have accepted the same edit on different copies
+//! of the cart, `rank` in `set.rs` picks one version.
 //!
 //! # Generations
-//! An edit names its *generation*: the refunded charge it builds on, or none. A receipt closes its
-//! generation: it carries the lines that were charged and lists the edits that it covers; the other edits
-//! of the generation have no effect. After the refund, the next generation starts from its lines.
+//! Each edit belongs to a *generation*, which is named after the last refunded charge, if any. A receipt closes its
+//! generation. The receipt has the charged lines and lists the edits behind them, and the generation's other edits have
+//! no effect. After a refund, the next generation starts from the receipt's lines.
 //!
-//! A cart that is edited for long and never checked out would grow without limit. So its owner *folds* the edits of a
-//! generation once there are [`EDITS_MAX`] of them: payment commits a receipt that charges nothing and is refunded
-//! from the start, and the next generation starts from its lines. Unlike a checkout's, this receipt has to cover every
-//! edit that was acknowledged, so the owner gathers them from all replicas before.
+//! A cart that is edited but never checked out would grow without limit. So the cart's owner, the leader of its payment
+//! shard, *folds* a generation that reaches [`EDITS_MAX`] edits: payment commits a receipt that charges nothing and
+//! counts as refunded. This receipt has to cover every acknowledged edit, so the owner first collects the edits from
+//! all replicas.
 //!
 //! # The normal form
-//! Receipts of an order come in the order of their transaction ids, so the newest one says all there is to know of
-//! the generations up to its own. [`CartSet`] keeps the newest receipt and the edits of generations that it does not
-//! close. Merging is the union followed by dropping the rest. That is a closure, so merging stays commutative,
-//! associative and idempotent, and an order's record does not grow with its history. No replica waits until all
-//! others hold a receipt: the merge law drops whatever a replica without it still sends.
+//! A cart's receipts are ordered by transaction id, and the newest one supersedes all earlier generations. So
+//! [`CartSet`] keeps only the newest receipt and the edits of later generations. A merge takes the union and then drops
+//! everything else. Merging remains commutative, associative and idempotent, and a cart's record does not grow with its
+//! history. Replicas need not agree on when to drop an edit: if a stale replica sends the edit again, the merge drops
+//! it again.
 //!
-//! A client may repeat an edit that an older receipt covers. Payment remembers the ids of those edits with its
-//! idempotency keys, and forgets them with those.
+//! A client may retry an edit that an older receipt covered. Payment recognizes such an edit, because it stores the
+//! edit's id among its idempotency keys.
 //!
 //! # Batches
-//! What a batch says of an order is never stored: it is put in when an order is loaded ([`CartStore`]).
-//! Its two additions need no ids in a receipt, since no client's key can repeat them.
+//! The user and the two items that a batch gives a cart are never stored. [`CartStore`] computes them when it loads the
+//! cart. Receipts need no ids for those two additions, since no client can retry them.
 //!
 //! # Layout
-//! `set` (the lattice and its record), `fold` (what it says), `commands` (edits), `ids`, `store` (sets in a
-//! shard's records, as the replication of sets wants them), `fetched` (receipts that a new replica need not merge again).
+//! - `set`: the set of operations, its merge and its record.
+//! - `fold`: computes a cart's contents from the set.
+//! - `commands`: turns requests into operations, whose ids come from `ids`.
+//! - `store`: the carts of one shard, and their interface to replication.
+//! - `fetched`: the receipts that a new replica need not merge again.
 
 mod commands;
 mod fetched;
@@ -60,22 +66,22 @@ use kassa_contract::request::{ItemId, UserId};
 use kassa_protocols::ids::TxnId;
 use serde::{Deserialize, Serialize};
 
-/// One operation on an order.
+/// One operation on a cart.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Operation {
     Created {
         user: UserId,
     },
     Edit(Edit),
-    /// The order was charged. Derived from the payment shard's state on every replica.
+    /// The cart was charged. Every replica derives this operation from the payment shard's state.
     Receipt(Receipt),
-    /// That charge was refunded.
+    /// The charge `txn` was refunded.
     Refunded {
         txn: TxnId,
     },
-    /// The order was removed.
+    /// The cart was removed.
     Closed,
-    /// Ids alone, of edits of closed generations. Older versions logged them; they say nothing any more.
+    /// `Covered` and `Void` have no effect. They remain because older logs contain them.
     Covered,
     Void,
 }
@@ -90,18 +96,19 @@ pub struct Edit {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EditKind {
     Added {
-        /// One more than the highest that its maker saw: with the operation's id, the order of adding.
+        /// One more than the highest position that the accepting replica had seen. Additions are ordered by position,
+        /// and then by id.
         position: u32,
         item: ItemId,
         units: u64,
-        /// Of one unit, as read when it was added.
+        /// The price of one unit at the time of the addition.
         price: Money,
     },
     Removed {
         item: ItemId,
         units: u64,
-        /// Of additions at lower positions, newest first. It does not name them: another owner may have taken the same
-        /// removals in another order.
+        /// The units are taken from additions below this position, newest first. The additions are not named, since
+        /// another replica may have accepted the same removals in a different order.
         before: u32,
     },
 }

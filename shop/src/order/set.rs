@@ -1,4 +1,4 @@
-//! The set of operations in its normal form: a join-semilattice, and the record that holds it.
+//! A cart's set of operations: how two sets merge (a join-semilattice), and how a set is stored.
 
 use super::ids::{CLOSE_ID, receipt_id, refund_id};
 use super::{Edit, EditKind, Generation, Operation, Receipt};
@@ -12,22 +12,22 @@ use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 
 const RECORD_VERSION: u8 = 2;
-/// Version and digest before the set itself: a list of digests decodes no set.
+/// A record starts with its version and its digest, so that digests can be listed without decoding the sets.
 const HEADER_BYTES: usize = 9;
 
-/// The operations of one life of one order.
+/// The operations on one incarnation of a cart.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CartSet {
     pub incarnation: Incarnation,
     created: Option<(OpId, UserId)>,
     closed: bool,
-    /// The newest.
+    /// The newest receipt.
     receipt: Option<Receipt>,
     /// The newest charge that was refunded.
     refunded: Option<TxnId>,
-    /// Edits of generations that no receipt here closes, by id.
+    /// The edits of generations that the receipt does not close, sorted by id.
     open: Vec<(OpId, Edit)>,
-    /// What a batch says of the order; never stored.
+    /// The cart's initial contents, if a batch created the cart. They are never stored.
     #[serde(skip)]
     pub(super) initial: Option<Box<Initial>>,
 }
@@ -40,7 +40,7 @@ pub struct Line {
     pub price: Money,
 }
 
-/// What a batch says of an order: the set that it makes, without operations.
+/// The user and the lines with which a batch creates a cart.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Initial {
     pub user: UserId,
@@ -53,12 +53,12 @@ impl CartSet {
         Self { incarnation, ..Self::default() }
     }
 
-    /// Whose order it is; `None` if its creation has not arrived.
+    /// The cart's user. `None` if the cart's creation has not reached this replica.
     #[must_use]
     pub fn user(&self) -> Option<&UserId> {
         self.created.as_ref().map(|(_, user)| user).or_else(|| self.initial.as_ref().map(|i| &i.user))
     }
-    /// Whether the order was removed.
+    /// Whether the cart was removed.
     #[must_use]
     pub const fn is_closed(&self) -> bool {
         self.closed
@@ -68,12 +68,12 @@ impl CartSet {
     pub const fn receipt(&self) -> Option<&Receipt> {
         self.receipt.as_ref()
     }
-    /// The receipt that stands, as far as this copy knows.
+    /// The newest receipt, unless this replica knows that it was refunded.
     #[must_use]
     pub fn standing(&self) -> Option<&Receipt> {
         self.receipt.as_ref().filter(|receipt| self.refunded < Some(receipt.txn))
     }
-    /// The generation that is open, or that the standing receipt has closed.
+    /// The current generation of edits. For a paid cart, this is the generation that was charged.
     #[must_use]
     pub fn generation(&self) -> Generation {
         match (&self.receipt, self.standing()) {
@@ -82,14 +82,14 @@ impl CartSet {
             (None, None) => None,
         }
     }
-    /// The edits of the open generation, by id; none if the order is paid.
+    /// The edits of the open generation, sorted by id. A paid cart has none.
     pub fn edits(&self) -> impl Iterator<Item = &(OpId, Edit)> {
         let generation = self.receipt.as_ref().map(|receipt| receipt.txn);
         let open = self.standing().is_none();
         self.open.iter().filter(move |(_, edit)| open && edit.generation == generation)
     }
-    /// Whether the newest receipt covers an edit with this id, or one may be covered by the next. Payment knows of
-    /// those that older receipts covered.
+    /// Whether the edit is open, or is covered by the newest receipt. Only payment remembers the edits of older
+    /// receipts.
     #[must_use]
     pub fn knows(&self, id: OpId) -> bool {
         self.find_open(id).is_ok() || self.receipt.as_ref().is_some_and(|receipt| receipt.covers(id))
@@ -98,12 +98,12 @@ impl CartSet {
     fn find_open(&self, id: OpId) -> Result<usize, usize> {
         self.open.binary_search_by_key(&id, |(known, _)| *known)
     }
-    /// Whether a receipt here closes the generation. They close in the order of their receipts.
+    /// Whether the generation is closed. The newest receipt closes its own generation and all earlier ones.
     fn closes(&self, generation: Generation) -> bool {
         self.receipt.as_ref().is_some_and(|receipt| generation < Some(receipt.txn))
     }
 
-    /// Merges one operation; whether that changed anything. Of two edits with one id one wins: see [`rank`].
+    /// Merges one operation, and returns whether the set has changed. If two edits have the same id, `rank` picks one.
     pub fn merge(&mut self, id: OpId, operation: Operation) -> bool {
         if self.closed && !matches!(operation, Operation::Created { .. } | Operation::Closed) {
             return false;
@@ -111,7 +111,7 @@ impl CartSet {
         match operation {
             Operation::Created { user } => lower(&mut self.created, (id, user)),
             Operation::Closed => {
-                // A removed order is nothing but that, and whose it was.
+                // A removed cart keeps only its user.
                 let (was, had) = (self.closed, self.receipt.is_some() || self.refunded.is_some());
                 let changes = !was || had || !self.open.is_empty();
                 let (created, initial) = (self.created.take(), self.initial.take());
@@ -147,7 +147,7 @@ impl CartSet {
         if self.receipt.as_ref().is_some_and(|known| known.txn >= receipt.txn) {
             return false;
         }
-        // It builds on a charge that was refunded.
+        // The receipt's generation names an earlier charge, which must have been refunded.
         self.refunded = self.refunded.max(receipt.generation);
         let closed = Some(receipt.txn);
         self.open.retain(|(_, edit)| edit.generation >= closed);
@@ -155,7 +155,7 @@ impl CartSet {
         true
     }
 
-    /// All operations, with their ids, as another replica is told them.
+    /// All operations with their ids, for sending to another replica.
     pub fn operations(&self) -> impl Iterator<Item = (OpId, Operation)> {
         let created = self.created.iter().map(|(id, user)| (*id, Operation::Created { user: user.clone() }));
         let closed = self.closed.then_some((CLOSE_ID, Operation::Closed)).into_iter();
@@ -165,7 +165,7 @@ impl CartSet {
         created.chain(closed).chain(receipt).chain(refunded).chain(open)
     }
 
-    /// Independent of the order of arrival.
+    /// A hash of the set that does not depend on the order in which operations arrived.
     #[must_use]
     pub fn digest(&self, entity: &[u8]) -> u64 {
         let seed = entity_seed(entity, self.incarnation.0);
@@ -202,7 +202,7 @@ impl CartSet {
     /// The digest in a record, without decoding the rest.
     ///
     /// # Panics
-    /// If it is no record of this version: storage has checked it, so this is a bug, not a fault.
+    /// If the record has another version. Storage has verified the record, so that is a bug.
     #[must_use]
     pub fn record_digest(record: &[u8]) -> u64 {
         assert_eq!(record.first(), Some(&RECORD_VERSION), "an order's record is of a version known here");
@@ -210,20 +210,21 @@ impl CartSet {
         u64::from_le_bytes(digest)
     }
 
-    /// The order's life and the charge of its receipt, if the record has one. It decodes only the first fields of both.
+    /// The cart's incarnation and the transaction of its receipt, if the record has a receipt. Only the start of the
+    /// record is decoded.
     ///
     /// # Panics
-    /// If it is no record of this version, as [`CartSet::record_digest`].
+    /// As [`CartSet::record_digest`].
     #[must_use]
     pub fn record_receipt(record: &[u8]) -> Option<(Incarnation, TxnId)> {
         let (life, _created, _closed, txn): (_, Option<(OpId, UserId)>, bool, Option<_>) = decode_set(record);
         Some((life, txn?))
     }
 
-    /// The set in a record.
+    /// Decodes a stored set.
     ///
     /// # Panics
-    /// If it is no record of this version, as [`CartSet::record_digest`].
+    /// As [`CartSet::record_digest`].
     #[must_use]
     pub fn from_record(record: &[u8]) -> Self {
         decode_set(record)
@@ -235,9 +236,10 @@ fn decode_set<T: DeserializeOwned>(record: &[u8]) -> T {
     postcard::from_bytes(&record[HEADER_BYTES..]).expect("a record that was stored decodes")
 }
 
-/// Another owner may have taken an edit as well, and seen another cart. The edit of the later generation wins; then an addition
-/// that comes before others and a removal that comes behind them, so that each removal still finds what it took; then the
-/// bytewise smaller.
+/// Ranks two versions of one edit, which two replicas accepted on different copies of the cart. The higher rank wins.
+///
+/// The later generation ranks higher. Within a generation, the earlier addition or the later removal does, so that each
+/// removal still finds the units that it took. The smaller encoding breaks a tie.
 fn rank(edit: &Edit) -> impl Ord + use<> {
     let place = match edit.change {
         EditKind::Added { position, .. } => u32::MAX - position,
@@ -250,7 +252,7 @@ pub(super) fn encode<T: Serialize>(value: &T) -> Vec<u8> {
     postcard::to_stdvec(value).expect("operations are plain data: they serialize")
 }
 
-/// Keeps the lower of two; whether that is the new one.
+/// Keeps the smaller of `known` and `new`. Returns whether `new` was kept.
 fn lower<T: Ord>(known: &mut Option<T>, new: T) -> bool {
     let wins = known.as_ref().is_none_or(|known| new < *known);
     if wins {

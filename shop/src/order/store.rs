@@ -1,4 +1,4 @@
-//! The sets of one shard in its records, as their replication wants them.
+//! Stores the carts of one shard, and implements [`Sets`], through which they are replicated.
 
 use super::ids::{receipt_id, refund_id};
 use super::set::{Initial, Line};
@@ -12,15 +12,15 @@ use kassa_protocols::eventual::{Item, Merged, Sets, bucket_of};
 use kassa_protocols::ids::{Incarnation, OpId};
 use kassa_protocols::tables::State;
 
-/// The table of orders in a shard's records. Keys go on with the order's bucket and id.
+/// The table of carts. A key consists of this byte, the cart's bucket and the cart's id.
 pub const ORDERS: u8 = b'o';
 
 const BODY_VERSION: u8 = 1;
 
-/// The orders of one shard.
+/// The carts of one shard.
 pub struct CartStore<'a> {
     pub records: &'a mut State,
-    /// The batches of orders that the shard has logged.
+    /// The batches of carts that the shard has logged.
     pub batches: &'a [BatchRecord],
 }
 
@@ -32,7 +32,7 @@ fn key_of(bucket: u8, entity: &[u8]) -> Key {
     key_in(ORDERS, &[&[bucket], entity])
 }
 
-/// The operation as other replicas are told it. Its entity is the order's id.
+/// Encodes an operation for other replicas.
 #[must_use]
 pub fn item_of(incarnation: Incarnation, id: OpId, operation: &Operation) -> Item {
     let body = vec![BODY_VERSION];
@@ -40,7 +40,7 @@ pub fn item_of(incarnation: Incarnation, id: OpId, operation: &Operation) -> Ite
     Item { id, body: body.into() }
 }
 
-/// The operations that follow from what payment has committed for an order.
+/// The operations on a cart that follow from its payment record: receipts, refunds and the removal.
 pub fn derived(record: &CartPayments) -> impl Iterator<Item = (Incarnation, OpId, Operation)> {
     let charges =
         record.payments.iter().filter_map(|payment| Some((payment.receipt.as_ref()?, payment.refunded)));
@@ -52,10 +52,10 @@ pub fn derived(record: &CartPayments) -> impl Iterator<Item = (Incarnation, OpId
     charges.chain(removal).map(|(id, operation)| (record.incarnation, id, operation))
 }
 
-/// What [`item_of`] made.
+/// Decodes an operation that [`item_of`] encoded.
 ///
 /// # Panics
-/// If it is of another version: peers agree on theirs before they exchange anything.
+/// If the operation has another version. The handshake between pods rules that out.
 #[must_use]
 pub fn decode_body(body: &[u8]) -> (Incarnation, Operation) {
     let (version, rest) = body.split_first().expect("an operation is not empty");
@@ -64,8 +64,8 @@ pub fn decode_body(body: &[u8]) -> (Incarnation, Operation) {
 }
 
 impl CartStore<'_> {
-    /// The order as this shard knows it: its own record unless a newer batch covers the id, on top of what
-    /// its batch says. `None` if neither knows it.
+    /// Loads a cart: its stored operations, on top of the initial contents from its batch, if any. A newer batch
+    /// overrides the stored operations. Returns `None` if neither a record nor a batch has the cart.
     pub fn load(&mut self, order: &OrderId) -> Option<CartSet> {
         let own = self.records.read(&record_key(order.0.as_bytes()), CartSet::from_record);
         let index = order.index();
@@ -80,8 +80,8 @@ impl CartStore<'_> {
         Some(set)
     }
 
-    /// Merges operations of one life of an order. Those of an older life than the record's do nothing, a
-    /// newer life replaces it: whichever batches this replica knows yet, the result is the same.
+    /// Merges operations into a cart. An operation of an older incarnation than the record's is ignored, and one of a
+    /// newer incarnation replaces the record. So the result does not depend on which batches this replica knows.
     pub fn merge_operations(
         &mut self,
         entity: &[u8],
@@ -109,7 +109,7 @@ impl CartStore<'_> {
     }
 }
 
-/// What a batch says of its order `i`.
+/// The initial contents of a batch's cart `i`.
 fn initial(batch: &BatchRecord, i: u64) -> Option<Initial> {
     let (user, items) = batch.order(i)?;
     let Load::Orders { item_price: price, .. } = batch.load else { return None };
@@ -131,7 +131,7 @@ impl Sets for CartStore<'_> {
     fn merge_whole(&mut self, entity: &[u8], set: &Bytes) -> Merged {
         let key = record_key(entity);
         if !set.is_empty() && self.records.get(&key).is_none() {
-            // Nearly always so where a replica comes.
+            // The usual case on a new replica: the cart is unknown, so its record is stored without decoding.
             let after = CartSet::record_digest(set);
             self.records.set(key, set);
             return Merged { changed: true, before: 0, after };

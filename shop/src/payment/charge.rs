@@ -1,7 +1,7 @@
-//! The charge of a checkout, as either commit has it: judged, and carried out.
+//! The charge of a cart's checkout, in two steps: check that the charge is allowed, and then carry it out.
 //!
-//! In the reserving commit both are one command, whose outcome is the decision. In the blocking two-phase
-//! commit ([`super::prepared`]) the judgement is a vote, and the charge follows once it was decided elsewhere.
+//! The reserving commit takes both steps in one command, whose outcome is the decision. In the blocking two-phase
+//! commit ([`super::prepared`]), the check is a vote, and the second step follows the coordinator's decision.
 
 use super::records::{CartPayments, CartRef, KeyAnswer, Payment, User};
 use super::{Outcome, Payments};
@@ -14,18 +14,18 @@ use kassa_protocols::ids::{Incarnation, OpId, ShardNo};
 use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize};
 
-/// What payment is to decide.
+/// A request to charge a user for a cart whose units are reserved.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Charge {
-    /// The answer is stored under it.
+    /// The checkout's idempotency key.
     pub key: OpId,
     pub order: CartRef,
     pub receipt: Box<Receipt>,
-    /// `None` if it is more than the money type holds.
+    /// `None` if the total overflows [`Money`].
     pub total: Option<Money>,
 }
 
-/// All that a charge needs which may be made.
+/// A charge that has passed its checks, with all that is needed to carry it out.
 #[derive(Serialize, Deserialize)]
 pub struct Promise {
     key: OpId,
@@ -33,7 +33,7 @@ pub struct Promise {
     pub(super) receipt: Box<Receipt>,
     pub(super) total: Money,
     pub(super) user_incarnation: Incarnation,
-    /// Whether it debits the user: a payment may stand already.
+    /// Whether the charge debits the user. It does not if the cart was prepaid.
     pub(super) debits: bool,
 }
 
@@ -45,10 +45,10 @@ impl Payments {
         }
     }
 
-    /// Whether the charge may be made as things stand.
+    /// Checks whether the charge can be made now.
     ///
     /// # Errors
-    /// The outcome, if it may not.
+    /// The outcome to report, if the charge cannot be made or was made before.
     pub(super) fn judge(
         &self,
         view: &mut State,
@@ -83,8 +83,8 @@ impl Payments {
         Ok((Promise { key, order, receipt, total, user_incarnation, debits }, user, payments))
     }
 
-    /// Makes the charge. The user or the payments are `None` where a batch has reset them since they were
-    /// judged: the effect on those is nil, as if the charge had come before.
+    /// Makes the charge. `user` or `payments` is `None` if a batch has overwritten that record since the check. The
+    /// record then stays unchanged, as if the charge had come before the batch.
     pub(super) fn carry_out(
         &mut self,
         view: &mut State,
@@ -118,7 +118,7 @@ impl Payments {
     }
 }
 
-/// The stock shards to confirm to.
+/// The stock shards that have to confirm the receipt's reservations.
 pub(super) fn stock_shards(receipt: &Receipt) -> Vec<ShardNo> {
     let mut shards: Vec<ShardNo> = receipt.lines.iter().map(|line| line.stock_shard).collect();
     shards.sort_unstable();

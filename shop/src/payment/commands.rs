@@ -1,4 +1,4 @@
-//! What a payment shard logs.
+//! The commands in a payment shard's log.
 
 use super::charge::Charge;
 use super::orders::Place;
@@ -39,29 +39,29 @@ pub enum Command {
     },
     /// The decision of a checkout.
     Charge(Charge),
-    /// A checkout of an order that seems paid: stores its key with the answer if it is.
+    /// A checkout of a cart that seems to be paid already. If the cart is paid, the answer is stored under the key.
     Repeat {
         key: OpId,
         order: CartRef,
     },
-    /// The order is removed.
+    /// Removes the cart.
     Close {
         key: OpId,
         order: CartRef,
     },
     Finished(Vec<TxnId>),
     Load(BatchRecord),
-    /// Never logged, like the next two. They keep their places, since the variants after them are released.
+    /// `Find`, `Status` and `Nothing` are never logged. Removing them would change the encoding of the later variants.
     Find(UserId),
     Status(CartRef),
     Nothing,
-    /// The blocking commit's question whether a `Charge` would be made: a yes is a promise, and a lock.
+    /// Phase one of the blocking commit: votes on a charge. A yes vote locks the user.
     Prepare(Charge),
-    /// And its outcome.
+    /// Phase two of the blocking commit: makes the prepared charge.
     Commit(TxnId),
     Abort(TxnId),
-    /// Puts an order's lines in the place of the edits that made them, as a checkout does that is cancelled at once.
-    /// Nothing is charged.
+    /// Compacts a cart by replacing its edits with the resulting lines. This works like a checkout that is cancelled at
+    /// once, but charges nothing.
     Fold {
         order: CartRef,
         receipt: Box<Receipt>,
@@ -107,7 +107,7 @@ impl Command {
             Self::AddFunds { user, .. } | Self::Pay { user, .. } => Some(user),
             Self::Put { user, .. } | Self::Adjust { user, .. } => Some(user),
             Self::Place(place) => Some(&place.purchase.name.customer),
-            // These name an order, which [`Self::order`] gives, or change no wallet.
+            // These commands change no wallet, or find the user through an order: see `Self::order`.
             Self::Capture { .. }
             | Self::Release(_)
             | Self::Refund { .. }
@@ -119,14 +119,14 @@ impl Command {
             | Self::Charge(Charge { order, .. })
             | Self::Fold { order, .. }
             | Self::Prepare(Charge { order, .. }) => Some(&order.user),
-            // A user that is there is not created, and a repeat of what is paid changes its keys alone.
+            // `CreateUser` leaves an existing user alone, and `Repeat` only stores an idempotency key.
             Self::CreateUser { .. } | Self::Repeat { .. } => None,
             Self::Commit(_) | Self::Abort(_) | Self::Finished(_) | Self::Clock(_) | Self::Trim(_) => None,
             Self::Load(_) | Self::Find { .. } | Self::Status { .. } | Self::Nothing => None,
         }
     }
 
-    /// The order of `/v1` about which the command makes a later decision.
+    /// The order of `/v1` that the command captures, releases or refunds.
     #[must_use]
     pub const fn order(&self) -> Option<&Locator> {
         if let Self::Capture { order, .. } | Self::Release(order) | Self::Refund { order, .. } = self {
@@ -136,7 +136,7 @@ impl Command {
         }
     }
 
-    /// What the command means for one user's money, for operators.
+    /// Describes for operators how the command affects this user. `None` if it does not.
     #[must_use]
     pub fn describe(self, id: &UserId) -> Option<String> {
         Some(match self {

@@ -1,4 +1,4 @@
-//! What `/v1` does to one customer: opens the account, and adjusts the wallet.
+//! The writes of `/v1` to a customer: opening the account, and adjusting the wallet.
 
 use super::{Payments, User};
 use crate::ledger::{AccountRecord, Accounts, adjusted_before};
@@ -21,7 +21,7 @@ impl AccountRecord for User {
 }
 
 impl Payments {
-    /// The customer as `/v1` will save it. One who does not exist yet has no credit.
+    /// The customer's record, marked as kept so that no batch overwrites it. A new customer starts without credit.
     pub(super) fn opened(&self, view: &mut State, id: &UserId) -> User {
         User { kept: true, ..self.user(view, id).unwrap_or(User::new(Incarnation(0), Money::ZERO)) }
     }

@@ -1,4 +1,5 @@
-//! How a hold ends. A capture, a release and the expiry share one log, and the first of them wins.
+//! The end of a hold, which is an order that waits for an outside payment. A hold is captured, is released or expires.
+//! All three are commands in one log, and the first one wins.
 
 use super::orders::{self, OrderRecord};
 use super::{Outcome, Payments};
@@ -15,14 +16,14 @@ use kassa_protocols::ids::ShardNo;
 use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize};
 
-/// The index of holds: a key for each, by the second of its expiry and its ref.
+/// The table of the expiry index. A hold's key consists of its expiry time in seconds and its order's ref.
 const INDEX: u8 = b'e';
 /// The table of one deferred record, the [`Expiries`].
 pub const EXPIRIES: u8 = b'x';
-/// One command deletes so many keys of the index at the most.
+/// The most index keys that one `Expire` deletes.
 const EXPIRED_MAX: usize = 256;
 
-/// Where the index begins. A deleted key leaves a marker in the store, and a scan from the table's beginning would read them all.
+/// The first key of the expiry index. Scans start here, to skip the tombstones that deleted keys leave in the store.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Expiries {
     first: Option<(u64, Ref)>,
@@ -55,17 +56,17 @@ impl Expiries {
         }
     }
 
-    /// For a restore, which need not keep the key of a hold that has ended.
+    /// Deletes the index key of a hold that has ended. Only a restore does this.
     pub(super) fn remove(view: &mut State, time: LedgerTime, order: Ref) {
         view.delete(index_key((time.0.div_ceil(1_000), order)));
     }
 
-    /// The orders of all keys.
+    /// All orders in the expiry index.
     pub(super) fn orders(view: &State) -> Vec<Ref> {
         view.scan(&[INDEX]).iter().filter_map(|(key, _)| Some(hold_of_key(key)?.1)).collect()
     }
 
-    /// The first holds of the index: one more than a command deletes, if there are so many.
+    /// The holds that expire first: as many as one `Expire` handles, and one more to become the new `first`.
     fn list(&self, view: &State) -> Vec<(u64, Ref)> {
         let mut holds: Vec<_> = self.first.into_iter().collect();
         let mut after = self.first.map(|first| Bytes::copy_from_slice(&index_key(first)));
@@ -92,7 +93,7 @@ impl Payments {
                 let units = order.units().into_values().fold(0, u64::saturating_add);
                 Ok(self.end_hold(view, record, OrderEvent::Captured { reference, units }))
             }
-            // Another reference reveals a second payment.
+            // The same reference makes this a repeat. A different reference means a second payment, which is refused.
             OrderState::Paid if order.payment == Some(Payment::External) && order.reference == reference => {
                 Ok(Outcome::Unchanged(Box::new(record.order), None))
             }
@@ -102,7 +103,8 @@ impl Payments {
         }
     }
 
-    /// An unknown order gets a tombstone. This forbids: a shop gives a purchase up, and a late copy of it is paid all the same.
+    /// Releases a hold. An unknown order is stored as released (a tombstone). Otherwise a delayed copy of a purchase
+    /// could be charged after the shop has given the purchase up.
     pub(super) fn release(&mut self, view: &mut State, order: &Locator) -> Result<Outcome, Refusal> {
         let record = match (orders::existing(view, order), order) {
             (Err(_), Locator::Name(name)) if breaks::is("no-tombstone") => {
@@ -128,7 +130,8 @@ impl Payments {
         self.decide(view, record, &user, event)
     }
 
-    /// Deletes the keys of the index that are due, and expires those of their orders that are still held. Nothing else deletes a key.
+    /// Expires the holds that are due, and deletes their index keys. A captured or released order also keeps its key
+    /// until then.
     pub(super) fn expire(&mut self, view: &mut State, now: LedgerTime) -> Outcome {
         let mut holds = self.expiries.list(view).into_iter().peekable();
         self.expiries.waits_for = None;
@@ -151,7 +154,8 @@ impl Payments {
         Outcome::Acknowledged
     }
 
-    /// When the first hold is due. There is no such time while that hold waits for room in a queue.
+    /// The time at which the next hold expires. `None` if there is none, or while that hold waits for room in the
+    /// outbox.
     pub(super) fn next_expiry(&self) -> Option<LedgerTime> {
         let Expiries { first, waits_for } = self.expiries;
         let (second, _) = first.filter(|_| waits_for.is_none_or(|shard| !self.outbox.is_full(shard)))?;

@@ -7,17 +7,17 @@ use kassa_contract::request::UserId;
 use kassa_protocols::ids::OpId;
 use kassa_protocols::tables::State;
 
-/// Everything that one user ever paid for one order.
+/// All payments that one user ever made for one cart.
 #[derive(Debug)]
 pub struct History {
     /// Oldest first, refunded ones included.
     pub payments: Vec<Payment>,
     pub closed: bool,
-    /// Oldest first, and any number of them.
+    /// The cart's idempotency keys, oldest first. Their number is not limited.
     pub keys: Vec<KeyEntry>,
-    /// Whether the shard's keys have checkouts of the order.
+    /// Whether the shard's table of idempotency keys has checkouts of this cart.
     pub has_more_keys: bool,
-    /// Edits of the order that came too late for a charge. A repeat of one must not take effect either.
+    /// Edits of the cart that arrived too late for a charge. A retry of such an edit must not take effect either.
     pub void_edits: Vec<OpId>,
 }
 
@@ -31,7 +31,7 @@ impl Payments {
         let mut record =
             CartPayments { incarnation: order.incarnation, closed, has_more_keys, ..CartPayments::default() };
         for payment in payments.into_iter().filter(|_| !closed) {
-            // A payment is made only where none stands.
+            // A new payment implies that no earlier prepayment was still valid.
             record.drop_unused();
             if payment.receipt.is_some() {
                 record.supersede(view);

@@ -1,13 +1,18 @@
-//! Payment: users, their credit, and what was paid for orders.
+//! Payment: users and their wallets, the payments for carts, and the orders of `/v1`.
 //!
-//! Applying [`Command::Charge`] is *the* decision of a checkout (the last-agent optimisation of two-phase
-//! commit, Gray 1978): there is no other record of it, and no window in which only a coordinator knows.
-//! A charge stays in the unfinished set until every stock shard has acknowledged its confirmation.
+//! Applying [`Command::Charge`] decides a cart's checkout, and applying [`Command::Place`] decides a purchase. This is
+//! the last-agent optimisation of two-phase commit (Gray 1978): the decision is replicated from the moment it exists.
+//! The transaction stays *unfinished* until every stock shard has acknowledged its confirmation.
 //!
-//! A payment record keeps the newest receipt of its order, refunded or not. It says all there is to know of those
-//! before it, and every replica derives the order module's copy from it. Payments name the order's incarnation and the
-//! user's: a batch of users voids payments without a receipt, what was bought stays bought; a batch of orders leaves
-//! nothing.
+//! A cart's payment record keeps only the newest receipt, refunded or not. Every replica derives the cart's copy of the
+//! receipt from that record. A batch that overwrites a user voids the user's prepayments, but not the completed
+//! checkouts. A batch that overwrites a cart voids all payments for the cart.
+//!
+//! # Layout
+//! - `commands`, `queries` and `records`: what a shard logs, answers and stores.
+//! - `customers`, `orders`, `holds` and `refunds`: the rules of `/v1`.
+//! - `charge`, `repeats` and `prepared`: a cart's checkout, its retries, and the votes of the blocking commit.
+//! - `restore` and `import`: building a shard from a backup, or from a converted cluster.
 
 mod charge;
 mod commands;
@@ -58,13 +63,13 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 
 const USERS: u8 = b'u';
-/// The table of what was paid for orders.
+/// The table of [`CartPayments`].
 pub const ORDERS: u8 = b'o';
-/// The table of the unfinished set.
+/// The table of decided transactions that stock has yet to acknowledge.
 pub const UNFINISHED: u8 = b'f';
 /// The table of the blocking commit's yes votes.
 const PREPARED: u8 = b'p';
-/// The table of the batches of users and orders.
+/// The table of the batches of users and carts.
 pub const BATCHES: u8 = b'b';
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -72,25 +77,27 @@ pub enum Outcome {
     Done(Answer),
     Refused(Refusal),
     Charged(Money),
-    /// Paid before, under this key or another.
+    /// The cart was paid before, under this idempotency key or another.
     AlreadyPaid(Money),
-    /// `Repeat` of an order that is not paid.
+    /// A `Repeat` found that the cart is not paid.
     NotPaid,
-    /// Its generation is not the newest: the order is read again. Or its user is locked.
+    /// Nothing has changed: the command is based on a stale copy of the cart, or the user is locked.
     Aborted,
-    /// A newer batch than the sender knows covers the order: the pod looks again.
+    /// A batch has overwritten the cart since the sender looked it up. The sender has to look again.
     Overwritten,
     #[default]
     Acknowledged,
-    /// Voted yes.
+    /// A yes vote in the blocking commit.
     Prepared,
-    /// The command has made or changed this order of `/v1`.
+    /// The command has created or changed this order of `/v1`. The amount is what the command's ledger entry counts as
+    /// sold.
     Decided(Box<Order>),
-    /// An earlier command had decided about the order. This one is a repeat of it, or has lost.
+    /// An earlier command has already decided. This command either repeats that one, or conflicts with it and is
+    /// declined.
     Unchanged(Box<Order>, Option<Declined>),
     /// The outbox has no room for this stock shard, and nothing has changed.
     QueueFull(ShardNo),
-    /// The rest of the query is for another thread.
+    /// The query needs a disk read, which another thread carries out.
     #[serde(skip)]
     Cold(Box<ColdRead>),
 }
@@ -110,7 +117,7 @@ impl From<Result<Answer, Refusal>> for Outcome {
     }
 }
 
-/// The transition function of a payment shard.
+/// The state machine of a payment shard.
 #[derive(Debug, Default)]
 pub struct Payments {
     users: Users,
@@ -156,19 +163,19 @@ impl Payments {
         self.user(view, id).ok_or_else(|| Refusal::UserNotFound(id.clone()))
     }
 
-    /// The batches of orders in this shard's own log.
+    /// The batches of carts that this shard has logged.
     #[must_use]
     pub fn order_batches(&self) -> &[BatchRecord] {
         &self.orders
     }
 
-    /// The newest batch of orders in this shard's own log that covers the order's id.
+    /// The newest batch in this shard's log that covers the cart's id.
     #[must_use]
     pub fn order_batch(&self, order: &OrderId) -> Option<&BatchRecord> {
         order.index().and_then(|index| newest_covering(&self.orders, index))
     }
 
-    /// What was paid for this life of the order; `Err` if this shard knows a newer one.
+    /// The payments for this incarnation of the cart. Fails with `Overwritten` if the shard knows a newer incarnation.
     pub fn order(&self, view: &mut impl View, order: &CartRef) -> Result<CartPayments, Outcome> {
         if self.order_batch(&order.order).is_some_and(|batch| batch.incarnation > order.incarnation) {
             return Err(Outcome::Overwritten);
@@ -181,14 +188,14 @@ impl Payments {
         }
     }
 
-    /// What `pay` or `cancel` of the order was told under `key`, if it took effect.
+    /// The stored answer to a `pay` or `cancel` of the cart under `key`, if that request took effect.
     pub fn credited(&self, view: &mut State, order: &CartRef, key: OpId) -> Option<Answer> {
         let user = self.user(view, &order.user)?.incarnation;
         let payments = self.order(view, order).ok()?;
         Self::credited_of(view, &payments, order, key, user)
     }
 
-    /// The charges not yet finished, with the stock shards to confirm to.
+    /// The decided transactions that are not finished yet, each with the stock shards that have to confirm it.
     #[must_use]
     pub const fn unfinished(&self) -> &BTreeMap<TxnId, Vec<ShardNo>> {
         &self.unfinished
@@ -264,7 +271,7 @@ impl Payments {
         })
     }
 
-    /// A debit that concerns no order.
+    /// Debits a wallet without reference to a cart.
     fn pay(&mut self, cx: &mut Context, key: OpId, id: &UserId, amount: Money) -> Result<Answer, Refusal> {
         let user = self.existing(cx.records, id)?;
         cx.once(key, user.incarnation, |cx| {
@@ -274,10 +281,10 @@ impl Payments {
         })
     }
 
-    /// The user and the payments of an order that takes `pay` and `cancel`.
+    /// Loads the user and the cart's payments for a `pay` or a `cancel`.
     ///
     /// # Errors
-    /// What is to be told at once: the first answer under this key, or why there is nothing to do.
+    /// The outcome to report instead: the stored answer if the request is a repeat, or else why it cannot proceed.
     fn open_order(
         &self,
         view: &mut State,
@@ -366,7 +373,7 @@ impl Payments {
         removed
     }
 
-    /// Puts an order's lines in the place of the edits that made them, unless their generation is closed.
+    /// Replaces a cart's edits with the resulting lines, unless their generation is already closed.
     fn fold(&mut self, view: &mut State, order: &CartRef, receipt: &Receipt) -> Outcome {
         let Ok(mut payments) = self.order(view, order) else { return Outcome::Aborted };
         if payments.closed || payments.charge().is_some() || payments.generation() != receipt.generation {
@@ -402,7 +409,7 @@ impl Machine for Payments {
     type Outcome = Outcome;
     type Event = Infallible;
     const DEFERRED: &[u8] = &[UNFINISHED, delivery::TABLE, holds::EXPIRIES, ledger::HEAD];
-    /// Receipts are derived from it.
+    /// The node copies receipts from this table into the carts.
     const WATCHED: Option<u8> = Some(ORDERS);
 
     fn apply(&mut self, cx: &mut Context, command: &Command) -> Outcome {

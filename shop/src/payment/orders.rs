@@ -1,7 +1,7 @@
 //! The orders of `/v1`. An order is one record in its customer's shard, whose log decides everything about it.
 //!
-//! Applying [`Place`] is the decision of a purchase, as `Charge` is of a checkout. [`super::holds`] and [`super::refunds`] have the
-//! later decisions, which reach stock through the outbox.
+//! `place` decides a purchase. [`super::holds`] and [`super::refunds`] make the later decisions, which reach stock
+//! through the outbox.
 
 use super::{Outcome, Payments, User};
 use crate::context::{PAGE_BYTES_MAX, View};
@@ -23,7 +23,8 @@ use std::sync::Arc;
 
 /// The table of orders, by ref.
 pub(super) const ORDERS: u8 = b's';
-/// Orders are read on the event loop. A customer's lie anywhere on the disk, and a scan reads them in sequence.
+/// The most orders in one page of a customer's list. Each is a random read on the event loop. A scan of all orders
+/// reads sequentially, so its pages are larger.
 const CHAINED_MAX: usize = 32;
 const SCANNED_MAX: u16 = 1_024;
 
@@ -32,13 +33,13 @@ const SCANNED_MAX: u16 = 1_024;
 pub struct Place {
     pub purchase: Arc<Purchase>,
     pub txn: TxnId,
-    /// The stock shards to confirm to.
+    /// The stock shards that have reserved units for the purchase.
     pub shards: Vec<ShardNo>,
     /// How many stock shards there are.
     pub stock_shards: u16,
     /// The unit price of each line.
     pub prices: Vec<Money>,
-    /// The latest that the time may be, by the leader's cluster clock. A hold counts from it.
+    /// An upper bound on the current time, from the leader's cluster clock. A hold's duration counts from this time.
     pub now: LedgerTime,
 }
 
@@ -63,7 +64,7 @@ pub(super) fn existing(view: &mut impl View, order: &Locator) -> Result<OrderRec
     Ok(find(view, order.to_ref()).ok_or(Declined::OrderNotFound)?)
 }
 
-/// What a purchase is told if there is an order under its id.
+/// The answer to a purchase whose order id is already in use. `None` if the id is new.
 pub fn placed_before(view: &mut impl View, purchase: &Purchase) -> Option<Result<Answer, Refusal>> {
     let OrderRecord { order, .. } = find(view, Ref::of(&purchase.name))?;
     Some(match order.payment {
@@ -127,7 +128,7 @@ impl Payments {
         Ok(order)
     }
 
-    /// An order that is released before its purchase.
+    /// An empty, released order. It blocks the id when a release arrives before its purchase.
     pub(super) fn tombstone(&self, name: &OrderName) -> Order {
         Order {
             name: name.clone(),
@@ -145,7 +146,7 @@ impl Payments {
         }
     }
 
-    /// Saves a new order, and its customer as `user`.
+    /// Saves a new order with its ledger entry. `user` is the customer's record after any debit.
     pub(super) fn add_order(
         &mut self,
         view: &mut State,
@@ -164,7 +165,8 @@ impl Payments {
         Outcome::Decided(Box::new(record.order))
     }
 
-    /// Makes a later decision: saves the order and its customer, and queues what stock has to do. Nothing changes if a queue is full.
+    /// Applies a capture, release, expiry or refund: saves the order and its customer, and queues the deliveries to
+    /// stock. Nothing changes if one of their queues is full.
     pub(super) fn decide(
         &mut self,
         view: &mut State,

@@ -1,12 +1,11 @@
 //! The payment side of the blocking two-phase commit: it votes, and then it waits for the decision.
 //!
-//! A yes vote promises that the charge can be made whenever it is decided, so that the user it debits is locked
-//! until then: nothing else changes the user, what it has paid, or whether its order is closed. The credit
-//! itself changes with the commit alone, and is read as it was until then. The vote, and the lock with it, is
-//! part of the replicated records: it outlives every leader, without a limit in time.
+//! A yes vote promises that the charge can still be made when the decision arrives. So the user is locked until then:
+//! no other command changes the user's wallet or payments, or removes the user's carts. Reads see the old credit until
+//! the commit. The vote and its lock are replicated, so they survive a change of leader, and they never time out.
 //!
-//! A batch over the user or the order is not held up: a charge that was promised before it is made as if it
-//! had been made before it.
+//! A batch does not wait for the lock. If a batch overwrites the user or the cart, the prepared charge counts as made
+//! before the batch.
 
 use super::charge::{Charge, Promise, stock_shards};
 use super::{Command, Outcome, PREPARED, Payments};
@@ -17,7 +16,7 @@ use kassa_protocols::ids::{ShardNo, TxnId};
 use kassa_protocols::tables::State;
 use std::collections::BTreeMap;
 
-/// What is known of a yes vote at any time.
+/// The part of a yes vote that is kept in memory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Prepared {
     pub user: UserId,
@@ -47,13 +46,13 @@ impl Votes {
         }
     }
 
-    /// Whether a command would change a user that is locked. No leader submits one so.
+    /// Whether the command would change a locked user. Leaders do not propose such commands.
     pub(super) fn forbid(&self, command: &Command) -> bool {
         !self.locked.is_empty() && command.user().is_some_and(|user| self.locked.contains_key(user))
     }
 }
 
-/// Where a yes vote is stored.
+/// The key under which a yes vote is stored.
 #[must_use]
 pub fn prepared_key(txn: TxnId) -> [u8; 24] {
     txn_key(PREPARED, txn)
@@ -66,7 +65,7 @@ impl Payments {
         &self.votes.prepared
     }
 
-    /// Votes: yes with a promise, or no with the outcome.
+    /// Votes on a charge. A yes vote is stored and locks the user. Any outcome but `Prepared` is a no.
     pub(super) fn prepare(&mut self, view: &mut State, charge: &Charge) -> Outcome {
         match self.judge(view, charge) {
             Ok((promise, ..)) => {
@@ -79,7 +78,7 @@ impl Payments {
         }
     }
 
-    /// Takes the promise of a vote, and its lock.
+    /// Removes a yes vote and unlocks its user. Returns the promised charge.
     fn redeem(&mut self, view: &mut State, txn: TxnId) -> Option<Promise> {
         let prepared = self.votes.prepared.remove(&txn)?;
         self.votes.locked.remove(&prepared.user);
@@ -88,13 +87,13 @@ impl Payments {
         Some(decode(&stored))
     }
 
-    /// The transaction was decided: the charge is made. Nothing happens if it has been.
+    /// Makes a prepared charge. A repeated commit does nothing.
     pub(super) fn commit(&mut self, view: &mut State, txn: TxnId) -> Outcome {
         let Some(promise) = self.redeem(view, txn) else { return Outcome::Acknowledged };
         let Promise { order, total, user_incarnation, debits, .. } = &promise;
         let payments = self.order(view, order).ok();
         let mut user = self.user(view, &order.user).filter(|user| user.incarnation == *user_incarnation);
-        // A batch over the order takes the record of the charge, and not its price back.
+        // A batch has overwritten the cart. The charge leaves no payment record, but the user is still debited.
         if payments.is_none()
             && *debits
             && let Some(user) = &mut user

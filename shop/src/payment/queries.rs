@@ -1,4 +1,4 @@
-//! What clients read of a payment shard.
+//! The queries that a payment shard answers.
 
 use super::{CartRef, Command, Outcome, Payments, orders};
 use crate::batch::{BatchRecord, Load};
@@ -13,17 +13,17 @@ use std::sync::Arc;
 
 pub enum Query {
     User(UserId),
-    /// Whether a payment of the user for the order stands.
+    /// Whether the user has a valid payment for the cart.
     Status(CartRef),
     Ledger(LedgerOp),
     Adjustment(UserId, AdjustmentId),
     Order(Locator),
-    /// The answer to a purchase whose id has an order.
+    /// The answer to a purchase whose order id is already in use.
     Placed(Arc<Purchase>),
 }
 
 impl Payments {
-    /// `Err` is a refusal, or says that a newer batch covers the order.
+    /// Answers a query. The error is a refusal, or says that a batch has overwritten the cart.
     pub(super) fn answer(&self, view: &mut impl View, query: &Query) -> Result<Outcome, Outcome> {
         match query {
             Query::User(id) => {

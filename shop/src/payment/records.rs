@@ -1,4 +1,4 @@
-//! The records of a payment shard: users, and what was paid for orders.
+//! The records of users, and of the payments for carts.
 
 use super::{ORDERS, USERS};
 use crate::batch::{BatchRecord, newest_covering};
@@ -19,10 +19,10 @@ use smallvec::SmallVec;
 pub struct User {
     pub incarnation: Incarnation,
     pub credit: Money,
-    /// See [`kassa_contract::ledger::Balance`].
+    /// Whether `/v1` has used the account. If so, no batch overwrites it.
     #[serde(skip)]
     pub kept: bool,
-    /// Of `/v1`. Each order names the one before.
+    /// The user's newest order of `/v1`. Each order links to the previous one.
     #[serde(skip)]
     pub newest_order: Option<Ref>,
 }
@@ -34,7 +34,8 @@ impl User {
     }
 }
 
-/// The order that a payment is for: its own life of the id.
+/// Identifies a cart together with the user who pays. The incarnation tells apart carts that batches created under the
+/// same id.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct CartRef {
     pub user: UserId,
@@ -42,13 +43,13 @@ pub struct CartRef {
     pub incarnation: Incarnation,
 }
 
-/// One payment for an order.
+/// One payment for a cart.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Payment {
     pub amount: Money,
     pub user_incarnation: Incarnation,
     pub refunded: bool,
-    /// Of a charge; `None` for one that came through `pay` and no checkout has used.
+    /// The receipt of the checkout. `None` for a prepayment: a `pay` that no checkout has used yet.
     pub receipt: Option<Receipt>,
 }
 
@@ -67,50 +68,49 @@ pub struct KeyEntry {
     pub answer: KeyAnswer,
 }
 
-/// Keys in an order's own record at the most. Of an order that is paid for and cancelled again and again, the
-/// older ones are among the shard's keys: the record is written whole with every change.
+/// The most idempotency keys in a cart's payment record, which is rewritten with every change. Older keys move to the
+/// shard's table of keys.
 const KEYS_MAX: usize = 8;
 
-/// Stands for the answer to an edit, which is the order as it stands.
+/// A placeholder to store under an edit's key. A repeated edit is answered with the current cart instead.
 const EDITED: Answer = Answer::PaymentStatus(false);
 
-/// What one user has paid for one order: the newest charge, refunded or not, or a payment that no checkout has used,
-/// or both.
+/// One user's payments for one cart: the newest charge (refunded or not), an unused prepayment, or both.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CartPayments {
-    /// It has to come first: see [`is_overwritten`].
+    /// This field must stay first, because [`is_overwritten`] decodes nothing else.
     pub incarnation: Incarnation,
     pub payments: SmallVec<[Payment; 1]>,
-    /// The order was removed: nothing is paid for it any more.
+    /// The cart was removed, and accepts no more payments.
     pub closed: bool,
-    /// More of its keys are among the shard's.
+    /// Whether the shard's table of idempotency keys has further keys of this cart.
     pub(super) has_more_keys: bool,
-    /// Oldest first.
+    /// The cart's most recent idempotency keys, oldest first.
     pub(super) keys: SmallVec<[KeyEntry; 1]>,
 }
 
 impl CartPayments {
-    /// The payment that stands: not refunded, and not voided by a batch of users.
+    /// The payment that is in force: neither refunded, nor voided by a batch of users.
     pub(super) fn standing(&mut self, user: Incarnation) -> Option<&mut Payment> {
         self.payments
             .iter_mut()
             .rev()
             .find(|p| !p.refunded && (p.receipt.is_some() || p.user_incarnation == user))
     }
-    /// The charge that the order's open generation builds on, or that the standing charge built on.
+    /// The cart's current generation of edits. For a paid cart, this is the generation that was charged.
     #[must_use]
     pub fn generation(&self) -> Option<TxnId> {
         let charges = self.payments.iter().filter_map(|p| Some((p.receipt.as_ref()?, p.refunded)));
         let (newest, refunded) = charges.max_by_key(|(receipt, _)| receipt.txn)?;
         if refunded { Some(newest.txn) } else { newest.generation }
     }
-    /// The charge that stands, if the order is paid.
+    /// The receipt of the unrefunded charge, if the cart is paid.
     #[must_use]
     pub fn charge(&self) -> Option<&Receipt> {
         self.payments.iter().rev().filter(|p| !p.refunded).find_map(|p| p.receipt.as_ref())
     }
-    /// Whether an edit that came in at the shard time `stamp` may be part of that generation: not if its order was
-    /// paid, or may have been, at any moment since. An earlier attempt may have been refused for that.
+    /// Whether an edit that arrived at shard time `stamp` may join `generation`. It may not if the cart could have been
+    /// paid at any time since, because an earlier attempt of the edit could then have been refused.
     #[must_use]
     pub fn may_edit(&self, generation: Option<TxnId>, stamp: ShardTime, now: ShardTime) -> bool {
         let unpaid_since =
@@ -130,7 +130,7 @@ impl CartPayments {
         answer: KeyAnswer,
     ) {
         let kept_since = keys::kept_since(view.time);
-        // An entry of the same key is of an earlier life of the user, which nobody asks for any more.
+        // An existing entry with this key belongs to an earlier incarnation of the user, and is obsolete.
         self.keys.retain(|entry| entry.time >= kept_since && entry.key != key);
         if self.keys.len() >= KEYS_MAX {
             let KeyEntry { key, time, user_incarnation, answer } = self.keys.remove(0);
@@ -141,13 +141,13 @@ impl CartPayments {
         self.keys.push(KeyEntry { key, time: view.time, user_incarnation, answer });
     }
 
-    /// Drops the payments that no checkout has used, where none of them counts any more.
+    /// Drops all prepayments. The caller has made sure that none of them is still in force.
     pub(super) fn drop_unused(&mut self) {
         self.payments.retain(|payment| payment.receipt.is_some());
     }
 
-    /// Makes room for a new receipt. It says all there is to know of the earlier ones, but for the edits that they
-    /// cover: the shard's keys remember those, so that none is made twice.
+    /// Drops the earlier receipts before a new one is added. The ids of their edits move to the shard's idempotency
+    /// keys, so that a retry does not apply an edit twice.
     pub(super) fn supersede(&mut self, view: &mut State) {
         if breaks::is("receipts-kept") {
             return;
@@ -159,7 +159,7 @@ impl CartPayments {
         self.payments.retain(|payment| payment.receipt.is_none());
     }
 
-    /// Has the shard's keys remember an edit that no receipt here covers.
+    /// Stores the id of an edit that no receipt covers among the shard's idempotency keys.
     pub(super) fn remember_edit(&mut self, view: &mut State, edit: OpId) {
         keys::remember(view, edit, self.incarnation, &EDITED);
         self.has_more_keys = true;
@@ -167,8 +167,8 @@ impl CartPayments {
 }
 
 impl KeyAnswer {
-    /// The answer itself, and the life of order and user that it is of. Batches are numbered, so that the newer
-    /// one of two lives tells both; a checkout stands whatever becomes of the user.
+    /// The full answer, and the incarnation under which to store it. A `Credit` uses the newer of the cart's and the
+    /// user's incarnations, so that a batch over either invalidates it. The other answers depend only on the cart.
     fn of(self, order: &CartRef, user_incarnation: Incarnation) -> (Incarnation, Answer) {
         match self {
             Self::CheckedOut(total_cost) => {
@@ -191,7 +191,7 @@ pub(super) fn order_key(order: &CartRef) -> Key {
     key_in(ORDERS, &[&[length], order.user.0.as_bytes(), order.order.0.as_bytes()])
 }
 
-/// The user and order that a key of the [`ORDERS`] table names.
+/// The user and the cart that a key of the [`ORDERS`] table names.
 #[must_use]
 pub fn order_of_key(key: &[u8]) -> Option<(UserId, OrderId)> {
     let (&length, rest) = key.strip_prefix(&[ORDERS])?.split_first()?;
@@ -199,17 +199,17 @@ pub fn order_of_key(key: &[u8]) -> Option<(UserId, OrderId)> {
     Some((std::str::from_utf8(user).ok()?.into(), std::str::from_utf8(order).ok()?.into()))
 }
 
-/// What a value of the [`ORDERS`] table says.
+/// Decodes a value of the [`ORDERS`] table.
 #[must_use]
 pub fn order_payments(stored: &[u8]) -> CartPayments {
     decode(stored)
 }
 
-/// Whether a record of the [`ORDERS`] table is of an order that one of these batches has replaced.
+/// Whether a record of the [`ORDERS`] table belongs to a cart that one of these batches has overwritten.
 #[must_use]
 pub fn is_overwritten(batches: &[BatchRecord], key: &[u8], stored: &[u8]) -> bool {
     let index = order_of_key(key).and_then(|(_, order)| order.index());
     let newest = index.and_then(|index| newest_covering(batches, index));
-    // The record begins with its order's life, and the rest takes long to decode.
+    // Decode only the first field, the cart's incarnation. Decoding the rest is slow.
     newest.is_some_and(|batch| decode::<Incarnation>(stored) < batch.incarnation)
 }

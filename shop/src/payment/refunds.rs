@@ -1,4 +1,4 @@
-//! Refunds. One command updates the order, credits the wallet if that paid, and queues the restock.
+//! Refunds. One command updates the order, credits the wallet if the order was paid from it, and queues any restock.
 
 use super::{Outcome, Payments, orders};
 use crate::ledger::OrderEvent;
@@ -48,7 +48,7 @@ impl Payments {
 }
 
 fn refunded_lines(order: &Order, asked: &[(LineName, Returned)]) -> Result<Vec<(usize, Returned)>, Declined> {
-    // `None` is a SKU on several lines.
+    // Maps each SKU to the index of its line, or to `None` if several lines have the SKU.
     let mut line_of = BTreeMap::new();
     for (index, line) in order.lines.iter().enumerate() {
         line_of.entry(&line.sku).and_modify(|known| *known = None).or_insert(Some(index));

@@ -1,4 +1,5 @@
-//! Repeats: what a key was told before, and checkouts of an order that is paid already.
+//! Repeated requests about a cart: the stored answers of idempotency keys, and checkouts of a cart that is already
+//! paid.
 
 use super::records::{KeyAnswer, KeyEntry};
 use super::{CartPayments, CartRef, Outcome, Payments};
@@ -9,7 +10,7 @@ use kassa_protocols::ids::{Incarnation, OpId};
 use kassa_protocols::tables::State;
 
 impl Payments {
-    /// Whether the order is paid, or a checkout under `key` has taken effect.
+    /// Whether the cart is paid, or a checkout under `key` has taken effect.
     pub fn is_repeat(&self, view: &mut State, order: &CartRef, key: OpId) -> bool {
         self.order(view, order)
             .is_ok_and(|it| it.charge().is_some() || Self::checked_out_of(view, &it, order, key).is_some())
@@ -32,7 +33,8 @@ impl Payments {
         }
     }
 
-    /// What `pay` or `cancel` of the order was told under `key`, on this life of the user, if it took effect.
+    /// The stored answer to a `pay` or `cancel` under `key`, if the request took effect on this incarnation of the
+    /// user.
     pub(super) fn credited_of(
         view: &mut State,
         payments: &CartPayments,
@@ -52,7 +54,7 @@ impl Payments {
         told.filter(|answer| matches!(answer, Answer::Credit { user, .. } if *user == order.user))
     }
 
-    /// Whether the edit `key` of the order is part of a charge, or of one before it.
+    /// Whether the edit `key` is included in the cart's newest receipt or in an earlier one.
     pub fn has_edited(&self, view: &mut State, order: &CartRef, key: OpId) -> bool {
         let Ok(payments) = self.order(view, order) else { return false };
         let mut receipts = payments.payments.iter().filter_map(|payment| payment.receipt.as_ref());
@@ -60,7 +62,8 @@ impl Payments {
             || payments.has_more_keys && keys::find(view, key, order.incarnation).is_some()
     }
 
-    /// A checkout of a paid order: any number of clients may ask for that, each under a key of its own.
+    /// Answers a checkout of a paid cart. Any number of clients may send one, so their keys go into the shard's table
+    /// and not into the cart's record.
     pub(super) fn repeat_paid(
         view: &mut State,
         key: OpId,

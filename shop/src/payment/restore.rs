@@ -1,4 +1,5 @@
-//! Makes a payment shard of a backup. Stock is completed before the cluster starts, so no charge is unfinished, and the outbox is empty.
+//! Restores a payment shard from a backup. The restore carries out all decisions at stock before the cluster starts, so
+//! the shard has no unfinished transactions and an empty outbox.
 
 use super::holds::Expiries;
 use super::orders::{self, OrderRecord};
@@ -20,11 +21,13 @@ use kassa_protocols::ids::{Ballot, Module, OpId, ShardNo, TxnId};
 use kassa_protocols::placement::{shard_of, shard_of_hash};
 use kassa_protocols::tables::State;
 
-/// Stands for the transaction of each restored order. No leader has this ballot, so it is never unfinished.
+/// A placeholder for the transaction of each restored order. No leader has this ballot, so no unfinished transaction
+/// has this id.
 const FINISHED: TxnId = TxnId { shard: ShardNo(0), ballot: Ballot::ZERO, n: 0 };
 
 impl CartPayments {
-    /// Whether it has a payment that no checkout has used. That may be void: see [`Payments::is_prepaid`].
+    /// Whether the cart has a payment that no checkout has used. A batch may have voided the payment: see
+    /// [`Payments::is_prepaid`].
     #[must_use]
     pub fn has_prepayment(&self) -> bool {
         self.payments.iter().any(|payment| !payment.refunded && payment.receipt.is_none())
@@ -56,7 +59,8 @@ impl Payments {
             .collect()
     }
 
-    /// Whether the payment that stands for a cart is one that no checkout has used. A batch of users makes such a payment void.
+    /// Whether the cart has a prepayment that is in force: no checkout has used it, and no batch of users has voided
+    /// it.
     pub fn is_prepaid(&self, state: &mut State, cart: &CartRef) -> bool {
         let found = self.user(state, &cart.user).zip(self.order(state, cart).ok());
         found.is_some_and(|(user, mut record)| {
@@ -64,7 +68,8 @@ impl Payments {
         })
     }
 
-    /// Gives back the prepayment for a cart that is gone, as `cancel` does. Whether there was one to give back.
+    /// Refunds the prepayment for a cart that no longer exists, as `cancel` does. Returns whether anything was
+    /// refunded.
     pub fn return_prepayment(&mut self, state: &mut State, cart: &CartRef) -> bool {
         self.is_prepaid(state, cart) && matches!(self.cancel(state, OpId(0), cart), Outcome::Done(_))
     }
@@ -82,10 +87,11 @@ impl Payments {
         save(state, &orders::key(at), &OrderRecord { order, reserved, previous });
     }
 
-    /// The scan may have the order already, also in a later version.
+    /// Applies a ledger entry to its order, unless the scan already has that version of the order or a later one.
     fn replay_order(&mut self, state: &mut State, Posting { account, change, .. }: &Posting, shape: Shape) {
         if let Change::Placed(order) = change {
-            // Customers are scanned before their orders. So a customer whose order the scan lacks names the order before that one.
+            // Customers are scanned before orders. So if the scan lacks this order, the customer's record still points
+            // to the previous order.
             if orders::find(state, Ref::of(&order.name)).is_none() {
                 let previous = self.user(state, &order.name.customer).and_then(|user| user.newest_order);
                 self.import_order_record(state, Order::clone(order), previous, shape);
@@ -105,7 +111,8 @@ impl Payments {
     }
 }
 
-/// Saves a cart's payments, without keys. Where carts are dropped, only a prepayment is still needed.
+/// Saves a cart's payments without their idempotency keys. A restore that drops carts saves only records with a
+/// prepayment.
 fn import_cart(
     state: &mut State,
     user: UserId,

@@ -6,13 +6,13 @@ use kassa_protocols::ids::{Module, PodId, Shard};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// Shards that move at a time, where some wait for a pod that is away.
+/// The most shards that move at a time, including moves that wait for a pod that is down.
 const MOVES_MAX: usize = 4;
-/// A module that is late moves one shard at a time for each so many pods.
+/// A module that is behind schedule may have one concurrent move per this many pods.
 const PODS_A_MOVE: usize = 3;
 
 impl Plan {
-    /// The shards of which somebody is yet to come or to go.
+    /// The shards in which a replica has yet to join or leave.
     pub(super) fn moving(&self, is_up: impl Fn(PodId) -> bool) -> impl Iterator<Item = (Shard, &Holding)> {
         let shards = self.shards.iter().map(|(&shard, holding)| (shard, holding));
         shards.filter(move |(_, holding)| holding.is_moving(&is_up))
@@ -23,7 +23,8 @@ impl Plan {
         self.moving(is_up).next().is_some()
     }
 
-    /// How many moves there are yet, those under way included, if each pod is there that is to come.
+    /// The number of remaining moves, including those in progress. Each wanted pod that has not joined yet counts as
+    /// one move.
     pub fn left_to_move(&self, is_up: impl Fn(PodId) -> bool) -> u16 {
         let here = &self.pods_by_module();
         let newest = self.wanted_pods().last().map_or(0, |pod| pod.0 + 1);
@@ -43,7 +44,7 @@ impl Plan {
         u16::try_from(left).unwrap_or(u16::MAX)
     }
 
-    /// For each module that is to move replicas: about how many. Moves under way count as done.
+    /// An estimate of how many replicas each module still has to move. Moves in progress count as done.
     pub(super) fn surplus(&self) -> BTreeMap<Module, usize> {
         let none = BTreeMap::new();
         let surplus = |(module, pods): (Module, Vec<PodId>)| {
@@ -55,11 +56,13 @@ impl Plan {
         self.pods_by_module().into_iter().map(surplus).filter(|(_, surplus)| *surplus > 0).collect()
     }
 
-    /// The next shard that should move, and who should hold it then; `is_up` says who can be sent anything.
+    /// The next shard to move, and the pods that should then hold it. Only a pod that `is_up` is given a shard.
     ///
-    /// First come moves that may never end, since they wait for a pod that is not wanted any more and may be gone for good. Then
-    /// shards go away from pods that leave. The highest of these is emptied first, so that it can stop early. Then shards go from
-    /// the fullest pod to the emptiest, and last leaders are spread, which moves no data.
+    /// In order of priority:
+    /// 1. Redirect a stuck move, which waits for a pod that may be gone for good.
+    /// 2. Empty the leaving pods, the highest-numbered first, so that it can stop early.
+    /// 3. Move shards from the fullest pod to the emptiest.
+    /// 4. Balance the leaders, which moves no data.
     #[must_use]
     pub fn next_move(&self, is_up: impl Fn(PodId) -> bool) -> Option<(Shard, Vec<PodId>)> {
         if let Some(stuck) = self.stuck_move(&is_up) {
@@ -73,11 +76,12 @@ impl Plan {
         here.iter().find_map(|(&module, pods)| Loads::new(self, &moving, module, pods).next(&is_up))
     }
 
-    /// The same, in a module that moves no shard, or that is `late` and moves few. `may_take` says which
-    /// pods may be given a shard. None begins while another is stuck: [`Self::next_move`] is asked only after a pause.
+    /// Like [`Self::next_move`], but only for a module that has no move in progress, or that is `late` and has few.
+    /// `may_take` says which pods may receive a shard. Returns `None` while a move is stuck, so that the pause occurs
+    /// after which [`Self::next_move`] is called.
     ///
-    /// Where leaders are `gathered`, and the lowest pod is to hold all shards, it gets them first. It leads all from then on, and
-    /// the other copies go to followers, for which no customer waits.
+    /// If leaders are `gathered` on the lowest pod, and that pod is to hold all shards, it receives them first. The
+    /// remaining copies then go to followers, which no customer waits for.
     #[must_use]
     pub fn next_paced_move(
         &self,
@@ -107,7 +111,7 @@ impl Plan {
         })
     }
 
-    /// A move that may never end, and who should hold its shard instead.
+    /// A shard whose move may never end, and the pods that should hold the shard instead.
     fn stuck_move(&self, is_up: impl Fn(PodId) -> bool) -> Option<(Shard, Vec<PodId>)> {
         let (here, moving) = (&self.pods_by_module(), &self.moving(&is_up).collect());
         let instead =
@@ -115,8 +119,8 @@ impl Plan {
         self.moving(&is_up).find_map(instead).filter(|_| !breaks::is("stuck-move-kept"))
     }
 
-    /// Who should hold a shard that moves instead of a pod that may not have it any more, if the move waits for that pod: it is
-    /// the one that is to come, or it is away. Whoever held the shard until now still does, and comes first.
+    /// New wanted pods for a shard whose move waits for a pod that should no longer hold it. That pod is either the
+    /// move's destination, or down. A pod that still has a replica of the shard is the preferred substitute.
     fn without_gone(
         &self,
         here: &BTreeMap<Module, Vec<PodId>>,
@@ -145,7 +149,7 @@ impl Plan {
     }
 }
 
-/// The same pods, with one in the place of another.
+/// Returns `wanted` with `from` replaced by `to`.
 fn swap(wanted: &[PodId], from: PodId, to: PodId) -> Vec<PodId> {
     wanted.iter().map(|&pod| if pod == from { to } else { pod }).collect()
 }
@@ -156,7 +160,7 @@ struct Loads<'a> {
     moving: &'a BTreeMap<Shard, &'a Holding>,
     module: Module,
     pods: &'a [PodId],
-    /// How many of them each pod is to hold, and to lead.
+    /// The number of the module's shards that each pod is to hold, and to lead.
     held: BTreeMap<PodId, usize>,
     led: BTreeMap<PodId, usize>,
 }
@@ -189,7 +193,7 @@ impl<'a> Loads<'a> {
         self.led.get(&pod).copied().unwrap_or_default()
     }
 
-    /// The pod with the fewest shards that may have this one as well.
+    /// The free pod with the fewest shards, among those that are not in `wanted`.
     fn emptiest(&self, wanted: &[PodId], is_free: impl Fn(PodId) -> bool) -> Option<PodId> {
         let others = self.pods.iter().copied().filter(|pod| !wanted.contains(pod) && is_free(*pod));
         others.min_by_key(|&pod| (if breaks::is("lowest-pod-takes") { 0 } else { self.held(pod) }, pod))
@@ -203,13 +207,13 @@ impl<'a> Loads<'a> {
             .any(|(shard, it)| shard.module == self.module && it.wanted.contains(&pod) && is_newest(it))
     }
 
-    /// A pod is sent one shard of a module at a time.
+    /// The module's next move. A pod receives only one shard of a module at a time.
     fn next(&self, may_take: impl Fn(PodId) -> bool) -> Option<(Shard, Vec<PodId>)> {
         let emptiest = |wanted: &[PodId]| self.emptiest(wanted, |pod| may_take(pod) && !self.receives(pod));
         let away = self.settled().filter_map(|(shard, wanted)| {
             let leaves = wanted.iter().copied().filter(|pod| !self.pods.contains(pod)).max()?;
             let to = emptiest(wanted)?;
-            // A shard that is on empty pods already has few good places to go, so it goes while they have room.
+            // A shard whose other replicas are on the emptiest pods has few good destinations, so it moves first.
             let beside = wanted.iter().filter(|pod| self.pods.contains(pod)).map(|&pod| self.held(pod));
             Some(((Reverse(leaves), self.held(to), beside.sum::<usize>()), shard, swap(wanted, leaves, to)))
         });
@@ -231,8 +235,9 @@ impl<'a> Loads<'a> {
         self.spread_leaders()
     }
 
-    /// A leadership that goes on its way to a pod that has the fewest, perhaps by way of others. The search begins at all
-    /// such pods, since there may be no way to some of them.
+    /// The next change of preferred leader towards an even spread. A breadth-first search finds a chain of handovers
+    /// from a busy pod to a pod that leads the fewest shards. The search starts from all such pods, since some may be
+    /// unreachable.
     fn spread_leaders(&self) -> Option<(Shard, Vec<PodId>)> {
         let least = self.pods.iter().map(|&pod| self.led(pod)).min()?;
         let mut reached: Vec<PodId> =

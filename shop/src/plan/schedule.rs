@@ -1,4 +1,4 @@
-//! Whether a change of size is late, or has time to rest.
+//! Paces the moves of shards when the cluster changes its size.
 //!
 //! Customers notice the least if one shard moves at a time, with pauses between moves. So a pause is cut short, and more
 //! shards move, only while the change is behind its schedule. That spreads its moves evenly over the time that it should take.
@@ -8,12 +8,13 @@ use kassa_protocols::ids::Module;
 use kassa_protocols::time::{Span, Time};
 use std::collections::BTreeMap;
 
-/// So long a move takes for its steps alone. It has copied next to nothing, and no pause follows it.
+/// The time that a move takes when there is almost nothing to copy. No pause follows such a move.
 const QUICK: Span = Span::from_millis(300);
-/// A pause takes so many times as long as the copying before it.
+/// The length of a pause, as a multiple of the time that the move before it spent copying.
 const PAUSE_TIMES: u64 = 4;
 
-/// Every pod keeps this in memory, so that the next leader of the cluster group goes on at the same pace.
+/// The progress of a change of size. Every pod tracks it in memory, so that a new leader of the cluster group keeps the
+/// pace.
 #[derive(Debug, Default)]
 pub struct Schedule {
     changes: BTreeMap<Module, Change>,
@@ -57,8 +58,8 @@ impl Schedule {
         now < self.pause_until && !self.changes.is_empty() && self.late(now, aim).is_empty()
     }
 
-    /// The modules that have more moves left than they should by now, if a change takes `aim`. Pods that leave get a seventh of
-    /// that time to stop.
+    /// The modules that are behind schedule, if the whole change should take `aim`. When pods leave, the last seventh
+    /// of that time is set aside for them to stop.
     #[must_use]
     pub fn late(&self, now: Time, aim: Span) -> Vec<Module> {
         let aim = if self.pods_leave { aim.0 - aim.0 / 7 } else { aim.0 };

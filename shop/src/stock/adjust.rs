@@ -1,4 +1,4 @@
-//! What `/v1` does to one item: its price, and adjustments and counts of its units.
+//! The writes of `/v1` to an item: setting its price, and adjusting or counting its units.
 
 use super::{Item, Outcome, Stock};
 use crate::context::Context;
@@ -13,7 +13,7 @@ use kassa_protocols::tables::State;
 /// An adjustment that has passed its checks.
 enum Checked {
     Repeat(Adjusted),
-    /// With the units that are available afterwards.
+    /// A new adjustment, and the number of units that are available after it.
     New(u64, Adjustment),
 }
 
@@ -25,7 +25,7 @@ impl Stock {
         let item = before.clone().unwrap_or(Item::new(Incarnation(0), *price, 0));
         cx.once(key, item.incarnation, |cx| {
             let checked = adjustment.as_ref().map(|it| self.check(cx.records, sku, &item, it)).transpose();
-            // A repeat of a row has raised the version itself.
+            // A repeated row skips the version check, since its first attempt has raised the version.
             if !matches!(checked, Ok(Some(Checked::Repeat(_)))) || item.price != *price {
                 self.check_version(cx.records, sku, *if_version)?;
             }
@@ -59,8 +59,8 @@ impl Stock {
         if version == wanted { Ok(()) } else { Err(Declined::VersionMismatch(version).into()) }
     }
 
-    /// A count needs an item without reservations. This forbids: a sale is answered, a count sets 10, and the late `Confirm` makes
-    /// it 9.
+    /// Checks an adjustment. A count is refused while units are reserved. Otherwise a count could set 10 units after a
+    /// sale was answered, and the sale's late `Confirm` would leave 9.
     fn check(
         &self,
         view: &mut State,
@@ -108,7 +108,7 @@ impl Stock {
 }
 
 impl Outcome {
-    /// Whether a count has met a reservation, which may end in a moment.
+    /// Whether a count was refused because units are reserved. A retry may succeed in a moment.
     #[must_use]
     pub fn is_item_busy(&self) -> bool {
         matches!(self, Self::Refused(Refusal::V1(why)) if **why == Declined::ItemBusy)

@@ -1,4 +1,4 @@
-//! What a stock shard is told, and what it answers.
+//! The commands in a stock shard's log, and their outcomes.
 
 use super::ReservedLine;
 use crate::batch::BatchRecord;
@@ -15,14 +15,14 @@ use smallvec::SmallVec;
 /// Items of one stock shard, and how many units of each. Like the two lists below it usually has one element, which takes
 /// no allocation.
 pub type Units = SmallVec<[(ItemId, u64); 1]>;
-/// What a stock shard has set aside for a transaction.
+/// The units that a stock shard has reserved for a transaction.
 pub type Reserved = SmallVec<[ReservedLine; 1]>;
-/// The prices of those items, in their order.
+/// The price of each reserved item, in the order of the reservation's lines.
 pub type Prices = SmallVec<[Money; 1]>;
 /// Transactions of one payment shard in one stock shard.
 pub type Txns = SmallVec<[TxnId; 1]>;
 
-/// What units are reserved for. The entries of their sale name it.
+/// The cart or order for which units are reserved. The ledger entries of the sale name it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Purpose {
     Cart(OrderId),
@@ -63,10 +63,10 @@ pub enum Command {
         watermark: TxnId,
     },
     Watermark(TxnId),
-    /// Never logged, like the next one. Both keep their places, since the variants after them are released.
+    /// `Find` and `Nothing` are never logged. Removing them would change the encoding of the later variants.
     Find(ItemId),
     Nothing,
-    /// A `Reserve` of the blocking commit: what it sets aside is locked.
+    /// The blocking commit's `Reserve`, which also locks the items.
     Lock {
         txn: TxnId,
         lines: Units,
@@ -89,7 +89,7 @@ pub enum Command {
         item: ItemId,
         adjustment: Box<StockAdjustment>,
     },
-    /// From the outbox of this payment shard, oldest first.
+    /// Applies deliveries from a payment shard's outbox, oldest first.
     Deliver {
         payment: ShardNo,
         deliveries: Vec<Delivery>,
@@ -102,19 +102,19 @@ pub enum Command {
 pub enum Outcome {
     Done(Answer),
     Refused(Refusal),
-    /// All lines are set aside.
+    /// All lines are reserved.
     Granted(Reserved),
-    /// Cannot be covered now, but may once units come back.
+    /// Too few units are available now, but there may be enough once other reservations are released.
     Busy,
-    /// Below its payment shard's watermark: its coordinator is deposed.
+    /// The transaction is below its payment shard's watermark, so its coordinator is out of date.
     Fenced,
     #[default]
     Acknowledged,
-    /// `Granted`, for a purchase.
+    /// All lines of a purchase are reserved, at these prices.
     Priced(Prices),
     /// All deliveries of the payment shard up to this one are applied.
     Delivered(DeliveryNo),
-    /// The rest of the query is for another thread.
+    /// The query needs a disk read, which another thread carries out.
     #[serde(skip)]
     Cold(Box<ColdRead>),
 }
@@ -169,7 +169,8 @@ impl Command {
             || matches!(self, Self::Put { row, .. } if row.adjustment.as_ref().is_some_and(is_count))
     }
 
-    /// What the command means for one item, for operators. `reserved` has the item's reservations that have not ended so far.
+    /// Describes for operators how the command affects this item. `reserved` tracks the item's open reservations from
+    /// one call to the next.
     pub fn describe(self, id: &ItemId, reserved: &mut Vec<(TxnId, u64)>) -> Option<String> {
         let mut end = |txns: &[TxnId]| {
             let ended = reserved.extract_if(.., |(txn, _)| txns.contains(txn));
@@ -194,7 +195,7 @@ impl Command {
             | Self::ReserveFor { txn, lines, .. }
             | Self::Lock { txn, lines, .. } => {
                 let &(_, units) = lines.iter().find(|(item, _)| item == id)?;
-                // A coordinator may ask twice.
+                // A coordinator may repeat a `Reserve`, which must count only once.
                 end(&[txn]);
                 reserved.push((txn, units));
                 format!("reserve {units} for checkout {txn}")

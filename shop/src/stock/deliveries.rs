@@ -1,4 +1,4 @@
-//! Stock's end of the outbox. Payment has decided already, so stock never refuses a delivery.
+//! Applies the deliveries from payment's outbox. Payment has already decided, so stock never refuses a delivery.
 
 use super::{Outcome, Stock};
 use crate::delivery::Delivery;
@@ -10,7 +10,7 @@ use kassa_protocols::ids::ShardNo;
 use kassa_protocols::tables::State;
 
 impl Stock {
-    /// The last delivery of that payment shard which is applied.
+    /// The number of the last delivery that was applied from this payment shard.
     #[must_use]
     pub fn mark(&self, payment: ShardNo) -> DeliveryNo {
         self.marks.get(&payment).copied().unwrap_or_default()
@@ -18,8 +18,8 @@ impl Stock {
 
     /// Applies the deliveries above the mark of their payment shard, and raises the mark.
     ///
-    /// A delivery first confirms its order's transaction. This forbids: a capture overtakes the `Confirm`, finds no units held, and
-    /// they stay held for good.
+    /// A delivery first confirms its order's transaction. Otherwise a capture that overtakes the `Confirm` would find
+    /// no held units, and the units would then stay held for ever.
     pub(super) fn deliver(&mut self, view: &mut State, payment: ShardNo, deliveries: &[Delivery]) -> Outcome {
         let mut mark = self.mark(payment);
         for Delivery { number, confirm, cause, lines } in deliveries {

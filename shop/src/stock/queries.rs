@@ -1,4 +1,4 @@
-//! What clients read of a stock shard.
+//! The queries that a stock shard answers.
 
 use super::{Command, Outcome, Reservation, Stock};
 use crate::batch::BatchRecord;

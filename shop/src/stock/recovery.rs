@@ -1,4 +1,4 @@
-//! What a forced recovery does to a stock shard, outside of any pod. No command does these things.
+//! The changes that a forced recovery makes to a stock shard. They are made while no pod runs, and bypass the log.
 
 use super::{Item, Owed, Stock};
 use crate::ledger::{Change, Move, MoveKind};
@@ -18,10 +18,10 @@ impl Stock {
         open.into_iter().for_each(|txn| self.release(state, txn));
     }
 
-    /// Sets how many of an item's units are held, with an entry that names no order. Gives the number before.
+    /// Sets the number of an item's held units, with a ledger entry that names no order. Returns the previous number.
     ///
     /// # Panics
-    /// If the item has not so many units.
+    /// If the item has too few units.
     pub fn set_held(&mut self, state: &mut State, id: &ItemId, held: u64) -> u64 {
         let Some(item) = self.item(state, id) else { return 0 };
         if held != item.held {
@@ -34,8 +34,8 @@ impl Stock {
         item.held
     }
 
-    /// Prepares [`Self::complete`], so that a sale gets its units whether they are held or available. Gives how many of the units
-    /// that were paid for are not on hand at all.
+    /// Shifts units between held and available, so that [`Self::complete`] finds the units of a sale. Returns how many
+    /// of the sold units are not on hand at all.
     pub fn find_units_for(&mut self, state: &mut State, id: &ItemId, owed: &Owed) -> u64 {
         let item = self.item(state, id);
         let (on_hand, held) = item.as_ref().map_or((0, 0), |item| (item.available + item.held, item.held));
@@ -53,7 +53,7 @@ impl Stock {
         units.saturating_sub(on_hand)
     }
 
-    /// Makes the entry of a decision, and moves none of its units.
+    /// Records a decision in the ledger without moving any of its units.
     pub fn pass_over(&mut self, state: &mut State, id: &ItemId, units: u64, cause: Move) {
         if let Some(item) = self.item(state, id) {
             self.save(state, id, &item, Some(Change::Moved { cause, units: 0, left: units }));

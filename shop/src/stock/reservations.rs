@@ -11,27 +11,29 @@ use std::fmt;
 
 pub const RESERVATIONS: u8 = b'r';
 pub const WATERMARKS: u8 = b'w';
-/// The purposes of reservations. They have a table of their own, since the format of the others is released.
+/// The table of the reservations' purposes. It is separate, because the released format of a reservation has no such
+/// field.
 pub const PURPOSES: u8 = b'c';
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reservation {
-    /// It is confirmed. It stays until the watermark passes it, so that a late copy of its `Reserve` takes no units.
+    /// Whether the reservation is confirmed. It is remembered until the watermark passes it, so that a late copy of its
+    /// `Reserve` takes no units.
     pub sold: bool,
     pub lines: Reserved,
-    /// Until the reservation is sold, if its `Reserve` named one.
+    /// The cart or order that the `Reserve` named, if any. Cleared when the reservation is confirmed.
     #[serde(skip)]
     pub purpose: Option<Purpose>,
 }
 
-/// One queue for each payment shard, by its number.
+/// A queue of reservations for each payment shard, indexed by shard number.
 #[derive(Default)]
 pub struct Reservations(Vec<Queue>);
 
 #[derive(Default)]
 struct Queue {
     watermark: Option<TxnId>,
-    /// In order of id. Nearly all come at the back and leave at the front.
+    /// Sorted by transaction id. Nearly all reservations are added at the back and removed at the front.
     open: VecDeque<(TxnId, Reservation)>,
 }
 
@@ -43,7 +45,8 @@ impl Queue {
         self.open.binary_search_by_key(&txn, |(id, _)| *id)
     }
 
-    /// There is a queue for each pair of shards, so an empty one keeps no buffer.
+    /// Frees the buffer of an empty queue. There are many queues: one for each pair of a payment shard and a stock
+    /// shard.
     fn shrink(&mut self) {
         if self.open.is_empty() {
             self.open = VecDeque::new();
@@ -97,7 +100,7 @@ impl Reservations {
         self.0.iter().filter_map(|queue| queue.watermark)
     }
 
-    /// In order of id.
+    /// All reservations, sorted by transaction id.
     pub fn iter(&self) -> impl Iterator<Item = &(TxnId, Reservation)> {
         self.0.iter().flat_map(|queue| &queue.open)
     }
@@ -141,7 +144,8 @@ impl Reservations {
         open.take_while(move |(txn, _)| *txn < watermark).map(|(_, reservation)| reservation)
     }
 
-    /// Takes the oldest reservation below a watermark. The watermark counts only if there is one.
+    /// Removes the oldest reservation below `watermark`. The stored watermark is raised only if there is such a
+    /// reservation.
     pub fn pop_below(&mut self, watermark: TxnId) -> Option<Reservation> {
         let queue = self.queue_mut(watermark.shard)?;
         let (_, reservation) = queue.open.pop_front_if(|(txn, _)| *txn < watermark)?;

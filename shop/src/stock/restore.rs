@@ -1,4 +1,5 @@
-//! Makes a stock shard of a backup. Its reservations are gone, which aborts all checkouts that were undecided at the cut.
+//! Restores a stock shard from a backup. Reservations are dropped, which aborts every checkout and purchase that was
+//! undecided at the backup's cut. Those that payment had decided are finished by [`Stock::complete`].
 
 use super::{BATCHES, ITEMS, Item, Items, Outcome, Query, Stock, store_batch};
 use crate::batch::BatchRecord;
@@ -17,16 +18,16 @@ use kassa_protocols::placement::shard_of;
 use kassa_protocols::tables::State;
 use std::collections::BTreeMap;
 
-/// What payment had decided about one item by the cut, and stock had not done yet.
+/// A change to one item that payment had decided before the backup's cut, but that stock had not yet applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Owed {
-    /// The units were reserved of this life of the item.
+    /// A cart's sale, with the incarnation that the item had when the units were reserved.
     Sale(Incarnation, Sale),
     Move(Move, u64),
 }
 
 impl Owed {
-    /// What stock has to do about an entry of payment, for each item. `find_order` looks the entry's order up.
+    /// The change to each item that an entry of payment's ledger requires. `find_order` looks up the entry's order.
     pub fn of(entry: &Entry, find_order: impl FnOnce(&OrderName) -> Option<Order>) -> Vec<(ItemId, Self)> {
         let Some(change) = entry.posting().map(|posting| &posting.change) else { return Vec::new() };
         let moves = |cause: Move, units: BTreeMap<ItemId, u64>| {
@@ -37,7 +38,7 @@ impl Owed {
                 moves(Move::first(order.name.clone(), order.state == OrderState::Held), order.units())
             }
             (Change::Decided(decision), Some(Cause::Order(name, version))) => {
-                // The audit names a decision without an order.
+                // If the order is missing, the audit reports that.
                 let Some(order) = find_order(&name) else { return Vec::new() };
                 let (cause, units) = decision.event.moves(&order);
                 moves(Move { version, ..cause }, units)
@@ -62,7 +63,8 @@ impl Stock {
     pub fn complete(&mut self, state: &mut State, id: &ItemId, owed: Owed) {
         match owed {
             Owed::Move(cause, units) => {
-                // The order's reservation has kept the item, unless this copy of stock is older than that.
+                // The order's reservation marked the item as kept, but this copy of stock may be older than the
+                // reservation.
                 if let Some(item) = self.item(state, id).filter(|item| !item.kept) {
                     self.save(state, id, &Item { kept: true, ..item }, None);
                 }

@@ -6,10 +6,15 @@
 //! A batch overwrites the entities that had its ids before. Each batch has a number, its *incarnation*, and each entity
 //! records the incarnation that it descends from. An entity's own record is ignored if a newer batch covers its id.
 
+use crate::record::{Key, key_in, save};
 use kassa_contract::money::Money;
 use kassa_protocols::ids::{Incarnation, OpId};
+use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+/// The table of batches, in every shard and in the cluster group.
+pub const BATCHES: u8 = b'b';
 
 /// One `batch_init`, as logged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -99,6 +104,20 @@ pub fn insert_and_prune(batches: &mut Vec<BatchRecord>, batch: BatchRecord) -> V
         covered_below = covered_below.max(n);
     }
     dropped
+}
+
+/// The key of a batch's record.
+#[must_use]
+pub fn batch_key(incarnation: Incarnation) -> Key {
+    key_in(BATCHES, &[&incarnation.0.to_be_bytes()])
+}
+
+/// Adds a batch to the `known` ones of its kind, and to the records. Batches that it wholly covers are dropped.
+pub(super) fn store_batch(view: &mut State, known: &mut Vec<BatchRecord>, batch: &BatchRecord) {
+    for covered in insert_and_prune(known, batch.clone()) {
+        view.delete(batch_key(covered));
+    }
+    save(view, &batch_key(batch.incarnation), batch);
 }
 
 #[cfg(test)]

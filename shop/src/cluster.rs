@@ -5,13 +5,12 @@
 //! batch is dropped once every shard has logged a newer batch that overwrites all of it. The dropped batch's key
 //! expires like any other key.
 
-use super::batch::{BatchRecord, Load};
+use super::batch::{BATCHES, BatchRecord, Load, batch_key};
 use super::context::{Context, View};
 use super::disks::Disks;
 use super::keys;
 use super::machine::{Machine, decode, encode};
 use super::plan::Plan;
-use super::stock::batch_key;
 use bytes::Bytes;
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::level::Level;
@@ -23,7 +22,6 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 
-const BATCHES: u8 = b'b';
 /// The most batches of one kind that are in force at a time. A batch stays in force while all newer ones are smaller,
 /// and each read of an entity searches them all.
 const BATCHES_MAX: usize = 1_024;

@@ -38,3 +38,13 @@ pub struct ReceiptLine {
     pub price: Money,
     pub stock_shard: ShardNo,
 }
+
+/// One payment for a cart.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CartPayment {
+    pub amount: Money,
+    pub user_incarnation: Incarnation,
+    pub refunded: bool,
+    /// The receipt of the checkout. `None` for a prepayment: a `pay` that no checkout has used yet.
+    pub receipt: Option<Receipt>,
+}

@@ -1,7 +1,8 @@
 //! Keys and values of records, as they are stored.
 
-use bytes::Bytes;
+use bytes::{Buf, BufMut, Bytes};
 use kassa_protocols::encoding;
+use kassa_protocols::ids::{Ballot, Member, PodId, ShardNo, TxnId};
 use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use smallvec::SmallVec;
@@ -28,6 +29,27 @@ pub fn key_in(table: u8, parts: &[&[u8]]) -> Key {
     key.push(table);
     parts.iter().for_each(|part| key.extend_from_slice(part));
     key
+}
+
+/// The key of a transaction in `table`. Keys sort in the order of transaction ids.
+pub(super) fn txn_key(table: u8, txn: TxnId) -> [u8; 24] {
+    let mut key = [table; 24];
+    let mut rest = &mut key[1..];
+    rest.put_u16(txn.shard.0);
+    rest.put_u64(txn.ballot.round);
+    rest.put_u8(txn.ballot.by.pod.0);
+    rest.put_u32(txn.ballot.by.disk);
+    rest.put_u64(txn.n);
+    key
+}
+
+pub(super) fn txn_from_key(mut key: &[u8]) -> TxnId {
+    assert_eq!(key.len(), 24, "a transaction's key has a table, shard, ballot and number");
+    key.advance(1);
+    let shard = ShardNo(key.get_u16());
+    let ballot =
+        Ballot { round: key.get_u64(), by: Member { pod: PodId(key.get_u8()), disk: key.get_u32() } };
+    TxnId { shard, ballot, n: key.get_u64() }
 }
 
 /// Stores a record in the format of [`encode`], without an allocation.

@@ -29,20 +29,24 @@ pub use queries::Query;
 pub use reservations::Reservation;
 pub use restore::Owed;
 
-use super::batch::{BatchRecord, Load, insert_and_prune, newest_covering};
+// The paths of release 0.2.0.
+#[doc(hidden)]
+pub use crate::batch::{BATCHES, batch_key};
+
+use super::batch::{BatchRecord, Load, newest_covering, store_batch};
 use super::context::{Context, View};
 use super::delivery;
 use super::ledger::{
     self, AccountRecord, Accounts, Body, Change, ColdRead, Ledger, MoveKind, Sale, decode_account,
 };
-use super::machine::{Key, Machine, Records, decode, from_pages, key_in, save, to_pages};
-use bytes::BufMut;
+use super::machine::{Key, Machine, Records, decode, from_pages, key_in, to_pages};
+use super::record::txn_key;
 use kassa_contract::ledger::{AccountId, Balance, DeliveryNo, LedgerOp};
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, ItemId, Refusal, UNITS_MAX, batch_index};
 use kassa_contract::v1::Declined;
 use kassa_protocols::breaks;
-use kassa_protocols::ids::{Ballot, Incarnation, Member, OpId, PodId, ShardNo, TxnId};
+use kassa_protocols::ids::{Incarnation, OpId, ShardNo, TxnId};
 use kassa_protocols::tables::State;
 use reservations::{PURPOSES, RESERVATIONS, Reservations, WATERMARKS};
 use serde::{Deserialize, Serialize};
@@ -52,7 +56,6 @@ use std::convert::Infallible;
 use xxhash_rust::xxh3::xxh3_64;
 
 const ITEMS: u8 = b'i';
-pub const BATCHES: u8 = b'b';
 
 /// One item. Available, reserved and held units together never exceed [`UNITS_MAX`], so a release cannot overflow.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -147,32 +150,6 @@ impl Accounts for Items {
 #[must_use]
 pub fn item_key(item: &ItemId) -> Key {
     key_in(ITEMS, &[item.0.as_bytes()])
-}
-
-/// The key of a transaction in `table`. Keys sort in the order of transaction ids.
-pub(super) fn txn_key(table: u8, txn: TxnId) -> [u8; 24] {
-    let mut key = [table; 24];
-    let mut rest = &mut key[1..];
-    rest.put_u16(txn.shard.0);
-    rest.put_u64(txn.ballot.round);
-    rest.put_u8(txn.ballot.by.pod.0);
-    rest.put_u32(txn.ballot.by.disk);
-    rest.put_u64(txn.n);
-    key
-}
-
-/// The key of a batch's record.
-#[must_use]
-pub fn batch_key(incarnation: Incarnation) -> Key {
-    key_in(BATCHES, &[&incarnation.0.to_be_bytes()])
-}
-
-/// Adds a batch to the `known` ones of its kind, and to the records. Batches that it wholly covers are dropped.
-pub(super) fn store_batch(view: &mut State, known: &mut Vec<BatchRecord>, batch: &BatchRecord) {
-    for covered in insert_and_prune(known, batch.clone()) {
-        view.delete(batch_key(covered));
-    }
-    save(view, &batch_key(batch.incarnation), batch);
 }
 
 /// Chooses between an item's `own` record and the newest `batch` that covers its id. A newer batch wins, unless the
@@ -478,16 +455,6 @@ impl Machine for Stock {
             .chain(self.ledger.record())
             .collect()
     }
-}
-
-pub(super) fn txn_from_key(mut key: &[u8]) -> TxnId {
-    use bytes::Buf;
-    assert_eq!(key.len(), 24, "a transaction's key has a table, shard, ballot and number");
-    key.advance(1);
-    let shard = ShardNo(key.get_u16());
-    let ballot =
-        Ballot { round: key.get_u64(), by: Member { pod: PodId(key.get_u8()), disk: key.get_u32() } };
-    TxnId { shard, ballot, n: key.get_u64() }
 }
 
 #[cfg(test)]

@@ -3,8 +3,7 @@
 
 use super::orders::{Decision, Move, OrderEvent};
 use crate::batch::BatchRecord;
-use crate::payment::{CartPayments, CartRef, Payment};
-use crate::receipt::Receipt;
+use crate::receipt::{CartPayment, Receipt};
 use kassa_contract::ledger::{AccountId, Balance, LedgerTime, Position, Sales};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{self, Order, OrderName, OrderState};
@@ -137,23 +136,10 @@ pub struct Cart {
     pub id: OrderId,
     pub incarnation: Incarnation,
     pub closed: bool,
-    pub payments: SmallVec<[Payment; 1]>,
+    pub payments: SmallVec<[CartPayment; 1]>,
 }
 
 impl Cart {
-    #[must_use]
-    pub fn of(order: &CartRef, record: &CartPayments) -> Self {
-        let strip = |it: &Receipt| Receipt { lines: it.lines.clone(), covered: Vec::new(), ..*it };
-        let payments =
-            record.payments.iter().map(|it| Payment { receipt: it.receipt.as_ref().map(strip), ..*it });
-        Self {
-            id: order.order.clone(),
-            incarnation: record.incarnation,
-            closed: record.closed,
-            payments: payments.collect(),
-        }
-    }
-
     /// The receipt of the newest checkout.
     #[must_use]
     pub fn receipt(&self) -> Option<&Receipt> {

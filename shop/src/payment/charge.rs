@@ -3,10 +3,10 @@
 //! The reserving commit takes both steps in one command, whose outcome is the decision. In the blocking two-phase
 //! commit ([`super::prepared`]), the check is a vote, and the second step follows the coordinator's decision.
 
-use super::records::{CartPayments, CartRef, KeyAnswer, Payment, User};
+use super::records::{CartPayments, CartRef, KeyAnswer, User};
 use super::{Outcome, Payments};
 use crate::ledger::CartEvent;
-use crate::receipt::Receipt;
+use crate::receipt::{CartPayment, Receipt};
 use kassa_contract::money::Money;
 use kassa_contract::request::Refusal;
 use kassa_protocols::breaks;
@@ -103,7 +103,12 @@ impl Payments {
                 standing.receipt = receipt;
                 (CartEvent::PaidBefore, Money::ZERO)
             } else {
-                payments.payments.push(Payment { amount: total, user_incarnation, refunded: false, receipt });
+                payments.payments.push(CartPayment {
+                    amount: total,
+                    user_incarnation,
+                    refunded: false,
+                    receipt,
+                });
                 (CartEvent::Paid, total)
             };
             payments.remember(view, &order, key, user_incarnation, KeyAnswer::CheckedOut(total));

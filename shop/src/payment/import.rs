@@ -1,8 +1,9 @@
 //! Stores the users and payments of a converted cluster, as the commands that made them would have.
 
 use super::Payments;
-use super::records::{CartPayments, CartRef, KeyEntry, Payment, User, user_key};
+use super::records::{CartPayments, CartRef, KeyEntry, User, user_key};
 use crate::machine::save;
+use crate::receipt::CartPayment;
 use kassa_contract::request::UserId;
 use kassa_protocols::ids::OpId;
 use kassa_protocols::tables::State;
@@ -11,7 +12,7 @@ use kassa_protocols::tables::State;
 #[derive(Debug)]
 pub struct History {
     /// Oldest first, refunded ones included.
-    pub payments: Vec<Payment>,
+    pub payments: Vec<CartPayment>,
     pub closed: bool,
     /// The cart's idempotency keys, oldest first. Their number is not limited.
     pub keys: Vec<KeyEntry>,

@@ -35,20 +35,22 @@ pub use orders::{OrderRecord, Place, placed_before};
 pub use prepared::{Prepared, prepared_key};
 pub use queries::Query;
 pub use records::{
-    CartPayments, CartRef, KeyAnswer, KeyEntry, Payment, User, is_overwritten, order_of_key, order_payments,
+    CartPayments, CartRef, KeyAnswer, KeyEntry, User, is_overwritten, order_of_key, order_payments,
 };
 
 // The names of release 0.2.0.
 #[doc(hidden)]
-pub use {CartPayments as OrderPayments, CartRef as OrderRef};
+pub use {
+    crate::batch::BATCHES, crate::receipt::CartPayment as Payment, CartPayments as OrderPayments,
+    CartRef as OrderRef,
+};
 
-use super::batch::{BatchRecord, Load, newest_covering};
+use super::batch::{BatchRecord, Load, newest_covering, store_batch};
 use super::context::{Context, View};
 use super::delivery::{self, Queues};
 use super::ledger::{self, Accounts, Body, Cart, CartEvent, Change, ColdRead, Ledger, Read, decode_account};
 use super::machine::{Machine, Records, decode, from_pages, save, to_pages};
-use super::receipt::Receipt;
-use super::stock::store_batch;
+use super::receipt::{CartPayment, Receipt};
 use kassa_contract::ledger::{AccountId, Balance, LedgerOp, LedgerTime};
 use kassa_contract::money::Money;
 use kassa_contract::orders::Order;
@@ -69,8 +71,6 @@ pub const ORDERS: u8 = b'o';
 pub const UNFINISHED: u8 = b'f';
 /// The table of the blocking commit's yes votes.
 const PREPARED: u8 = b'p';
-/// The table of the batches of users and carts.
-pub const BATCHES: u8 = b'b';
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
@@ -317,7 +317,12 @@ impl Payments {
                 user.credit = credit;
                 let user_incarnation = user.incarnation;
                 payments.drop_unused();
-                payments.payments.push(Payment { amount, user_incarnation, refunded: false, receipt: None });
+                payments.payments.push(CartPayment {
+                    amount,
+                    user_incarnation,
+                    refunded: false,
+                    receipt: None,
+                });
                 self.save_cart(view, order, &user, &payments, (CartEvent::Prepaid, amount));
             }
         }
@@ -381,7 +386,12 @@ impl Payments {
         }
         payments.supersede(view);
         let (user_incarnation, receipt) = (Incarnation(0), Some(receipt.clone()));
-        payments.payments.push(Payment { amount: Money::ZERO, user_incarnation, refunded: true, receipt });
+        payments.payments.push(CartPayment {
+            amount: Money::ZERO,
+            user_incarnation,
+            refunded: true,
+            receipt,
+        });
         self.save_cart_alone(view, order, &payments);
         Outcome::Acknowledged
     }

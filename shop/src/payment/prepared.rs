@@ -10,7 +10,7 @@
 use super::charge::{Charge, Promise, stock_shards};
 use super::{Command, Outcome, PREPARED, Payments};
 use crate::machine::{decode, encode};
-use crate::stock::{txn_from_key, txn_key};
+use crate::record::{txn_from_key, txn_key};
 use kassa_contract::request::{OrderId, UserId};
 use kassa_protocols::ids::{ShardNo, TxnId};
 use kassa_protocols::tables::State;

@@ -3,8 +3,9 @@
 use super::{ORDERS, USERS};
 use crate::batch::{BatchRecord, newest_covering};
 use crate::keys;
+use crate::ledger::Cart;
 use crate::machine::{Key, decode, key_in};
-use crate::receipt::Receipt;
+use crate::receipt::{CartPayment, Receipt};
 use kassa_contract::money::Money;
 use kassa_contract::orders::Ref;
 use kassa_contract::request::{Answer, OrderId, UserId};
@@ -43,16 +44,6 @@ pub struct CartRef {
     pub incarnation: Incarnation,
 }
 
-/// One payment for a cart.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Payment {
-    pub amount: Money,
-    pub user_incarnation: Incarnation,
-    pub refunded: bool,
-    /// The receipt of the checkout. `None` for a prepayment: a `pay` that no checkout has used yet.
-    pub receipt: Option<Receipt>,
-}
-
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum KeyAnswer {
     CheckedOut(Money),
@@ -80,7 +71,7 @@ const EDITED: Answer = Answer::PaymentStatus(false);
 pub struct CartPayments {
     /// This field must stay first, because [`is_overwritten`] decodes nothing else.
     pub incarnation: Incarnation,
-    pub payments: SmallVec<[Payment; 1]>,
+    pub payments: SmallVec<[CartPayment; 1]>,
     /// The cart was removed, and accepts no more payments.
     pub closed: bool,
     /// Whether the shard's table of idempotency keys has further keys of this cart.
@@ -91,7 +82,7 @@ pub struct CartPayments {
 
 impl CartPayments {
     /// The payment that is in force: neither refunded, nor voided by a batch of users.
-    pub(super) fn standing(&mut self, user: Incarnation) -> Option<&mut Payment> {
+    pub(super) fn standing(&mut self, user: Incarnation) -> Option<&mut CartPayment> {
         self.payments
             .iter_mut()
             .rev()
@@ -163,6 +154,22 @@ impl CartPayments {
     pub(super) fn remember_edit(&mut self, view: &mut State, edit: OpId) {
         keys::remember(view, edit, self.incarnation, &EDITED);
         self.has_more_keys = true;
+    }
+}
+
+impl Cart {
+    /// The part of a payment record that goes into the ledger.
+    #[must_use]
+    pub fn of(order: &CartRef, record: &CartPayments) -> Self {
+        let strip = |it: &Receipt| Receipt { lines: it.lines.clone(), covered: Vec::new(), ..*it };
+        let payments =
+            record.payments.iter().map(|it| CartPayment { receipt: it.receipt.as_ref().map(strip), ..*it });
+        Self {
+            id: order.order.clone(),
+            incarnation: record.incarnation,
+            closed: record.closed,
+            payments: payments.collect(),
+        }
     }
 }
 

@@ -4,15 +4,14 @@
 use super::holds::Expiries;
 use super::orders::{self, OrderRecord};
 use super::records::{CartPayments, CartRef, User, order_key, order_of_key};
-use super::{BATCHES, ORDERS, Outcome, Payments, Query, USERS, Users};
-use crate::batch::BatchRecord;
+use super::{ORDERS, Outcome, Payments, Query, USERS, Users};
+use crate::batch::{BATCHES, BatchRecord, store_batch};
 use crate::ledger::{
     ADJUSTMENTS, Cart, Change, ColdRead, Entry, Ledger, OrderEvent, Posting, account_of_adjustment,
     import_account,
 };
 use crate::machine::{Machine, decode, save};
 use crate::restore::{Restorable, Shape};
-use crate::stock::store_batch;
 use bytes::Bytes;
 use kassa_contract::ledger::{Balance, LedgerAnswer, LedgerOp};
 use kassa_contract::orders::{Locator, Order, OrderName, OrderState, Ref};

@@ -1,8 +1,8 @@
 //! Restores a stock shard from a backup. Reservations are dropped, which aborts every checkout and purchase that was
 //! undecided at the backup's cut. Those that payment had decided are finished by [`Stock::complete`].
 
-use super::{BATCHES, ITEMS, Item, Items, Outcome, Query, Stock, store_batch};
-use crate::batch::BatchRecord;
+use super::{ITEMS, Item, Items, Outcome, Query, Stock};
+use crate::batch::{BATCHES, BatchRecord, store_batch};
 use crate::ledger::{
     ADJUSTMENTS, Body, Cause, Change, ColdRead, Entry, Ledger, Move, Sale, account_of_adjustment,
     import_account,

@@ -67,6 +67,7 @@ fn of_level_1() -> Vec<Type> {
         postcard::<order::CartSet>("OrderSet"),
         postcard::<payment::User>("User"),
         postcard::<payment::CartPayments>("OrderPayments"),
+        postcard::<kassa_shop::receipt::CartPayment>("Payment"),
         postcard::<payment::KeyAnswer>("KeyAnswer"),
         postcard::<payment::Promise>("Promise"),
         postcard::<stock::Item>("Item"),

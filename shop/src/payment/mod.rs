@@ -91,7 +91,7 @@ pub enum Outcome {
     Prepared,
     /// The command has created or changed this order of `/v1`. The amount is what the command's ledger entry counts as
     /// sold.
-    Decided(Box<Order>),
+    Decided(Box<Order>, #[serde(skip)] Money),
     /// An earlier command has already decided. This command either repeats that one, or conflicts with it and is
     /// declined.
     Unchanged(Box<Order>, Option<Declined>),

@@ -159,10 +159,12 @@ impl Payments {
             self.expiries.add(view, time, at);
         }
         let previous = user.newest_order.replace(at);
-        self.save_user(view, &order.name.customer, &user, Some(Change::Placed(Box::new(order.clone()))));
+        let change = Change::Placed(Box::new(order.clone()));
+        let sold = change.sales().sold;
+        self.save_user(view, &order.name.customer, &user, Some(change));
         let record = OrderRecord { order, reserved, previous };
         save(view, &key(at), &record);
-        Outcome::Decided(Box::new(record.order))
+        Outcome::Decided(Box::new(record.order), sold)
     }
 
     /// Applies a capture, release, expiry or refund: saves the order and its customer, and queues the deliveries to
@@ -183,16 +185,20 @@ impl Payments {
         event.apply_to(&mut record.order);
         let Order { ref name, version, total, payment, .. } = record.order;
         let decision = Decision { order: name.id.clone(), version, total, payment, event };
-        let change = Some(Change::Decided(Box::new(decision)));
-        let position =
-            self.ledger.post(view, &self.users, &name.customer.0, user, change).last.unwrap_or_default();
+        let change = Change::Decided(Box::new(decision));
+        let sold = change.sales().sold;
+        let position = self
+            .ledger
+            .post(view, &self.users, &name.customer.0, user, Some(change))
+            .last
+            .unwrap_or_default();
         let number = DeliveryNo { epoch: self.ledger.head().epoch, position };
         let confirm = Some(txn).filter(|txn| self.unfinished.contains_key(txn));
         for (shard, lines) in lines {
             self.outbox.push(shard, Delivery { number, confirm, cause: cause.clone(), lines });
         }
         save(view, &key(Ref::of(name)), &record);
-        Outcome::Decided(Box::new(record.order))
+        Outcome::Decided(Box::new(record.order), sold)
     }
 
     /// A customer's orders, newest first, from the newest or from `from` on. `None` if there is no such customer.

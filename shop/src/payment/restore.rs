@@ -47,7 +47,7 @@ impl Payments {
         let record = orders::find(state, Ref::of(name)).filter(|it| it.order.state == OrderState::Held);
         let user = self.opened(state, &name.customer);
         let outcome = self.decide(state, record.expect("the order is held"), &user, OrderEvent::Expired);
-        assert!(matches!(outcome, Outcome::Decided(_)), "the outbox has room");
+        assert!(matches!(outcome, Outcome::Decided(..)), "the outbox has room");
     }
 
     /// The orders of a restored shard that are held.

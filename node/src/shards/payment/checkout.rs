@@ -158,7 +158,7 @@ impl PaymentShard {
             | payment::Outcome::Done(_)
             | payment::Outcome::NotPaid
             | payment::Outcome::Cold(_)
-            | payment::Outcome::Decided(_)
+            | payment::Outcome::Decided(..)
             | payment::Outcome::Unchanged(..)
             | payment::Outcome::QueueFull(_)
             | payment::Outcome::Acknowledged => unreachable!("a charge has an outcome of its own"),

@@ -6,7 +6,8 @@ use crate::group::{Requester, Waiter};
 use crate::io::message::Message;
 use crate::io::{Routes, Stage};
 use kassa_contract::ledger::DeliveryNo;
-use kassa_contract::orders::{Order, OrderState, Purchase};
+use kassa_contract::money::Money;
+use kassa_contract::orders::Purchase;
 use kassa_contract::request::{Outcome, Refusal};
 use kassa_protocols::ids::{Module, Shard, ShardNo, TxnId};
 use kassa_protocols::time::Time;
@@ -47,9 +48,9 @@ impl PaymentShard {
 
     pub(super) fn place_applied(&mut self, now: Time, txn: TxnId, outcome: payment::Outcome) {
         self.mark(txn, Stage::ChargeApplied);
-        let outcome = if let payment::Outcome::Decided(order) = outcome {
+        let outcome = if let payment::Outcome::Decided(order, sold) = outcome {
             if let Some(checkout) = self.charged(now, txn) {
-                self.count_sale(&order);
+                self.count_sold(sold);
                 self.service.reply(checkout.requester, Outcome::Done((*order).into()));
             }
             return;
@@ -71,24 +72,21 @@ impl PaymentShard {
         self.service.reply(requester, outcome);
     }
 
-    /// `order` is as a decision has just left it.
-    fn count_sale(&mut self, order: &Order) {
-        if order.state == OrderState::Paid && order.refunds.is_empty() {
-            let counts = &mut self.service.out().counts;
-            counts.sold = counts.sold.saturating_add(order.total);
-        }
+    fn count_sold(&mut self, sold: Money) {
+        let counts = &mut self.service.out().counts;
+        counts.sold = counts.sold.saturating_add(sold);
     }
 
-    /// A capture, a release or a refund is applied. A repeat and a request that has lost wait for stock too, since their clients
-    /// also learn how the hold has ended.
+    /// Answers a capture, a release or a refund once stock has applied its deliveries. A repeated or declined request waits
+    /// for stock too, since its answer also reveals how the hold has ended.
     pub(super) fn decision_applied(
         &mut self,
         requester: Requester,
         deadline: Time,
         outcome: payment::Outcome,
     ) {
-        let (order, declined) = if let payment::Outcome::Decided(order) = outcome {
-            self.count_sale(&order);
+        let (order, declined) = if let payment::Outcome::Decided(order, sold) = outcome {
+            self.count_sold(sold);
             (order, None)
         } else if let payment::Outcome::Unchanged(order, declined) = outcome {
             (order, declined)
@@ -130,14 +128,14 @@ impl PaymentShard {
         }
     }
 
-    /// This pod leads no longer. The next leader delivers, and answers the repeats.
+    /// Called when the pod loses leadership. The waiting clients ask the next leader, which sends the deliveries again.
     pub(super) fn drop_deliveries(&mut self) {
         for (requester, _) in self.courier.reset() {
             self.service.ask_again(requester);
         }
     }
 
-    /// Answers that wait for stock.
+    /// The number of answers that wait for stock.
     pub const fn held_answers(&self) -> usize {
         self.courier.held()
     }

@@ -2,6 +2,7 @@
 
 pub use crate::time::LedgerTime;
 
+use crate::level::Level;
 use crate::money::Money;
 use crate::orders::{Order, Ref};
 use bytes::Bytes;
@@ -107,6 +108,18 @@ pub enum LedgerOp {
     },
     /// Deletes some of the oldest pages whose entries are all before this time. It is answered with the head.
     Trim(LedgerTime),
+}
+
+impl LedgerOp {
+    /// The lowest cluster level at which all pods understand the operation.
+    pub(crate) const fn level(&self) -> Level {
+        use LedgerOp::*;
+        match self {
+            Advance(_) | Trim(_) | Head | Entries { .. } | History { .. } | Seek(_) => Level::LEDGER,
+            Account(_) | Accounts { .. } | Orders { .. } | OrdersOf { .. } => Level::LEDGER,
+            Records { .. } | Carts { .. } => Level::LEDGER,
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -141,7 +141,7 @@ impl Request {
     }
 }
 
-/// An order as `find` shows it.
+/// A cart as `find` shows it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct OrderView {
     pub order: OrderId,
@@ -307,11 +307,22 @@ impl Op {
         }
     }
 
-    /// The lowest cluster level at which all pods understand the operation. When a level is released, its last operation gets a
-    /// branch here.
+    /// The lowest cluster level at which all pods understand the operation.
     #[must_use]
     pub fn level(&self) -> Level {
-        if OpKind::from(self) <= OpKind::Forget { Level::FIRST } else { Level::LEDGER }
+        use Op::*;
+        match self {
+            CreateOrder(_) | RemoveOrder(_) | AddItem { .. } | RemoveItem { .. } => Level::FIRST,
+            FindOrder(_) | Checkout(_) => Level::FIRST,
+            CreateItem(_) | FindItem(_) | AddStock { .. } | SubtractStock { .. } => Level::FIRST,
+            CreateUser | FindUser(_) | AddFunds { .. } | Pay { .. } => Level::FIRST,
+            PayOrder { .. } | CancelPayment { .. } | PaymentStatus { .. } => Level::FIRST,
+            LoadOrders { .. } | LoadItems { .. } | LoadUsers { .. } => Level::FIRST,
+            Replace { .. } | Scale(_) | Forget(_) => Level::FIRST,
+            BackedUp(_) => Level::LEDGER,
+            Ledger(_, op) => op.level(),
+            V1(op) => op.level(),
+        }
     }
 
     /// Whether it changes nothing.

@@ -2,6 +2,7 @@
 
 use crate::ids::{ID_BYTES_MAX, ItemId, UserId};
 use crate::ledger::{Account, Balance, LedgerTime};
+use crate::level::Level;
 use crate::money::Money;
 use crate::orders::{Fingerprint, Locator, Order, OrderName, OrderState, Purchase, RefundRequest};
 use kassa_protocols::ids::OpId;
@@ -150,6 +151,16 @@ pub enum Declined {
 }
 
 impl V1Op {
+    /// The lowest cluster level at which all pods understand the operation.
+    pub(crate) const fn level(&self) -> Level {
+        use V1Op::*;
+        match self {
+            PutItem(_) | AdjustStock(..) | FindStockAdjustment(..) => Level::LEDGER,
+            PutCustomer(..) | AdjustWallet(..) | FindWalletAdjustment(..) => Level::LEDGER,
+            Purchase(_) | FindOrder(_) | Capture(..) | Release(_) | Refund(..) => Level::LEDGER,
+        }
+    }
+
     #[must_use]
     pub const fn is_read(&self) -> bool {
         matches!(self, Self::FindStockAdjustment(..) | Self::FindWalletAdjustment(..) | Self::FindOrder(_))

@@ -183,14 +183,7 @@ impl Cluster {
         };
         let batch = entry.batch.clone();
         self.save(view, Entry { loaded: true, ..entry });
-        let covered: Vec<Incarnation> = self
-            .batches
-            .range(..incarnation)
-            .filter(|(_, older)| batch.stands_for(&older.batch))
-            .map(|(&incarnation, _)| incarnation)
-            .collect();
-        for older in covered {
-            self.batches.remove(&older);
+        for (older, _) in self.batches.extract_if(..incarnation, |_, older| batch.stands_for(&older.batch)) {
             view.delete(batch_key(older));
         }
     }
@@ -213,16 +206,12 @@ impl Machine for Cluster {
             Command::Nothing => Outcome::Acknowledged,
             Command::Replace { pod, old, new } => {
                 let known = self.disks.replaced().get(pod).map(|known| known.replacement);
-                match self.disks.replace(view, &self.plan, *pod, *old, *new) {
-                    Ok(replacement) => {
-                        if known != Some(replacement) {
-                            self.plan.lost(view, *pod);
-                            self.plan.admit(*pod);
-                        }
-                        Outcome::Done(Answer::Replaced(replacement))
-                    }
-                    Err(why) => Outcome::Refused(Refusal::NotReplaced(why)),
+                let result = self.disks.replace(view, &self.plan, *pod, *old, *new);
+                if result.as_ref().is_ok_and(|replacement| known != Some(*replacement)) {
+                    self.plan.lost(view, *pod);
+                    self.plan.admit(*pod);
                 }
+                result.map(Answer::Replaced).map_err(Refusal::NotReplaced).into()
             }
             Command::Whole { pod, disk } => {
                 self.disks.whole(view, *pod, *disk);

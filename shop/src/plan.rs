@@ -16,7 +16,7 @@ mod schedule;
 pub use schedule::Schedule;
 
 use super::machine::{decode, encode};
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::Bytes;
 use kassa_contract::request::{NotForgotten, NotScaled, Scale};
 use kassa_contract::status::{Move, PlanStatus};
 use kassa_protocols::breaks;
@@ -104,11 +104,8 @@ fn key(shard: Shard) -> Bytes {
         Module::Stock => 1,
         Module::Order | Module::Cluster => unreachable!("it goes with others, or is on all pods"),
     };
-    let mut key = BytesMut::with_capacity(4);
-    key.put_u8(HOLDINGS);
-    key.put_u8(module);
-    key.put_u16(shard.no.0);
-    key.freeze()
+    let [high, low] = shard.no.0.to_be_bytes();
+    Bytes::copy_from_slice(&[HOLDINGS, module, high, low])
 }
 
 fn shard_of(key: &[u8]) -> Option<Shard> {
@@ -320,8 +317,7 @@ impl Plan {
         if self.is_wanted(pod) {
             return Err(NotForgotten::IsWanted(pod));
         }
-        let held = self.shards.iter().filter(|(_, it)| it.held.contains_key(&pod));
-        let held: Vec<(Shard, Holding)> = held.map(|(&shard, it)| (shard, it.clone())).collect();
+        let held = self.holdings_of(pod);
         let needed = held.iter().filter(|(_, it)| it.wanted.contains(&pod) || !it.is_placed).count();
         let needed = needed.max(self.degraded_by(pod).count());
         if needed > 0 && !breaks::is("forgets-needed") {
@@ -350,14 +346,7 @@ impl Plan {
     /// Handles the loss of a pod's disk. The pod gets a new, empty replica of each of its shards, except those that it
     /// was leaving.
     pub fn lost(&mut self, view: &mut State, pod: PodId) {
-        let held: Vec<Shard> = self
-            .shards
-            .iter()
-            .filter(|(_, it)| it.held.contains_key(&pod))
-            .map(|(shard, _)| *shard)
-            .collect();
-        for shard in held {
-            let mut holding = self.shards[&shard].clone();
+        for (shard, mut holding) in self.holdings_of(pod) {
             holding.held.remove(&pod);
             if holding.wanted.contains(&pod) {
                 self.size.replicas += 1;
@@ -385,6 +374,11 @@ impl Plan {
         let holdings = self.shards.iter().map(move |(&shard, it)| (key(shard), holding(&it.wanted)));
         let degraded = encode(&Self::default().degraded);
         holdings.chain([(Bytes::from_static(SIZE), encode(&size)), (Bytes::from_static(DEGRADED), degraded)])
+    }
+
+    fn holdings_of(&self, pod: PodId) -> Vec<(Shard, Holding)> {
+        let held = self.shards.iter().filter(|(_, it)| it.held.contains_key(&pod));
+        held.map(|(&shard, it)| (shard, it.clone())).collect()
     }
 
     fn save(&mut self, view: &mut State, shard: Shard, holding: Holding) {

@@ -101,6 +101,16 @@ impl Item {
         UNITS_MAX - self.on_hand() + if breaks::is("held-units-take-no-room") { self.held } else { 0 }
     }
 
+    fn check_room(&self, units: i128) -> Result<(), Refusal> {
+        let room = self.room();
+        if units <= i128::from(room) {
+            return Ok(());
+        }
+        let text =
+            format!("adding {units} would bring the stock above {UNITS_MAX}; at most {room} can be added");
+        Err(Refusal::BadAmount(text))
+    }
+
     /// Whether `units` can be reserved now. An `exclusive` reservation, which the blocking commit uses, also requires
     /// that no other checkout has reserved units of the item.
     #[must_use]
@@ -224,13 +234,7 @@ impl Stock {
     fn add(&mut self, cx: &mut Context, key: OpId, id: &ItemId, units: u64) -> Result<Answer, Refusal> {
         let item = self.existing(cx.records, id)?;
         cx.once(key, item.incarnation, |cx| {
-            let room = item.room();
-            if units > room {
-                let text = format!(
-                    "adding {units} would bring the stock above {UNITS_MAX}; at most {room} can be added"
-                );
-                return Err(Refusal::BadAmount(text));
-            }
+            item.check_room(units.into())?;
             let available = item.available + units;
             self.save(cx.records, id, &Item { available, ..item }, Some(Change::UnitsAdded(units)));
             Ok(Answer::Stock { item: id.clone(), stock: available })
@@ -262,33 +266,27 @@ impl Stock {
         lines: &[(ItemId, u64)],
         exclusive: bool,
         purpose: Option<&Purpose>,
-    ) -> Outcome {
+    ) -> Result<Outcome, Refusal> {
         let is_order = matches!(purpose, Some(Purpose::Order(_)));
         if let Some(reservation) = self.open.get(txn) {
-            return self.grant(view, reservation.lines.clone(), is_order);
+            return Ok(self.grant(view, reservation.lines.clone(), is_order));
         }
         if self.open.is_fenced(txn) && !breaks::is("reserve-below-watermark") {
-            return Outcome::Fenced;
+            return Ok(Outcome::Fenced);
         }
         let mut items = SmallVec::<[Item; 2]>::new();
         let mut busy = false;
         for (id, units) in lines {
-            let Some(item) = self.item(view, id) else {
-                return Outcome::Refused(Refusal::ItemNotFound(id.clone()));
-            };
+            let item = self.existing(view, id)?;
             if item.available + item.reserved < *units {
                 let with_held = || Declined::OutOfStock { item: id.clone(), held: item.held }.into();
-                return Outcome::Refused(if is_order {
-                    with_held()
-                } else {
-                    Refusal::OutOfStock(id.clone())
-                });
+                return Err(if is_order { with_held() } else { Refusal::OutOfStock(id.clone()) });
             }
             busy |= !item.covers(*units, exclusive);
             items.push(item);
         }
         if busy {
-            return Outcome::Busy;
+            return Ok(Outcome::Busy);
         }
         let reserved: Reserved = lines
             .iter()
@@ -308,7 +306,7 @@ impl Stock {
             .collect();
         let reservation = Reservation { sold: false, lines: reserved.clone(), purpose: purpose.cloned() };
         self.open.insert(txn, reservation);
-        self.grant(view, reserved, is_order)
+        Ok(self.grant(view, reserved, is_order))
     }
 
     /// The answer to a successful reservation. A cart's checkout gets the items' incarnations. A purchase gets their
@@ -402,10 +400,11 @@ impl Machine for Stock {
             Command::Reserve { txn, lines, watermark } | Command::Lock { txn, lines, watermark } => {
                 self.raise(cx.records, *watermark);
                 self.reserve(cx.records, *txn, lines, matches!(command, Command::Lock { .. }), None)
+                    .unwrap_or_else(Outcome::Refused)
             }
             Command::ReserveFor { txn, lines, watermark, purpose } => {
                 self.raise(cx.records, *watermark);
-                self.reserve(cx.records, *txn, lines, false, Some(purpose))
+                self.reserve(cx.records, *txn, lines, false, Some(purpose)).unwrap_or_else(Outcome::Refused)
             }
             Command::Put { key, row } => self.put(cx, *key, row).into(),
             Command::Adjust { item, adjustment } => self.adjust(cx.records, item, adjustment).into(),

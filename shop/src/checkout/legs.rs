@@ -27,6 +27,10 @@ pub struct Leg {
 }
 
 impl Leg {
+    fn new(shard: ShardNo) -> Self {
+        Self { shard, units: Units::new(), granted: None, prices: Prices::new(), sent: None, touched: false }
+    }
+
     pub fn price(&self, item: &ItemId) -> Option<Money> {
         self.prices.get(self.units.binary_search_by(|(other, _)| other.cmp(item)).ok()?).copied()
     }
@@ -45,17 +49,7 @@ impl Legs {
     /// Returns the leg in `shard`, and creates it if necessary.
     pub fn add(&mut self, shard: ShardNo) -> &mut Leg {
         let at = self.0.binary_search_by_key(&shard, |leg| leg.shard).unwrap_or_else(|at| {
-            self.0.insert(
-                at,
-                Leg {
-                    shard,
-                    units: Units::new(),
-                    granted: None,
-                    prices: Prices::new(),
-                    sent: None,
-                    touched: false,
-                },
-            );
+            self.0.insert(at, Leg::new(shard));
             at
         });
         &mut self.0[at]

@@ -16,7 +16,7 @@ const RESEND_EVERY: Span = Span::from_millis(100);
 pub(super) const SERVES_WITHIN: Span = Span::from_millis(10);
 
 /// The intervals and limits of batching.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Timing {
     /// The interval at which confirmations are sent. All shards of a pod send at the same moments, so that a stock
     /// shard logs their confirmations in one write. `None` sends at once, for the blocking commit, in which others wait
@@ -43,7 +43,7 @@ pub enum ToStock {
     },
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Outgoing {
     timing: Timing,
     reserves: Vec<(ShardNo, ToStock)>,
@@ -55,7 +55,7 @@ pub struct Outgoing {
     /// Stock shards whose watermark may have moved since they were last told.
     moved: BTreeSet<ShardNo>,
     /// The watermark that each stock shard has acknowledged.
-    told: BTreeMap<ShardNo, TxnId>,
+    acknowledged: BTreeMap<ShardNo, TxnId>,
     watermark_at: Time,
     resend_at: Time,
     /// Stock shards whose new leader did not serve yet.
@@ -65,20 +65,7 @@ pub struct Outgoing {
 impl Outgoing {
     #[must_use]
     pub fn new(timing: Timing) -> Self {
-        Self {
-            timing,
-            reserves: Vec::new(),
-            releases: Vec::new(),
-            confirms: Vec::new(),
-            confirm_at: None,
-            finished: Vec::new(),
-            finish_at: None,
-            moved: BTreeSet::new(),
-            told: BTreeMap::new(),
-            watermark_at: Time(0),
-            resend_at: Time(0),
-            not_serving: BTreeSet::new(),
-        }
+        Self { timing, ..Self::default() }
     }
 
     /// A new leader tells every stock shard at once that nothing of an older ballot can be charged any more.
@@ -112,7 +99,7 @@ impl Outgoing {
     /// Notes that a stock shard has logged `watermark`. The shard needs no further update if that watermark is current
     /// and the shard has no open transactions.
     pub fn heard<R>(&mut self, coordinator: &Coordinator<R>, shard: ShardNo, watermark: TxnId) {
-        self.told.insert(shard, watermark);
+        self.acknowledged.insert(shard, watermark);
         if coordinator.has_open(shard) || coordinator.watermark(shard) != watermark {
             self.moved.insert(shard);
         } else {
@@ -180,8 +167,9 @@ impl Outgoing {
         }
         if self.watermark_at <= now && !self.moved.is_empty() {
             self.watermark_at = now + self.timing.watermark_every;
-            let news = |shard: &&ShardNo| self.told.get(shard) != Some(&coordinator.watermark(**shard));
-            for &shard in self.moved.iter().filter(news) {
+            let is_behind =
+                |shard: &&ShardNo| self.acknowledged.get(shard) != Some(&coordinator.watermark(**shard));
+            for &shard in self.moved.iter().filter(is_behind) {
                 due.entry(shard).or_default();
             }
         }
@@ -199,10 +187,9 @@ impl Outgoing {
 
     #[must_use]
     pub fn next_wakeup<R>(&self, coordinator: &Coordinator<R>) -> Time {
-        let never = Time(u64::MAX);
-        let gathered = self.confirm_at.unwrap_or(never).min(self.finish_at.unwrap_or(never));
-        let watermark = if self.moved.is_empty() { never } else { self.watermark_at };
-        let resend = if coordinator.is_empty() { never } else { self.resend_at };
+        let gathered = self.confirm_at.unwrap_or(Time::NEVER).min(self.finish_at.unwrap_or(Time::NEVER));
+        let watermark = if self.moved.is_empty() { Time::NEVER } else { self.watermark_at };
+        let resend = if coordinator.is_empty() { Time::NEVER } else { self.resend_at };
         gathered.min(watermark).min(resend)
     }
 }

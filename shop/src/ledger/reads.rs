@@ -26,6 +26,15 @@ pub enum Read {
     Cold(ColdRead),
 }
 
+impl Read {
+    pub(crate) fn into_result(self) -> Result<LedgerAnswer, Box<ColdRead>> {
+        match self {
+            Self::Done(answer) => Ok(answer),
+            Self::Cold(read) => Err(Box::new(read)),
+        }
+    }
+}
+
 /// A read of pages that are only on the disk, as of `head`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ColdRead {

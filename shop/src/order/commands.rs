@@ -45,8 +45,8 @@ pub fn add_item(
     price: Money,
 ) -> Result<(Option<Operation>, OrderView), Refusal> {
     let mut state = state(set, order)?;
-    if let Some(answer) = repeat_or_paid(set, &state, order, key)? {
-        return Ok(answer);
+    if check_repeat(set, &state, order, key)? {
+        return Ok((None, state.view(order)));
     }
     let there = units_of(&state, item);
     if units == 0 || there.checked_add(units).is_none_or(|sum| sum > UNITS_MAX) {
@@ -79,8 +79,8 @@ pub fn remove_item(
     units: u64,
 ) -> Result<(Option<Operation>, OrderView), Refusal> {
     let mut state = state(set, order)?;
-    if let Some(answer) = repeat_or_paid(set, &state, order, key)? {
-        return Ok(answer);
+    if check_repeat(set, &state, order, key)? {
+        return Ok((None, state.view(order)));
     }
     let there = units_of(&state, item);
     if there == 0 {
@@ -107,16 +107,9 @@ pub fn remove_item(
 }
 
 /// Whether the edit is a repeat, which succeeds even on a paid cart. A new edit of a paid cart is refused.
-fn repeat_or_paid(
-    set: &CartSet,
-    state: &CartState<'_>,
-    order: &OrderId,
-    key: OpId,
-) -> Result<Option<(Option<Operation>, OrderView)>, Refusal> {
-    if set.knows(key) {
-        return Ok(Some((None, state.view(order))));
-    }
-    if state.paid { Err(Refusal::OrderPaid(order.clone())) } else { Ok(None) }
+fn check_repeat(set: &CartSet, state: &CartState<'_>, order: &OrderId, key: OpId) -> Result<bool, Refusal> {
+    let is_repeat = set.knows(key);
+    if state.paid && !is_repeat { Err(Refusal::OrderPaid(order.clone())) } else { Ok(is_repeat) }
 }
 
 fn units_of(state: &CartState<'_>, item: &ItemId) -> u64 {

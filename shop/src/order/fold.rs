@@ -1,7 +1,7 @@
 //! Computes a cart's contents from its set of operations. The result does not depend on the order in which they
 //! arrived.
 
-use super::ids::{batch_line_id, line_id};
+use super::ids::line_id;
 use super::set::Line;
 use super::{CartSet, EditKind, Generation, ReceiptLine};
 use kassa_contract::money::Money;
@@ -97,10 +97,7 @@ pub fn fold(set: &CartSet) -> Option<CartState<'_>> {
         take(&mut chunks, removals);
         chunks.retain(|chunk| chunk.units > 0);
     }
-    let total = match set.standing() {
-        Some(receipt) => Some(receipt.total),
-        None => total(&chunks),
-    };
+    let total = set.standing().map(|receipt| receipt.total).or_else(|| total(&chunks));
     let (incarnation, generation) = (set.incarnation, set.generation());
     Some(CartState { user, incarnation, generation, chunks, paid, total, next_position })
 }
@@ -134,26 +131,17 @@ fn take<'a>(chunks: &mut [Chunk<'a>], removals: Vec<(u32, OpId, &ItemId, u64)>) 
 /// The lines that the open generation starts from, or those that were charged.
 fn base<'a>(set: &'a CartSet) -> Vec<Chunk<'a>> {
     if let Some(receipt) = set.receipt() {
-        let chunk = |(line, k): (&'a ReceiptLine, u32)| Chunk {
-            id: line_id(receipt.txn, k),
-            position: k,
-            item: &line.item,
-            units: line.units,
-            price: line.price,
+        let chunk = |(&ReceiptLine { ref item, units, price, .. }, position): (&'a ReceiptLine, u32)| {
+            let id = line_id(receipt.txn, position);
+            Chunk { id, position, item, units, price }
         };
         return receipt.lines.iter().zip(0..).map(chunk).collect();
     }
-    let lines = set.initial.iter().flat_map(|initial| &initial.lines);
-    lines
-        .zip(0_u32..)
-        .map(|(line, k)| Chunk {
-            id: batch_line_id(u128::from(k)),
-            position: k,
-            item: &line.item,
-            units: line.units,
-            price: line.price,
-        })
-        .collect()
+    let chunk = |(&Line { ref item, units, price }, position): (&'a Line, u32)| {
+        let id = OpId(position.into());
+        Chunk { id, position, item, units, price }
+    };
+    set.initial.iter().flat_map(|initial| &initial.lines).zip(0..).map(chunk).collect()
 }
 
 /// The total price of the chunks, or `None` on overflow.

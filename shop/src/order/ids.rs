@@ -23,9 +23,7 @@ pub fn mint_id(key: OpId) -> String {
 /// The id of a new cart: the number of its user's shard, by which any pod can route requests, and a hash.
 #[must_use]
 pub fn mint_order_id(shard: ShardNo, user: &UserId, key: OpId) -> OrderId {
-    let mut input = Vec::with_capacity(16 + user.0.len());
-    input.extend_from_slice(&key.0.to_be_bytes());
-    input.extend_from_slice(user.0.as_bytes());
+    let input = [&key.0.to_be_bytes()[..], user.0.as_bytes()].concat();
     OrderId(format!("{:02}-{:032x}", shard.0, xxh3_128_with_seed(&input, ORDER_SEED)).into())
 }
 
@@ -76,11 +74,6 @@ fn txn_hash(txn: TxnId, k: u32, seed: u64) -> OpId {
     input[15..23].copy_from_slice(&txn.n.to_be_bytes());
     input[23..].copy_from_slice(&k.to_be_bytes());
     OpId(xxh3_128_with_seed(&input, seed))
-}
-
-/// The name, for removals, of one of the two additions that a batch makes to its order.
-pub(super) const fn batch_line_id(k: u128) -> OpId {
-    OpId(k)
 }
 
 #[cfg(test)]

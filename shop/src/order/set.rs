@@ -132,13 +132,8 @@ impl CartSet {
     fn merge_edit(&mut self, id: OpId, edit: Edit) -> bool {
         match self.find_open(id) {
             Err(at) => self.open.insert(at, (id, edit)),
-            Ok(at) => {
-                let known = &self.open[at].1;
-                if rank(&edit) <= rank(known) {
-                    return false;
-                }
-                self.open[at].1 = edit;
-            }
+            Ok(at) if rank(&edit) <= rank(&self.open[at].1) => return false,
+            Ok(at) => self.open[at].1 = edit,
         }
         true
     }

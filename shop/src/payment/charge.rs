@@ -4,7 +4,7 @@
 //! commit ([`super::prepared`]), the check is a vote, and the second step follows the coordinator's decision.
 
 use super::records::{CartPayments, CartRef, KeyAnswer, User};
-use super::{Outcome, Payments};
+use super::{Outcome, Payments, RuleResult};
 use crate::ledger::CartEvent;
 use crate::receipt::{CartPayment, Receipt};
 use kassa_contract::money::Money;
@@ -38,11 +38,9 @@ pub struct Promise {
 }
 
 impl Payments {
-    pub(super) fn charge(&mut self, view: &mut State, charge: &Charge) -> Outcome {
-        match self.judge(view, charge) {
-            Ok((promise, user, payments)) => self.carry_out(view, promise, Some(user), Some(payments)),
-            Err(outcome) => outcome,
-        }
+    pub(super) fn charge(&mut self, view: &mut State, charge: &Charge) -> RuleResult {
+        let (promise, user, payments) = self.judge(view, charge)?;
+        Ok(self.carry_out(view, promise, Some(user), Some(payments)))
     }
 
     /// Checks whether the charge can be made now.
@@ -53,7 +51,7 @@ impl Payments {
         &self,
         view: &mut State,
         Charge { key, order, receipt, total }: &Charge,
-    ) -> Result<(Promise, User, CartPayments), Outcome> {
+    ) -> RuleResult<(Promise, User, CartPayments)> {
         let Ok(mut payments) = self.order(view, order) else { return Err(Outcome::Aborted) };
         if let Some(total) = Self::checked_out_of(view, &payments, order, *key) {
             return Err(Outcome::AlreadyPaid(total));
@@ -62,21 +60,17 @@ impl Payments {
             return Err(Self::repeat_paid(view, *key, order, payments, paid));
         }
         if payments.closed {
-            return Err(Outcome::Refused(Refusal::OrderNotFound(order.order.clone())));
+            return Err(Refusal::OrderNotFound(order.order.clone()).into());
         }
         if receipt.generation != payments.generation() && !breaks::is("generation-ignored") {
             return Err(Outcome::Aborted);
         }
-        let Some(user) = self.user(view, &order.user) else {
-            return Err(Outcome::Refused(Refusal::UserNotFound(order.user.clone())));
-        };
-        let Some(total) = *total else { return Err(Outcome::Refused(Refusal::InsufficientCredit)) };
+        let user = self.existing(view, &order.user)?;
+        let total = total.ok_or(Refusal::InsufficientCredit)?;
         let user_incarnation = user.incarnation;
         let debits = match payments.standing(user_incarnation) {
-            Some(standing) if standing.amount != total => {
-                return Err(Outcome::Refused(Refusal::PaymentMismatch));
-            }
-            None if user.credit < total => return Err(Outcome::Refused(Refusal::InsufficientCredit)),
+            Some(standing) if standing.amount != total => return Err(Refusal::PaymentMismatch.into()),
+            None if user.credit < total => return Err(Refusal::InsufficientCredit.into()),
             standing => standing.is_none(),
         };
         let (key, order, receipt) = (*key, order.clone(), receipt.clone());

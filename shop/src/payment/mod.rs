@@ -104,10 +104,13 @@ pub enum Outcome {
 
 impl From<Read> for Outcome {
     fn from(read: Read) -> Self {
-        match read {
-            Read::Done(answer) => Self::Done(Answer::Ledger(Box::new(answer))),
-            Read::Cold(read) => Self::Cold(Box::new(read)),
-        }
+        read.into_result().map_or_else(Self::Cold, |answer| Self::Done(Answer::Ledger(Box::new(answer))))
+    }
+}
+
+impl From<Refusal> for Outcome {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
     }
 }
 
@@ -116,6 +119,9 @@ impl From<Result<Answer, Refusal>> for Outcome {
         result.map_or_else(Self::Refused, Self::Done)
     }
 }
+
+/// The result of a rule that can end early. `Err` is the outcome to report then, such as a refusal.
+type RuleResult<T = Outcome> = Result<T, Outcome>;
 
 /// The state machine of a payment shard.
 #[derive(Debug, Default)]
@@ -226,12 +232,8 @@ impl Payments {
         (event, amount): (CartEvent, Money),
     ) {
         if self.ledger.has_begun() {
-            self.save_user(
-                view,
-                &order.user,
-                user,
-                Some(Change::Cart(event, amount, Cart::of(order, payments))),
-            );
+            let change = Change::Cart(event, amount, Cart::of(order, payments));
+            self.save_user(view, &order.user, user, Some(change));
         } else if event != CartEvent::PaidBefore {
             self.save_user(view, &order.user, user, None);
         }
@@ -285,36 +287,25 @@ impl Payments {
     ///
     /// # Errors
     /// The outcome to report instead: the stored answer if the request is a repeat, or else why it cannot proceed.
-    fn open_order(
-        &self,
-        view: &mut State,
-        key: OpId,
-        order: &CartRef,
-    ) -> Result<(User, CartPayments), Outcome> {
-        let user = self.existing(view, &order.user).map_err(Outcome::Refused)?;
+    fn open_order(&self, view: &mut State, key: OpId, order: &CartRef) -> RuleResult<(User, CartPayments)> {
+        let user = self.existing(view, &order.user)?;
         let payments = self.order(view, order)?;
         if let Some(answer) = Self::credited_of(view, &payments, order, key, user.incarnation) {
             return Err(Outcome::Done(answer));
         }
         if payments.closed {
-            return Err(Outcome::Refused(Refusal::OrderNotFound(order.order.clone())));
+            return Err(Refusal::OrderNotFound(order.order.clone()).into());
         }
         Ok((user, payments))
     }
 
-    fn pay_order(&mut self, view: &mut State, key: OpId, order: &CartRef, amount: Money) -> Outcome {
-        let (mut user, mut payments) = match self.open_order(view, key, order) {
-            Ok(both) => both,
-            Err(outcome) => return outcome,
-        };
+    fn pay_order(&mut self, view: &mut State, key: OpId, order: &CartRef, amount: Money) -> RuleResult {
+        let (mut user, mut payments) = self.open_order(view, key, order)?;
         match payments.standing(user.incarnation) {
-            Some(standing) if standing.amount != amount => return Outcome::Refused(Refusal::PaymentMismatch),
+            Some(standing) if standing.amount != amount => return Err(Refusal::PaymentMismatch.into()),
             Some(_) => {}
             None => {
-                let Some(credit) = user.credit.checked_sub(amount) else {
-                    return Outcome::Refused(Refusal::InsufficientCredit);
-                };
-                user.credit = credit;
+                user.credit = user.credit.checked_sub(amount).ok_or(Refusal::InsufficientCredit)?;
                 let user_incarnation = user.incarnation;
                 payments.drop_unused();
                 payments.payments.push(CartPayment {
@@ -328,54 +319,41 @@ impl Payments {
         }
         payments.remember(view, order, key, user.incarnation, KeyAnswer::Credit(user.credit));
         Self::save_order(view, order, &payments);
-        Outcome::Done(Answer::Credit { user: order.user.clone(), credit: user.credit })
+        Ok(Outcome::Done(Answer::Credit { user: order.user.clone(), credit: user.credit }))
     }
 
-    fn cancel(&mut self, view: &mut State, key: OpId, order: &CartRef) -> Outcome {
-        let (mut user, mut payments) = match self.open_order(view, key, order) {
-            Ok(both) => both,
-            Err(outcome) => return outcome,
-        };
+    fn cancel(&mut self, view: &mut State, key: OpId, order: &CartRef) -> RuleResult {
+        let (mut user, mut payments) = self.open_order(view, key, order)?;
         let standing = payments.standing(user.incarnation).filter(|p| p.user_incarnation == user.incarnation);
-        let Some(payment) = standing else { return Outcome::Refused(Refusal::PaymentNotFound) };
-        let Some(credit) = user.credit.checked_add(payment.amount) else {
-            return Outcome::Refused(Refusal::BadAmount(
-                "the credit would overflow by the refund".to_owned(),
-            ));
-        };
+        let payment = standing.ok_or(Refusal::PaymentNotFound)?;
+        let (amount, credit) = (payment.amount, user.credit_after_refund(payment.amount)?);
         payment.refunded = true;
-        let event = (
-            if payment.receipt.is_some() { CartEvent::Refunded } else { CartEvent::Returned },
-            payment.amount,
-        );
+        let event = if payment.receipt.is_some() { CartEvent::Refunded } else { CartEvent::Returned };
         payments.drop_unused();
         user.credit = credit;
         payments.remember(view, order, key, user.incarnation, KeyAnswer::Credit(credit));
-        self.save_cart(view, order, &user, &payments, event);
-        Outcome::Done(Answer::Credit { user: order.user.clone(), credit })
+        self.save_cart(view, order, &user, &payments, (event, amount));
+        Ok(Outcome::Done(Answer::Credit { user: order.user.clone(), credit }))
     }
 
-    fn close(&mut self, view: &mut State, key: OpId, order: &CartRef) -> Outcome {
-        let mut payments = match self.order(view, order) {
-            Ok(payments) => payments,
-            Err(outcome) => return outcome,
-        };
+    fn close(&mut self, view: &mut State, key: OpId, order: &CartRef) -> RuleResult {
+        let mut payments = self.order(view, order)?;
         let removed = Outcome::Done(Answer::OrderRemoved(order.order.clone()));
         if payments.find_key(view.time, key).is_some_and(|entry| entry.answer == KeyAnswer::Removed) {
-            return removed;
+            return Ok(removed);
         }
         if payments.closed {
-            return Outcome::Refused(Refusal::OrderNotFound(order.order.clone()));
+            return Err(Refusal::OrderNotFound(order.order.clone()).into());
         }
         let user = self.user(view, &order.user).map_or(Incarnation(0), |user| user.incarnation);
         if payments.standing(user).is_some() {
-            return Outcome::Refused(Refusal::OrderPaid(order.order.clone()));
+            return Err(Refusal::OrderPaid(order.order.clone()).into());
         }
         payments.closed = true;
         payments.payments.clear();
         payments.remember(view, order, key, user, KeyAnswer::Removed);
         self.save_cart_alone(view, order, &payments);
-        removed
+        Ok(removed)
     }
 
     /// Replaces a cart's edits with the resulting lines, unless their generation is already closed.
@@ -411,31 +389,22 @@ impl Payments {
             Load::Items { .. } => unreachable!("a payment shard is sent batches of users and orders only"),
         }
     }
-}
 
-impl Machine for Payments {
-    type Command = Command;
-    type Query = Query;
-    type Outcome = Outcome;
-    type Event = Infallible;
-    const DEFERRED: &[u8] = &[UNFINISHED, delivery::TABLE, holds::EXPIRIES, ledger::HEAD];
-    /// The node copies receipts from this table into the carts.
-    const WATCHED: Option<u8> = Some(ORDERS);
-
-    fn apply(&mut self, cx: &mut Context, command: &Command) -> Outcome {
+    /// Passes a command to its rule.
+    fn run(&mut self, cx: &mut Context, command: &Command) -> RuleResult {
         if self.votes.forbid(command) {
-            return Outcome::Aborted;
+            return Err(Outcome::Aborted);
         }
         let view = &mut *cx.records;
-        match command {
+        Ok(match command {
             Command::CreateUser { user } => self.create(view, user),
             Command::AddFunds { key, user, amount } => self.add_funds(cx, *key, user, *amount).into(),
             Command::Pay { key, user, amount } => self.pay(cx, *key, user, *amount).into(),
-            Command::PayOrder { key, order, amount } => self.pay_order(view, *key, order, *amount),
-            Command::Cancel { key, order } => self.cancel(view, *key, order),
-            Command::Charge(charge) => self.charge(view, charge),
-            Command::Repeat { key, order } => self.repeat(view, *key, order),
-            Command::Close { key, order } => self.close(view, *key, order),
+            Command::PayOrder { key, order, amount } => self.pay_order(view, *key, order, *amount)?,
+            Command::Cancel { key, order } => self.cancel(view, *key, order)?,
+            Command::Charge(charge) => self.charge(view, charge)?,
+            Command::Repeat { key, order } => self.repeat(view, *key, order)?,
+            Command::Close { key, order } => self.close(view, *key, order)?,
             Command::Finished(txns) => {
                 for txn in txns {
                     self.unfinished.remove(txn);
@@ -446,7 +415,7 @@ impl Machine for Payments {
             Command::Find(user) => self.query(view, &Query::User(user.clone())),
             Command::Status(order) => self.query(view, &Query::Status(order.clone())),
             Command::Nothing => Outcome::Acknowledged,
-            Command::Prepare(charge) => self.prepare(view, charge),
+            Command::Prepare(charge) => self.prepare(view, charge)?,
             Command::Commit(txn) => self.commit(view, *txn),
             Command::Abort(txn) => self.abort(view, *txn),
             Command::Fold { order, receipt } => self.fold(view, order, receipt),
@@ -460,20 +429,30 @@ impl Machine for Payments {
             }
             Command::Put { user, adjustment } => self.put(view, user, adjustment.as_ref()).into(),
             Command::Adjust { user, adjustment } => self.adjust(view, user, adjustment).into(),
-            Command::Place(place) => self.place(view, place).unwrap_or_else(Outcome::Refused),
-            Command::Capture { order, reference } => {
-                self.capture(view, order, reference.as_ref()).unwrap_or_else(Outcome::Refused)
-            }
-            Command::Release(order) => self.release(view, order).unwrap_or_else(Outcome::Refused),
-            Command::Refund { order, refund } => {
-                self.refund(view, order, refund).unwrap_or_else(Outcome::Refused)
-            }
+            Command::Place(place) => self.place(view, place)?,
+            Command::Capture { order, reference } => self.capture(view, order, reference.as_ref())?,
+            Command::Release(order) => self.release(view, order)?,
+            Command::Refund { order, refund } => self.refund(view, order, refund)?,
             Command::Expire(now) => self.expire(view, *now),
             Command::Delivered { shard, mark } => {
                 self.outbox.shorten(*shard, *mark);
                 Outcome::Acknowledged
             }
-        }
+        })
+    }
+}
+
+impl Machine for Payments {
+    type Command = Command;
+    type Query = Query;
+    type Outcome = Outcome;
+    type Event = Infallible;
+    const DEFERRED: &[u8] = &[UNFINISHED, delivery::TABLE, holds::EXPIRIES, ledger::HEAD];
+    /// The node copies receipts from this table into the carts.
+    const WATCHED: Option<u8> = Some(ORDERS);
+
+    fn apply(&mut self, cx: &mut Context, command: &Command) -> Outcome {
+        self.run(cx, command).unwrap_or_else(|outcome| outcome)
     }
 
     fn next_deadline(&self, now: LedgerTime) -> Option<(LedgerTime, Command)> {

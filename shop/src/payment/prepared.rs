@@ -8,7 +8,7 @@
 //! before the batch.
 
 use super::charge::{Charge, Promise, stock_shards};
-use super::{Command, Outcome, PREPARED, Payments};
+use super::{Command, Outcome, PREPARED, Payments, RuleResult};
 use crate::machine::{decode, encode};
 use crate::record::{txn_from_key, txn_key};
 use kassa_contract::request::{OrderId, UserId};
@@ -66,16 +66,12 @@ impl Payments {
     }
 
     /// Votes on a charge. A yes vote is stored and locks the user. Any outcome but `Prepared` is a no.
-    pub(super) fn prepare(&mut self, view: &mut State, charge: &Charge) -> Outcome {
-        match self.judge(view, charge) {
-            Ok((promise, ..)) => {
-                let txn = promise.receipt.txn;
-                view.set(prepared_key(txn), encode(&promise));
-                self.votes.insert(txn, &promise);
-                Outcome::Prepared
-            }
-            Err(outcome) => outcome,
-        }
+    pub(super) fn prepare(&mut self, view: &mut State, charge: &Charge) -> RuleResult {
+        let (promise, ..) = self.judge(view, charge)?;
+        let txn = promise.receipt.txn;
+        view.set(prepared_key(txn), encode(&promise));
+        self.votes.insert(txn, &promise);
+        Ok(Outcome::Prepared)
     }
 
     /// Removes a yes vote and unlocks its user. Returns the promised charge.

@@ -1,6 +1,6 @@
 //! The queries that a payment shard answers.
 
-use super::{CartRef, Command, Outcome, Payments, orders};
+use super::{CartRef, Command, Outcome, Payments, RuleResult, orders};
 use crate::batch::{BatchRecord, Load};
 use crate::context::View;
 use crate::ledger::{Ledger, Read, find_adjustment};
@@ -24,17 +24,17 @@ pub enum Query {
 
 impl Payments {
     /// Answers a query. The error is a refusal, or says that a batch has overwritten the cart.
-    pub(super) fn answer(&self, view: &mut impl View, query: &Query) -> Result<Outcome, Outcome> {
+    pub(super) fn answer(&self, view: &mut impl View, query: &Query) -> RuleResult {
         match query {
             Query::User(id) => {
-                let user = self.existing(view, id).map_err(Outcome::Refused)?;
+                let user = self.existing(view, id)?;
                 Ok(Outcome::Done(Answer::User { user: id.clone(), credit: user.credit }))
             }
             Query::Status(order) => {
-                let user = self.existing(view, &order.user).map_err(Outcome::Refused)?;
+                let user = self.existing(view, &order.user)?;
                 let mut payments = self.order(view, order)?;
                 if payments.closed {
-                    return Err(Outcome::Refused(Refusal::OrderNotFound(order.order.clone())));
+                    return Err(Refusal::OrderNotFound(order.order.clone()).into());
                 }
                 Ok(Outcome::Done(Answer::PaymentStatus(payments.standing(user.incarnation).is_some())))
             }
@@ -49,7 +49,7 @@ impl Payments {
         }
     }
 
-    fn read_ledger(&self, view: &mut impl View, op: &LedgerOp) -> Read {
+    pub(super) fn read_ledger(&self, view: &mut impl View, op: &LedgerOp) -> Read {
         if let LedgerOp::Orders { after, limit } = *op {
             return Read::Done(orders::scan(view, after, limit));
         } else if let LedgerOp::OrdersOf { customer, from, limit } = op

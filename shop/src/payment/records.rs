@@ -8,7 +8,7 @@ use crate::machine::{Key, decode, key_in};
 use crate::receipt::{CartPayment, Receipt};
 use kassa_contract::money::Money;
 use kassa_contract::orders::Ref;
-use kassa_contract::request::{Answer, OrderId, UserId};
+use kassa_contract::request::{Answer, OrderId, Refusal, UserId};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, OpId, TxnId};
 use kassa_protocols::tables::State;
@@ -32,6 +32,11 @@ impl User {
     #[must_use]
     pub const fn new(incarnation: Incarnation, credit: Money) -> Self {
         Self { incarnation, credit, kept: false, newest_order: None }
+    }
+
+    pub(super) fn credit_after_refund(&self, amount: Money) -> Result<Money, Refusal> {
+        let overflow = || Refusal::BadAmount("the credit would overflow by the refund".to_owned());
+        self.credit.checked_add(amount).ok_or_else(overflow)
     }
 }
 

@@ -38,8 +38,7 @@ impl Payments {
         let amount = refunded_amount(order, &lines, asked.amount)?;
         let mut user = self.opened(view, &order.name.customer);
         if order.payment == Some(Payment::Wallet) {
-            let overflow = || Refusal::BadAmount("the credit would overflow by the refund".to_owned());
-            user.credit = user.credit.checked_add(amount).ok_or_else(overflow)?;
+            user.credit = user.credit_after_refund(amount)?;
         }
         let (id, reason, time) = (asked.id.clone(), asked.reason.clone(), self.ledger.head().time);
         let refund = Refund { id, amount, reason, time, lines, request };

@@ -2,7 +2,7 @@
 //! paid.
 
 use super::records::{KeyAnswer, KeyEntry};
-use super::{CartPayments, CartRef, Outcome, Payments};
+use super::{CartPayments, CartRef, Outcome, Payments, RuleResult};
 use crate::keys;
 use kassa_contract::money::Money;
 use kassa_contract::request::Answer;
@@ -80,17 +80,12 @@ impl Payments {
         Outcome::AlreadyPaid(total)
     }
 
-    pub(super) fn repeat(&self, view: &mut State, key: OpId, order: &CartRef) -> Outcome {
-        let payments = match self.order(view, order) {
-            Ok(payments) => payments,
-            Err(outcome) => return outcome,
-        };
+    pub(super) fn repeat(&self, view: &mut State, key: OpId, order: &CartRef) -> RuleResult {
+        let payments = self.order(view, order)?;
         if let Some(total) = Self::checked_out_of(view, &payments, order, key) {
-            return Outcome::AlreadyPaid(total);
+            return Ok(Outcome::AlreadyPaid(total));
         }
-        match payments.charge().map(|receipt| receipt.total) {
-            Some(total) => Self::repeat_paid(view, key, order, payments, total),
-            None => Outcome::NotPaid,
-        }
+        let total = payments.charge().ok_or(Outcome::NotPaid)?.total;
+        Ok(Self::repeat_paid(view, key, order, payments, total))
     }
 }

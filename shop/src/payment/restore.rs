@@ -4,18 +4,18 @@
 use super::holds::Expiries;
 use super::orders::{self, OrderRecord};
 use super::records::{CartPayments, CartRef, User, order_key, order_of_key};
-use super::{ORDERS, Outcome, Payments, Query, USERS, Users};
+use super::{ORDERS, Outcome, Payments, USERS, Users};
 use crate::batch::{BATCHES, BatchRecord, store_batch};
 use crate::ledger::{
     ADJUSTMENTS, Cart, Change, ColdRead, Entry, Ledger, OrderEvent, Posting, account_of_adjustment,
     import_account,
 };
-use crate::machine::{Machine, decode, save};
+use crate::machine::{decode, save};
 use crate::restore::{Restorable, Shape};
 use bytes::Bytes;
 use kassa_contract::ledger::{Balance, LedgerAnswer, LedgerOp};
 use kassa_contract::orders::{Locator, Order, OrderName, OrderState, Ref};
-use kassa_contract::request::{Answer, UserId};
+use kassa_contract::request::UserId;
 use kassa_protocols::ids::{Ballot, Module, OpId, ShardNo, TxnId};
 use kassa_protocols::placement::{shard_of, shard_of_hash};
 use kassa_protocols::tables::State;
@@ -70,7 +70,7 @@ impl Payments {
     /// Refunds the prepayment for a cart that no longer exists, as `cancel` does. Returns whether anything was
     /// refunded.
     pub fn return_prepayment(&mut self, state: &mut State, cart: &CartRef) -> bool {
-        self.is_prepaid(state, cart) && matches!(self.cancel(state, OpId(0), cart), Outcome::Done(_))
+        self.is_prepaid(state, cart) && matches!(self.cancel(state, OpId(0), cart), Ok(Outcome::Done(_)))
     }
 
     pub fn forget_cart(state: &mut State, cart: &CartRef) {
@@ -190,12 +190,8 @@ impl Restorable for Payments {
             };
             let placed =
                 if let Change::Placed(order) = &posting.change { Some(Ref::of(&order.name)) } else { None };
-            User {
-                incarnation,
-                credit,
-                kept,
-                newest_order: placed.or(before.and_then(|user| user.newest_order)),
-            }
+            let newest_order = placed.or(before.and_then(|user| user.newest_order));
+            User { incarnation, credit, kept, newest_order }
         });
     }
 
@@ -203,11 +199,6 @@ impl Restorable for Payments {
         if let LedgerOp::Advance(time) = op {
             self.ledger.advance(time);
         }
-        let outcome = self.query(state, &Query::Ledger(op));
-        if let Outcome::Cold(read) = outcome {
-            return Err(read);
-        }
-        let Outcome::Done(Answer::Ledger(answer)) = outcome else { unreachable!("a ledger refuses no read") };
-        Ok(*answer)
+        self.read_ledger(state, &op).into_result()
     }
 }

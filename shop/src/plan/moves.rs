@@ -229,10 +229,7 @@ impl<'a> Loads<'a> {
             let evens = self.held(fullest).checked_sub(self.held(to) + 2)?;
             Some((Reverse(evens), shard, swap(wanted, fullest, to)))
         });
-        if let Some((_, shard, wanted)) = moves.min() {
-            return Some((shard, wanted));
-        }
-        self.spread_leaders()
+        moves.min().map(|(_, shard, wanted)| (shard, wanted)).or_else(|| self.spread_leaders())
     }
 
     /// The next change of preferred leader towards an even spread. A breadth-first search finds a chain of handovers

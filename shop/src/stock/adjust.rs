@@ -4,7 +4,7 @@ use super::{Item, Outcome, Stock};
 use crate::context::Context;
 use crate::ledger::{Accounts, Change, adjusted_before};
 use kassa_contract::orders::Fingerprint;
-use kassa_contract::request::{Answer, ItemId, Refusal, UNITS_MAX};
+use kassa_contract::request::{Answer, ItemId, Refusal};
 use kassa_contract::v1::{Adjusted, Adjustment, Declined, ItemRow, Recount, StockAdjustment, V1Answer};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, OpId};
@@ -81,13 +81,7 @@ impl Stock {
             Recount::To(count) if count < item.held => return Err(Declined::CountBelowHeld(item.held).into()),
             Recount::To(count) => i128::from(count) - i128::from(item.on_hand()),
         };
-        if delta > item.room().into() {
-            let room = item.room();
-            let text = format!(
-                "adding {delta} would bring the stock above {UNITS_MAX}; at most {room} can be added"
-            );
-            return Err(Refusal::BadAmount(text));
-        }
+        item.check_room(delta)?;
         let available = u64::try_from(i128::from(item.available) + delta)
             .map_err(|_| Declined::OutOfStock { item: sku.clone(), held: item.held })?;
         Ok(Checked::New(

@@ -121,10 +121,7 @@ pub enum Outcome {
 
 impl From<Read> for Outcome {
     fn from(read: Read) -> Self {
-        match read {
-            Read::Done(answer) => Self::Done(Answer::Ledger(Box::new(answer))),
-            Read::Cold(read) => Self::Cold(Box::new(read)),
-        }
+        read.into_result().map_or_else(Self::Cold, |answer| Self::Done(Answer::Ledger(Box::new(answer))))
     }
 }
 

@@ -1,18 +1,17 @@
 //! Restores a stock shard from a backup. Reservations are dropped, which aborts every checkout and purchase that was
 //! undecided at the backup's cut. Those that payment had decided are finished by [`Stock::complete`].
 
-use super::{ITEMS, Item, Items, Outcome, Query, Stock};
+use super::{ITEMS, Item, Items, Stock};
 use crate::batch::{BATCHES, BatchRecord, store_batch};
 use crate::ledger::{
     ADJUSTMENTS, Body, Cause, Change, ColdRead, Entry, Ledger, Move, Sale, account_of_adjustment,
     import_account,
 };
-use crate::machine::Machine;
 use crate::restore::{Restorable, Shape};
 use bytes::Bytes;
-use kassa_contract::ledger::{Balance, LedgerAnswer, LedgerOp};
+use kassa_contract::ledger::{Balance, LedgerAnswer, LedgerOp, Unfinished};
 use kassa_contract::orders::{Order, OrderName, OrderState};
-use kassa_contract::request::{Answer, ItemId};
+use kassa_contract::request::ItemId;
 use kassa_protocols::ids::{Incarnation, Module, ShardNo};
 use kassa_protocols::placement::shard_of;
 use kassa_protocols::tables::State;
@@ -125,11 +124,6 @@ impl Restorable for Stock {
         if let LedgerOp::Advance(time) = op {
             self.ledger.advance(time);
         }
-        let outcome = self.query(state, &Query::Ledger(op));
-        if let Outcome::Cold(read) = outcome {
-            return Err(read);
-        }
-        let Outcome::Done(Answer::Ledger(answer)) = outcome else { unreachable!("a ledger refuses no read") };
-        Ok(*answer)
+        self.ledger.read(state, &self.items, &op, Unfinished::default()).into_result()
     }
 }

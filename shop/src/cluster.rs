@@ -82,6 +82,8 @@ pub enum Command {
     BackedUp(LedgerTime),
 }
 
+/// The result of a command or query within the pod. The node turns it into a client's [`kassa_contract::request::Outcome`],
+/// or into the next step of a protocol.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     Logged(BatchRecord),
@@ -99,16 +101,20 @@ impl From<Result<Answer, Refusal>> for Outcome {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Entry {
+pub struct LoggedBatch {
     batch: BatchRecord,
     /// Whether every shard has logged the batch.
     loaded: bool,
 }
 
+// The name of release 0.2.0.
+#[doc(hidden)]
+pub use LoggedBatch as Entry;
+
 /// The state machine of the cluster group.
 #[derive(Debug, Default)]
 pub struct Cluster {
-    batches: BTreeMap<Incarnation, Entry>,
+    batches: BTreeMap<Incarnation, LoggedBatch>,
     pub disks: Disks,
     pub plan: Plan,
     /// The highest level that was logged. The cluster may have formed at a higher one.
@@ -132,7 +138,7 @@ impl Cluster {
     /// Stores a batch of a converted or restored cluster. Batches must be imported oldest first.
     pub fn import(&mut self, view: &mut State, batch: BatchRecord, loaded: bool) {
         Self::count_from(view, batch.incarnation);
-        self.save(view, Entry { batch, loaded });
+        self.save(view, LoggedBatch { batch, loaded });
     }
 
     /// The next batch gets a higher number than `last`.
@@ -159,7 +165,7 @@ impl Cluster {
         let batch = BatchRecord { incarnation, key, seed: key.0 as u64, load: load.clone() };
         Self::count_from(view, incarnation);
         keys::remember(view, key, Incarnation(0), &Answer::Loaded(batch.load.n()));
-        self.save(view, Entry { batch: batch.clone(), loaded: false });
+        self.save(view, LoggedBatch { batch: batch.clone(), loaded: false });
         Outcome::Logged(batch)
     }
 
@@ -172,7 +178,7 @@ impl Cluster {
         Ok(Answer::Forgotten(shards))
     }
 
-    fn save(&mut self, view: &mut State, entry: Entry) {
+    fn save(&mut self, view: &mut State, entry: LoggedBatch) {
         view.set(batch_key(entry.batch.incarnation), encode(&entry));
         self.batches.insert(entry.batch.incarnation, entry);
     }
@@ -182,7 +188,7 @@ impl Cluster {
             return;
         };
         let batch = entry.batch.clone();
-        self.save(view, Entry { loaded: true, ..entry });
+        self.save(view, LoggedBatch { loaded: true, ..entry });
         for (older, _) in self.batches.extract_if(..incarnation, |_, older| batch.stands_for(&older.batch)) {
             view.delete(batch_key(older));
         }
@@ -262,7 +268,7 @@ impl Machine for Cluster {
         self.batches = view
             .scan(&[BATCHES])
             .into_iter()
-            .map(|(_, stored)| decode::<Entry>(&stored))
+            .map(|(_, stored)| decode::<LoggedBatch>(&stored))
             .map(|entry| (entry.batch.incarnation, entry))
             .collect();
         self.level = view.scan(LEVEL).first().map(|(_, stored)| decode(stored)).unwrap_or_default();

@@ -333,9 +333,9 @@ impl Stock {
                 Some(Purpose::Cart(cart)) => Change::Sold(Sale { txn, units, cart: Some(cart) }),
                 None => Change::Sold(Sale { txn, units, cart: None }),
             });
-            let is_same_life =
+            let is_same_incarnation =
                 |item: &Item| item.incarnation == incarnation || breaks::is("older-incarnation-counts");
-            let Some(mut item) = self.item(view, id).filter(is_same_life) else {
+            let Some(mut item) = self.item(view, id).filter(is_same_incarnation) else {
                 if let Some(Change::Sold(sale)) = change {
                     self.ledger.append(view, Body::VoidedSale(id.clone(), sale));
                 }
@@ -374,7 +374,7 @@ impl Stock {
 
     /// Ends the payment shard's reservations below `watermark`. The unconfirmed ones can no longer be charged, so their
     /// units are released.
-    fn raise(&mut self, view: &mut State, watermark: TxnId) -> Outcome {
+    fn raise_watermark(&mut self, view: &mut State, watermark: TxnId) -> Outcome {
         while let Some(reservation) = self.open.pop_below(watermark) {
             if !reservation.sold {
                 self.resolve(view, &reservation.lines, None);
@@ -398,12 +398,12 @@ impl Machine for Stock {
             Command::Subtract { key, item, units } => self.subtract(cx, *key, item, *units).into(),
             Command::Load(batch) => self.load(cx.records, batch),
             Command::Reserve { txn, lines, watermark } | Command::Lock { txn, lines, watermark } => {
-                self.raise(cx.records, *watermark);
+                self.raise_watermark(cx.records, *watermark);
                 self.reserve(cx.records, *txn, lines, matches!(command, Command::Lock { .. }), None)
                     .unwrap_or_else(Outcome::Refused)
             }
             Command::ReserveFor { txn, lines, watermark, purpose } => {
-                self.raise(cx.records, *watermark);
+                self.raise_watermark(cx.records, *watermark);
                 self.reserve(cx.records, *txn, lines, false, Some(purpose)).unwrap_or_else(Outcome::Refused)
             }
             Command::Put { key, row } => self.put(cx, *key, row).into(),
@@ -419,13 +419,13 @@ impl Machine for Stock {
             }
             Command::Confirm { txns, watermark } => {
                 self.confirm(cx.records, txns);
-                self.raise(cx.records, *watermark)
+                self.raise_watermark(cx.records, *watermark)
             }
             Command::Release { txns, watermark } => {
                 txns.iter().for_each(|txn| self.release(cx.records, *txn));
-                self.raise(cx.records, *watermark)
+                self.raise_watermark(cx.records, *watermark)
             }
-            Command::Watermark(watermark) => self.raise(cx.records, *watermark),
+            Command::Watermark(watermark) => self.raise_watermark(cx.records, *watermark),
             Command::Find(item) => self.query(cx.records, &Query::Item(item.clone())),
             Command::Nothing => Outcome::Acknowledged,
         }

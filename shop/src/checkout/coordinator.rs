@@ -23,7 +23,7 @@ use super::legs::{Leg, Legs, Open};
 use super::step::{Checkout, Step, Subject, Then};
 use super::{Units, Vote};
 use crate::order::{CheckoutLines, Line};
-use crate::payment::{Charge, Place};
+use crate::payment::{Charge, ReservedPurchase};
 use crate::receipt::{Receipt, ReceiptLine};
 use crate::stock::{Prices, Reserved};
 use kassa_contract::ledger::LedgerTime;
@@ -82,7 +82,7 @@ pub struct Coordinator<R> {
     txns: BTreeMap<TxnId, Box<Txn<R>>>,
     /// The current attempt of each cart that is being checked out. A cart has one checkout at a time. Purchases are not
     /// tracked here: if two have the same id, the first in the log wins.
-    orders: BTreeMap<OrderId, TxnId>,
+    carts: BTreeMap<OrderId, TxnId>,
     open: Open,
 }
 
@@ -97,8 +97,8 @@ impl<R> Coordinator<R> {
         stock_shards: u16,
         unfinished: &BTreeMap<TxnId, Vec<ShardNo>>,
     ) -> (Self, Vec<Step<R>>) {
-        let (txns, orders, open) = (BTreeMap::new(), BTreeMap::new(), Open::new(stock_shards));
-        let mut this = Self { shard, ballot, stock_shards, next: 1, txns, orders, open };
+        let (txns, carts, open) = (BTreeMap::new(), BTreeMap::new(), Open::new(stock_shards));
+        let mut this = Self { shard, ballot, stock_shards, next: 1, txns, carts, open };
         let mut steps = Vec::new();
         for (&txn, shards) in unfinished {
             this.adopt(txn, shards, Phase::Confirming, Some(now));
@@ -146,7 +146,7 @@ impl<R> Coordinator<R> {
     }
     #[must_use]
     pub fn is_active(&self, order: &OrderId) -> bool {
-        self.orders.contains_key(order)
+        self.carts.contains_key(order)
     }
     /// The cart or purchase of `txn`, while its client waits.
     #[must_use]
@@ -156,7 +156,7 @@ impl<R> Coordinator<R> {
     /// Whether the cart's charge is proposed, and its client has not been answered yet.
     #[must_use]
     pub fn is_charging(&self, order: &OrderId) -> bool {
-        let txn = self.orders.get(order).and_then(|txn| self.txns.get(txn));
+        let txn = self.carts.get(order).and_then(|txn| self.txns.get(txn));
         txn.is_some_and(|txn| matches!(txn.phase, Phase::Charging | Phase::Confirming))
             && !breaks::is("edit-under-charge")
     }
@@ -245,7 +245,7 @@ impl<R> Coordinator<R> {
                 steps.push(reserve(now, id, leg, in_turn));
             }
         }
-        self.orders.extend(checkout.subject.cart().map(|cart| (cart.order.clone(), id)));
+        self.carts.extend(checkout.subject.cart().map(|cart| (cart.order.clone(), id)));
         let (deadline, needs_no_stock) = (Some(checkout.deadline), legs.is_empty());
         self.txns.insert(id, Box::new(Txn { phase, legs, checkout: Some(checkout), deadline }));
         if needs_no_stock {
@@ -271,7 +271,7 @@ impl<R> Coordinator<R> {
         let prices = purchase.lines.iter().map(price).collect();
         let shards = txn.legs.iter().map(|leg| leg.shard).collect();
         txn.phase = Phase::Charging;
-        let place = Place { purchase, txn: id, shards, stock_shards, prices, now: LedgerTime(0) };
+        let place = ReservedPurchase { purchase, txn: id, shards, stock_shards, prices, now: LedgerTime(0) };
         Some(Step::Place { place, reserved_in })
     }
 
@@ -442,7 +442,7 @@ impl<R> Coordinator<R> {
     fn take_checkout(&mut self, id: TxnId) -> Option<Checkout<R>> {
         let checkout = self.txns.get_mut(&id)?.checkout.take()?;
         if let Some(cart) = checkout.subject.cart() {
-            self.orders.remove(&cart.order);
+            self.carts.remove(&cart.order);
         }
         Some(checkout)
     }

@@ -2,7 +2,7 @@
 
 use super::Units;
 use crate::ledger::Move;
-use crate::payment::{CartRef, Charge, Place};
+use crate::payment::{CartRef, Charge, ReservedPurchase};
 use crate::stock::Purpose;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Purchase, Terms};
@@ -89,7 +89,7 @@ pub enum Step<R> {
     },
     /// Propose the purchase, after setting `place.now`. The command's outcome is the decision.
     Place {
-        place: Place,
+        place: ReservedPurchase,
         reserved_in: Span,
     },
     /// All units are released. Send the refusal to the client, if it still applies after a read-index round.

@@ -87,15 +87,18 @@ impl Ledger {
         let (own, chain) = state.read(&key, decode_account::<A::Record>).unzip();
         let (stored, mut chain) = (own.as_ref().map(|own| A::balance(own).0), chain.unwrap_or_default());
         let balance = A::balance(after).0;
-        let is_same_life = stored.is_some_and(|stored| stored.incarnation() == balance.incarnation());
-        if !is_same_life && breaks::is("batch-resets-version") {
+        let is_same_incarnation = stored.is_some_and(|stored| stored.incarnation() == balance.incarnation());
+        if !is_same_incarnation && breaks::is("batch-resets-version") {
             chain = Chain::default();
         }
-        if chain.version == 0 || !is_same_life || stored.map(Balance::is_kept) != Some(balance.is_kept()) {
+        if chain.version == 0
+            || !is_same_incarnation
+            || stored.map(Balance::is_kept) != Some(balance.is_kept())
+        {
             let (reason, opening) = match accounts.current(id, own) {
                 None => (Opening::Created, balance.emptied()),
                 Some(before) => {
-                    let reason = match (is_same_life, chain.version) {
+                    let reason = match (is_same_incarnation, chain.version) {
                         (false, _) => Opening::Batch,
                         (true, 0) => Opening::Upgrade,
                         (true, _) => Opening::Kept,

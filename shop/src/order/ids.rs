@@ -6,7 +6,7 @@ use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 /// Each kind of id has its own seed, so that equal inputs give different ids.
 const CREATED_SEED: u64 = 1;
-const ORDER_SEED: u64 = 2;
+const CART_SEED: u64 = 2;
 const RECEIPT_SEED: u64 = 3;
 const REFUND_SEED: u64 = 4;
 const LINE_SEED: u64 = 5;
@@ -22,14 +22,14 @@ pub fn mint_id(key: OpId) -> String {
 
 /// The id of a new cart: the number of its user's shard, by which any pod can route requests, and a hash.
 #[must_use]
-pub fn mint_order_id(shard: ShardNo, user: &UserId, key: OpId) -> OrderId {
+pub fn mint_cart_id(shard: ShardNo, user: &UserId, key: OpId) -> OrderId {
     let input = [&key.0.to_be_bytes()[..], user.0.as_bytes()].concat();
-    OrderId(format!("{:02}-{:032x}", shard.0, xxh3_128_with_seed(&input, ORDER_SEED)).into())
+    OrderId(format!("{:02}-{:032x}", shard.0, xxh3_128_with_seed(&input, CART_SEED)).into())
 }
 
-/// The shard in a cart's id. Returns `None` if the id does not have the form that [`mint_order_id`] gives.
+/// The shard in a cart's id. Returns `None` if the id does not have the form that [`mint_cart_id`] gives.
 #[must_use]
-pub fn parse_order_id(id: &str) -> Option<ShardNo> {
+pub fn parse_cart_id(id: &str) -> Option<ShardNo> {
     let (shard, hash) = id.split_once('-')?;
     let digits = |text: &str, digit: fn(&u8) -> bool| text.as_bytes().iter().all(digit);
     let hex = |b: &u8| matches!(b, b'0'..=b'9' | b'a'..=b'f');
@@ -84,16 +84,16 @@ mod tests {
     #[test]
     fn created_ids_are_no_batch_ids_and_name_their_shard() {
         for i in 0..1_000_u128 {
-            let id = mint_order_id(ShardNo(23), &"u".into(), OpId(i));
-            assert_eq!(parse_order_id(id.as_str()), Some(ShardNo(23)), "{id}");
+            let id = mint_cart_id(ShardNo(23), &"u".into(), OpId(i));
+            assert_eq!(parse_cart_id(id.as_str()), Some(ShardNo(23)), "{id}");
             assert_eq!(id.index(), None);
             assert_eq!(batch_index(&mint_id(OpId(i))), None);
         }
-        let id = mint_order_id(ShardNo(1_234), &"u".into(), OpId(1));
-        assert_eq!(parse_order_id(id.as_str()), Some(ShardNo(1_234)));
-        assert_eq!(id, mint_order_id(ShardNo(1_234), &"u".into(), OpId(1)));
-        assert_ne!(id, mint_order_id(ShardNo(1_234), &"v".into(), OpId(1)));
-        assert_ne!(id, mint_order_id(ShardNo(1_234), &"u".into(), OpId(2)));
+        let id = mint_cart_id(ShardNo(1_234), &"u".into(), OpId(1));
+        assert_eq!(parse_cart_id(id.as_str()), Some(ShardNo(1_234)));
+        assert_eq!(id, mint_cart_id(ShardNo(1_234), &"u".into(), OpId(1)));
+        assert_ne!(id, mint_cart_id(ShardNo(1_234), &"v".into(), OpId(1)));
+        assert_ne!(id, mint_cart_id(ShardNo(1_234), &"u".into(), OpId(2)));
     }
 
     #[test]
@@ -112,7 +112,7 @@ mod tests {
             (String::new(), None),
             (format!("-{hash}"), None),
         ] {
-            assert_eq!(parse_order_id(&text), shard, "{text}");
+            assert_eq!(parse_cart_id(&text), shard, "{text}");
         }
     }
 }

@@ -52,13 +52,16 @@ mod tests;
 pub use commands::{EDITS_MAX, ITEMS_MAX, add_item, create, remove_item, view};
 pub use fetched::FetchedReceipts;
 pub use fold::{CartState, CheckoutLines, Chunk, checkout_lines, fold};
-pub use ids::{CLOSE_ID, line_id, mint_id, mint_order_id, parse_order_id, receipt_id, refund_id};
+pub use ids::{CLOSE_ID, line_id, mint_cart_id, mint_id, parse_cart_id, receipt_id, refund_id};
 pub use set::{CartSet, Line};
-pub use store::{CartStore, ORDERS, decode_body, derived, item_of};
+pub use store::{CARTS, CartStore, decode_body, derived, item_of};
 
 // The names of release 0.2.0.
 #[doc(hidden)]
-pub use {CartSet as OrderSet, CartState as OrderState, CartStore as OrderStore};
+pub use {
+    CARTS as ORDERS, CartSet as OrderSet, CartState as OrderState, CartStore as OrderStore,
+    mint_cart_id as mint_order_id, parse_cart_id as parse_order_id,
+};
 
 use super::receipt::{Generation, Receipt, ReceiptLine};
 use kassa_contract::money::Money;

@@ -13,7 +13,7 @@ use kassa_protocols::ids::{Incarnation, OpId};
 use kassa_protocols::tables::State;
 
 /// The table of carts. A key consists of this byte, the cart's bucket and the cart's id.
-pub const ORDERS: u8 = b'o';
+pub const CARTS: u8 = b'o';
 
 const BODY_VERSION: u8 = 1;
 
@@ -29,7 +29,7 @@ fn record_key(entity: &[u8]) -> Key {
 }
 
 fn key_of(bucket: u8, entity: &[u8]) -> Key {
-    key_in(ORDERS, &[&[bucket], entity])
+    key_in(CARTS, &[&[bucket], entity])
 }
 
 /// Encodes an operation for other replicas.
@@ -153,14 +153,14 @@ impl Sets for CartStore<'_> {
     }
 
     fn list(&mut self, bucket: u8) -> Vec<(Bytes, u64)> {
-        let records = self.records.scan(&[ORDERS, bucket]);
+        let records = self.records.scan(&[CARTS, bucket]);
         records.into_iter().map(|(key, record)| (key.slice(2..), CartSet::record_digest(&record))).collect()
     }
 
     fn page(&mut self, bucket: u8, after: &[u8], count: usize, bytes_max: usize) -> Vec<(Bytes, Bytes)> {
         let mut after = Bytes::copy_from_slice(&key_of(bucket, after));
         loop {
-            let (page, upto) = self.records.page(&[ORDERS], &after, count, bytes_max);
+            let (page, upto) = self.records.page(&[CARTS], &after, count, bytes_max);
             if !page.records.is_empty() || page.at_end {
                 let records = page.records.into_iter();
                 return records.map(|(key, record)| (key.slice(2..), record)).collect();

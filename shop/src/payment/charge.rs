@@ -39,7 +39,7 @@ pub struct Promise {
 
 impl Payments {
     pub(super) fn charge(&mut self, view: &mut State, charge: &Charge) -> RuleResult {
-        let (promise, user, payments) = self.judge(view, charge)?;
+        let (promise, user, payments) = self.check_charge(view, charge)?;
         Ok(self.carry_out(view, promise, Some(user), Some(payments)))
     }
 
@@ -47,13 +47,13 @@ impl Payments {
     ///
     /// # Errors
     /// The outcome to report, if the charge cannot be made or was made before.
-    pub(super) fn judge(
+    pub(super) fn check_charge(
         &self,
         view: &mut State,
         Charge { key, order, receipt, total }: &Charge,
     ) -> RuleResult<(Promise, User, CartPayments)> {
         let Ok(mut payments) = self.order(view, order) else { return Err(Outcome::Aborted) };
-        if let Some(total) = Self::checked_out_of(view, &payments, order, *key) {
+        if let Some(total) = Self::stored_checkout(view, &payments, order, *key) {
             return Err(Outcome::AlreadyPaid(total));
         }
         if let Some(paid) = payments.charge().map(|receipt| receipt.total) {
@@ -110,7 +110,7 @@ impl Payments {
                 let credit = user.credit.checked_sub(debit).expect("judged, and locked since");
                 self.save_cart(view, &order, &User { credit, ..user }, &payments, (event, total));
             } else {
-                Self::save_order(view, &order, &payments);
+                Self::save_payments(view, &order, &payments);
             }
         }
         Outcome::Charged(total)

@@ -1,7 +1,7 @@
 //! The commands in a payment shard's log.
 
 use super::charge::Charge;
-use super::orders::Place;
+use super::orders::ReservedPurchase;
 use super::records::CartRef;
 use crate::batch::BatchRecord;
 use crate::receipt::Receipt;
@@ -77,7 +77,7 @@ pub enum Command {
         adjustment: WalletAdjustment,
     },
     /// The decision of a purchase.
-    Place(Place),
+    Place(ReservedPurchase),
     Capture {
         order: Locator,
         reference: Option<String>,

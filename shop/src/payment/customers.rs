@@ -22,7 +22,7 @@ impl AccountRecord for User {
 
 impl Payments {
     /// The customer's record, marked as kept so that no batch overwrites it. A new customer starts without credit.
-    pub(super) fn opened(&self, view: &mut State, id: &UserId) -> User {
+    pub(super) fn kept_user(&self, view: &mut State, id: &UserId) -> User {
         User { kept: true, ..self.user(view, id).unwrap_or(User::new(Incarnation(0), Money::ZERO)) }
     }
 
@@ -34,7 +34,7 @@ impl Payments {
         adjustment: Option<&WalletAdjustment>,
     ) -> Result<Answer, Refusal> {
         let before = self.user(view, id);
-        let user = self.opened(view, id);
+        let user = self.kept_user(view, id);
         if let Some(adjustment) = adjustment {
             self.adjust_wallet(view, id, user, adjustment)?;
         } else if before.as_ref() != Some(&user) {

@@ -80,6 +80,7 @@ impl Expiries {
 }
 
 impl Payments {
+    /// Marks a held order as paid. `reference` is the payment provider's id of the payment.
     pub(super) fn capture(
         &mut self,
         view: &mut State,
@@ -111,7 +112,7 @@ impl Payments {
                 return Ok(Outcome::Done(self.tombstone(name).into()));
             }
             (Err(_), Locator::Name(name)) => {
-                let user = self.opened(view, &name.customer);
+                let user = self.kept_user(view, &name.customer);
                 return Ok(self.add_order(view, user, self.tombstone(name), None));
             }
             (found, _) => found?,
@@ -126,7 +127,7 @@ impl Payments {
     }
 
     fn end_hold(&mut self, view: &mut State, record: OrderRecord, event: OrderEvent) -> Outcome {
-        let user = self.opened(view, &record.order.name.customer);
+        let user = self.kept_user(view, &record.order.name.customer);
         self.decide(view, record, &user, event)
     }
 

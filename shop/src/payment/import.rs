@@ -50,6 +50,6 @@ impl Payments {
             record.remember(view, order, key, user_incarnation, answer);
         }
         view.time = now;
-        Self::save_order(view, order, &record);
+        Self::save_payments(view, order, &record);
     }
 }

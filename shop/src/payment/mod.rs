@@ -31,18 +31,19 @@ pub use charge::{Charge, Promise};
 pub use commands::Command;
 pub use holds::Expiries;
 pub use import::History;
-pub use orders::{OrderRecord, Place, placed_before};
+pub use orders::{OrderRecord, ReservedPurchase, placed_before};
 pub use prepared::{Prepared, prepared_key};
 pub use queries::Query;
 pub use records::{
-    CartPayments, CartRef, KeyAnswer, KeyEntry, User, is_overwritten, order_of_key, order_payments,
+    CartPayments, CartRef, KeyAnswer, KeyEntry, User, cart_of_key, cart_payments, is_overwritten,
 };
 
 // The names of release 0.2.0.
 #[doc(hidden)]
 pub use {
-    crate::batch::BATCHES, crate::receipt::CartPayment as Payment, CartPayments as OrderPayments,
-    CartRef as OrderRef,
+    crate::batch::BATCHES, crate::receipt::CartPayment as Payment, CARTS as ORDERS,
+    CartPayments as OrderPayments, CartRef as OrderRef, ReservedPurchase as Place,
+    cart_of_key as order_of_key, cart_payments as order_payments,
 };
 
 use super::batch::{BatchRecord, Load, newest_covering, store_batch};
@@ -59,19 +60,21 @@ use kassa_contract::v1::Declined;
 use kassa_protocols::ids::{Incarnation, OpId, ShardNo, TxnId};
 use kassa_protocols::tables::State;
 use prepared::Votes;
-use records::{order_key, user_key};
+use records::{cart_key, user_key};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 
 const USERS: u8 = b'u';
 /// The table of [`CartPayments`].
-pub const ORDERS: u8 = b'o';
+pub const CARTS: u8 = b'o';
 /// The table of decided transactions that stock has yet to acknowledge.
 pub const UNFINISHED: u8 = b'f';
 /// The table of the blocking commit's yes votes.
 const PREPARED: u8 = b'p';
 
+/// The result of a command or query within the pod. The node turns it into a client's [`kassa_contract::request::Outcome`],
+/// or into the next step of a protocol.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     Done(Answer),
@@ -127,7 +130,7 @@ type RuleResult<T = Outcome> = Result<T, Outcome>;
 #[derive(Debug, Default)]
 pub struct Payments {
     users: Users,
-    orders: Vec<BatchRecord>,
+    cart_batches: Vec<BatchRecord>,
     unfinished: BTreeMap<TxnId, Vec<ShardNo>>,
     outbox: Queues,
     expiries: Expiries,
@@ -172,13 +175,13 @@ impl Payments {
     /// The batches of carts that this shard has logged.
     #[must_use]
     pub fn order_batches(&self) -> &[BatchRecord] {
-        &self.orders
+        &self.cart_batches
     }
 
     /// The newest batch in this shard's log that covers the cart's id.
     #[must_use]
     pub fn order_batch(&self, order: &OrderId) -> Option<&BatchRecord> {
-        order.index().and_then(|index| newest_covering(&self.orders, index))
+        order.index().and_then(|index| newest_covering(&self.cart_batches, index))
     }
 
     /// The payments for this incarnation of the cart. Fails with `Overwritten` if the shard knows a newer incarnation.
@@ -186,7 +189,7 @@ impl Payments {
         if self.order_batch(&order.order).is_some_and(|batch| batch.incarnation > order.incarnation) {
             return Err(Outcome::Overwritten);
         }
-        let own: Option<CartPayments> = view.record(&order_key(order));
+        let own: Option<CartPayments> = view.record(&cart_key(order));
         match own {
             Some(own) if own.incarnation > order.incarnation => Err(Outcome::Overwritten),
             Some(own) if own.incarnation == order.incarnation => Ok(own),
@@ -198,7 +201,7 @@ impl Payments {
     pub fn credited(&self, view: &mut State, order: &CartRef, key: OpId) -> Option<Answer> {
         let user = self.user(view, &order.user)?.incarnation;
         let payments = self.order(view, order).ok()?;
-        Self::credited_of(view, &payments, order, key, user)
+        Self::stored_credit(view, &payments, order, key, user)
     }
 
     /// The decided transactions that are not finished yet, each with the stock shards that have to confirm it.
@@ -215,7 +218,7 @@ impl Payments {
     /// Whether the batch, or one that wholly covers it, is in this shard's own log.
     #[must_use]
     pub fn has_batch(&self, batch: &BatchRecord) -> bool {
-        self.users.0.iter().chain(&self.orders).any(|known| known.stands_for(batch))
+        self.users.0.iter().chain(&self.cart_batches).any(|known| known.stands_for(batch))
     }
 
     fn save_user(&mut self, view: &mut State, id: &UserId, user: &User, change: Option<Change>) {
@@ -237,17 +240,17 @@ impl Payments {
         } else if event != CartEvent::PaidBefore {
             self.save_user(view, &order.user, user, None);
         }
-        Self::save_order(view, order, payments);
+        Self::save_payments(view, order, payments);
     }
 
     /// Saves a cart's payments after a change that moved no money.
     fn save_cart_alone(&mut self, view: &mut State, order: &CartRef, payments: &CartPayments) {
         self.ledger.append(view, Body::Cart(order.user.clone(), Cart::of(order, payments)));
-        Self::save_order(view, order, payments);
+        Self::save_payments(view, order, payments);
     }
 
-    fn save_order(view: &mut State, order: &CartRef, payments: &CartPayments) {
-        save(view, &order_key(order), payments);
+    fn save_payments(view: &mut State, order: &CartRef, payments: &CartPayments) {
+        save(view, &cart_key(order), payments);
     }
 
     fn create(&mut self, view: &mut State, user: &UserId) -> Outcome {
@@ -287,10 +290,10 @@ impl Payments {
     ///
     /// # Errors
     /// The outcome to report instead: the stored answer if the request is a repeat, or else why it cannot proceed.
-    fn open_order(&self, view: &mut State, key: OpId, order: &CartRef) -> RuleResult<(User, CartPayments)> {
+    fn open_cart(&self, view: &mut State, key: OpId, order: &CartRef) -> RuleResult<(User, CartPayments)> {
         let user = self.existing(view, &order.user)?;
         let payments = self.order(view, order)?;
-        if let Some(answer) = Self::credited_of(view, &payments, order, key, user.incarnation) {
+        if let Some(answer) = Self::stored_credit(view, &payments, order, key, user.incarnation) {
             return Err(Outcome::Done(answer));
         }
         if payments.closed {
@@ -300,7 +303,7 @@ impl Payments {
     }
 
     fn pay_order(&mut self, view: &mut State, key: OpId, order: &CartRef, amount: Money) -> RuleResult {
-        let (mut user, mut payments) = self.open_order(view, key, order)?;
+        let (mut user, mut payments) = self.open_cart(view, key, order)?;
         match payments.standing(user.incarnation) {
             Some(standing) if standing.amount != amount => return Err(Refusal::PaymentMismatch.into()),
             Some(_) => {}
@@ -318,12 +321,12 @@ impl Payments {
             }
         }
         payments.remember(view, order, key, user.incarnation, KeyAnswer::Credit(user.credit));
-        Self::save_order(view, order, &payments);
+        Self::save_payments(view, order, &payments);
         Ok(Outcome::Done(Answer::Credit { user: order.user.clone(), credit: user.credit }))
     }
 
     fn cancel(&mut self, view: &mut State, key: OpId, order: &CartRef) -> RuleResult {
-        let (mut user, mut payments) = self.open_order(view, key, order)?;
+        let (mut user, mut payments) = self.open_cart(view, key, order)?;
         let standing = payments.standing(user.incarnation).filter(|p| p.user_incarnation == user.incarnation);
         let payment = standing.ok_or(Refusal::PaymentNotFound)?;
         let (amount, credit) = (payment.amount, user.credit_after_refund(payment.amount)?);
@@ -385,7 +388,7 @@ impl Payments {
     fn batches_like(&mut self, batch: &BatchRecord) -> &mut Vec<BatchRecord> {
         match batch.load {
             Load::Users { .. } => &mut self.users.0,
-            Load::Orders { .. } => &mut self.orders,
+            Load::Orders { .. } => &mut self.cart_batches,
             Load::Items { .. } => unreachable!("a payment shard is sent batches of users and orders only"),
         }
     }
@@ -449,7 +452,7 @@ impl Machine for Payments {
     type Event = Infallible;
     const DEFERRED: &[u8] = &[UNFINISHED, delivery::TABLE, holds::EXPIRIES, ledger::HEAD];
     /// The node copies receipts from this table into the carts.
-    const WATCHED: Option<u8> = Some(ORDERS);
+    const WATCHED: Option<u8> = Some(CARTS);
 
     fn apply(&mut self, cx: &mut Context, command: &Command) -> Outcome {
         self.run(cx, command).unwrap_or_else(|outcome| outcome)
@@ -470,7 +473,8 @@ impl Machine for Payments {
     fn rebuild(&mut self, view: &State) {
         self.ledger = Ledger::load(view);
         let batches = view.scan(&[BATCHES]).into_iter().map(|(_, stored)| decode::<BatchRecord>(&stored));
-        (self.users.0, self.orders) = batches.partition(|batch| matches!(batch.load, Load::Users { .. }));
+        (self.users.0, self.cart_batches) =
+            batches.partition(|batch| matches!(batch.load, Load::Users { .. }));
         self.unfinished = from_pages(UNFINISHED, view).into_iter().collect();
         (self.outbox, self.expiries) = (Queues::load(view), Expiries::load(view));
         self.votes.rebuild(view);

@@ -30,7 +30,7 @@ const SCANNED_MAX: u16 = 1_024;
 
 /// A purchase whose units are reserved.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Place {
+pub struct ReservedPurchase {
     pub purchase: Arc<Purchase>,
     pub txn: TxnId,
     /// The stock shards that have reserved units for the purchase.
@@ -75,13 +75,14 @@ pub fn placed_before(view: &mut impl View, purchase: &Purchase) -> Option<Result
 }
 
 impl Payments {
-    pub(super) fn place(&mut self, view: &mut State, place: &Place) -> Result<Outcome, Refusal> {
-        let Place { purchase, txn, shards, .. } = place;
+    /// Decides a purchase: checks the id, the total and the credit, and then stores the order.
+    pub(super) fn place(&mut self, view: &mut State, place: &ReservedPurchase) -> Result<Outcome, Refusal> {
+        let ReservedPurchase { purchase, txn, shards, .. } = place;
         if let Some(before) = placed_before(view, purchase).filter(|_| !breaks::is("order-placed-twice")) {
             return before.map(Outcome::Done);
         }
         let (order, customer) = (self.make_order(place)?, &purchase.name.customer);
-        let mut user = self.opened(view, customer);
+        let mut user = self.kept_user(view, customer);
         if purchase.terms == Terms::Wallet {
             let credit = self.existing(view, customer)?.credit;
             user.credit = credit.checked_sub(order.total).ok_or(Refusal::InsufficientCredit)?;
@@ -92,7 +93,10 @@ impl Payments {
         Ok(self.add_order(view, user, order, Some((*txn, place.stock_shards))))
     }
 
-    fn make_order(&self, Place { purchase, prices, now, .. }: &Place) -> Result<Order, Refusal> {
+    fn make_order(
+        &self,
+        ReservedPurchase { purchase, prices, now, .. }: &ReservedPurchase,
+    ) -> Result<Order, Refusal> {
         let lines = purchase.lines.iter().zip(prices).map(|(line, &unit_price)| Line {
             sku: line.sku.clone(),
             quantity: line.quantity,

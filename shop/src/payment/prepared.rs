@@ -67,7 +67,7 @@ impl Payments {
 
     /// Votes on a charge. A yes vote is stored and locks the user. Any outcome but `Prepared` is a no.
     pub(super) fn prepare(&mut self, view: &mut State, charge: &Charge) -> RuleResult {
-        let (promise, ..) = self.judge(view, charge)?;
+        let (promise, ..) = self.check_charge(view, charge)?;
         let txn = promise.receipt.txn;
         view.set(prepared_key(txn), encode(&promise));
         self.votes.insert(txn, &promise);
@@ -75,7 +75,7 @@ impl Payments {
     }
 
     /// Removes a yes vote and unlocks its user. Returns the promised charge.
-    fn redeem(&mut self, view: &mut State, txn: TxnId) -> Option<Promise> {
+    fn take_promise(&mut self, view: &mut State, txn: TxnId) -> Option<Promise> {
         let prepared = self.votes.prepared.remove(&txn)?;
         self.votes.locked.remove(&prepared.user);
         let stored = view.get(&prepared_key(txn)).expect("a vote is stored");
@@ -85,7 +85,7 @@ impl Payments {
 
     /// Makes a prepared charge. A repeated commit does nothing.
     pub(super) fn commit(&mut self, view: &mut State, txn: TxnId) -> Outcome {
-        let Some(promise) = self.redeem(view, txn) else { return Outcome::Acknowledged };
+        let Some(promise) = self.take_promise(view, txn) else { return Outcome::Acknowledged };
         let Promise { order, total, user_incarnation, debits, .. } = &promise;
         let payments = self.order(view, order).ok();
         let mut user = self.user(view, &order.user).filter(|user| user.incarnation == *user_incarnation);
@@ -101,7 +101,7 @@ impl Payments {
     }
 
     pub(super) fn abort(&mut self, view: &mut State, txn: TxnId) -> Outcome {
-        let _ = self.redeem(view, txn);
+        let _ = self.take_promise(view, txn);
         Outcome::Acknowledged
     }
 }

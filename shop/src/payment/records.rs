@@ -1,6 +1,6 @@
 //! The records of users, and of the payments for carts.
 
-use super::{ORDERS, USERS};
+use super::{CARTS, USERS};
 use crate::batch::{BatchRecord, newest_covering};
 use crate::keys;
 use crate::ledger::Cart;
@@ -198,29 +198,29 @@ pub(super) fn user_key(user: &UserId) -> Key {
     key_in(USERS, &[user.0.as_bytes()])
 }
 
-pub(super) fn order_key(order: &CartRef) -> Key {
+pub(super) fn cart_key(order: &CartRef) -> Key {
     let length = u8::try_from(order.user.0.len()).expect("an id has at most 128 bytes");
-    key_in(ORDERS, &[&[length], order.user.0.as_bytes(), order.order.0.as_bytes()])
+    key_in(CARTS, &[&[length], order.user.0.as_bytes(), order.order.0.as_bytes()])
 }
 
-/// The user and the cart that a key of the [`ORDERS`] table names.
+/// The user and the cart that a key of the [`CARTS`] table names.
 #[must_use]
-pub fn order_of_key(key: &[u8]) -> Option<(UserId, OrderId)> {
-    let (&length, rest) = key.strip_prefix(&[ORDERS])?.split_first()?;
+pub fn cart_of_key(key: &[u8]) -> Option<(UserId, OrderId)> {
+    let (&length, rest) = key.strip_prefix(&[CARTS])?.split_first()?;
     let (user, order) = rest.split_at_checked(usize::from(length))?;
     Some((std::str::from_utf8(user).ok()?.into(), std::str::from_utf8(order).ok()?.into()))
 }
 
-/// Decodes a value of the [`ORDERS`] table.
+/// Decodes a value of the [`CARTS`] table.
 #[must_use]
-pub fn order_payments(stored: &[u8]) -> CartPayments {
+pub fn cart_payments(stored: &[u8]) -> CartPayments {
     decode(stored)
 }
 
-/// Whether a record of the [`ORDERS`] table belongs to a cart that one of these batches has overwritten.
+/// Whether a record of the [`CARTS`] table belongs to a cart that one of these batches has overwritten.
 #[must_use]
 pub fn is_overwritten(batches: &[BatchRecord], key: &[u8], stored: &[u8]) -> bool {
-    let index = order_of_key(key).and_then(|(_, order)| order.index());
+    let index = cart_of_key(key).and_then(|(_, order)| order.index());
     let newest = index.and_then(|index| newest_covering(batches, index));
     // Decode only the first field, the cart's incarnation. Decoding the rest is slow.
     newest.is_some_and(|batch| decode::<Incarnation>(stored) < batch.incarnation)

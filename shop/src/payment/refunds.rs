@@ -14,6 +14,7 @@ use kassa_protocols::tables::State;
 use std::collections::BTreeMap;
 
 impl Payments {
+    /// Decides a refund. The order must be paid, and its refunds together may exceed neither its total nor its units.
     pub(super) fn refund(
         &mut self,
         view: &mut State,
@@ -36,7 +37,7 @@ impl Payments {
         }
         let lines = refunded_lines(order, &asked.lines)?;
         let amount = refunded_amount(order, &lines, asked.amount)?;
-        let mut user = self.opened(view, &order.name.customer);
+        let mut user = self.kept_user(view, &order.name.customer);
         if order.payment == Some(Payment::Wallet) {
             user.credit = user.credit_after_refund(amount)?;
         }

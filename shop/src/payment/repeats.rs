@@ -13,10 +13,10 @@ impl Payments {
     /// Whether the cart is paid, or a checkout under `key` has taken effect.
     pub fn is_repeat(&self, view: &mut State, order: &CartRef, key: OpId) -> bool {
         self.order(view, order)
-            .is_ok_and(|it| it.charge().is_some() || Self::checked_out_of(view, &it, order, key).is_some())
+            .is_ok_and(|it| it.charge().is_some() || Self::stored_checkout(view, &it, order, key).is_some())
     }
 
-    pub(super) fn checked_out_of(
+    pub(super) fn stored_checkout(
         view: &mut State,
         payments: &CartPayments,
         order: &CartRef,
@@ -35,7 +35,7 @@ impl Payments {
 
     /// The stored answer to a `pay` or `cancel` under `key`, if the request took effect on this incarnation of the
     /// user.
-    pub(super) fn credited_of(
+    pub(super) fn stored_credit(
         view: &mut State,
         payments: &CartPayments,
         order: &CartRef,
@@ -75,14 +75,14 @@ impl Payments {
         keys::remember(view, key, order.incarnation, &answer);
         if !payments.has_more_keys {
             payments.has_more_keys = true;
-            Self::save_order(view, order, &payments);
+            Self::save_payments(view, order, &payments);
         }
         Outcome::AlreadyPaid(total)
     }
 
     pub(super) fn repeat(&self, view: &mut State, key: OpId, order: &CartRef) -> RuleResult {
         let payments = self.order(view, order)?;
-        if let Some(total) = Self::checked_out_of(view, &payments, order, key) {
+        if let Some(total) = Self::stored_checkout(view, &payments, order, key) {
             return Ok(Outcome::AlreadyPaid(total));
         }
         let total = payments.charge().ok_or(Outcome::NotPaid)?.total;

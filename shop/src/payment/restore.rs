@@ -3,8 +3,8 @@
 
 use super::holds::Expiries;
 use super::orders::{self, OrderRecord};
-use super::records::{CartPayments, CartRef, User, order_key, order_of_key};
-use super::{ORDERS, Outcome, Payments, USERS, Users};
+use super::records::{CartPayments, CartRef, User, cart_key, cart_of_key};
+use super::{CARTS, Outcome, Payments, USERS, Users};
 use crate::batch::{BATCHES, BatchRecord, store_batch};
 use crate::ledger::{
     ADJUSTMENTS, Cart, Change, ColdRead, Entry, Ledger, OrderEvent, Posting, account_of_adjustment,
@@ -45,7 +45,7 @@ impl Payments {
     /// Unless the order is held, and the outbox has room.
     pub fn expire_offline(&mut self, state: &mut State, name: &OrderName) {
         let record = orders::find(state, Ref::of(name)).filter(|it| it.order.state == OrderState::Held);
-        let user = self.opened(state, &name.customer);
+        let user = self.kept_user(state, &name.customer);
         let outcome = self.decide(state, record.expect("the order is held"), &user, OrderEvent::Expired);
         assert!(matches!(outcome, Outcome::Decided(..)), "the outbox has room");
     }
@@ -74,7 +74,7 @@ impl Payments {
     }
 
     pub fn forget_cart(state: &mut State, cart: &CartRef) {
-        state.delete(order_key(cart));
+        state.delete(cart_key(cart));
     }
 
     fn import_order_record(&mut self, state: &mut State, order: Order, previous: Option<Ref>, shape: Shape) {
@@ -118,7 +118,7 @@ fn import_cart(
     Cart { id, incarnation, closed, payments }: Cart,
     shape: Shape,
 ) {
-    let key = order_key(&CartRef { user, order: id, incarnation });
+    let key = cart_key(&CartRef { user, order: id, incarnation });
     let record = CartPayments { incarnation, payments, closed, ..CartPayments::default() };
     if shape.keeps_carts || record.has_prepayment() {
         save(state, &key, &record);
@@ -129,7 +129,7 @@ fn import_cart(
 
 impl Restorable for Payments {
     const MODULE: Module = Module::Payment;
-    const SCANNED: &[u8] = &[BATCHES, USERS, orders::ORDERS, ADJUSTMENTS, ORDERS];
+    const SCANNED: &[u8] = &[BATCHES, USERS, orders::ORDERS, ADJUSTMENTS, CARTS];
 
     fn with_ledger(ledger: Ledger) -> Self {
         Self { ledger, ..Self::default() }
@@ -139,7 +139,7 @@ impl Restorable for Payments {
         match key[0] {
             USERS => shard_of(&key[1..], shards),
             ADJUSTMENTS => shard_of(account_of_adjustment(key), shards),
-            ORDERS => shard_of(order_of_key(key).expect("the key names a cart").0.0.as_bytes(), shards),
+            CARTS => shard_of(cart_of_key(key).expect("the key names a cart").0.0.as_bytes(), shards),
             _ => {
                 let order = Locator::Ref(Ref(*key.last_chunk().expect("the key has a ref")));
                 shard_of_hash(order.customer_hash(), shards)
@@ -151,8 +151,8 @@ impl Restorable for Payments {
         match key[0] {
             USERS => import_account(state, &key, &stored, |user: User| user),
             ADJUSTMENTS => state.install(key, Some(stored)),
-            ORDERS => {
-                let (user, order) = order_of_key(&key).expect("the key names a cart");
+            CARTS => {
+                let (user, order) = cart_of_key(&key).expect("the key names a cart");
                 let record: CartPayments = decode(&stored);
                 let cart = Cart::of(
                     &CartRef { user: user.clone(), order, incarnation: record.incarnation },

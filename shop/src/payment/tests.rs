@@ -157,7 +157,7 @@ fn a_user_pays_what_was_promised_though_a_batch_overwrote_the_order_since() {
 fn a_paid_order_does_not_grow_with_those_who_ask_to_check_it_out() {
     let mut shop = Shop::new();
     shop.run(&charge(2, txn(1, 1), None));
-    let size = |shop: &mut Shop| shop.state.get(&order_key(&order())).expect("paid").len();
+    let size = |shop: &mut Shop| shop.state.get(&cart_key(&order())).expect("paid").len();
     assert_eq!(shop.run(&Command::Repeat { key: OpId(100), order: order() }), already_paid());
     let before = size(&mut shop);
     for key in 101..200 {
@@ -188,7 +188,7 @@ fn a_vote_changes_nothing_and_its_commit_is_the_charge() {
     assert_eq!(outcome, charged.run(&charge(2, txn(1, 1), None)));
     assert_eq!(voted.credit(), charged.credit());
     assert_eq!(voted.payments.unfinished(), charged.payments.unfinished());
-    let record = |shop: &mut Shop| shop.state.get(&order_key(&order()));
+    let record = |shop: &mut Shop| shop.state.get(&cart_key(&order()));
     assert_eq!(record(&mut voted), record(&mut charged));
     assert!(voted.payments.prepared().is_empty());
     assert_eq!(voted.run(&Command::Commit(txn(1, 1))), Outcome::Acknowledged, "once");
@@ -252,7 +252,7 @@ fn what_was_promised_before_a_batch_is_charged_as_if_before_it() {
 #[test]
 fn of_many_charges_the_record_keeps_the_newest() {
     let mut shop = Shop::new();
-    let size = |shop: &mut Shop| shop.state.get(&order_key(&order())).expect("paid").len();
+    let size = |shop: &mut Shop| shop.state.get(&cart_key(&order())).expect("paid").len();
     let mut sizes = Vec::new();
     let mut generation = None;
     for n in 1..50 {

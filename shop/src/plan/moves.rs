@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 /// The most shards that move at a time, including moves that wait for a pod that is down.
 const MOVES_MAX: usize = 4;
 /// A module that is behind schedule may have one concurrent move per this many pods.
-const PODS_A_MOVE: usize = 3;
+const PODS_PER_MOVE: usize = 3;
 
 impl Plan {
     /// The shards in which a replica has yet to join or leave.
@@ -31,7 +31,7 @@ impl Plan {
         let mut left = usize::from(self.size.pods - newest) + self.moving(&is_up).count();
         let moving = self.moving(&is_up).collect();
         let then = |shard: Shard, it: &Holding| {
-            let other = self.without_gone(here, &moving, shard, it, &is_up);
+            let other = self.redirected(here, &moving, shard, it, &is_up);
             Holding::first(other.unwrap_or_else(|| it.wanted.clone()))
         };
         let shards = self.shards.iter().map(|(&shard, it)| (shard, then(shard, it)));
@@ -95,7 +95,7 @@ impl Plan {
         }
         let moving: BTreeMap<Shard, &Holding> = self.moving(is_up).collect();
         let moves_max =
-            |module| if late.contains(&module) { (self.pods().len() / PODS_A_MOVE).max(1) } else { 1 };
+            |module| if late.contains(&module) { (self.pods().len() / PODS_PER_MOVE).max(1) } else { 1 };
         let mut free = self.pods_by_module();
         free.retain(|module, _| {
             moving.keys().filter(|shard| shard.module == *module).count() < moves_max(*module)
@@ -115,13 +115,13 @@ impl Plan {
     fn stuck_move(&self, is_up: impl Fn(PodId) -> bool) -> Option<(Shard, Vec<PodId>)> {
         let (here, moving) = (&self.pods_by_module(), &self.moving(&is_up).collect());
         let instead =
-            |(shard, holding)| Some((shard, self.without_gone(here, moving, shard, holding, &is_up)?));
+            |(shard, holding)| Some((shard, self.redirected(here, moving, shard, holding, &is_up)?));
         self.moving(&is_up).find_map(instead).filter(|_| !breaks::is("stuck-move-kept"))
     }
 
     /// New wanted pods for a shard whose move waits for a pod that should no longer hold it. That pod is either the
     /// move's destination, or down. A pod that still has a replica of the shard is the preferred substitute.
-    fn without_gone(
+    fn redirected(
         &self,
         here: &BTreeMap<Module, Vec<PodId>>,
         moving: &BTreeMap<Shard, &Holding>,

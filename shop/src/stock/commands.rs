@@ -98,6 +98,8 @@ pub enum Command {
     Trim(LedgerTime),
 }
 
+/// The result of a command or query within the pod. The node turns it into a client's [`kassa_contract::request::Outcome`],
+/// or into the next step of a protocol.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     Done(Answer),

@@ -12,7 +12,7 @@ use kassa_contract::request::{Outcome, Refusal};
 use kassa_protocols::ids::{Module, Shard, ShardNo, TxnId};
 use kassa_protocols::time::Time;
 use kassa_shop::checkout::step::{Checkout, Subject, Then};
-use kassa_shop::payment::{self, Command, Place, Query, placed_before};
+use kassa_shop::payment::{self, Command, Query, ReservedPurchase, placed_before};
 use std::sync::Arc;
 
 impl PaymentShard {
@@ -38,9 +38,9 @@ impl PaymentShard {
     }
 
     /// All units are reserved, so the decision is proposed.
-    pub(super) fn propose_place(&mut self, now: Time, place: Place) {
+    pub(super) fn propose_place(&mut self, now: Time, place: ReservedPurchase) {
         let time = self.cluster_time.expect("a purchase begins only once the pod has a cluster clock");
-        let place = Place { now: time.latest(now), ..place };
+        let place = ReservedPurchase { now: time.latest(now), ..place };
         let pending = Pending::Place(place.txn);
         self.mark(place.txn, Stage::ChargeProposed);
         self.submit(Command::Place(place), pending);

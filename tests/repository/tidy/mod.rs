@@ -124,6 +124,42 @@ fn imports(modules: &BTreeMap<String, Source>) -> BTreeMap<&str, BTreeSet<&str>>
     modules.iter().map(|(module, source)| (module.as_str(), of(source))).collect()
 }
 
+/// The two sibling modules that contain `from` and `to`. Neither of these may contain the other.
+fn siblings(from: &str, to: &str) -> [String; 2] {
+    let shared = from.split("::").zip(to.split("::")).take_while(|(a, b)| a == b).count();
+    [from, to].map(|module| module.split("::").take(shared + 1).collect::<Vec<_>>().join("::"))
+}
+
+/// A ring of imports, if there is one. A folder imports whatever its files import, so two folders form a ring even if
+/// different files make the two imports.
+fn ring(imports: &BTreeMap<&str, BTreeSet<&str>>) -> Option<String> {
+    let mut edges: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for [from, to] in imports.iter().flat_map(|(from, all)| all.iter().map(move |to| siblings(from, to))) {
+        edges.entry(from).or_default().insert(to);
+    }
+    for first in edges.keys() {
+        let (mut open, mut seen) = (vec![(first, first.clone())], BTreeSet::new());
+        while let Some((last, way)) = open.pop() {
+            for next in edges.get(last).into_iter().flatten() {
+                let way = format!("{way} → {next}");
+                if next == first {
+                    return Some(way);
+                }
+                open.extend(seen.insert(next).then_some((next, way)));
+            }
+        }
+    }
+    None
+}
+
+#[test]
+fn rings_of_files_and_of_folders_are_found() {
+    let of = |edges: [(&str, &str); 2]| ring(&edges.map(|(from, to)| (from, BTreeSet::from([to]))).into());
+    assert_eq!(of([("a::x", "a::y"), ("a::y", "a::x")]).unwrap(), "a::x → a::y → a::x");
+    assert_eq!(of([("a::x", "b::x"), ("b::y", "a::y")]).unwrap(), "a → b → a");
+    assert_eq!(of([("a::x", "b::x"), ("b::x", "b::y")]), None);
+}
+
 #[test]
 fn no_files_import_each_other_in_a_ring() {
     for folder in shipped() {
@@ -133,15 +169,7 @@ fn no_files_import_each_other_in_a_ring() {
             modules.len() < 3 || imports.values().any(|it| !it.is_empty()),
             "{folder}: no import is found"
         );
-        for first in imports.keys() {
-            let (mut open, mut seen) = (vec![vec![*first]], BTreeSet::new());
-            while let Some(way) = open.pop() {
-                for next in &imports[way.last().unwrap()] {
-                    assert!(next != first, "{folder}: {} → {first}", way.join(" → "));
-                    open.extend(seen.insert(next).then(|| [&way[..], &[next]].concat()));
-                }
-            }
-        }
+        assert_eq!(ring(&imports), None, "in {folder}");
     }
 }
 

@@ -213,7 +213,7 @@ fn a_cart_that_is_paid_twice_fails_its_customer() {
     // Payment forgets that the cart is paid.
     shop.payment
         .borrow_mut()
-        .offline(|state| state.scan(&[payment::ORDERS]).into_iter().for_each(|(key, _)| state.delete(key)));
+        .offline(|state| state.scan(&[payment::CARTS]).into_iter().for_each(|(key, _)| state.delete(key)));
     shop.charge(1);
     shop.confirm(txn(1));
     assert_eq!(shop.findings()[0], "customer ann: cart c1: 6 is paid, and 6 stood paid before");

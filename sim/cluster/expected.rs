@@ -14,7 +14,7 @@ use kassa_shop::batch::{BatchRecord, Load};
 use kassa_shop::cluster;
 use kassa_shop::ledger::{Body, CartEvent, Cause, Change, Entry, Opening, Posting};
 use kassa_shop::machine::Machine;
-use kassa_shop::order::{CartSet, CartStore, parse_order_id};
+use kassa_shop::order::{CartSet, CartStore, parse_cart_id};
 use kassa_shop::payment::{self, CartRef};
 use kassa_shop::restore::Shape;
 use std::collections::{BTreeMap, HashSet};
@@ -172,7 +172,7 @@ impl Books {
             for (.., change) in added.iter().filter(|_| *module == Module::Payment) {
                 let is_gone = |id: &OrderId| {
                     !shape.keeps_carts
-                        || parse_order_id(id.as_str()).is_some_and(|no| cart(restored, no, id).is_none())
+                        || parse_cart_id(id.as_str()).is_some_and(|no| cart(restored, no, id).is_none())
                 };
                 match change {
                     Change::Opened { .. } => {}
@@ -259,18 +259,18 @@ impl Books {
             }
         }
         for shard in kassa_books::shards_of(restored, Module::Payment) {
-            for (key, stored) in restored.records(shard).scan(&[payment::ORDERS]) {
-                let (user, id) = payment::order_of_key(&key).expect("the key names a cart");
+            for (key, stored) in restored.records(shard).scan(&[payment::CARTS]) {
+                let (user, id) = payment::cart_of_key(&key).expect("the key names a cart");
                 let paid_for = CartRef {
                     user,
                     order: id.clone(),
-                    incarnation: payment::order_payments(&stored).incarnation,
+                    incarnation: payment::cart_payments(&stored).incarnation,
                 };
                 let is_prepaid = restored.payment.borrow()[usize::from(shard.no.0)]
                     .machine
                     .is_prepaid(&mut restored.records(shard), &paid_for);
                 let is_gone =
-                    || parse_order_id(id.as_str()).is_some_and(|no| cart(restored, no, &id).is_none());
+                    || parse_cart_id(id.as_str()).is_some_and(|no| cart(restored, no, &id).is_none());
                 if !shape.keeps_carts || is_prepaid && is_gone() {
                     return Err(format!("cart {id} is gone, and its payments are not"));
                 }
@@ -294,9 +294,9 @@ impl Books {
             .payment
             .borrow()
             .iter()
-            .flat_map(|it| it.state.scan(&[payment::ORDERS]))
+            .flat_map(|it| it.state.scan(&[payment::CARTS]))
             .filter_map(|(_, stored)| {
-                payment::order_payments(&stored)
+                payment::cart_payments(&stored)
                     .payments
                     .iter()
                     .filter_map(|it| Some(it.receipt.as_ref()?.txn.ballot.round))

@@ -77,7 +77,7 @@ fn orders_that_a_batch_has_replaced_leave_nothing() {
         for _ in 0..100 {
             steps.done(0, Op::AddFunds { user: "0".into(), amount: Money::whole(1) });
         }
-        let kept = |disk: &crate::disk::Disk| disk.scan(shard, &[payment::ORDERS], None, 10_000).len();
+        let kept = |disk: &crate::disk::Disk| disk.scan(shard, &[payment::CARTS], None, 10_000).len();
         records.push(steps.disks.iter().map(kept).max().expect("there are disks"));
     }
     let most = 2 * usize::try_from(ORDERS).expect("a dozen");

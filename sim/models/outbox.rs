@@ -20,7 +20,7 @@ use kassa_shop::checkout::courier::Courier;
 use kassa_shop::delivery::Delivery;
 use kassa_shop::ledger::Move;
 use kassa_shop::machine::Machine;
-use kassa_shop::payment::{self, Payments, Place, Query};
+use kassa_shop::payment::{self, Payments, Query, ReservedPurchase};
 use kassa_shop::stock::{self, Purpose, Stock};
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -93,7 +93,7 @@ impl Till {
                 stock: true,
             };
             let (lines, terms) = (shards.iter().map(line).collect(), Terms::Hold { seconds: 1 });
-            till.run(&payment::Command::Place(Place {
+            till.run(&payment::Command::Place(ReservedPurchase {
                 purchase: Purchase {
                     name: name(order),
                     lines,

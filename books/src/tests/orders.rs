@@ -34,8 +34,14 @@ impl Shop {
         let purchase =
             Purchase { name: name(n), lines, discount: Money::ZERO, expected_total: None, terms }.into();
         let (shards, prices) = (vec![ShardNo(0)], vec![Money::whole(3)]);
-        let place =
-            payment::Place { purchase, txn: txn(n), shards, stock_shards: 1, prices, now: LedgerTime(1_000) };
+        let place = payment::ReservedPurchase {
+            purchase,
+            txn: txn(n),
+            shards,
+            stock_shards: 1,
+            prices,
+            now: LedgerTime(1_000),
+        };
         self.payment(&payment::Command::Place(place));
     }
 

@@ -16,8 +16,8 @@ use kassa_shop::cluster::Cluster;
 use kassa_shop::keys;
 use kassa_shop::machine::{Machine, save};
 use kassa_shop::order::{CartStore, Edit, EditKind, Operation};
-use kassa_shop::payment::{self, CartRef, History, KeyAnswer, KeyEntry, Payment, Payments, User};
-use kassa_shop::receipt::{Receipt, ReceiptLine};
+use kassa_shop::payment::{self, CartRef, History, KeyAnswer, KeyEntry, Payments, User};
+use kassa_shop::receipt::{CartPayment, Receipt, ReceiptLine};
 use kassa_shop::stock::{self, Item, Stock, item_key};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -193,8 +193,8 @@ fn receipt(old: &old::receipt::Receipt) -> Receipt {
     Receipt { txn: txn(old.txn), generation, lines, total: money(old.total), covered }
 }
 
-fn paid(old: &old::payment::Payment) -> Payment {
-    Payment {
+fn paid(old: &old::payment::Payment) -> CartPayment {
+    CartPayment {
         amount: money(old.amount),
         user_incarnation: Incarnation(old.user_incarnation.0),
         refunded: old.refunded,

@@ -17,7 +17,7 @@ use kassa_protocols::time::{Span, Time};
 use kassa_shop::batch::{BatchRecord, Load};
 use kassa_shop::cluster::Command;
 use kassa_shop::operations::{Access, CartOp, Typed};
-use kassa_shop::order::parse_order_id;
+use kassa_shop::order::parse_cart_id;
 use kassa_shop::payment::CartRef;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
@@ -121,7 +121,7 @@ impl Map<'_> {
             let (user, _) = batch.order(index)?;
             return Some(Ok((self.user(UserId::of_index(user).as_str()), batch.incarnation)));
         }
-        let no = parse_order_id(order.as_str()).filter(|no| no.0 < self.shards)?;
+        let no = parse_cart_id(order.as_str()).filter(|no| no.0 < self.shards)?;
         Some(Ok((Shard { module: Module::Payment, no }, Incarnation(0))))
     }
 }

@@ -30,7 +30,7 @@ use kassa_shop::batch::BatchRecord;
 use kassa_shop::ledger::list_records;
 use kassa_shop::machine::{decode, encode};
 use kassa_shop::operations::Edit;
-use kassa_shop::order::{self, CartSet, CartStore, CheckoutLines, FetchedReceipts, item_of, mint_order_id};
+use kassa_shop::order::{self, CartSet, CartStore, CheckoutLines, FetchedReceipts, item_of, mint_cart_id};
 use kassa_shop::payment::CartPayments;
 use kassa_shop::plan::Holding;
 use kassa_shop::receipt::Generation;
@@ -202,7 +202,7 @@ impl CartShard {
 
     /// One page of the orders, as they are stored.
     pub fn scan(&self, after: &[u8], limit: u16) -> Answer {
-        Answer::Ledger(list_records(&self.state, order::ORDERS, after, limit).into())
+        Answer::Ledger(list_records(&self.state, order::CARTS, after, limit).into())
     }
 
     /// What a checkout is to charge; `None` if there is no such order, or no more.
@@ -221,7 +221,7 @@ impl CartShard {
         key: OpId,
         user: &UserId,
     ) -> Result<(), NotTaken> {
-        let id = mint_order_id(self.no, user, key);
+        let id = mint_cart_id(self.no, user, key);
         let operation = order::create(self.load(&id, None).as_ref(), user);
         let operation = operation.map(|operation| item_of(Incarnation(0), key, &operation));
         let answer = Answer::OrderCreated(id.clone());

@@ -13,7 +13,7 @@ use kassa_shop::batch::Load;
 use kassa_shop::delivery::Delivery;
 use kassa_shop::ledger::{Move, MoveKind};
 use kassa_shop::machine::{Machine, Records};
-use kassa_shop::payment::{self, CartRef, Charge, Payments, Place};
+use kassa_shop::payment::{self, CartRef, Charge, Payments, ReservedPurchase};
 use kassa_shop::stock::{self, Purpose, Stock};
 use ring::digest::{SHA256, digest};
 use serde::Serialize;
@@ -70,7 +70,7 @@ fn place(n: u64, id: &str, terms: Terms) -> payment::Command {
         PurchaseLine { sku: "post".into(), quantity: 1, unit_price: Some(money("4.95")), stock: false },
     ];
     let purchase = Purchase { name: name(id), lines, discount: money("1"), expected_total: None, terms };
-    payment::Command::Place(Place {
+    payment::Command::Place(ReservedPurchase {
         purchase: purchase.into(),
         txn: txn(n),
         shards: vec![ShardNo(0)],

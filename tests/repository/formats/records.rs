@@ -309,7 +309,7 @@ fn derived() -> Vec<String> {
         ("first placement of modules apart", json(&placement::place_two(&pods, 6, 3, 3, 4))),
         ("cluster id", json(&formed.cluster)),
         ("id of a user or item", json(&order::mint_id(OpId(1)))),
-        ("id of an order", json(&order::mint_order_id(ShardNo(3), &"ann".into(), OpId(1)))),
+        ("id of an order", json(&order::mint_cart_id(ShardNo(3), &"ann".into(), OpId(1)))),
         ("id of a receipt", json(&order::receipt_id(txn(1)).0)),
         ("id of a refund", json(&order::refund_id(txn(1)).0)),
         ("id of a line", json(&order::line_id(txn(1), 2).0)),

@@ -12,7 +12,7 @@ use kassa_protocols::ids::{Module, OpId, Shard};
 use kassa_protocols::tables::State;
 use kassa_shop::batch::{Load, newest_covering};
 use kassa_shop::context::View;
-use kassa_shop::order::{self, CartStore, Operation, parse_order_id};
+use kassa_shop::order::{self, CartStore, Operation, parse_cart_id};
 use kassa_shop::payment::{self, CartPayments, CartRef, Payments};
 use kassa_shop::restore::Shape;
 
@@ -67,11 +67,11 @@ impl<T: Target> Work<'_, T> {
             }
             let mut next = Some(Bytes::new());
             while let Some(after) = next {
-                let page = replica.state.list(&[payment::ORDERS], &after, PAGE);
+                let page = replica.state.list(&[payment::CARTS], &after, PAGE);
                 for (key, stored) in &page.records {
                     check_shard_count(moment, self.shape)?;
-                    let (user, order) = payment::order_of_key(key).expect("the key names a cart");
-                    let record = payment::order_payments(stored);
+                    let (user, order) = payment::cart_of_key(key).expect("the key names a cart");
+                    let record = payment::cart_payments(stored);
                     let cart = CartRef { user, order, incarnation: record.incarnation };
                     if self.shape.keeps_carts {
                         merge(&mut carts, &cart, &record);
@@ -93,7 +93,7 @@ impl<T: Target> Work<'_, T> {
             self.batches.values().filter(|it| matches!(it.load, Load::Orders { .. })).cloned().collect();
         let mut returned = 0;
         for (place, cart) in prepaid {
-            let is_gone = match (cart.order.index(), parse_order_id(cart.order.as_str())) {
+            let is_gone = match (cart.order.index(), parse_cart_id(cart.order.as_str())) {
                 // A batch that replaces a cart leaves nothing of its payments.
                 (Some(index), _) => {
                     !self.shape.keeps_carts

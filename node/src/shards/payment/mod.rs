@@ -330,8 +330,8 @@ impl PaymentShard {
     fn derive_receipts(&mut self) {
         let group = self.service.group_mut();
         for key in group.state_mut().take_changed() {
-            let Some(payments) = group.state_mut().read(&key, payment::order_payments) else { continue };
-            let Some((_, order)) = payment::order_of_key(&key) else { continue };
+            let Some(payments) = group.state_mut().read(&key, payment::cart_payments) else { continue };
+            let Some((_, order)) = payment::cart_of_key(&key) else { continue };
             if breaks::is("receipt-on-leader-only") && !group.is_leading() {
                 continue;
             }

@@ -45,7 +45,7 @@ impl PaymentShard {
         };
         let is_void = |key: &[u8], value: &[u8]| payment::is_overwritten(&batches, key, value);
         let (gone, next) =
-            self.service.group_mut().state_mut().drop_void(&[payment::ORDERS], after.as_deref(), is_void);
+            self.service.group_mut().state_mut().drop_void(&[payment::CARTS], after.as_deref(), is_void);
         if next.is_some() {
             self.overwritten.pass = Some((batches, next));
         } else {

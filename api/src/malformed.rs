@@ -12,20 +12,12 @@ pub fn answer(status: u16, head: &[u8]) -> Vec<u8> {
     let key = key_in(head);
     let body = problem.body();
     let status = problem.code.status();
-    let mut answer = format!(
-        "HTTP/1.1 {} {}\r\ncontent-type: {}\r\ncontent-length: {}\r\nconnection: close\r\n",
-        status.as_str(),
-        status.canonical_reason().unwrap_or_default(),
-        PROBLEM_JSON,
+    let head = format!(
+        "HTTP/1.1 {status}\r\ncontent-type: {PROBLEM_JSON}\r\ncontent-length: {}\r\nconnection: close\r\n{}: ",
         body.len(),
-    )
-    .into_bytes();
-    answer.extend_from_slice(key::HEADER.as_str().as_bytes());
-    answer.extend_from_slice(b": ");
-    answer.extend_from_slice(key.as_bytes());
-    answer.extend_from_slice(b"\r\n\r\n");
-    answer.extend_from_slice(&body);
-    answer
+        key::HEADER,
+    );
+    [head.as_bytes(), key.as_bytes(), b"\r\n\r\n", &body].concat()
 }
 
 fn diagnose(status: u16, head: &[u8]) -> Problem {

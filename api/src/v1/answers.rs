@@ -6,7 +6,6 @@ use kassa_books::shapes::{Customer, Entry, Item, ItemOrCustomer, Order};
 use kassa_contract::request::{Answer, Refusal};
 use kassa_contract::v1::{V1Answer, V1Op};
 use serde::Serialize;
-use serde_json::{Value, json};
 use utoipa::ToSchema;
 
 #[derive(Serialize)]
@@ -66,12 +65,15 @@ bulk_answers! {
     OrdersPlaced: Order, RefusedPurchase { customer, id };
 }
 
-/// A refused row of any bulk route.
+/// A refused row of any bulk route, with the ids that the row had in the request.
 #[derive(Serialize)]
 struct Refused {
-    /// The fields that identify the row.
-    #[serde(flatten)]
-    ids: Value,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sku: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    customer: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    id: Option<String>,
     problem: Problem,
 }
 
@@ -88,12 +90,12 @@ impl Rows {
             Err(problem) => problem,
         };
         #[expect(clippy::wildcard_enum_match_arm, reason = "only these operations have a bulk route")]
-        let ids = match row {
-            V1Op::PutItem(row) => json!({"sku": row.sku.as_str()}),
-            V1Op::PutCustomer(id, _) => json!({"id": id.as_str()}),
-            V1Op::Purchase(it) => json!({"customer": it.name.customer.as_str(), "id": it.name.id.as_str()}),
+        let (sku, customer, id) = match row {
+            V1Op::PutItem(row) => (Some(row.sku.to_string()), None, None),
+            V1Op::PutCustomer(id, _) => (None, None, Some(id.to_string())),
+            V1Op::Purchase(it) => (None, Some(it.name.customer.to_string()), Some(it.name.id.to_string())),
             _ => unreachable!("{row:?} is no row"),
         };
-        self.refused.push(Refused { ids, problem });
+        self.refused.push(Refused { sku, customer, id, problem });
     }
 }

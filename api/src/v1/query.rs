@@ -13,7 +13,7 @@ const LIMIT_MAX: u16 = 1_000;
 /// The most `id` parameters in a query. Each costs one call to a shard.
 const IDS_MAX: usize = 128;
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Query {
     pub limit: u16,
     pub cursor: Option<String>,
@@ -30,10 +30,8 @@ impl Query {
     /// # Errors
     /// For the first parameter that is wrong, or not among those that the route `takes`.
     pub fn parse(text: &str, takes: &[&str]) -> Result<Self, Problem> {
-        let (mut query, mut seen) = (
-            Self { limit: LIMIT_DEFAULT, cursor: None, ids: Vec::new(), from: None, part: None },
-            Vec::new(),
-        );
+        let mut query = Self { limit: LIMIT_DEFAULT, ..Self::default() };
+        let mut seen = Vec::new();
         for (name, value) in form_urlencoded::parse(text.as_bytes()) {
             if !takes.contains(&&*name) {
                 let known =

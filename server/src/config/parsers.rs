@@ -16,9 +16,7 @@ const HOSTNAME_FILE: &str = "/proc/sys/kernel/hostname";
 /// The word for all pods or all replicas. It is parsed as `usize::MAX`.
 pub const ALL: &str = "all";
 
-pub fn number<N: TryFrom<u64>>(
-    allowed: RangeInclusive<u64>,
-) -> impl Fn(&str) -> Result<N, String> + Clone + Send + Sync {
+pub fn number<N: TryFrom<u64>>(allowed: RangeInclusive<u64>) -> impl Fn(&str) -> Result<N, String> + Clone {
     move |text| {
         let number = text.parse().ok().filter(|number| allowed.contains(number));
         number
@@ -27,15 +25,11 @@ pub fn number<N: TryFrom<u64>>(
     }
 }
 
-pub fn seconds(
-    allowed: RangeInclusive<u64>,
-) -> impl Fn(&str) -> Result<Duration, String> + Clone + Send + Sync {
+pub fn seconds(allowed: RangeInclusive<u64>) -> impl Fn(&str) -> Result<Duration, String> + Clone {
     move |text| number(allowed.clone())(text).map(Duration::from_secs)
 }
 
-pub fn millis(
-    allowed: RangeInclusive<u64>,
-) -> impl Fn(&str) -> Result<Duration, String> + Clone + Send + Sync {
+pub fn millis(allowed: RangeInclusive<u64>) -> impl Fn(&str) -> Result<Duration, String> + Clone {
     move |text| number(allowed.clone())(text).map(Duration::from_millis)
 }
 
@@ -44,9 +38,7 @@ pub fn number_or_all(text: &str) -> Result<usize, String> {
     number.ok_or_else(|| format!("is not a number, or {ALL:?}"))
 }
 
-pub fn choice<const N: usize>(
-    of: [&'static str; N],
-) -> impl Fn(&str) -> Result<String, String> + Clone + Send + Sync {
+pub fn choice<const N: usize>(of: [&'static str; N]) -> impl Fn(&str) -> Result<String, String> + Clone {
     move |text| {
         if of.contains(&text) { Ok(text.to_owned()) } else { Err(format!("is not {}", of.join(" or "))) }
     }

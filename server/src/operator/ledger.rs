@@ -24,10 +24,8 @@ const TODAY_WAIT: Duration = Duration::from_secs(2);
 pub fn routes() -> Router<Handle> {
     let mut router = Router::new();
     for (path, read, _) in lists::ROUTES {
-        router = router.route(
-            path,
-            get(async move |State(handle): State<Handle>, taken| read.answer(&handle, taken).await),
-        );
+        let answer = async move |State(handle): State<Handle>, taken| read.answer(&handle, taken).await;
+        router = router.route(path, get(answer));
     }
     router
         .route("/ledger/today", get(today))

@@ -27,7 +27,7 @@ use std::time::Duration;
 /// A short wait, because an operator most needs a record's location when the record cannot be read.
 const LOOKUP_WAIT: Duration = Duration::from_secs(3);
 
-type All = State<Arc<Cluster>>;
+pub type All = State<Arc<Cluster>>;
 
 #[derive(Serialize)]
 struct Found {

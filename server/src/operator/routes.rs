@@ -2,7 +2,7 @@
 
 use super::cluster::Cluster;
 use super::console;
-use super::lookup;
+use super::lookup::{self, All};
 use super::metrics::{self, Sources};
 use super::report::Report;
 use super::upgrade;
@@ -51,7 +51,6 @@ pub fn operators(cluster: Arc<Cluster>) -> Router {
 
 /// The routes that need the view of the whole cluster.
 fn of_cluster(cluster: Arc<Cluster>) -> Router<Handle> {
-    type All = State<Arc<Cluster>>;
     console::routes(cluster.clone())
         .route("/report/{seconds}", get(report))
         .route("/reports", get(async |State(all): All| Json(all.reports(0).await)))
@@ -71,14 +70,14 @@ impl console::Source for Cluster {
 }
 
 /// Answers with this pod's own report.
-async fn report(State(all): State<Arc<Cluster>>, Path(seconds): Path<String>) -> Result<Response, Problem> {
+async fn report(State(all): All, Path(seconds): Path<String>) -> Result<Response, Problem> {
     let seconds =
         seconds.parse().map_err(|_| Problem::new(Code::BadAmount, "the seconds are no whole number"))?;
     figures(&all.sources.handle)?;
     Ok(Json(all.vitals.report(seconds)).into_response())
 }
 
-async fn trace(State(all): State<Arc<Cluster>>, Path(id): Path<String>) -> Result<Response, Problem> {
+async fn trace(State(all): All, Path(id): Path<String>) -> Result<Response, Problem> {
     let why = "no pod remembers this request. Pods keep the latest slow and failed requests, and others only until newer ones \
                take their place";
     let trace = all.trace(id).await.ok_or_else(|| Problem::new(Code::TraceNotFound, why))?;
@@ -106,17 +105,18 @@ async fn drain(all: &Cluster, pod: String, drained: bool) -> Result<Response, Pr
 }
 
 /// Raises the cluster level, after which no pod can go back to an older build.
-async fn raise_level(
-    State(all): State<Arc<Cluster>>,
-    Path(level): Path<String>,
-) -> Result<Response, Problem> {
+async fn raise_level(State(all): All, Path(level): Path<String>) -> Result<Response, Problem> {
     let no_level = |_| Problem::new(Code::NotUpgraded, "a cluster level is a whole number, such as 2");
     let level = Level(level.parse().map_err(no_level)?);
     figures(&all.sources.handle)?;
     let raised = upgrade::raise(&all, level).await;
-    let answered = raised.as_ref().map_or_else(|problem| problem.code.word(), |()| "done");
-    info!(%level, answered, "an operator asked for a higher cluster level");
+    info!(%level, answered = code_of(&raised), "an operator asked for a higher cluster level");
     raised.map(|()| Json(json!({"level": level})).into_response())
+}
+
+/// The outcome of an operator's command in one word, for the log.
+fn code_of<T>(result: &Result<T, Problem>) -> &'static str {
+    result.as_ref().map_or_else(|problem| problem.code.word(), |_| "done")
 }
 
 pub(super) fn status(handle: &Handle) -> Result<Response, Problem> {
@@ -176,8 +176,13 @@ async fn scale(
     }
     let request = Request::new(Op::Scale(scale), OpId(rand::random()));
     let answer = outcome::tell(handle.ask(request, REQUEST_WAIT).await);
-    let answered = answer.as_ref().map_or_else(|problem| problem.code.word(), |_| "done");
-    info!(pods = number, payment, stock, answered, "an operator asked for another number of pods");
+    info!(
+        pods = number,
+        payment,
+        stock,
+        answered = code_of(&answer),
+        "an operator asked for another number of pods"
+    );
     answer
 }
 
@@ -203,8 +208,7 @@ async fn forget(State(handle): State<Handle>, Path(pod): Path<String>) -> Result
     let number = pod_of(&pod)?;
     let request = Request::new(Op::Forget(PodId(number)), OpId(rand::random()));
     let answer = outcome::tell(handle.ask(request, REQUEST_WAIT).await);
-    let answered = answer.as_ref().map_or_else(|problem| problem.code.word(), |_| "done");
-    info!(pod = number, answered, "an operator gave up a pod");
+    info!(pod = number, answered = code_of(&answer), "an operator gave up a pod");
     answer
 }
 
@@ -223,7 +227,6 @@ pub(super) async fn replace(
             outcome::tell(known)
         }
     };
-    let answered = answer.as_ref().map_or_else(|problem| problem.code.word(), |_| "done");
-    info!(pod = number, answered, "an operator asked for a pod's disk to be replaced");
+    info!(pod = number, answered = code_of(&answer), "an operator asked for a pod's disk to be replaced");
     answer
 }

@@ -7,7 +7,6 @@ use crate::release;
 use kassa_contract::fail;
 use kassa_fabric::identity::{Identity, IdentityError};
 use kassa_node::log::Logged;
-use kassa_protocols::ids::PodId;
 use kassa_runtime::stores::{Stores, directories, lacks_room};
 use kassa_storage::OpenError;
 use rustix::fs::{FlockOperation, flock};
@@ -44,12 +43,10 @@ impl OpenDirectory {
         if let Some(formed) = &identity.formed
             && !formed.disks.keys().eq(&config.first_pods())
         {
-            let pods =
-                |keys: Vec<&PodId>| keys.iter().map(|pod| pod.0.to_string()).collect::<Vec<_>>().join(" ");
             return Err(fail::usage(format!(
                 "`peers` and `cluster.pods` name the pods {}, but the cluster of {shown} formed with {}",
-                pods(config.first_pods().iter().collect()),
-                pods(formed.disks.keys().collect())
+                terms::numbers(&config.first_pods()),
+                terms::numbers(formed.disks.keys())
             ))
             .into());
         }

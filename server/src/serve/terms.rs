@@ -32,7 +32,7 @@ pub fn of(config: &Config) -> Terms {
     Terms::new(fixed.chain([("peers".to_owned(), numbers(&config.first_pods()))]).collect())
 }
 
-fn numbers<'a>(pods: impl IntoIterator<Item = &'a PodId>) -> String {
+pub(super) fn numbers<'a>(pods: impl IntoIterator<Item = &'a PodId>) -> String {
     pods.into_iter().map(|pod| pod.0.to_string()).collect::<Vec<_>>().join(" ")
 }
 

@@ -66,6 +66,5 @@ mod wall;
 mod wide;
 mod world;
 
-/// The allocator of the product. Seeds spend much of their time allocating.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+// The product's allocator.
+use kassa_allocator as _;

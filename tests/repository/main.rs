@@ -6,9 +6,3 @@ mod deploy;
 mod formats;
 mod hostile;
 mod tidy;
-
-use kassa_testkit::released as json;
-mod release {
-    pub use kassa_testkit::released::{assert_kept, recorded};
-    pub use kassa_testkit::{files, project, read};
-}

@@ -15,11 +15,11 @@ mod schema;
 mod sources;
 mod types;
 
-use crate::json::contains;
-use crate::release::{assert_kept, project, read, recorded};
 use expect_test::expect_file;
 use kassa_api::access::{Grant, Grants, Right};
 use kassa_fabric::identity::Identity;
+use kassa_testkit::released::{assert_kept, contains, recorded};
+use kassa_testkit::{project, read};
 use ring::digest::{SHA256, digest};
 use std::collections::BTreeSet;
 use types::{Encoding, Type};
@@ -50,7 +50,7 @@ fn released_fields_and_variants_keep_their_places() {
 #[test]
 fn the_checked_in_schema_is_that_of_this_build() {
     let header = "# What this build stores and sends\n\n\
-                  `UPDATE_EXPECT=1 cargo test --test released schema` writes this file. A variant's number is what postcard encodes.";
+                  `UPDATE_EXPECT=1 cargo test --test repository schema` writes this file. A variant's number is what postcard encodes.";
     let text = format!("{header}\n\n```\n{}\n```\n", schema::lines().join("\n"));
     expect_file![project("tests/released/schema.md")].assert_eq(&text);
 }

@@ -2,7 +2,7 @@
 
 use super::schema::Schema;
 use super::types::{self, Encoding, UNLISTED};
-use crate::release::{files, project, read};
+use kassa_testkit::{files, project, read};
 use std::collections::BTreeSet;
 use syn::{Attribute, Item, ItemEnum, ItemImpl, ItemStruct, Meta, Type};
 

@@ -173,7 +173,7 @@ pub const UNLISTED: &[&str] = &[
     "kassa_server::serve::statefulset::Spec",
     "kassa_server::operator::lookup::Owner",
     "kassa_server::operator::routes::Modules",
-    // The bodies of `/v1` are JSON from clients, which the OpenAPI document and tests/contract describe.
+    // The bodies of `/v1` are JSON from clients, which the OpenAPI document and tests/processes/contract describe.
     "kassa_api::v1::bodies::Capture",
     "kassa_api::v1::bodies::CustomerRow",
     "kassa_api::v1::bodies::CustomerRows",
@@ -196,7 +196,7 @@ pub const UNLISTED: &[&str] = &[
     "kassa_client::trial::demo::Page",
     // One field of `Report`, which is listed.
     "kassa_client::operate::ReportedStatus",
-    // `kassa webhooks` reads the feed as any client does, and tests/operators reads its file of cursors.
+    // `kassa webhooks` reads the feed as any client does, and tests/processes/operators reads its file of cursors.
     "kassa_webhooks::cursors::Position",
     "kassa_webhooks::feed::Event",
     "kassa_webhooks::feed::List",

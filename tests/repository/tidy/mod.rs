@@ -1,7 +1,5 @@
 //! Rules about imports that Cargo cannot enforce: those within a crate, and those about the standard library.
 
-#![allow(clippy::unwrap_used, reason = "a test fails by panicking, and this file is nothing else")]
-
 mod source;
 
 use source::{Source, files, root};

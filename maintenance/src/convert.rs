@@ -14,6 +14,7 @@ pub mod translate;
 pub use sources::Sources;
 
 use crate::data::layout::Size;
+use crate::data::new_cluster::blank_node;
 use crate::data::new_pod::NewPod;
 use crate::data::workspace::{Workspace, write_file};
 use crate::data::{self, CONVERTED, LAYOUT};
@@ -30,14 +31,12 @@ use kassa_fabric::identity::Identity;
 use kassa_node::Node;
 use kassa_node::export::first_order_checkpoint;
 use kassa_protocols::ids::{Module, PodId, Shard};
-use kassa_protocols::tables::{Disk, State};
-use kassa_protocols::time::Time;
+use kassa_protocols::tables::State;
 use kassa_runtime::failpoint;
-use kassa_server::serve::{memory, node_config, terms};
+use kassa_server::serve::terms;
 use progress::Progress;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -79,11 +78,7 @@ pub fn run(args: &ConvertArgs) -> anyhow::Result<Exit> {
     } else {
         return Err(fail::usage(format!("--into {into}: it is there already")).into());
     }
-    print::line(&if args.into.join(LAYOUT).exists() {
-        format!("\nNext: `kassa up --data {}`", kassa_contract::shell::path(&args.into))
-    } else {
-        format!("\nNext: start each pod on its directory in {into}")
-    });
+    print::line(&data::next_step(&args.into));
     Ok(Exit::Done)
 }
 
@@ -103,11 +98,9 @@ pub fn write(sources: &Sources, workspace: &Workspace) -> anyhow::Result<Totals>
     let formed = Formed::new(
         config.first_pods().into_iter().map(|pod| (pod, Level::FIRST.tag(rand::random()))).collect(),
     );
-    let nothing: Arc<dyn Disk> = Arc::new(());
-    let blank =
-        Node::new(node_config(config, &formed, memory::limits(config)?.node), &nothing, Time::default());
+    let blank = blank_node(config, &formed)?;
     let pods = formed.disks.keys().map(|&pod| Ok((pod, NewPod::create(&output, pod)?)));
-    let cluster = NewCluster {
+    let cluster = ConvertedCluster {
         placement: blank.shards().placement(),
         blank,
         pods: pods.collect::<anyhow::Result<_>>()?,
@@ -135,14 +128,14 @@ pub fn write(sources: &Sources, workspace: &Workspace) -> anyhow::Result<Totals>
 }
 
 /// The pods that are being written.
-struct NewCluster {
+struct ConvertedCluster {
     /// A pod of this cluster without data. It knows where each shard belongs.
     blank: Node,
     placement: BTreeMap<Shard, Vec<PodId>>,
     pods: BTreeMap<PodId, NewPod>,
 }
 
-impl NewCluster {
+impl ConvertedCluster {
     fn convert(&self, part: Part, comparison: &mut Comparison) -> anyhow::Result<()> {
         match part {
             Part::Cluster(old) => {

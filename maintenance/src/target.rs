@@ -20,7 +20,7 @@ const LOCK: &str = "kassa-backup.lock";
 
 /// The location of a backup, as the user gave it.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Place {
+pub enum Location {
     Directory(PathBuf),
     Bucket { name: String, prefix: String },
 }
@@ -32,7 +32,7 @@ pub enum Use {
 }
 
 pub struct Store {
-    place: Place,
+    place: Location,
     backend: Backend,
     /// The manifest's ETag when it was last read or written. `None` if there was no manifest.
     version: RefCell<Option<UpdateVersion>>,
@@ -50,7 +50,7 @@ enum Backend {
     Bucket(Box<Bucket>),
 }
 
-impl Place {
+impl Location {
     /// # Errors
     /// If the text is neither a path nor a URL of a known kind. The error does not quote a URL, which may hold a password.
     pub fn parse(text: &str) -> std::result::Result<Self, Failure> {
@@ -138,7 +138,7 @@ fn take_directory(dir: &Path) -> io::Result<File> {
     Ok(lock)
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for Location {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Directory(dir) => dir.display().fmt(f),
@@ -165,10 +165,10 @@ impl Store {
     /// Fails if the manifest has disappeared. An unmounted volume leaves an empty directory, in which writes would still succeed.
     fn check_mounted(&self) -> Result<()> {
         match &self.place {
-            Place::Directory(dir) if !dir.join(MANIFEST).exists() => {
+            Location::Directory(dir) if !dir.join(MANIFEST).exists() => {
                 Err(Error::Damaged(MANIFEST.to_owned(), "is missing".to_owned()))
             }
-            Place::Directory(_) | Place::Bucket { .. } => Ok(()),
+            Location::Directory(_) | Location::Bucket { .. } => Ok(()),
         }
     }
 
@@ -244,8 +244,8 @@ impl Store {
 
     fn unavailable(&self, error: &object_store::Error) -> Error {
         Error::Unavailable(match self.place {
-            Place::Directory(_) => error.to_string(),
-            Place::Bucket { .. } => s3::errors::describe(error),
+            Location::Directory(_) => error.to_string(),
+            Location::Bucket { .. } => s3::errors::describe(error),
         })
     }
 }
@@ -315,14 +315,14 @@ mod tests {
 
     #[test]
     fn a_place_is_a_path_or_a_url_and_no_error_quotes_a_password() {
-        let bucket = |prefix: &str| Place::Bucket { name: "shop".to_owned(), prefix: prefix.to_owned() };
+        let bucket = |prefix: &str| Location::Bucket { name: "shop".to_owned(), prefix: prefix.to_owned() };
         for (text, place) in [
-            ("backups/a b", Place::Directory("backups/a b".into())),
-            ("file:///mnt/a%20b", Place::Directory("/mnt/a b".into())),
+            ("backups/a b", Location::Directory("backups/a b".into())),
+            ("file:///mnt/a%20b", Location::Directory("/mnt/a b".into())),
             ("s3://shop", bucket("")),
             ("S3://shop/kassa/daily/", bucket("kassa/daily")),
         ] {
-            assert_eq!(Place::parse(text).unwrap(), place);
+            assert_eq!(Location::parse(text).unwrap(), place);
         }
         for text in [
             "",
@@ -333,7 +333,7 @@ mod tests {
             "gs://shop",
             "file://mnt",
         ] {
-            let error = Place::parse(text).unwrap_err().to_string();
+            let error = Location::parse(text).unwrap_err().to_string();
             assert!(error.starts_with("the backup's URL") && !error.contains("hid"), "{error}");
         }
     }

@@ -1,14 +1,13 @@
 //! `kassa audit`: see [`kassa_books::audit`] for what it checks.
 
-use super::backup::check;
+use super::backup::time;
 use super::books::verdict;
 use clap::Args;
-use kassa_books::audit::{Verdict, audit};
-use kassa_client::books::{Remote, failure};
 use kassa_client::operate::Cluster;
-use kassa_client::progress;
 use kassa_contract::fail::Exit;
 use kassa_contract::print;
+use kassa_maintenance::live::LiveBooks;
+use kassa_maintenance::target::Location;
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -37,13 +36,11 @@ pub struct AuditArgs {
 /// # Errors
 /// If the cluster or the backup cannot be read to the end.
 pub fn run(args: &AuditArgs) -> anyhow::Result<Exit> {
-    let verdict: Verdict = kassa_client::runtime()?.block_on(async {
-        if let Some(url) = &args.backup {
-            return check::audit_backup(url, args.at.as_deref()).await;
-        }
-        let remote = Remote::connect(&args.cluster).await?;
-        Ok(audit(&remote, progress::show("auditing")).await.map_err(failure)?)
-    })?;
+    let at = || args.at.as_deref().map(|text| time::read("--at", text)).transpose();
+    let verdict = match &args.backup {
+        Some(url) => kassa_maintenance::backup::audit::run(Location::parse(url)?, at()?)?,
+        None => LiveBooks::connect(&args.cluster)?.audit()?,
+    };
     print::line(&if args.json { verdict::as_json(&verdict) } else { verdict::as_text(&verdict) });
     Ok(if verdict.is_clean() { Exit::Done } else { Exit::Wrong })
 }

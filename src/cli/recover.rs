@@ -1,33 +1,17 @@
 //! `kassa recover`: a new start for a cluster that has lost the majority of its disks, from the newest replicas in the
 //! directories that are left.
-//!
-//! The new directories are of the same cluster, on new disks: should an old one come back it is refused.
 
-use anyhow::Context;
 use clap::Args;
 use comfy_table::{Table, presets};
-use kassa_books::backup::restore::Tables;
-use kassa_books::recovery::{self, Plan, Repairs, Uncovered};
+use kassa_books::recovery::{Repairs, Uncovered};
 use kassa_books::shapes;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_contract::text::escape;
-use kassa_fabric::formed::Formed;
-use kassa_fabric::identity::Identity;
-use kassa_maintenance::data::new_cluster::Disks;
-use kassa_maintenance::data::new_pod::NewPod;
-use kassa_maintenance::data::stopped::StoppedPod;
-use kassa_maintenance::data::workspace::{Workspace, write_file};
-use kassa_maintenance::data::{self, LAYOUT};
-use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard};
-use kassa_protocols::timeline::{Conflict, Speaker};
-use kassa_runtime::clock;
-use std::cmp::Reverse;
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
-
-/// The records that a recovery changes take so much memory before they are written.
-const MEMORY_BYTES: usize = 24 << 20;
+use kassa_maintenance::data;
+use kassa_maintenance::recover::{self, Summary};
+use kassa_protocols::ids::{Module, PodId};
+use std::path::PathBuf;
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -58,152 +42,26 @@ pub fn run(args: &RecoverArgs) -> anyhow::Result<Exit> {
     if args.into.exists() {
         return Err(fail::usage(format!("--into {}: it is there already", args.into.display())).into());
     }
-    let dirs = data::all_pods(&args.dir)?;
-    let workspace = Workspace::beside(&args.into, &dirs)?;
-    let read = dirs.iter().map(|dir| StoppedPod::read_checked(dir, &workspace.copies()));
-    let mut left: Vec<StoppedPod> = read.collect::<anyhow::Result<_>>()?;
-    check(&left)?;
-    // Put the directory with the newest placement first. The others may date from before the cluster was scaled.
-    left.sort_by_key(|pod| Reverse(pod.node.shards().newest(Shard::CLUSTER)));
-    let sources = sources(&left)?;
-    merge_orders(&mut left, &sources);
-    let pods = &left[0].node.shards().placement()[&Shard::CLUSTER];
-    let repairs = write(&workspace.output(), &left, &sources)?;
-    let layout = left[0].dir.parent().map(|parent| parent.join(LAYOUT)).filter(|layout| layout.is_file());
-    if let Some(layout) = &layout {
-        let text = std::fs::read(layout).with_context(|| layout.display().to_string())?;
-        write_file(&workspace.output().join(LAYOUT), &text)?;
-    }
-    workspace.finish(&args.into)?;
-    print::line(&told(&left, &sources, pods));
-    describe(&repairs).iter().for_each(|line| print::line(line));
-    let into = args.into.display();
-    print::line(&match layout {
-        Some(_) => format!("\nNext: `kassa up --data {}`", kassa_contract::shell::path(&args.into)),
-        None => format!("\nNext: start each pod on its directory in {into}"),
-    });
+    let summary = recover::run(&args.dir, &args.into)?;
+    print::line(&describe_sources(&summary));
+    describe(&summary.repairs).iter().for_each(|line| print::line(line));
+    print::line(&data::next_step(&args.into));
     Ok(Exit::Done)
 }
 
-/// Checks that the directories belong to one cluster and one history, and that no pod appears twice.
-fn check(left: &[StoppedPod]) -> anyhow::Result<()> {
-    for (n, one) in left.iter().enumerate() {
-        for other in &left[n + 1..] {
-            let (a, b) = (one.dir.display(), other.dir.display());
-            let cluster = |left: &StoppedPod| left.identity.formed.as_ref().map(|formed| formed.cluster);
-            if cluster(one) != cluster(other) {
-                return Err(fail::usage(format!("{a} and {b} are of different clusters")).into());
-            }
-            let (pod, its) = (one.identity.pod, other.identity.pod);
-            if pod == its {
-                return Err(fail::usage(format!("{a} and {b} are both of {pod}\nname the newer one")).into());
-            }
-            let stopped = |pod| Speaker { pod, takes_part: false };
-            let conflict = one.node.timelines().conflict(stopped(pod), other.node.timelines(), stopped(its));
-            if let Some(Conflict::Forked(disk)) = conflict {
-                return Err(fail::usage(format!(
-                    "{a} and {b} are of two histories: one of them went on from an older copy of the disk of {disk}\n\
-                     name the directories of the history that is to be kept"
-                ))
-                .into());
-            }
-        }
-    }
-    Ok(())
-}
-
-/// For each shard, the index of the directory that has the newest copy.
-fn sources(left: &[StoppedPod]) -> anyhow::Result<BTreeMap<Shard, usize>> {
-    let mut sources = BTreeMap::new();
-    for (shard, pods) in left[0].node.shards().placement() {
-        let newest = (0..left.len()).filter_map(|at| Some((left[at].node.shards().newest(shard)?, at))).max();
-        let Some((_, at)) = newest else {
-            let pods: Vec<String> = pods.iter().map(PodId::to_string).collect();
-            return Err(fail::impossible(format!(
-                "no copy of {shard} is left: it was on {}\nname the directory of one of them too",
-                pods.join(", ")
-            ))
-            .into());
-        };
-        sources.insert(shard, at);
-    }
-    Ok(sources)
-}
-
-/// Merges the carts of all directories into each shard's source, because an edit of a cart may have reached only one disk.
-fn merge_orders(left: &mut [StoppedPod], sources: &BTreeMap<Shard, usize>) {
-    for (shard, &source) in sources.iter().filter(|(shard, _)| shard.module == Module::Order) {
-        for other in (0..left.len()).filter(|other| *other != source) {
-            let sets = left[other].node.shards_mut().orders(shard.no);
-            left[source].node.shards_mut().merge_orders(shard.no, sets);
-        }
-    }
-}
-
-/// Every pod that the cluster ever had gets a new disk, whether its old one is good or not.
-fn new_disks(left: &[StoppedPod]) -> BTreeMap<PodId, Replacement> {
-    let known = |pod: PodId| {
-        left.iter().filter_map(move |left| left.node.replaced_disks().get(&pod)).map(|known| known.count)
-    };
-    let came = left.iter().flat_map(|left| left.node.replaced_disks().keys());
-    let pods = left[0].config.peers.keys().chain(came);
-    let new = |&pod: &PodId| {
-        let count = known(pod).max().unwrap_or_default() + 1;
-        (pod, Replacement { disk: DiskId(rand::random()), count })
-    };
-    pods.map(new).collect()
-}
-
-/// Copies each shard to its new pods in `data`, settles the books there, and gives the pods their identities.
-fn write(data: &Path, left: &[StoppedPod], sources: &BTreeMap<Shard, usize>) -> anyhow::Result<Repairs> {
-    let (placement, replaced) = (left[0].node.shards().placement(), new_disks(left));
-    let pods = placement[&Shard::CLUSTER].iter().map(|&pod| Ok((pod, NewPod::create(data, pod)?)));
-    let disks = Disks::new(placement.clone(), pods.collect::<anyhow::Result<_>>()?);
-    let failed = |error| fail::impossible(format!("{error}\nnothing is recovered"));
-    for (&shard, pods) in &placement {
-        for page in left[sources[&shard]].node.shards().export(shard, pods, &replaced) {
-            let changes = page.into_iter().map(|(key, value)| (key, Some(value))).collect();
-            disks.write(shard, changes).map_err(failed)?;
-        }
-    }
-    let plan = Plan {
-        shards: u16::try_from(placement.keys().filter(|shard| shard.module == Module::Stock).count())?,
-        level: left.iter().map(|left| left.node.level()).max().unwrap_or_default(),
-        now: clock::wall(),
-        memory_bytes: MEMORY_BYTES,
-    };
-    let repairs = recovery::settle(&disks, plan).map_err(failed)?;
-
-    let identity = &left[0].identity;
-    let level = left.iter().map(|left| left.identity.level).max().unwrap_or_default();
-    let formed =
-        identity.formed.as_ref().map(|formed| Formed { replaced: replaced.clone(), ..formed.clone() });
-    for (pod, new) in disks.into_pods() {
-        let (disk, fixed, formed) = (replaced[&pod].disk, identity.fixed.clone(), formed.clone());
-        new.finish(&Identity { pod, disk, fixed, formed, level })?;
-    }
-    Ok(repairs)
-}
-
-/// Where what came from, and what nobody has any more.
-fn told(left: &[StoppedPod], sources: &BTreeMap<Shard, usize>, pods: &[PodId]) -> String {
+/// How many shards came from each directory, and what may be lost.
+fn describe_sources(Summary { dirs, sources, missing, .. }: &Summary) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     table.set_header(["directory", "pod", "payment and order shards", "stock shards"]);
-    for (at, left) in left.iter().enumerate() {
+    for (at, (dir, pod)) in dirs.iter().enumerate() {
         let of = |module| {
             sources.iter().filter(|(shard, source)| shard.module == module && **source == at).count()
         };
         let (payment, stock) = (of(Module::Payment), of(Module::Stock));
-        table.add_row([
-            left.dir.display().to_string(),
-            left.identity.pod.0.to_string(),
-            payment.to_string(),
-            stock.to_string(),
-        ]);
+        table.add_row([dir.display().to_string(), pod.0.to_string(), payment.to_string(), stock.to_string()]);
     }
-    let missing = pods.iter().filter(|pod| left.iter().all(|left| left.identity.pod != **pod));
-    let missing: Vec<String> = missing.map(PodId::to_string).collect();
+    let missing: Vec<String> = missing.iter().map(PodId::to_string).collect();
     let lost = if missing.is_empty() {
         "Nothing is missing but what none of the directories holds.".to_owned()
     } else {

@@ -35,6 +35,8 @@ pub const RESTORED: &str = "restored.toml";
 pub const IDENTITY: &str = "identity";
 /// The file in a converted pod's directory that names the disks from which the pod was converted.
 pub const CONVERTED: &str = "converted";
+/// A restore or a recovery writes its records to disk once they take about this much memory.
+pub(crate) const MEMORY_BYTES: usize = 24 << 20;
 /// What a pod's directory holds besides its stores.
 const FILES: [&str; 9] =
     [IDENTITY, "identity.new", "refused", CONVERTED, "pid", "pid.new", "kassa.toml", "kassa.new", "log"];
@@ -80,6 +82,15 @@ pub fn pods_in(dir: &Path) -> io::Result<Vec<PathBuf>> {
         litter::entries(dir)?.iter().map(|entry| entry.path()).filter(|path| is_pod(path)).collect();
     pods.sort();
     Ok(pods)
+}
+
+/// Tells the user how to start the cluster that a command has written into `dir`.
+pub fn next_step(dir: &Path) -> String {
+    if dir.join(LAYOUT).exists() {
+        format!("\nNext: `kassa up --data {}`", kassa_contract::shell::path(dir))
+    } else {
+        format!("\nNext: start each pod on its directory in {}", dir.display())
+    }
 }
 
 pub fn is_pod(dir: &Path) -> bool {

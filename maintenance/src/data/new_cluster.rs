@@ -1,6 +1,7 @@
 //! The stores of the pods that a restore or a recovery writes, behind the trait [`Tables`].
 
 use super::new_pod::NewPod;
+use super::workspace::Workspace;
 use bytes::Bytes;
 use kassa_books::backup::restore::{Restored, Tables};
 use kassa_books::backup::{self, Error};
@@ -18,7 +19,6 @@ use kassa_server::config::Config;
 use kassa_server::serve::{memory, node_config, terms};
 use kassa_storage::ReadError;
 use std::collections::BTreeMap;
-use std::path::Path;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
@@ -27,7 +27,7 @@ pub struct NewCluster {
     blank: Node,
     /// The template for each pod's identity. Only the pod's number and its disk differ.
     identity: Identity,
-    disks: Disks,
+    pub disks: Disks,
 }
 
 /// The stores of new pods. Each shard is written to all its pods, and read from one.
@@ -45,13 +45,19 @@ fn formed(config: &Config, seed: u128) -> Formed {
     Formed::new(config.first_pods().into_iter().map(disk).collect())
 }
 
+/// A node of this cluster without data, which can say where each shard belongs.
+pub(crate) fn blank_node(config: &Config, formed: &Formed) -> anyhow::Result<Node> {
+    let no_disk: Arc<dyn Disk> = Arc::new(());
+    Ok(Node::new(node_config(config, formed, memory::limits(config)?.node), &no_disk, Time::default()))
+}
+
 /// The id of the cluster that [`NewCluster::create`] makes.
 pub fn id(config: &Config, seed: u128) -> String {
     formed(config, seed).cluster.to_string()
 }
 
 impl NewCluster {
-    /// Makes `pod-N` in `output` for each pod, or for `only` one. `seed` decides the ids of the disks.
+    /// Makes `pod-N` in the workspace's output for each pod, or for `only` one. `seed` decides the ids of the disks.
     ///
     /// # Errors
     /// If a disk fails or is full.
@@ -59,16 +65,16 @@ impl NewCluster {
         config: &Config,
         seed: u128,
         only: Option<PodId>,
-        [output, scratch]: [&Path; 2],
+        workspace: &Workspace,
     ) -> anyhow::Result<Self> {
-        let (formed, nothing): (_, Arc<dyn Disk>) = (formed(config, seed), Arc::new(()));
-        let blank =
-            Node::new(node_config(config, &formed, memory::limits(config)?.node), &nothing, Time::default());
+        let formed = formed(config, seed);
+        let blank = blank_node(config, &formed)?;
         let placement = blank.shards().placement();
+        let output = &workspace.output();
         let pods = formed.disks.keys().filter(|pod| only.is_none_or(|only| only == **pod));
         let pods = pods.map(|&pod| Ok((pod, NewPod::create(output, pod)?))).collect::<anyhow::Result<_>>()?;
         let needs_spare = only.filter(|only| placement.values().any(|holders| !holders.contains(only)));
-        let spare = needs_spare.map(|pod| NewPod::create(scratch, pod)).transpose()?;
+        let spare = needs_spare.map(|pod| NewPod::create(&workspace.copies(), pod)).transpose()?;
         let (pod, disk) = (config.pod, formed.disks[&config.pod]);
         let identity =
             Identity { pod, disk, fixed: terms::fixed(config), formed: Some(formed), level: Level::LEDGER };
@@ -85,7 +91,7 @@ impl NewCluster {
             } else {
                 self.blank.shards().first_checkpoint(shard, ShardTime::default(), restored.round)
             };
-            self.write(shard, vec![(key, Some(checkpoint))])?;
+            self.disks.write(shard, vec![(key, Some(checkpoint))])?;
         }
         let level = restored.level;
         drop(restored);
@@ -149,16 +155,6 @@ impl Disk for Stores {
             read(shard, self.reader(shard).scan_page(number(shard), prefix, after, limit, bytes_max));
         let upto = records.last().filter(|_| has_more).map(|(key, _)| key.clone());
         (records, upto)
-    }
-}
-
-impl Tables for NewCluster {
-    fn disk(&self) -> Arc<dyn Disk> {
-        self.disks.disk()
-    }
-
-    fn write(&self, shard: Shard, changes: Vec<Change>) -> backup::Result<()> {
-        self.disks.write(shard, changes)
     }
 }
 

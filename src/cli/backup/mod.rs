@@ -1,23 +1,13 @@
-//! `kassa backup`, and the other commands that work with a backup. [`kassa_books::backup`] does the work.
-//!
-//! # Layout
-//! This file runs a backup once, and `follow` until it is stopped, both with a `keeper`. [`restore`], [`check`] and [`trim`] read one. All
-//! find it as a `target`, and take a `time` as people type it.
+//! `kassa backup`, and the other commands that work with a backup: [`restore`] and [`trim`]. [`time`] reads times as people type them.
 
-pub mod check;
-mod follow;
-mod keeper;
 pub mod restore;
-mod time;
+pub mod time;
 pub mod trim;
 
 use clap::Args;
-use kassa_client::books::Remote;
 use kassa_client::operate::Cluster;
 use kassa_contract::fail::Exit;
-use kassa_contract::print;
-use kassa_maintenance::target::{Place, Store, Use};
-use keeper::Keeper;
+use kassa_maintenance::target::Location;
 
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
@@ -48,21 +38,5 @@ pub struct BackupArgs {
 /// # Errors
 /// If the cluster or the target fails, or the manifest there is damaged or of another cluster.
 pub fn run(args: &BackupArgs) -> anyhow::Result<Exit> {
-    let (place, runtime) = (Place::parse(&args.target)?, kassa_client::runtime()?);
-    let exit = runtime.block_on(async {
-        if args.follow { follow::follow(args, place).await } else { run_once(args, place).await }
-    });
-    // Dropping the runtime would wait for a write to a volume that hangs.
-    runtime.shutdown_background();
-    exit
-}
-
-async fn run_once(args: &BackupArgs, place: Place) -> anyhow::Result<Exit> {
-    let remote = Remote::connect(&args.cluster).await?;
-    let store: Store = place.open(Use::Write)?;
-    let failure = |error| store.failure(&error);
-    let keeper = Keeper::open(&store, &remote).await.map_err(failure)?;
-    let manifest = keeper.run_and_compare(&remote, args.full).await.map_err(failure)?;
-    print::line(&keeper.summary(&manifest));
-    Ok(if keeper.has_ended_a_range() { Exit::Wrong } else { Exit::Done })
+    kassa_maintenance::backup::run(&args.cluster, Location::parse(&args.target)?, args.follow, args.full)
 }

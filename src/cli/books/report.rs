@@ -4,14 +4,13 @@ use clap::Args;
 use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use kassa_books::report::{Report, report};
+use kassa_books::report::Report;
 use kassa_books::shapes::{ledger_time, time};
-use kassa_client::books::{Remote, failure};
 use kassa_client::operate::Cluster;
-use kassa_client::progress;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::print;
+use kassa_maintenance::live::LiveBooks;
 use serde_json::json;
 use std::ops::Range;
 
@@ -40,10 +39,7 @@ pub struct ReportArgs {
 /// If the day or the zone is none, or the cluster cannot be read.
 pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
     let (date, times) = day(&args.day, &args.zone, Timestamp::now())?;
-    let report = kassa_client::runtime()?.block_on(async {
-        let remote = Remote::connect(&args.cluster).await?;
-        anyhow::Ok(report(&remote, times.clone(), progress::show("summing")).await.map_err(failure)?)
-    })?;
+    let report = LiveBooks::connect(&args.cluster)?.report(times.clone())?;
     let Report {
         as_of,
         began,

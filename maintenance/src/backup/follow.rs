@@ -1,17 +1,17 @@
 //! `kassa backup --follow`: updates the backup every few seconds, and retries when the cluster or the target fails. A signal ends
 //! the command after one last run.
 
-use super::BackupArgs;
 use super::keeper::{Keeper, withdraw};
+use crate::target::{Location, Use};
 use kassa_books::backup::format::{History, Manifest};
 use kassa_books::backup::{Error, Result};
 use kassa_books::{all_shards, heads, shapes};
 use kassa_client::books::Remote;
+use kassa_client::operate::Cluster;
 use kassa_contract::exit::say;
 use kassa_contract::fail::Exit;
 use kassa_contract::ledger::LedgerOp;
 use kassa_contract::print;
-use kassa_maintenance::target::{Place, Use};
 use kassa_supervisor::stop::Stop;
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
@@ -31,16 +31,16 @@ const LAST_RUN_WITHIN: Duration = Duration::from_secs(20);
 const LAST_RUN_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 struct Follower<'a> {
-    args: &'a BackupArgs,
+    cluster: &'a Cluster,
     keeper: &'a Keeper<'a>,
-    standing: &'a Standing,
+    state: &'a RunState,
     compared_at: Cell<Instant>,
     wants_scan: Cell<bool>,
 }
 
 /// How far the backup has come.
 #[derive(Default)]
-struct Standing {
+struct RunState {
     /// The manifest that the last run wrote, and when. `None` before the first run, and after damage was found.
     last: RefCell<Option<(Manifest, Instant)>>,
     /// The error that was last shown to the user. `None` while runs succeed.
@@ -48,19 +48,19 @@ struct Standing {
 }
 
 /// Returns after a signal and a last run, or with an error that no retry can fix.
-pub async fn follow(args: &BackupArgs, place: Place) -> anyhow::Result<Exit> {
-    let (stop, standing) = (Stop::listen()?, Standing::default());
+pub async fn follow(cluster: &Cluster, place: Location, full: bool) -> anyhow::Result<Exit> {
+    let (stop, state) = (Stop::listen()?, RunState::default());
     let why = tokio::select! {
-        ended = follow_until_stopped(args, place, &standing, &stop) => match ended {
+        ended = follow_until_stopped(cluster, place, full, &state, &stop) => match ended {
             Ok(()) => return Ok(Exit::Done),
             Err(error) if stop.is_requested() => format!("{error:#}"),
             Err(error) => return Err(error),
         },
         () = stop.deadline_after(LAST_RUN_WITHIN) => {
-            standing.problem.take().unwrap_or_else(|| "the cluster or the target is slow, or does not answer".to_owned())
+            state.problem.take().unwrap_or_else(|| "the cluster or the target is slow, or does not answer".to_owned())
         }
     };
-    let missing = match standing.history() {
+    let missing = match state.history() {
         Some((history, _)) => format!("what has happened since {}", shapes::time(history.until)),
         None => "what has happened since its last whole run, if there was one".to_owned(),
     };
@@ -72,17 +72,18 @@ pub async fn follow(args: &BackupArgs, place: Place) -> anyhow::Result<Exit> {
 }
 
 async fn follow_until_stopped(
-    args: &BackupArgs,
-    place: Place,
-    standing: &Standing,
+    cluster: &Cluster,
+    place: Location,
+    full: bool,
+    state: &RunState,
     stop: &Stop,
 ) -> anyhow::Result<()> {
-    let remote = Remote::connect(&args.cluster).await?;
+    let remote = Remote::connect(cluster).await?;
     let store = place.open(Use::Write)?;
     let keeper = Keeper::open(&store, &remote).await.map_err(|error| store.failure(&error))?;
     drop(remote);
-    let (compared_at, wants_scan) = (Cell::new(Instant::now()), Cell::new(args.full));
-    let follower = Follower { args, keeper: &keeper, standing, compared_at, wants_scan };
+    let (compared_at, wants_scan) = (Cell::new(Instant::now()), Cell::new(full));
+    let follower = Follower { cluster, keeper: &keeper, state, compared_at, wants_scan };
     let ended = tokio::select! {
         ended = follower.run_until_stopped(stop) => ended,
         error = follower.scan_for_ever() => Err(error),
@@ -90,7 +91,7 @@ async fn follow_until_stopped(
     Ok(ended.map_err(|error| store.failure(&error))?)
 }
 
-impl Standing {
+impl RunState {
     fn history(&self) -> Option<(History, Instant)> {
         self.last.borrow().as_ref().and_then(|(manifest, at)| Some((manifest.histories.last()?.clone(), *at)))
     }
@@ -105,7 +106,7 @@ fn ticks() -> Interval {
 impl Follower<'_> {
     /// Connects anew for each run, because the pods' DNS names may have new addresses.
     async fn connect(&self) -> Result<Remote> {
-        Remote::connect(&self.args.cluster)
+        Remote::connect(self.cluster)
             .await
             .map_err(|error| kassa_books::Error::Unavailable(format!("{error:#}")).into())
     }
@@ -131,14 +132,14 @@ impl Follower<'_> {
             let remote = self.connect().await?;
             let ran = self.run(&remote, is_last).await;
             if matches!(ran, Err(Error::Damaged(..))) {
-                self.standing.last.take();
+                self.state.last.take();
                 withdraw(&remote).await;
             }
             ran
         };
         match ran.await {
             Ok(()) => {
-                if self.standing.problem.take().is_some() {
+                if self.state.problem.take().is_some() {
                     say("the backup is up to date again");
                 }
                 Ok(true)
@@ -146,10 +147,10 @@ impl Follower<'_> {
             Err(error @ Error::Refused(_)) => Err(error),
             Err(error) => {
                 if self.keeper.writer.newest_damage().is_some() {
-                    self.standing.last.take();
+                    self.state.last.take();
                 }
                 let problem = self.keeper.store.failure(&error).to_string();
-                if self.standing.problem.replace(Some(problem.clone())).is_none_or(|said| said != problem) {
+                if self.state.problem.replace(Some(problem.clone())).is_none_or(|said| said != problem) {
                     say(&format!("the backup falls behind, and is tried again: {problem}"));
                 }
                 Ok(false)
@@ -158,7 +159,7 @@ impl Follower<'_> {
     }
 
     async fn run(&self, remote: &Remote, is_last: bool) -> Result<()> {
-        let (keeper, last) = (self.keeper, &self.standing.last);
+        let (keeper, last) = (self.keeper, &self.state.last);
         if !is_last && self.is_comparison_due() {
             keeper.compare_files(remote).await?;
             self.compared_at.set(Instant::now());
@@ -190,8 +191,8 @@ impl Follower<'_> {
 
     /// Whether this run can be skipped: the last run was recent, and no ledger has grown since.
     async fn is_idle(&self, remote: &Remote) -> Result<bool> {
-        let has_work = self.keeper.writer.has_scan() || self.standing.problem.borrow().is_some();
-        let recent = self.standing.history().filter(|(_, at)| at.elapsed() < IDLE_RUN_EVERY && !has_work);
+        let has_work = self.keeper.writer.has_scan() || self.state.problem.borrow().is_some();
+        let recent = self.state.history().filter(|(_, at)| at.elapsed() < IDLE_RUN_EVERY && !has_work);
         let Some((history, _)) = recent else { return Ok(false) };
         let now = heads(remote, &all_shards(remote), &LedgerOp::Head).await?;
         Ok(now
@@ -205,7 +206,7 @@ impl Follower<'_> {
         let mut ticks = ticks();
         loop {
             ticks.tick().await;
-            let Some((History { until, scans, .. }, _)) = self.standing.history() else { continue };
+            let Some((History { until, scans, .. }, _)) = self.state.history() else { continue };
             let is_due =
                 scans.last().is_some_and(|scan| until.0.saturating_sub(scan.from.0) >= SCAN_EVERY_MS);
             if !is_due && !self.wants_scan.get() {

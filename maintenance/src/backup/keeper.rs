@@ -1,5 +1,6 @@
 //! Drives a backup's [`Writer`], and reports the backup's state to the user and to the cluster.
 
+use crate::target::Store;
 use indicatif::HumanBytes;
 use kassa_books::backup::format::Manifest;
 use kassa_books::backup::inventory::Damage;
@@ -10,7 +11,6 @@ use kassa_client::books::Remote;
 use kassa_client::progress;
 use kassa_contract::exit::say;
 use kassa_contract::ledger::LedgerTime;
-use kassa_maintenance::target::Store;
 use kassa_server::operator::report::BACKUP_DAMAGED_MS;
 use std::cell::{Cell, RefCell};
 
@@ -18,7 +18,7 @@ pub struct Keeper<'a> {
     pub store: &'a Store,
     pub writer: Writer<'a, Store>,
     /// The histories whose damage was already reported to the user, as indexes into the manifest.
-    told: RefCell<Vec<usize>>,
+    reported: RefCell<Vec<usize>>,
     has_ended_a_range: Cell<bool>,
 }
 
@@ -27,7 +27,7 @@ impl<'a> Keeper<'a> {
     /// As [`Writer::open`].
     pub async fn open(store: &'a Store, remote: &Remote) -> Result<Self> {
         let writer = Writer::open(store, &remote.origin, Sizes::of(remote.origin.shards)).await?;
-        Ok(Self { store, writer, told: RefCell::default(), has_ended_a_range: Cell::new(false) })
+        Ok(Self { store, writer, reported: RefCell::default(), has_ended_a_range: Cell::new(false) })
     }
 
     /// Whether the newest history was found damaged, so that this command had to begin a new range of restorable times.
@@ -42,7 +42,7 @@ impl<'a> Keeper<'a> {
             let manifest = self.copy(remote, std::mem::take(&mut wants_scan)).await?;
             self.compare_files(remote).await?;
             match self.writer.newest_damage() {
-                None => return Ok(note(remote, manifest).await),
+                None => return Ok(announce(remote, manifest).await),
                 Some(damage) if is_second_run => return Err(damage.problem),
                 Some(_) => is_second_run = true,
             }
@@ -56,13 +56,13 @@ impl<'a> Keeper<'a> {
         }
         match self.writer.run(remote, &remote.origin, progress::show("copying the ledger")).await {
             Err(Error::NeedsScan) => self.run_and_compare(remote, true).await,
-            manifest => Ok(note(remote, manifest?).await),
+            manifest => Ok(announce(remote, manifest?).await),
         }
     }
 
     pub async fn compare_files(&self, remote: &Remote) -> Result<()> {
         self.writer.compare_files().await?;
-        self.tell_damage(remote).await;
+        self.report_damage(remote).await;
         Ok(())
     }
 
@@ -70,7 +70,7 @@ impl<'a> Keeper<'a> {
     async fn copy(&self, remote: &Remote, wants_scan: bool) -> Result<Manifest> {
         let run = || self.writer.run(remote, &remote.origin, progress::show("copying the ledger"));
         let scan_and_run = async || {
-            self.tell_damage(remote).await;
+            self.report_damage(remote).await;
             self.writer.scan(remote, progress::show("scanning")).await?;
             run().await
         };
@@ -82,10 +82,10 @@ impl<'a> Keeper<'a> {
         }
     }
 
-    async fn tell_damage(&self, remote: &Remote) {
+    async fn report_damage(&self, remote: &Remote) {
         let (damage, newest) = (self.writer.damage(), self.writer.newest_damage());
-        let told = self.told.replace(damage.iter().map(|it| it.history).collect());
-        for Damage { history, times, problem } in damage.iter().filter(|it| !told.contains(&it.history)) {
+        let reported = self.reported.replace(damage.iter().map(|it| it.history).collect());
+        for Damage { history, times, problem } in damage.iter().filter(|it| !reported.contains(&it.history)) {
             let (from, until) = (shapes::time(*times.start()), shapes::time(*times.end()));
             let next = if newest.as_ref().is_some_and(|newest| newest.history == *history) {
                 "a new range of times begins. If an expiry rule or a clean-up job deletes old files there, turn it off"
@@ -127,7 +127,7 @@ impl<'a> Keeper<'a> {
 }
 
 /// Tells the cluster how far its backup has come.
-async fn note(remote: &Remote, manifest: Manifest) -> Manifest {
+async fn announce(remote: &Remote, manifest: Manifest) -> Manifest {
     if let Some(history) = manifest.histories.last()
         && let Err(error) = remote.note_backup(history.until).await
     {

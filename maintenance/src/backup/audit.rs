@@ -1,21 +1,26 @@
 //! `kassa audit URL`: proves that a backup is whole, and that what it restores balances.
 
 use super::restore::{config, plan, unwritten};
-use super::time;
+use crate::data::new_cluster::NewCluster;
+use crate::data::workspace::Workspace;
+use crate::target::{Location, Use};
 use kassa_books::audit::{Verdict, audit};
 use kassa_books::backup::reader::{self, Moment};
-use kassa_books::backup::{Error, Result, restore};
+use kassa_books::backup::{Error, restore};
 use kassa_client::progress;
 use kassa_contract::exit::say;
-use kassa_maintenance::data::new_cluster::NewCluster;
-use kassa_maintenance::data::workspace::Workspace;
-use kassa_maintenance::target::{Place, Use};
+use kassa_contract::ledger::LedgerTime;
 use kassa_shop::restore::Shape;
 
+/// Verifies every file, restores the time `at` into a temporary directory, and audits the result.
+///
 /// # Errors
 /// If the target or the temporary directory fails, or the backup does not have that time.
-pub async fn audit_backup(url: &str, at: Option<&str>) -> anyhow::Result<Verdict> {
-    let (place, at) = (Place::parse(url)?, at.map(|text| time::read("--at", text)).transpose()?);
+pub fn run(place: Location, at: Option<LedgerTime>) -> anyhow::Result<Verdict> {
+    kassa_client::runtime()?.block_on(verify_and_audit(place, at))
+}
+
+async fn verify_and_audit(place: Location, at: Option<LedgerTime>) -> anyhow::Result<Verdict> {
     let store = place.open(Use::Read)?;
     let damaged = |problems: &[Error]| Verdict {
         damaged: problems.iter().map(Error::to_string).collect(),
@@ -45,18 +50,10 @@ pub async fn audit_backup(url: &str, at: Option<&str>) -> anyhow::Result<Verdict
     ));
 
     let shape = Shape { shards: moment.shards(), keeps_carts: true };
-    let cluster = NewCluster::create(
-        &config(&moment.manifest.origin, 1, shape.shards)?,
-        0,
-        None,
-        [&workspace.output(), &workspace.copies()],
-    )
-    .map_err(|error| unwritten(&error))?;
-    let verdict: Result<Verdict> = async {
-        let restored =
-            restore::restore(&moment, plan(shape, 0), &cluster, progress::show("restoring")).await?;
-        Ok(audit(&restored, progress::show("auditing")).await?)
-    }
-    .await;
-    Ok(verdict.map_err(|error| store.failure(&error))?)
+    let cluster = NewCluster::create(&config(&moment.manifest.origin, 1, shape.shards)?, 0, None, &workspace)
+        .map_err(|error| unwritten(&error))?;
+    let restored =
+        restore::restore(&moment, plan(shape, 0), &cluster.disks, progress::show("restoring")).await;
+    let restored = restored.map_err(|error| store.failure(&error))?;
+    Ok(audit(&restored, progress::show("auditing")).await.map_err(|error| store.failure(&error.into()))?)
 }

@@ -1,0 +1,166 @@
+//! Writes the data directories of a new cluster from a backup, and audits them. [`kassa_books::backup::restore`] builds the records.
+
+use crate::data::layout::Size;
+use crate::data::new_cluster::{self, NewCluster};
+use crate::data::volume::Volume;
+use crate::data::workspace::{Workspace, write_file};
+use crate::data::{LAYOUT, MEMORY_BYTES, RESTORED};
+use crate::target::{Location, Use};
+use kassa_books::audit::{Verdict, audit};
+use kassa_books::backup::reader::Moment;
+use kassa_books::backup::restore::{self, Plan};
+use kassa_client::progress;
+use kassa_contract::fail::{self, Failure};
+use kassa_contract::ledger::{LedgerTime, Origin};
+use kassa_contract::orders::Order;
+use kassa_protocols::ids::PodId;
+use kassa_server::config::{Config, Setting};
+use kassa_shop::restore::Shape;
+use std::path::Path;
+use xxhash_rust::xxh3::xxh3_128;
+
+pub struct Options<'a> {
+    pub into: &'a Path,
+    /// The time to restore. The default is the backup's latest time.
+    pub at: Option<LedgerTime>,
+    /// The new numbers of pods and shards. The defaults are those of the old cluster.
+    pub pods: Option<u8>,
+    pub shards: Option<u16>,
+    pub keeps_carts: bool,
+    /// Writes only this pod, directly into `into`. All pods of one restore must then be given the same `name`.
+    pub pod: Option<u8>,
+    pub name: Option<&'a str>,
+}
+
+/// What a restore has written.
+pub struct Summary {
+    pub cluster_id: String,
+    pub config: Config,
+    pub verdict: Verdict,
+    /// The time of the scan from which unpaid carts were taken, if that is earlier than the restored time.
+    pub carts_as_of: Option<LedgerTime>,
+    /// How many stock entries the restore made to finish unfinished decisions.
+    pub completed: u64,
+    /// How many prepayments were refunded because their carts are gone.
+    pub returned: u64,
+    /// The orders that wait for a payment, in the order of their deadlines.
+    pub holds: Vec<Order>,
+}
+
+/// Restores the backup. Returns `None` if the single pod's directory has this same restore already.
+///
+/// # Errors
+/// If the backup cannot be read or lacks that time, or the directories cannot be written.
+pub fn run(place: Location, options: &Options) -> anyhow::Result<Option<Summary>> {
+    let &Options { into, at, pods, shards, keeps_carts, pod, name } = options;
+    kassa_client::runtime()?.block_on(async {
+        let store = place.open(Use::Read)?;
+        let failure = |error| store.failure(&error);
+        let moment = Moment::open(&store, at).await.map_err(failure)?;
+        let origin = &moment.manifest.origin;
+        let shape = Shape { shards: shards.unwrap_or(origin.shards), keeps_carts };
+        let pods = pods.or_else(|| origin.settings.get("cluster.pods")?.parse().ok()).unwrap_or(3);
+        let config = config(origin, pods, shape.shards)?;
+        if pod.is_some_and(|pod| pod >= pods) {
+            return Err(fail::usage(format!(
+                "--pod: the new cluster has {pods} pods, which are counted from 0"
+            ))
+            .into());
+        }
+        // Pods that restore themselves separately get the same cluster id only if they agree on every input that affects their
+        // records.
+        let agreed = |name| {
+            xxh3_128(
+                format!("{name} {} {:?} {pods} {shape:?}", moment.scan.index.sha256, moment.time).as_bytes(),
+            )
+        };
+        let seed = name.map_or_else(rand::random, agreed);
+        let cluster_id = new_cluster::id(&config, seed);
+
+        let volume = pod.map(|_| Volume::take(into, &cluster_id)).transpose()?;
+        if volume.as_ref().is_some_and(Volume::is_restored) {
+            return Ok(None);
+        }
+        let workspace = volume.as_ref().map_or_else(|| Workspace::beside(into, &[]), Volume::workspace)?;
+        let cluster = NewCluster::create(&config, seed, pod.map(PodId), &workspace)
+            .map_err(|error| unwritten(&error))?;
+        let mut restored =
+            restore::restore(&moment, plan(shape, seed), &cluster.disks, progress::show("restoring"))
+                .await
+                .map_err(failure)?;
+        let verdict =
+            audit(&restored, progress::show("auditing")).await.map_err(|error| failure(error.into()))?;
+        let (completed, returned) = (restored.completed, restored.returned);
+        let holds = std::mem::take(&mut restored.holds);
+        cluster.finish(restored).map_err(|error| unwritten(&error))?;
+        match volume.zip(pod) {
+            Some((volume, pod)) => volume.fill(&workspace, PodId(pod))?,
+            None => put_in_place(&workspace, into, &config)?,
+        }
+        let carts_as_of = Some(moment.scan.from).filter(|scanned| keeps_carts && moment.time > *scanned);
+        Ok(Some(Summary { cluster_id, config, verdict, carts_as_of, completed, returned, holds }))
+    })
+}
+
+/// Changes the exit code of a store's error. The original code means that a running pod's disk has failed, and no pod runs here.
+pub(super) fn unwritten(error: &anyhow::Error) -> Failure {
+    fail::impossible(format!("{error:#}\nnothing is restored"))
+}
+
+pub(super) const fn plan(shape: Shape, seed: u128) -> Plan {
+    // Other ledgers use a time in milliseconds as their epoch, which is above 2^40. So this epoch cannot equal theirs.
+    Plan { shape, epoch: (seed % (1 << 40)) as u64 | 1, memory_bytes: MEMORY_BYTES }
+}
+
+/// The new cluster's configuration. It keeps those settings of the old cluster that still fit the new number of pods.
+pub(super) fn config(origin: &Origin, pods: u8, shards: u16) -> Result<Config, Failure> {
+    let number =
+        |key: &str| origin.settings.get(key).and_then(|text| text.parse::<u8>().ok()).unwrap_or_default();
+    let (old_pods, old_replicas) = (number("cluster.pods"), number("cluster.replicas"));
+    // A cluster of one or two pods could not have three replicas. A larger restored cluster gets three.
+    let replicas = pods.min(if old_replicas == old_pods { old_replicas.max(3) } else { old_replicas });
+    let is_kept = |key: &str| match key {
+        "payment.pods" | "stock.pods" => pods == old_pods,
+        "stock.write_quorum" => replicas == old_replicas,
+        _ => key.contains('.'),
+    };
+    let peers: Vec<String> = (0..pods).map(|pod| format!("{pod}=127.0.0.1:1")).collect();
+    let own = [
+        ("pod", "0".to_owned()),
+        ("peers", peers.join(",")),
+        ("data", ".".to_owned()),
+        ("cluster.pods", pods.to_string()),
+        ("cluster.shards", shards.to_string()),
+        ("cluster.replicas", replicas.to_string()),
+    ];
+    let old =
+        origin.settings.iter().filter(|(key, _)| is_kept(key)).map(|(key, text)| (&**key, text.clone()));
+    Config::read(old.chain(own).map(|(key, text)| Setting::new("the backup", key, text)))
+}
+
+/// The settings that the new pods have to be started with, as a file for `--config`.
+pub fn settings(config: &Config) -> String {
+    let Config {
+        pods,
+        shards,
+        replicas,
+        payment_protocol,
+        payment_pods,
+        stock_protocol,
+        stock_pods,
+        write_quorum,
+        ..
+    } = config;
+    format!(
+        "cluster = {{ pods = {pods}, shards = {shards}, replicas = {replicas} }}\n\
+         payment = {{ protocol = \"{payment_protocol}\", pods = {payment_pods} }}\n\
+         stock = {{ protocol = \"{stock_protocol}\", pods = {stock_pods}, write_quorum = {write_quorum} }}\n"
+    )
+}
+
+/// Adds the files that `kassa up` needs, and renames the result to `into`.
+fn put_in_place(workspace: &Workspace, into: &Path, config: &Config) -> anyhow::Result<()> {
+    write_file(&workspace.output().join(LAYOUT), Size::of_config(config).marker()?.as_bytes())?;
+    write_file(&workspace.output().join(RESTORED), settings(config).as_bytes())?;
+    workspace.finish(into)
+}

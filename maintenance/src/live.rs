@@ -1,0 +1,77 @@
+//! Audits, sums and trims the books of a running cluster.
+//!
+//! The functions of [`kassa_books`] are generic and async, so they are compiled in the crate that calls them. These blocking methods
+//! keep their loops over all entries out of the command line's crate, which is not optimized.
+
+use crate::target::{Location, Use};
+use kassa_books::Cluster as _;
+use kassa_books::audit::{Verdict, audit};
+use kassa_books::backup::writer::check_origin;
+use kassa_books::backup::{Error, reader};
+use kassa_books::report::{Report, report};
+use kassa_books::trim::{self, Preview};
+use kassa_client::books::{Remote, failure};
+use kassa_client::operate::Cluster;
+use kassa_client::progress;
+use kassa_contract::fail::{self, Failure};
+use kassa_contract::ledger::LedgerTime;
+use std::ops::Range;
+use tokio::runtime::Runtime;
+
+/// A connection to a cluster's books. Each method blocks, and fails if the cluster does not answer. The slow ones show progress.
+pub struct LiveBooks {
+    remote: Remote,
+    runtime: Runtime,
+}
+
+impl LiveBooks {
+    pub fn connect(cluster: &Cluster) -> anyhow::Result<Self> {
+        let runtime = kassa_client::runtime()?;
+        Ok(Self { remote: runtime.block_on(Remote::connect(cluster))?, runtime })
+    }
+
+    /// The ledger's present time.
+    pub fn now(&self) -> Result<LedgerTime, Failure> {
+        Ok(self.wait(self.remote.cut())?.time)
+    }
+
+    pub fn audit(&self) -> Result<Verdict, Failure> {
+        self.wait(audit(&self.remote, progress::show("auditing")))
+    }
+
+    pub fn report(&self, times: Range<LedgerTime>) -> Result<Report, Failure> {
+        self.wait(report(&self.remote, times, progress::show("summing")))
+    }
+
+    pub fn preview_trim(&self, before: LedgerTime) -> Result<Preview, Failure> {
+        self.wait(trim::preview(&self.remote, before, progress::show("counting")))
+    }
+
+    /// What an audit would find after this trim, and does not find now.
+    pub fn harm_of_trim(&self, before: LedgerTime) -> Result<Verdict, Failure> {
+        self.wait(trim::harm(&self.remote, before, progress::show("auditing as if trimmed")))
+    }
+
+    /// Returns the bytes that each replica has dropped.
+    pub fn trim(&self, before: LedgerTime) -> Result<u64, Failure> {
+        self.wait(trim::trim(&self.remote, before, progress::show("trimming")))
+    }
+
+    /// Checks that the backup has an undamaged copy of every entry that this trim would drop.
+    pub fn check_backup(&self, backup: Location, before: LedgerTime) -> Result<(), Failure> {
+        let store = &self.runtime.block_on(async { backup.open(Use::Read) })?;
+        let checked = self.runtime.block_on(async {
+            let manifest = reader::manifest(store).await?;
+            check_origin(&manifest, &self.remote.origin)?;
+            reader::require_entries(&manifest, &self.remote, before).await?;
+            // The newest history has all entries that the cluster has. Earlier ones may be damaged for good.
+            let newest = reader::verify_histories(store, progress::show("reading the backup")).await?.pop();
+            newest.into_iter().flat_map(|(_, problems)| problems).next().map_or(Ok(()), Err::<(), Error>)
+        });
+        checked.map_err(|error| fail::impossible(format!("{}\nnothing is trimmed", store.failure(&error))))
+    }
+
+    fn wait<T>(&self, work: impl Future<Output = kassa_books::Result<T>>) -> Result<T, Failure> {
+        self.runtime.block_on(work).map_err(failure)
+    }
+}

@@ -253,7 +253,7 @@ fn holds_that_begin_or_end_after_the_cut_raise_no_alarm() {
     // Stock has heard of none of these.
     (2..=3).for_each(|n| _ = shop.payment(&payment::Command::Release(at(n))));
     shop.place(4, HOLD);
-    let verdict = now(audit::audit_cut(&shop, settled, |_, _| {})).unwrap();
+    let verdict = now(audit::audit_cut(&shop, settled, &mut |_, _| {})).unwrap();
     assert!(verdict.is_clean(), "{verdict:?}");
 }
 

@@ -1,69 +1,72 @@
-//! Links that are ill on purpose: cut, or slow, below all that the protocols see.
+//! Injects faults into links, below the protocols: a link can be cut or delayed.
 //!
-//! What is cut waits, as on a network that drops packets: a link that is cut for longer than its peer's
-//! patience is reset, one that heals sooner goes on where it was. A hello and its answer need both ways.
+//! Data on a cut link waits, as it does when a network drops packets. If the cut outlasts the time-out, the link is reset.
+//! Otherwise the link continues where it was. A handshake needs both directions.
 
 use kassa_protocols::ids::PodId;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// What is wrong with the links to and from one peer; by default nothing.
+#[doc(hidden)]
+pub use LinkFault as Illness;
+
+/// The faults of the links to and from one peer. The default has none.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Illness {
+pub struct LinkFault {
     /// Nothing from this pod reaches the peer.
     pub cut_out: bool,
     /// Nothing from the peer is heard.
     pub cut_in: bool,
-    /// What is sent is on its way for so much longer, up to twice.
+    /// Sent data is delayed by this time, or by up to twice as much.
     pub delay: Duration,
 }
 
-impl Illness {
-    /// Whether what is sent cannot be written at once.
+impl LinkFault {
+    /// Whether frames have to be queued instead of written at once.
     #[must_use]
     pub const fn holds_back(&self) -> bool {
         self.cut_out || !self.delay.is_zero()
     }
 
-    /// Whether a question can get an answer.
+    /// Whether both directions work.
     #[must_use]
     pub const fn lets_talk(&self) -> bool {
         !self.cut_out && !self.cut_in
     }
 }
 
-/// The illnesses of a pod's links, as they are now.
+/// The current faults of all of a pod's links.
 #[derive(Debug)]
-pub struct Faults(BTreeMap<PodId, watch::Sender<Illness>>);
+pub struct Faults(BTreeMap<PodId, watch::Sender<LinkFault>>);
 
 impl Faults {
-    /// None, until they are changed.
+    /// No faults yet.
     pub fn none(peers: impl IntoIterator<Item = PodId>) -> Self {
         Self(peers.into_iter().map(|peer| (peer, watch::Sender::default())).collect())
     }
 
-    /// Changes what is wrong with the links of `peer`; whether there is such a peer.
-    pub fn change(&self, peer: PodId, change: impl FnOnce(&mut Illness)) -> bool {
-        self.0.get(&peer).map(|illness| illness.send_modify(change)).is_some()
+    /// Changes the faults of the links with `peer`. Returns `false` if there is no such peer.
+    pub fn change(&self, peer: PodId, change: impl FnOnce(&mut LinkFault)) -> bool {
+        self.0.get(&peer).map(|fault| fault.send_modify(change)).is_some()
     }
 
     pub fn heal(&self) {
-        for illness in self.0.values() {
-            illness.send_replace(Illness::default());
+        for fault in self.0.values() {
+            fault.send_replace(LinkFault::default());
         }
     }
 
-    /// What is wrong with the links of `peer`, now and later.
-    pub(super) fn of(&self, peer: PodId) -> watch::Receiver<Illness> {
+    /// Watches the faults of the links with `peer`.
+    pub(super) fn of(&self, peer: PodId) -> watch::Receiver<LinkFault> {
         self.0.get(&peer).expect("whoever has links has them with peers").subscribe()
     }
 }
 
-/// Waits until the illness is such that `wanted`.
-pub(super) async fn until(illness: &mut watch::Receiver<Illness>, wanted: impl Fn(&Illness) -> bool) {
-    if illness.wait_for(|illness| wanted(illness)).await.is_err() {
-        // The fabric is being taken down: what waits for it is, too.
+/// Waits until the link's faults satisfy `wanted`.
+pub(super) async fn until(fault: &mut watch::Receiver<LinkFault>, wanted: impl Fn(&LinkFault) -> bool) {
+    if fault.wait_for(|fault| wanted(fault)).await.is_err() {
+        // The fabric is shutting down, and will abort this task.
         std::future::pending::<()>().await;
     }
 }

@@ -1,13 +1,11 @@
-//! How a cluster forms, once: every first pod persists a disk id of its own, then all tell each other.
+//! How a cluster forms: each founding pod persists a random disk id, and then the pods exchange their ids.
 //!
-//! Whoever knows the disk ids of all pods knows the cluster ([`Formed`]); no vote is needed, since the
-//! cluster id is a function of them. A pod that has formed tells the others the whole vector, so that
-//! a pod that was late forms too. Two vectors can differ only if a disk was lost while the cluster
-//! formed; each pod persists one of them at most, so at most one of the two finds a majority.
+//! The cluster id is a hash of all disk ids ([`Formed`]), so no vote is needed. A pod that has formed sends the whole list of
+//! disks, so that a late pod forms too. Two lists can differ only if a disk was lost during formation. Each pod persists at most
+//! one list, so at most one of the two gets a majority.
 //!
-//! An empty pod that meets a formed one that knows another disk under its number never forms: had it
-//! voted before, it has forgotten how. It waits until the others have agreed that its disk takes the place of
-//! the lost one, and learns of that, with all they know, from whoever answers first.
+//! An empty pod may learn that the cluster knows another disk under its number. The pod then must not form, since it may have
+//! voted before and forgotten its votes. It waits until the others have agreed that its disk replaces the lost one.
 
 use super::formed::Formed;
 use super::hello::{Hello, Refusal};
@@ -20,19 +18,19 @@ use std::time::Duration;
 #[derive(Clone, Debug)]
 pub struct Forming {
     pods: BTreeSet<PodId>,
-    /// Pods that have an address, but of which nothing says that they exist.
+    /// Pods that have a configured address, but are not known to exist.
     unknown: BTreeSet<PodId>,
     hello: Hello,
     heard: BTreeMap<PodId, DiskId>,
     formed: Option<Formed>,
     /// The disk that formed pods know under this pod's number, if it is not this one.
     other_disk: Option<DiskId>,
-    /// How long an empty pod waits until the others refill it unasked, if they do.
+    /// How long an empty pod waits before it is refilled automatically. `None` if that is turned off.
     refilled_after: Option<Duration>,
 }
 
 impl Forming {
-    /// A pod that introduces itself by `hello`, and knows that the cluster is of `pods`.
+    /// Begins formation for the pod that sends `hello`. `pods` are the founding pods.
     #[must_use]
     pub fn new(hello: Hello, pods: BTreeSet<PodId>, refilled_after: Option<Duration>) -> Self {
         let heard = [(hello.pod, hello.disk)].into();
@@ -69,7 +67,7 @@ impl Meeting for Forming {
         self.hello.check(theirs)?;
         let Some(formed) = &theirs.formed else {
             if !self.pods.contains(&theirs.pod) {
-                // It waits as well.
+                // That peer is not a founding pod, and waits to be added.
                 return Ok(());
             }
             self.heard.insert(theirs.pod, theirs.disk);
@@ -82,7 +80,7 @@ impl Meeting for Forming {
         }
         self.unknown.retain(|pod| formed.disk_of(*pod).is_none());
         let (pod, disk) = (self.hello.pod, self.hello.disk);
-        // One that comes to a running cluster waits until it is let in.
+        // A new pod of a running cluster waits until it is added.
         let Some(known) = formed.disk_of(pod) else { return Ok(()) };
         if known != disk {
             self.other_disk = Some(known);
@@ -230,7 +228,7 @@ mod tests {
         let mut first = forming(0, 10);
         first.learn(&hello(2, 12)).unwrap();
         expect!["the cluster has not formed yet: waiting for p1"].assert_eq(&first.waits_for());
-        // One that is to come later does not count.
+        // A pod that is not a founder does not count.
         first.learn(&hello(7, 17)).unwrap();
         assert!(first.found().is_none());
     }

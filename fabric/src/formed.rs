@@ -13,10 +13,10 @@ pub struct ClusterId(pub u128);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Formed {
     pub cluster: ClusterId,
-    /// Those it formed with, which give it its name.
+    /// The disks that formed the cluster. The cluster id is their hash.
     pub disks: BTreeMap<PodId, DiskId>,
-    /// Those that took the place of lost ones, as far as the speaker knows. In the file of a pod on such a disk:
-    /// what was replaced when it joined.
+    /// The disks that have replaced lost ones, as far as this pod knows. An identity file has the replacements up to the moment
+    /// when its own disk joined.
     pub replaced: BTreeMap<PodId, Replacement>,
 }
 
@@ -37,7 +37,7 @@ impl Formed {
         self.replaced.get(&pod).map(|known| known.disk).or_else(|| self.disks.get(&pod).copied())
     }
 
-    /// What it means to `pod` that it has learnt of this, for its log.
+    /// The line that `pod` logs when it joins this cluster.
     #[must_use]
     pub fn news(&self, pod: PodId) -> &'static str {
         if self.times_replaced(pod) > 0 {
@@ -47,7 +47,7 @@ impl Formed {
         }
     }
 
-    /// Takes over which disks of pods other than `me` were replaced, where `theirs` knows of more.
+    /// Adopts the newer disk replacements in `theirs`, except those of the pod `me`.
     pub fn learn(&mut self, theirs: &Self, me: PodId) {
         for (&pod, &known) in theirs.replaced.iter().filter(|(pod, _)| **pod != me) {
             if known.count > self.times_replaced(pod) {
@@ -62,7 +62,7 @@ impl Formed {
         self.replaced.get(&pod).map_or(0, |known| known.count)
     }
 
-    /// Whether the name is that of these disks.
+    /// Whether the cluster id matches the disks.
     #[must_use]
     pub fn is_consistent(&self) -> bool {
         Self::new(self.disks.clone()).cluster == self.cluster

@@ -1,4 +1,4 @@
-//! The frame: what travels on a link, and what a receiver believes of it.
+//! Encodes, splits and verifies the frames that travel on a link.
 //!
 //! ```text
 //! magic 2 | format version 2 | length 4 | checksum 8 | payload (postcard), integers little-endian
@@ -14,17 +14,17 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// Changes with every change of a message: two pods that differ do not talk.
+/// The version of the wire format. Pods with different versions refuse each other.
 pub const FORMAT_VERSION: u16 = 22;
-/// The largest payload. A round's frame is some hundred KiB; a snapshot comes in parts far smaller
-/// than this. What claims to be larger is refused before a byte of it is stored.
+/// The largest payload. A round's frame has some hundred KiB, and snapshot chunks are far below the limit too. A larger frame is
+/// refused by its header, before memory is reserved for it.
 pub const FRAME_BYTES_MAX: usize = 16 << 20;
 /// Bytes before the payload.
 pub const HEADER_BYTES: usize = 16;
 
 const MAGIC: [u8; 2] = *b"kF";
 
-/// Why bytes are not a frame. None of them can be mended: the link is closed.
+/// Why received bytes are not a valid frame. Each of these errors closes the link.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     #[error("these bytes are no frame of kassa")]
@@ -63,12 +63,12 @@ pub fn encode<T: Serialize>(value: &T, buffer: &mut Vec<u8>) -> Result<(), Frame
     Ok(())
 }
 
-/// Takes the first payload off `buffer` once all of it is there; reserves room for the rest if not.
+/// Removes the first frame from `buffer`, and returns its payload. If the frame is incomplete, reserves room for the rest.
 ///
 /// # Errors
-/// If what is there is not the beginning of a frame of at most `max` bytes.
+/// If the buffer does not begin with a valid frame of at most `max` bytes.
 pub fn split(buffer: &mut BytesMut, max: usize) -> Result<Option<Bytes>, FrameError> {
-    // Random bytes are refused at the first that differs, not once a whole header has come in.
+    // Refuse garbage at its first wrong byte, without waiting for a whole header.
     let seen = buffer.len().min(MAGIC.len());
     if buffer[..seen] != MAGIC[..seen] {
         return Err(FrameError::NoFrame);
@@ -92,7 +92,7 @@ pub fn split(buffer: &mut BytesMut, max: usize) -> Result<Option<Bytes>, FrameEr
     if is_whole { Ok(Some(payload)) } else { Err(FrameError::Checksum) }
 }
 
-/// What a payload says.
+/// Decodes a payload.
 ///
 /// # Errors
 /// [`FrameError::Decode`] if it is not exactly one `T`.

@@ -1,4 +1,4 @@
-//! The first words on a connection, for the dialer and for the accepter: TLS, where it is set, then the hello.
+//! Both sides of a connection's handshake: first TLS, if it is configured, and then the exchange of hellos.
 
 use super::frame::{self, FrameError};
 use super::hello::{HELLO_BYTES_MAX, Hello, Refusal, Reply, shortened};
@@ -16,11 +16,11 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// How long one address may take to accept a connection. Where a pod was before it moved, nobody answers at
-/// all; no two places on earth are as far apart as this.
+/// The connect time-out for one address. It is short, since the old address of a moved pod never answers, but longer than any
+/// round trip on earth.
 const CONNECT_MAX: Duration = Duration::from_millis(500);
 
-/// Why there is no link, or no longer.
+/// Why a link could not be made, or has ended.
 #[derive(Debug, thiserror::Error)]
 pub enum LinkError {
     #[error("{0}")]
@@ -29,7 +29,7 @@ pub enum LinkError {
     Tls(rustls::Error),
     #[error("{0}")]
     Frame(#[from] FrameError),
-    /// With what it knows of all disks.
+    /// This pod refuses the peer. The second field has the peer's disk histories.
     #[error("it is refused: {0}")]
     Refused(Refusal, Box<Timelines>),
     #[error("it refuses this pod: {0}")]
@@ -66,7 +66,7 @@ impl From<io::Error> for LinkError {
 }
 
 impl LinkError {
-    /// The kind of the error, without the numbers in it: those are a stranger's to vary.
+    /// The kind of the error, for throttling warnings. Details are left out, since a stranger could vary them.
     pub fn kind(&self) -> String {
         let frame = if let Self::Frame(error) = self { Some(discriminant(error)) } else { None };
         let tls = if let Self::Tls(error) = self { Some(discriminant(error)) } else { None };
@@ -88,11 +88,11 @@ pub struct Dialed {
     pub theirs: Hello,
 }
 
-/// Connects to `address`, whose name is looked up anew each time; but first to where the peer was `seen`, if
-/// it was: a name server may say for half a minute longer that there is no such name.
+/// Connects to `address`, and resolves its name each time. The IP address where the peer was last `seen` is tried first, since a
+/// name server may deny a new name for half a minute.
 ///
 /// # Errors
-/// That of the address that failed last.
+/// The error of the address that failed last.
 pub async fn connect(address: &str, seen: Option<IpAddr>) -> io::Result<TcpStream> {
     let port = address.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
     // A listener on `[::]` sees IPv4 peers at addresses such as `::ffff:10.0.0.1`, which not every system can dial.
@@ -104,8 +104,7 @@ pub async fn connect(address: &str, seen: Option<IpAddr>) -> io::Result<TcpStrea
     kassa_net::connect(address, CONNECT_MAX).await
 }
 
-/// Introduces this pod by `hello` to whom `stream` was dialed, which should be `peer`; gives what it said of
-/// itself, checked.
+/// The dialer's side of the handshake. Sends `hello`, and checks that the reply comes from `peer` and is acceptable.
 ///
 /// # Errors
 /// If either side refuses the other, or the connection breaks.
@@ -143,10 +142,11 @@ async fn exchange(stream: &mut dyn Duplex, peer: PodId, hello: &Hello) -> Result
     }
 }
 
-/// Hears who dialed: with TLS its certificate first, then its hello. What came behind that is in the buffer.
+/// The accepting side of the handshake. Checks the dialer's certificate, if TLS is on, and reads its hello. The returned buffer
+/// has any bytes that followed the hello.
 ///
 /// # Errors
-/// If it shows no certificate of the cluster, or says nothing that makes sense `within` that time.
+/// If the dialer shows no certificate of the cluster, or sends no valid hello `within` this time.
 pub async fn hear(
     stream: TcpStream,
     tls: Option<&Tls>,
@@ -161,7 +161,7 @@ pub async fn hear(
     let mut buffer = BytesMut::new();
     let heard = timeout(within, read(&mut *stream, &mut buffer)).await.map_err(silent)?;
     if let Err(error @ LinkError::Frame(_)) = &heard {
-        // Told in a frame of this version, which a kassa of any version can name.
+        // Any release can read the version in this frame's header, and so report a mismatch.
         let _ = answer(&mut *stream, &Reply::Refused(error.to_string()), within).await;
         let _ = timeout(within, stream.shutdown()).await;
     }
@@ -171,7 +171,7 @@ pub async fn hear(
 /// Answers a hello.
 ///
 /// # Errors
-/// If the connection does not take it within `within`.
+/// If the reply cannot be written `within` this time.
 pub async fn answer(stream: &mut dyn Duplex, reply: &Reply, within: Duration) -> Result<(), LinkError> {
     timeout(within, write(stream, reply)).await.unwrap_or(Err(LinkError::Silent(within)))
 }

@@ -1,7 +1,7 @@
-//! The handshake: who speaks, for which disk, under which terms.
+//! The hello, in which a pod names itself, its disk and its settings, and the rules for accepting a peer.
 //!
-//! The dialer sends a [`Hello`]; the accepter answers with its own or says why not. What differs is
-//! refused, never worked around: two pods that hash keys or count votes differently corrupt each other.
+//! The dialer sends a [`Hello`]. The other pod answers with its own hello, or with a refusal. Any difference in settings is
+//! refused, since two pods that hash keys or count votes differently would corrupt each other's data.
 
 use super::formed::{ClusterId, Formed};
 use kassa_contract::level::Level;
@@ -11,14 +11,14 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-/// The largest handshake frame: a hundred disks with all that is remembered of them, and all terms.
+/// The largest handshake frame. It has room for the histories of a hundred disks, and for all terms.
 pub const HELLO_BYTES_MAX: usize = 128 << 10;
 
 /// The term by which a pod names the level that its disk is marked with. A build of level 1 does not know the term, and so
 /// refuses the pod. Later builds compare it with the highest level that they support.
 const LEVEL: &str = "level";
 
-/// What all pods of a cluster must have the same, by name: settings, versions, the set of pods.
+/// The named values on which all pods of a cluster must agree: settings, versions, and the set of pods.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Terms(BTreeMap<String, String>);
 
@@ -27,27 +27,27 @@ pub struct Terms(BTreeMap<String, String>);
 pub struct Hello {
     pub pod: PodId,
     pub disk: DiskId,
-    /// A random number of this process, and how many links it has dialed: a link that was dialed
-    /// earlier by the same process does not supersede a later one.
+    /// `boot` is a random id of the process, and `dial` counts the links that the process has dialed. They keep a delayed
+    /// connection from superseding a later one.
     pub boot: u64,
     pub dial: u64,
     pub terms: Terms,
     /// The cluster, once it has formed.
     pub formed: Option<Formed>,
-    /// What it knows of all disks, its own among them.
+    /// The histories of all disks as the sender knows them, including its own.
     pub timelines: Timelines,
-    /// Whether it has links. A pod that starts first asks the others whether they have something against its disk.
+    /// `false` while the sender is starting, and only asks whether its disk is acceptable.
     pub takes_part: bool,
 }
 
-/// What the accepter says.
+/// The reply to a hello.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {
     Welcome(Hello),
     Refused(String),
 }
 
-/// Why a peer is not talked to.
+/// Why two pods must not have a link.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     #[error("{name} is {theirs} there and {ours} here")]
@@ -96,7 +96,7 @@ pub enum Refusal {
 }
 
 impl Refusal {
-    /// Whether the pod `me` must stop because of it.
+    /// Whether this refusal forces the pod `me` to stop.
     #[must_use]
     pub fn stops(&self, me: PodId) -> bool {
         let (Self::Replaced { pod, .. } | Self::Older { pod } | Self::Superseded { pod }) = self else {
@@ -105,7 +105,8 @@ impl Refusal {
         *pod == me
     }
 
-    /// Whether both sides come to it by the other's hello, which says more than these words.
+    /// Whether the peer reaches the same refusal from this pod's hello. The peer is then sent the hello instead of the refusal's
+    /// text.
     #[must_use]
     pub const fn is_mutual(&self) -> bool {
         matches!(
@@ -142,17 +143,17 @@ impl Terms {
         self
     }
 
-    /// The level that the speaker's disk is marked with. A value that is not understood is of a much newer build.
+    /// The level that the sender's disk is marked with. An unreadable value is taken to come from a much newer build.
     #[must_use]
     pub fn level(&self) -> Level {
         let number = |value: &String| value.split(' ').next()?.parse().ok();
         self.0.get(LEVEL).map_or(Level::FIRST, |value| Level(number(value).unwrap_or(u8::MAX)))
     }
 
-    /// That `theirs` are the same, at a level that this build supports.
+    /// Checks that `theirs` equal these terms, and that this build supports their level.
     ///
     /// # Errors
-    /// The first that differs.
+    /// Names the first term that differs.
     pub fn check(&self, theirs: &Self) -> Result<(), Refusal> {
         if theirs.level() > Level::HIGHEST {
             return Err(Refusal::NewerLevel(theirs.level()));
@@ -173,10 +174,10 @@ impl Terms {
 }
 
 impl Hello {
-    /// Whether the sender of `theirs` may be talked to by the one that says `self`: another pod of
-    /// the same cluster, under the same terms, and with the disk that the cluster knows.
+    /// Checks that the sender of `theirs` is another pod of the same cluster, with the same terms, and with the disk that the
+    /// cluster knows. `self` is this pod's hello.
     ///
-    /// A peer that has not formed yet, with the right disk, passes: no frames may flow to it.
+    /// A peer with the right disk passes even if it has not formed yet. The caller must not send frames to such a peer.
     ///
     /// # Errors
     /// The first thing that differs.
@@ -200,7 +201,7 @@ impl Hello {
         let known = ours.disk_of(theirs.pod).ok_or(Refusal::UnknownPod { theirs: theirs.pod })?;
         let times = |of: &Formed, pod: PodId| of.times_replaced(pod);
         if let Some(other) = &theirs.formed {
-            // Whoever knows of more replacements of a pod knows better.
+            // The side that knows more replacements of a pod's disk has the newer information.
             if times(other, self.pod) > times(ours, self.pod) {
                 return Err(Refusal::Replaced { pod: self.pod, disk: self.disk });
             }
@@ -224,7 +225,7 @@ impl Hello {
     }
 }
 
-/// Text of a peer, fit for a log line: bounded, and nothing in it that moves a cursor.
+/// Makes a peer's text safe for a log line: truncates it, and replaces control characters.
 #[must_use]
 pub fn shortened(text: &str) -> String {
     const CHARS_MAX: usize = 200;
@@ -274,11 +275,11 @@ mod tests {
         assert_eq!(ours.check(&second), Ok(()));
         let refusal = ours.check(&first).unwrap_err();
         assert_eq!(refusal, Refusal::Replaced { pod: PodId(1), disk: DiskId(11) });
-        // It learns the same of whoever knows.
+        // The replaced pod reaches the same refusal from its peer's hello.
         assert_eq!(first.check(&ours), Err(refusal.clone()));
         expect!["the disk of p1 (0000000000000000000000000000000b) was replaced while it was away, and counts no more: empty the pod's data directory and type `kassa replace --pod 1` to have it refilled from the others"]
             .assert_eq(&refusal.to_string());
-        // An empty one is told by the vector that it has to wait.
+        // An empty pod learns from the list of disks that it has to wait.
         assert!(matches!(ours.check(&hello(1, 13, &[])), Err(Refusal::OtherDisk { .. })));
     }
 

@@ -1,9 +1,8 @@
-//! Who this directory is: `identity`, the file that makes it one pod of one cluster.
+//! The file `identity`, which ties a data directory to one pod of one cluster.
 //!
-//! A pod draws a disk id of its own and persists it before it tells anybody; the cluster id is a hash
-//! of all first pods' disk ids, so that all who know them agree without a vote. Whoever votes from
-//! another disk under the same number would forget what it had promised: hence the file, its checksum,
-//! and the refusals here.
+//! A pod draws a random disk id, and persists the id before it tells any peer. A pod that voted from another disk under the same
+//! pod number would have forgotten its promises. So the file has a checksum, and a pod refuses to start if the file is damaged or
+//! does not match the stores.
 
 use super::formed::{ClusterId, Formed};
 use super::hello::Terms;
@@ -19,7 +18,7 @@ use std::path::{Path, PathBuf};
 use tracing::warn;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// What the file says.
+/// The contents of the identity file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
     pub pod: PodId,
@@ -36,10 +35,10 @@ pub struct Identity {
 pub enum IdentityError {
     #[error("{}: {source}", path.display())]
     Io { path: PathBuf, source: io::Error },
-    /// The configuration is of another pod or cluster.
+    /// The configuration does not match the directory's pod or cluster.
     #[error("{0}")]
     Configuration(String),
-    /// The file is as it was written, by a kassa that this one does not know.
+    /// The file is intact, but another release wrote it in a format that this build does not know.
     #[error("{0}")]
     OtherVersion(String),
     /// The disk may not be used.
@@ -47,8 +46,7 @@ pub enum IdentityError {
     Refused(String),
 }
 
-/// Writes down that the disk in `directory` may not be used, so that it is refused at the next start too, whoever is
-/// there to say so.
+/// Records that the disk in `directory` must not be used. The next start is then refused too, even if no peer is running.
 pub fn refuse(directory: &Path, why: &str) {
     let write = || {
         let mut file = File::create(directory.join(FILE_REFUSED))?;
@@ -120,10 +118,10 @@ impl Identity {
         Ok(identity)
     }
 
-    /// What the file says, if it is there. Changes nothing.
+    /// Reads the identity file, if it exists. Changes nothing.
     ///
     /// # Errors
-    /// If it cannot be read or is damaged.
+    /// If the file cannot be read or is damaged.
     pub fn read(directory: &Path) -> Result<Option<Self>, IdentityError> {
         let path = directory.join(FILE);
         match std::fs::read(&path) {
@@ -154,7 +152,7 @@ impl Identity {
     /// Writes the file so that after a crash at any moment the old one or the new one is there.
     ///
     /// # Errors
-    /// If it cannot be made durable.
+    /// If the file cannot be made durable.
     pub fn persist(&self, directory: &Path) -> Result<(), IdentityError> {
         let path = directory.join(FILE);
         let write = || -> io::Result<()> {
@@ -194,7 +192,7 @@ impl Identity {
         format!("{text}{CHECKSUM}{sum:016x}\"\n")
     }
 
-    /// What is wrong with the file, behind its name, if anything is.
+    /// Parses the file. An error's text is meant to follow the file's name in a sentence.
     fn parse(bytes: &[u8]) -> Result<Self, String> {
         let damaged = |why: &str| {
             format!(
@@ -203,7 +201,7 @@ impl Identity {
         };
         let body = checked(bytes).map_err(damaged)?;
         let table: toml::Table = toml::from_str(body).map_err(|error| damaged(error.message()))?;
-        // First of all: what else a later version writes is not known here.
+        // Check the version first, since a later version may have other fields.
         let number = |name| table.get(name).and_then(toml::Value::as_integer);
         match (number("version"), number("level")) {
             (Some(version), _) if !(VERSION_UNMARKED..=VERSION_MARKED).contains(&version) => Err(format!(
@@ -233,7 +231,7 @@ const VERSION_UNMARKED: i64 = 1;
 const VERSION_MARKED: i64 = 2;
 const CHECKSUM: &str = "checksum = \"";
 
-/// The file as it is written.
+/// The fields of the file, as TOML has them.
 #[derive(Serialize, Deserialize)]
 struct Lines {
     version: i64,
@@ -247,7 +245,7 @@ struct Lines {
 }
 
 impl Lines {
-    /// What they say, if they go together.
+    /// The identity, if the fields are valid and consistent.
     fn identity(self) -> Option<Identity> {
         let disk = |text: &str| u128::from_str_radix(text, 16).map(DiskId).ok();
         let formed = match (&self.cluster, &self.disks) {
@@ -275,7 +273,7 @@ impl Lines {
     }
 }
 
-/// The file's text before its checksum, or why that is not as it was written.
+/// Verifies the checksum, and returns the text that it covers.
 fn checked(bytes: &[u8]) -> Result<&str, &'static str> {
     let text = std::str::from_utf8(bytes).map_err(|_| "it is not text")?;
     let (body, sum) = text.rsplit_once(CHECKSUM).ok_or("it has no checksum line")?;

@@ -1,31 +1,33 @@
-//! Links between pods: TCP, one frame per peer and round.
+//! Connects the pods of a cluster over TCP, with optional TLS, and checks that each peer belongs to the cluster.
 //!
-//! Each pod dials every other; a dialed connection carries frames one way, so that a pair of pods has
-//! two links, each with one end that decides about it. A link is FIFO and at most once. A new one
-//! supersedes the old one of the same direction, and what was queued on the old one is dropped: the
-//! protocols repeat what they need to, and never see a frame from before a gap behind it.
+//! Each pod dials every other pod. Such a connection is a *link*, and carries messages only from the dialer, so each pair of pods
+//! has two links. The event loop sends the messages of a round in batches, called *frames*.
+//!
+//! A link delivers frames in order, and at most once. A new link supersedes the old one in the same direction, and the old link's
+//! queued frames are dropped. The protocols resend what they need, and never get an old link's frame after a new link's.
 //!
 //! A frame sent between the loop's `Up` and `Down` of a link travels on that link or not at all.
 //!
 //! # Layout
-//! [`frame`] is the codec, [`hello`] who speaks under which terms, [`handshake`] the first words of a
-//! connection, [`identity`] the file that makes a directory a pod. Before there are links, pods are in a [`meeting`]: for
-//! [`formation`], how a cluster begins, and [`roll_call`], whether a pod may take part again.
-//! `outgoing` and `incoming` the two ends of a link, [`tls`] what makes them private, `crowd` bounds who may
-//! be at the handshake, [`faults`] is what may be wrong with a link on purpose, `quiet` keeps the log readable.
+//! - [`identity`] and [`formed`]: which pod a data directory is, and of which cluster.
+//! - [`hello`], [`handshake`] and [`tls`]: how two pods introduce and authenticate themselves.
+//! - [`meeting`]: the exchange of hellos before a pod has links. A new pod uses it for [`formation`] of the cluster, and every
+//!   starting pod for the [`roll_call`], which checks that its disk is up to date.
+//! - [`Links`]: the event loop's interface. `outgoing` and `incoming` are the two ends of a link, and [`frame`] is the codec.
+//! - `handshake_limit` bounds concurrent handshakes, `log_throttle` drops repeated warnings, and [`faults`] injects faults.
 
-mod crowd;
 pub mod faults;
 pub mod formation;
 pub mod formed;
 pub mod frame;
 pub mod handshake;
+mod handshake_limit;
 pub mod hello;
 pub mod identity;
 mod incoming;
+mod log_throttle;
 pub mod meeting;
 mod outgoing;
-mod quiet;
 pub mod roll_call;
 pub mod tls;
 
@@ -40,12 +42,11 @@ use kassa_contract::level::Level;
 use kassa_contract::status::{Certificate, LinkStatus};
 use kassa_protocols::ids::{DiskId, PodId, Replacement};
 use kassa_protocols::timeline::Timelines;
-use outgoing::{CurrentLink, Outgoing};
+use outgoing::Outgoing;
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
-use std::future::Future;
 use std::ops::Deref;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -60,28 +61,28 @@ use tracing::error;
 /// What the fabric tells the event loop.
 #[derive(Debug)]
 pub enum Event<M> {
-    /// One frame, in the order sent on its link; `room` is what it takes of [`Room::inbox_bytes_max`].
+    /// One frame, in the order sent on its link. `room` is the frame's share of [`Room::inbox_bytes_max`], freed when dropped.
     Frame { from: PodId, link: LinkNo, messages: Vec<M>, room: OwnedSemaphorePermit },
     /// The outgoing link to a peer came up.
     Up { peer: PodId, link: LinkNo },
     /// The outgoing link to a peer went down; what was queued on it is lost.
     Down { peer: PodId, link: LinkNo },
-    /// This pod may not go on, as a peer's hello shows.
+    /// A peer's hello shows that this pod must stop.
     Refused(Box<Ended>),
 }
 
-/// Why a pod may not go on, and what the peer knows of all disks that showed it.
+/// Why this pod must stop, with the peer's disk histories as evidence.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Ended {
     pub why: Refusal,
     pub known: Timelines,
 }
 
-/// Numbers the links of one pod, in the order in which they were shaken hands on.
+/// Numbers the links of one pod in the order of their handshakes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LinkNo(pub u64);
 
-/// The intervals of the fabric, and what its links may hold.
+/// The time-outs and memory limits of links.
 #[derive(Clone, Copy, Debug)]
 pub struct Timing {
     /// The first pause before dialing again; it doubles up to `dial_max`.
@@ -89,7 +90,7 @@ pub struct Timing {
     pub dial_max: Duration,
     /// A connection on which the handshake takes longer is cut.
     pub handshake: Duration,
-    /// A link whose peer takes none of what is queued for longer is cut.
+    /// A link is cut if its peer reads none of the queued bytes for this long.
     pub stall: Duration,
     pub room: Room,
 }
@@ -101,7 +102,7 @@ impl Timing {
     }
 }
 
-/// What links may take of memory.
+/// The memory limits of links.
 #[derive(Clone, Copy, Debug)]
 pub struct Room {
     /// Bytes that may wait for a peer that reads too slowly: by default two of the largest frames, or about a second
@@ -112,7 +113,7 @@ pub struct Room {
 }
 
 impl Room {
-    /// Where memory is plenty.
+    /// The limits for a machine with plenty of memory.
     pub const USUAL: Self = Self { backlog_bytes_max: 32 << 20, inbox_bytes_max: 64 << 20 };
 }
 
@@ -128,21 +129,21 @@ const OFFER_AGAIN_AFTER: Duration = Duration::from_millis(1);
 struct Common {
     hello: Mutex<Hello>,
     tls: Option<Arc<Tls>>,
-    waiting: Mutex<BTreeMap<PodId, Waiting>>,
+    waiting: Mutex<BTreeMap<PodId, EmptyPod>>,
     /// Pods whose disks may not be used, and why.
     refused: Mutex<BTreeMap<PodId, String>>,
     /// Pods that have no part in the cluster any more.
     left: Mutex<BTreeSet<PodId>>,
     timing: Timing,
     faults: Arc<Faults>,
-    /// One permit a KiB.
+    /// The free room in the event loop's inbox, with one permit per KiB.
     inbox: Arc<Semaphore>,
     links: AtomicU64,
     dials: AtomicU64,
     tasks: Mutex<JoinSet<()>>,
 }
 
-/// The same, and the tasks' way to the event loop.
+/// [`Common`], together with the function that delivers events to the event loop.
 struct Shared<M> {
     common: Arc<Common>,
     deliver: Deliver<M>,
@@ -156,26 +157,26 @@ impl<M> Deref for Shared<M> {
     }
 }
 
-/// An empty pod that was not heard for so long waits no more: it asks again at least as often as links are dialed.
+/// An empty pod that is silent for this long no longer counts as waiting. A waiting pod dials more often than this.
 const WAITS_FOR: Duration = Duration::from_secs(10);
 
-/// An empty pod that waits until its disk takes the place of the known one.
+/// An empty pod that waits for the cluster to accept its disk.
 #[derive(Debug)]
-struct Waiting {
+struct EmptyPod {
     disk: DiskId,
-    /// Of its process: one that starts again begins to wait anew.
+    /// Identifies the pod's process. A restart begins the wait again.
     boot: u64,
     since: Instant,
     heard: Instant,
 }
 
 impl Common {
-    /// Whether the pod is one of the cluster.
+    /// Whether the cluster knows a disk of this pod.
     fn is_known(&self, pod: PodId) -> bool {
         self.hello.lock().formed.as_ref().is_some_and(|formed| formed.disk_of(pod).is_some())
     }
 
-    /// Whether the pod is one that others need not reach.
+    /// Whether the pod has left the cluster, and so need not be dialed.
     fn has_left(&self, pod: PodId) -> bool {
         self.left.lock().contains(&pod)
     }
@@ -188,7 +189,7 @@ impl Common {
             .get(&hello.pod)
             .filter(|before| (before.disk, before.boot) == (disk, boot) && heard - before.heard < WAITS_FOR);
         let since = before.map_or(heard, |before| before.since);
-        waiting.insert(hello.pod, Waiting { disk, boot, since, heard });
+        waiting.insert(hello.pod, EmptyPod { disk, boot, since, heard });
     }
 
     /// A pod has come with the disk that the cluster knows.
@@ -201,8 +202,8 @@ impl Common {
         LinkNo(self.links.fetch_add(1, Ordering::Relaxed) + 1)
     }
 
-    /// Waits for room in the inbox for a frame of so many bytes: a loop whose disk stalls has peers wait, instead of
-    /// memory fill up.
+    /// Waits until the inbox has room for a frame of this size. If the disk stalls the loop, peers then wait instead of filling
+    /// this pod's memory.
     async fn room_for(&self, bytes: usize) -> OwnedSemaphorePermit {
         let kib = bytes.div_ceil(KIB).clamp(1, self.timing.room.inbox_bytes_max / KIB);
         let kib = u32::try_from(kib).expect("a frame is bounded far below this");
@@ -212,14 +213,14 @@ impl Common {
     /// Runs `task` until it ends or the fabric does.
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         let mut tasks = self.tasks.lock();
-        // Forgets those that have ended. None has panicked: that ends the process, whichever thread it is.
+        // Removes finished tasks. None has panicked, since a panic on any thread ends the process.
         while tasks.try_join_next().is_some() {}
         tasks.spawn(task);
     }
 }
 
 impl<M> Shared<M> {
-    /// Delivers what must not be lost, however busy the loop is.
+    /// Delivers an event that must not be lost, and retries while the inbox is full.
     async fn tell(&self, event: Event<M>) {
         let mut offered = (self.deliver)(event);
         while let Err(event) = offered {
@@ -229,7 +230,7 @@ impl<M> Shared<M> {
     }
 }
 
-/// What the event loop holds of the fabric. Dropping it ends all links.
+/// The event loop's interface to all links. Dropping it closes them.
 pub struct Links {
     common: Arc<Common>,
     peers: BTreeMap<PodId, Link>,
@@ -241,12 +242,11 @@ pub struct Links {
 
 struct Link {
     outgoing: Arc<Outgoing>,
-    current: Arc<CurrentLink>,
-    /// The outgoing link, from when the loop heard of it until it hears of its end.
+    /// The number of the outgoing link, between the loop's handling of its `Up` and its `Down`.
     up: Option<LinkNo>,
 }
 
-/// What is left of an event for the node.
+/// An [`Event`] that is still valid when the event loop takes it.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Admitted<M> {
     Frame {
@@ -257,16 +257,16 @@ pub enum Admitted<M> {
         peer: PodId,
         up: bool,
     },
-    /// This pod takes part in nothing any more.
+    /// This pod must stop.
     Refused(Box<Ended>),
 }
 
 /// The other pods, and how to talk to them.
 #[derive(Clone)]
 pub struct Network {
-    /// Their addresses.
+    /// The address of each other pod.
     pub peers: BTreeMap<PodId, String>,
-    /// Has links encrypted, and for pods of the cluster alone.
+    /// If set, links are encrypted, and peers must show a certificate of the cluster.
     pub tls: Option<Arc<Tls>>,
     pub timing: Timing,
 }
@@ -301,14 +301,13 @@ where
     });
     let shared = Arc::new(Shared { common: common.clone(), deliver });
     let link = |(peer, address): (PodId, String)| {
-        let illness = common.faults.of(peer);
-        let outgoing = Arc::new(Outgoing::new(peer, address, timing.room.backlog_bytes_max, illness));
+        let fault = common.faults.of(peer);
+        let outgoing = Arc::new(Outgoing::new(peer, address, timing.room.backlog_bytes_max, fault));
         common.spawn(outgoing.clone().run(shared.clone()));
-        (peer, Link { outgoing, current: Arc::default(), up: None })
+        (peer, Link { outgoing, up: None })
     };
     let peers: BTreeMap<PodId, Link> = peers.into_iter().map(link).collect();
-    let halves = peers.values().map(|link| (link.outgoing.clone(), link.current.clone()));
-    let incoming = Arc::new(Incoming::new(halves));
+    let incoming = Arc::new(Incoming::new(peers.values().map(|link| link.outgoing.clone())));
     common.spawn(incoming.clone().run(shared, listener));
     Links { common, peers, incoming, scratch: Vec::new(), sent: Sent::default() }
 }
@@ -327,7 +326,7 @@ impl Links {
         self.sent
     }
 
-    /// What there is to say of this pod's certificate, if links have such.
+    /// The status of this pod's certificate, if links use TLS.
     #[must_use]
     pub fn certificate(&self) -> Option<Certificate> {
         self.common.tls.as_ref().map(|tls| tls.status())
@@ -344,13 +343,11 @@ impl Links {
         }
     }
 
-    /// Takes note of an event, and gives what the node is to hear of it: nothing if the link that it
-    /// came on does not count any more.
+    /// Updates the state of the links from an event. Returns `None` if the event belongs to a superseded link.
     pub fn admit<M>(&mut self, event: Event<M>) -> Option<Admitted<M>> {
         match event {
             Event::Frame { from, link, messages, room: _ } => {
-                let counts = self.peers.get(&from).is_some_and(|peer| peer.current.is(link));
-                counts.then_some(Admitted::Frame { from, messages })
+                self.incoming.is_current(from, link).then_some(Admitted::Frame { from, messages })
             }
             Event::Up { peer, link } => {
                 self.peers.get_mut(&peer)?.up = Some(link);
@@ -365,14 +362,13 @@ impl Links {
         }
     }
 
-    /// The cluster knows a first disk of `pod`, or another one, from now on: its links are cut, and of the old disk not even what
-    /// waits in the inbox is admitted.
+    /// Records that `pod` has a new disk, and cuts the pod's links. Frames of the old disk that wait in the inbox are dropped.
     pub fn replaced(&mut self, pod: PodId, replacement: Replacement) {
         let mut hello = self.common.hello.lock();
         if let Some(formed) = &mut hello.formed {
             formed.replaced.insert(pod, replacement);
         }
-        // Under the same lock as what lets a link in.
+        // Links are accepted under the same lock, so the old disk cannot reconnect in between.
         self.incoming.cut(pod);
         drop(hello);
         if let Some(link) = self.peers.get(&pod) {
@@ -394,24 +390,24 @@ impl Links {
         self.common.refused.lock().clone()
     }
 
-    /// The pods that take part just now. Others are dialed only when they have dialed this one.
+    /// Sets the pods that belong to the cluster now. Any other pod is dialed only after it has dialed this pod.
     pub fn expect(&self, pods: &[PodId]) {
         let mut left = self.common.left.lock();
         for (pod, link) in &self.peers {
             if !pods.contains(pod) {
                 left.insert(*pod);
             } else if left.remove(pod) {
-                link.outgoing.is_wanted();
+                link.outgoing.dial_now();
             }
         }
     }
 
-    /// Pods that were refused before there were links.
+    /// Records the pods that were refused during the roll call.
     pub fn refuse(&self, pods: BTreeMap<PodId, String>) {
         self.common.refused.lock().extend(pods);
     }
 
-    /// What this pod knows of all disks by now, for the next hello.
+    /// Updates the disk histories that this pod sends in its hellos.
     pub fn remember(&self, timelines: Timelines) {
         self.common.hello.lock().timelines = timelines;
     }

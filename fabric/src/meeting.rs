@@ -1,10 +1,10 @@
-//! What pods find out about each other before they have links: each dials all others, and answers whoever dials, until
-//! it knows enough.
+//! The exchange of hellos before a pod has links. The pod dials all peers and answers their dials, until it knows enough to
+//! start.
 
-use super::crowd::Crowd;
 use super::handshake::{self, Dialed, LinkError};
+use super::handshake_limit::{HandshakeLimit, Permit};
 use super::hello::{Hello, Refusal, Reply};
-use super::quiet::Quiet;
+use super::log_throttle::LogThrottle;
 use super::tls::Tls;
 use super::{Network, Timing};
 use kassa_protocols::ids::PodId;
@@ -19,42 +19,41 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tracing::info;
 
-/// What is found may depend on how long nothing else was.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// How often the result is checked, since a meeting may also end by a time-out.
+const CHECK_EVERY: Duration = Duration::from_millis(50);
 
-/// What one pod wants to know of the others, and knows so far.
+/// Collects the hellos of peers until there is a result.
 pub trait Meeting: Send + 'static {
     type Found;
 
     /// How this pod introduces itself.
     fn hello(&self) -> &Hello;
 
-    /// Whether the pod is worth dialing, as far as this one knows by now.
+    /// Whether this peer should be dialed yet.
     fn asks(&self, _pod: PodId) -> bool {
         true
     }
 
-    /// Takes what a peer said of itself; its terms have been checked.
+    /// Learns from a peer's hello.
     ///
     /// # Errors
-    /// If it may not be talked to.
+    /// If the peer is refused.
     fn learn(&mut self, theirs: &Hello) -> Result<(), Refusal>;
 
-    /// A peer, which knows of it too, and this pod may not talk. Whether this pod ends because of it, and says so
-    /// itself.
+    /// Handles a refusal that the peer knows of too. Returns `true` if this pod must stop, and will report the reason then.
     fn refused(&mut self, _why: &Refusal) -> bool {
         false
     }
 
-    /// What was to be found out, once it is known.
+    /// The result, once it is known.
     fn found(&self) -> Option<Self::Found>;
 
-    /// What the pod waits for, for people.
+    /// What the pod still waits for, as text for operators.
     fn waits_for(&self) -> String;
 }
 
-/// Answers whoever connects to `listener` and dials the others, until all is found.
-/// `report` is told what is still waited for, and for how long it has been, as often as a peer is heard.
+/// Answers connections to `listener` and dials the peers, until the meeting has a result. Whenever a peer is heard, `report` is
+/// told what the pod still waits for, and for how long it has waited.
 pub async fn meet<M: Meeting>(
     listener: &TcpListener,
     meeting: M,
@@ -64,18 +63,18 @@ pub async fn meet<M: Meeting>(
     let shared = Arc::new(Shared {
         meeting: Mutex::new(meeting),
         waits: Mutex::new((String::new(), Instant::now())),
-        quiet: Quiet::default(),
+        throttle: LogThrottle::default(),
         done: Notify::new(),
         tls,
         timing,
         report: Box::new(report),
     });
-    shared.tell();
+    shared.report_progress();
     let mut tasks = JoinSet::new();
     for (peer, address) in peers {
         tasks.spawn(ask(shared.clone(), peer, address));
     }
-    let crowd = Crowd::default();
+    let limit = HandshakeLimit::default();
     loop {
         if let Some(found) = shared.meeting.lock().found() {
             return found;
@@ -84,19 +83,15 @@ pub async fn meet<M: Meeting>(
             () = shared.done.notified() => {}
             accepted = listener.accept() => match accepted {
                 Ok((stream, from)) => {
-                    if let Some(place) = crowd.enter(from.ip()) {
-                        let shared = shared.clone();
-                        tasks.spawn(async move {
-                            tell(shared, stream, from.ip()).await;
-                            drop(place);
-                        });
+                    if let Some(permit) = limit.enter(from.ip()) {
+                        tasks.spawn(answer(shared.clone(), stream, from.ip(), permit));
                     }
                 }
-                // Out of file handles, say: it passes, and must not keep a core busy meanwhile.
+                // The error is temporary, such as a lack of file handles. Sleep instead of spinning.
                 Err(_) => sleep(timing.dial_min).await,
             },
             Some(_) = tasks.join_next() => {}
-            () = sleep(LOOK_EVERY) => {}
+            () = sleep(CHECK_EVERY) => {}
         }
     }
 }
@@ -105,7 +100,7 @@ struct Shared<M> {
     meeting: Mutex<M>,
     /// What is waited for, and since when.
     waits: Mutex<(String, Instant)>,
-    quiet: Quiet,
+    throttle: LogThrottle,
     done: Notify,
     tls: Option<Arc<Tls>>,
     timing: Timing,
@@ -115,17 +110,17 @@ struct Shared<M> {
 impl<M: Meeting> Shared<M> {
     fn learn(&self, theirs: &Hello) -> Result<(), Refusal> {
         let learned = self.meeting.lock().learn(theirs);
-        self.tell();
+        self.report_progress();
         learned
     }
 
     fn refused(&self, why: &Refusal) -> bool {
         let ends = self.meeting.lock().refused(why);
-        self.tell();
+        self.report_progress();
         ends
     }
 
-    fn tell(&self) {
+    fn report_progress(&self) {
         let meeting = self.meeting.lock();
         if meeting.found().is_some() {
             self.done.notify_one();
@@ -139,14 +134,14 @@ impl<M: Meeting> Shared<M> {
         }
         let line = format!("{waits_for} (for {} s so far)", waits.1.elapsed().as_secs());
         drop(waits);
-        if self.quiet.allows(&waits_for, Instant::now()) {
+        if self.throttle.allows(&waits_for, Instant::now()) {
             info!("{line}");
         }
         (self.report)(line);
     }
 }
 
-/// Asks one peer again and again.
+/// Exchanges hellos with one peer repeatedly, until the meeting ends.
 async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
     while !shared.meeting.lock().asks(peer) {
         sleep(shared.timing.dial_max).await;
@@ -160,11 +155,11 @@ async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
         });
         let error = match dialed.await.unwrap_or(Err(LinkError::Silent(within))) {
             Ok(Dialed { theirs, .. }) => match shared.learn(&theirs) {
-                // Asked again: it may know more by then.
+                // Ask again later, when the peer may know more.
                 Ok(()) => None,
                 Err(refusal) => Some(LinkError::Refused(refusal, Box::default())),
             },
-            // Not there yet: what is waited for says so already.
+            // The peer is not up yet, which the progress report already says.
             Err(LinkError::Io(_)) => None,
             Err(error) => Some(error),
         };
@@ -172,7 +167,7 @@ async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
             let ends = matches!(&error, LinkError::Refused(why, _) if shared.refused(why));
             if !ends {
                 let line = format!("no link to {peer} at {address}: {error}");
-                shared.quiet.warn(&line, &line);
+                shared.throttle.warn(&line, &line);
             }
         }
         sleep(shared.timing.jittered(wait)).await;
@@ -180,32 +175,32 @@ async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
     }
 }
 
-/// Answers one that dialed.
-async fn tell<M: Meeting>(shared: Arc<Shared<M>>, stream: TcpStream, from: IpAddr) {
+/// Answers the hello of a peer that has dialed this pod.
+async fn answer<M: Meeting>(shared: Arc<Shared<M>>, stream: TcpStream, from: IpAddr, _permit: Permit) {
     let within = shared.timing.handshake;
     let (mut stream, _, theirs) = match handshake::hear(stream, shared.tls.as_deref(), within).await {
         Ok(heard) => heard,
-        // A probe of the port, or a peer that has heard enough of others meanwhile.
+        // A probe of the port, or a peer whose own meeting has just ended.
         Err(LinkError::Closed) => return,
         Err(error) => {
             let line = format!("a connection from {from} is refused: {error}");
-            return shared.quiet.warn(&format!("{from} {}", error.kind()), line);
+            return shared.throttle.warn(&format!("{from} {}", error.kind()), line);
         }
     };
     let refusal = shared.learn(&theirs).err();
-    // One whose disk is the wrong one knows that better once it sees this pod's hello.
+    // A peer with the wrong disk learns more from this pod's hello than from a refusal.
     let refusal = refusal.filter(|why| !matches!(why, Refusal::OtherDisk { .. }));
     let reply = match &refusal {
         Some(why) if !why.is_mutual() => Reply::Refused(why.to_string()),
         Some(_) | None => Reply::Welcome(shared.meeting.lock().hello().clone()),
     };
-    // An error is the dialer's to notice and to repeat.
+    // If the reply is lost, the dialer notices and tries again.
     let _ = handshake::answer(&mut *stream, &reply, within).await;
-    // Only now: this pod may end at once.
+    // Handle the refusal only after the reply, since it may end this process at once.
     if let Some(why) = refusal
         && !shared.refused(&why)
     {
         let kind = format!("{} {:?}", theirs.pod, discriminant(&why));
-        shared.quiet.warn(&kind, format_args!("{} is refused: {why}", theirs.pod));
+        shared.throttle.warn(&kind, format_args!("{} is refused: {why}", theirs.pod));
     }
 }

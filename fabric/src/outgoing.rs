@@ -1,13 +1,13 @@
-//! The dialed half of a pair of links: what this pod says to one peer.
+//! An outgoing link: dials one peer, and sends this pod's frames to it.
 //!
-//! The event loop writes to the socket itself, without waiting: a frame costs no hand-over to another
-//! thread. What the socket does not take at once is queued, in bytes and within a bound; a task per
-//! peer drains the queue, watches for the peer's end, and dials again. With TLS the loop encrypts, too.
+//! The event loop encrypts a frame and writes it to the socket itself, without blocking. That saves a switch to another thread.
+//! Bytes that the socket does not take at once go to a bounded queue. One task per peer drains the queue, notices when the peer
+//! closes, and dials again.
 
-use super::faults::{Illness, until};
+use super::faults::{LinkFault, until};
 use super::handshake::{self, Dialed, LinkError};
 use super::hello::Hello;
-use super::quiet::Quiet;
+use super::log_throttle::LogThrottle;
 use super::tls::Sealer;
 use super::{Ended, Event, LinkNo, Shared};
 use bytes::{Buf, BytesMut};
@@ -16,37 +16,37 @@ use parking_lot::{Mutex, MutexGuard};
 use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use tokio::net::TcpStream;
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 use tracing::info;
 
-/// A link that has lived for this long is not part of a quarrel over who resets whose: its peer's
-/// link to this pod having broken is news.
+/// A link of this age is reset when the link in the other direction breaks. A younger link is not, or two pods could keep
+/// resetting each other's links.
 const SETTLED_AFTER: Duration = Duration::from_secs(1);
 
-/// One peer, as this pod dials it.
+/// The outgoing link to one peer, across reconnects.
 #[derive(Debug)]
 pub struct Outgoing {
     pub peer: PodId,
     address: String,
     backlog_bytes_max: usize,
     wire: Mutex<Wire>,
-    illness: watch::Receiver<Illness>,
-    /// Something is queued.
+    fault: watch::Receiver<LinkFault>,
+    /// Notified when bytes are added to the backlog.
     queued: Notify,
-    /// The link is to end; `Wire::cut` says why.
+    /// Notified when the link is cut. `Wire::cut` has the reason.
     ended: Notify,
-    /// The peer has just dialed this pod, so it lives: dial now.
+    /// Notified when the peer should be dialed at once, as when it has just dialed this pod.
     seen: Notify,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Wire {
     up: Option<Up>,
-    /// Where the peer was when it last dialed this pod, until it is dialed there.
+    /// The address from which the peer last dialed this pod. The next dial tries it first.
     seen_at: Option<IpAddr>,
     backlog: BytesMut,
     cut: Option<LinkError>,
@@ -69,22 +69,21 @@ impl Outgoing {
         peer: PodId,
         address: String,
         backlog_bytes_max: usize,
-        illness: watch::Receiver<Illness>,
+        fault: watch::Receiver<LinkFault>,
     ) -> Self {
-        let wire = Wire { up: None, seen_at: None, backlog: BytesMut::new(), cut: None, error: None };
         Self {
             peer,
             address,
             backlog_bytes_max,
-            wire: Mutex::new(wire),
-            illness,
+            wire: Mutex::default(),
+            fault,
             queued: Notify::new(),
             ended: Notify::new(),
             seen: Notify::new(),
         }
     }
 
-    /// Sends one `frame` on `link`, without waiting; if that link is no more it is lost.
+    /// Sends one `frame` on `link` without blocking. The frame is lost if that link has ended.
     pub fn send(&self, link: LinkNo, frame: &[u8]) {
         let mut bytes = frame;
         let mut guard = self.wire.lock();
@@ -96,7 +95,7 @@ impl Outgoing {
                 Err(error) => return self.cut(guard, error.into()),
             }
         }
-        if wire.backlog.is_empty() && !self.illness.borrow().holds_back() {
+        if wire.backlog.is_empty() && !self.fault.borrow().holds_back() {
             match write_some(&up.stream, &mut bytes) {
                 Ok(()) if bytes.is_empty() => return,
                 Ok(()) => {}
@@ -129,7 +128,7 @@ impl Outgoing {
         let mut wire = self.wire.lock();
         wire.seen_at = Some(at);
         if wire.up.as_ref().is_some_and(|up| up.boot != boot) {
-            // Where its former process was, there may be nobody left who could say that it has ended.
+            // The peer has restarted. Its old host may be gone, and would then never close this connection.
             self.cut(wire, LinkError::Restarted);
         }
         self.seen.notify_one();
@@ -141,7 +140,7 @@ impl Outgoing {
     }
 
     /// The peer has a part in the cluster again.
-    pub fn is_wanted(&self) {
+    pub fn dial_now(&self) {
         self.seen.notify_one();
     }
 
@@ -157,11 +156,11 @@ impl Outgoing {
     /// Dials, keeps the link while it lasts, and dials again, for ever.
     pub async fn run<M>(self: Arc<Self>, shared: Arc<Shared<M>>) {
         let timing = shared.timing;
-        let quiet = Quiet::default();
+        let throttle = LogThrottle::default();
         let mut wait = timing.dial_min;
         loop {
             if !shared.is_known(self.peer) {
-                // It has not come yet. When it has, it dials first.
+                // The peer has not joined the cluster yet. Once it has, it dials first.
                 self.seen.notified().await;
                 continue;
             }
@@ -188,14 +187,14 @@ impl Outgoing {
                     info!(peer = %self.peer, "link up");
                     let why = self.keep(&shared, dialed).await;
                     info!(peer = %self.peer, "link down: {why}");
-                    quiet.forget();
+                    throttle.forget();
                     if began.elapsed() >= SETTLED_AFTER {
                         wait = timing.dial_min;
                     }
                 }
                 Err(error) => {
                     let line = format!("no link to {} at {}: {error}", self.peer, self.address);
-                    quiet.warn(&line, &line);
+                    throttle.warn(&line, &line);
                     self.wire.lock().error = Some(format!("{}: {error}", self.address));
                 }
             }
@@ -209,7 +208,7 @@ impl Outgoing {
 
     async fn dial<M>(&self, hello: &Hello, shared: &Shared<M>) -> Result<Dialed, LinkError> {
         let within = shared.timing.handshake;
-        if timeout(within, until(&mut self.illness.clone(), Illness::lets_talk)).await.is_err() {
+        if timeout(within, until(&mut self.fault.clone(), LinkFault::lets_talk)).await.is_err() {
             return Err(LinkError::Silent(within));
         }
         let talk = async {
@@ -217,7 +216,7 @@ impl Outgoing {
                 let seen = self.wire.lock().seen_at.take();
                 tokio::select! {
                     connected = handshake::connect(&self.address, seen) => break connected?,
-                    // It has moved, and was sought where it is no more.
+                    // The peer has just dialed this pod, perhaps from a new address. Start again with that address.
                     () = self.seen.notified() => {}
                 }
             };
@@ -226,11 +225,12 @@ impl Outgoing {
         timeout(within, talk).await.unwrap_or(Err(LinkError::Silent(within)))
     }
 
-    /// Keeps one link until it ends; says why it did.
+    /// Runs one link until it ends, and returns the reason.
     async fn keep<M>(&self, shared: &Shared<M>, dialed: Dialed) -> LinkError {
         let Dialed { stream, sealer, theirs } = dialed;
         let stall = shared.timing.stall;
-        if let Err(error) = rustix::net::sockopt::set_tcp_user_timeout(&stream, millis(stall)) {
+        let stall_ms = u32::try_from(stall.as_millis()).unwrap_or(u32::MAX);
+        if let Err(error) = rustix::net::sockopt::set_tcp_user_timeout(&stream, stall_ms) {
             return LinkError::Io(error.into());
         }
         let stream = Arc::new(stream);
@@ -241,7 +241,7 @@ impl Outgoing {
             wire.up = Some(Up { link, stream, sealer, boot, since });
             (wire.cut, wire.error) = (None, None);
         }
-        // Its disk may have been replaced since it said which it is, just before this link could be cut.
+        // The peer's disk may have been replaced after the handshake, when there was no link to cut yet.
         if shared.hello.lock().check(&theirs).is_err() {
             self.reset(LinkError::Replaced);
         }
@@ -249,7 +249,7 @@ impl Outgoing {
         let why = tokio::select! {
             error = peer_ends(&stream) => error,
             error = self.drain(&stream, stall) => error,
-            () = self.cut_is_wanted() => LinkError::Closed,
+            () = self.wait_for_cut() => LinkError::Closed,
         };
         let cut = {
             let mut wire = self.wire.lock();
@@ -263,30 +263,27 @@ impl Outgoing {
     }
 
     /// Resolves once the link was cut; a notice left over from an earlier link does not count.
-    async fn cut_is_wanted(&self) {
-        loop {
-            if self.wire.lock().up.is_none() {
-                return;
-            }
+    async fn wait_for_cut(&self) {
+        while self.wire.lock().up.is_some() {
             self.ended.notified().await;
         }
     }
 
     /// Writes what is queued as the socket takes it. Ends only with an error.
     async fn drain(&self, stream: &TcpStream, stall: Duration) -> LinkError {
-        let mut illness = self.illness.clone();
+        let mut fault = self.fault.clone();
         loop {
             if self.wire.lock().backlog.is_empty() {
                 self.queued.notified().await;
                 continue;
             }
-            let delay = illness.borrow().delay;
+            let delay = fault.borrow().delay;
             let mut due = usize::MAX;
             if !delay.is_zero() {
                 due = self.wire.lock().backlog.len();
                 sleep(delay).await;
             }
-            if timeout(stall, until(&mut illness, |illness| !illness.cut_out)).await.is_err() {
+            if timeout(stall, until(&mut fault, |fault| !fault.cut_out)).await.is_err() {
                 return LinkError::Stalled(stall);
             }
             match timeout(stall, stream.writable()).await {
@@ -303,14 +300,14 @@ impl Outgoing {
             let written = offered - rest.len();
             wire.backlog.advance(written);
             if wire.backlog.is_empty() {
-                // Gives back what a burst had it grow to.
+                // Frees the memory that a burst has taken.
                 wire.backlog = BytesMut::new();
             }
         }
     }
 }
 
-/// Writes as much of `bytes` as the socket takes now, and cuts it off.
+/// Writes as much as the socket takes without blocking, and advances `bytes` past that part.
 fn write_some(stream: &TcpStream, bytes: &mut &[u8]) -> Result<(), LinkError> {
     while !bytes.is_empty() {
         match stream.try_write(bytes) {
@@ -323,7 +320,7 @@ fn write_some(stream: &TcpStream, bytes: &mut &[u8]) -> Result<(), LinkError> {
     Ok(())
 }
 
-/// Resolves when the peer closes or breaks the connection: on a dialed one it has nothing to say.
+/// Resolves when the peer closes or breaks the connection. Any data is an error too, since a link carries frames only one way.
 async fn peer_ends(stream: &TcpStream) -> LinkError {
     let mut byte = [0];
     loop {
@@ -336,22 +333,5 @@ async fn peer_ends(stream: &TcpStream) -> LinkError {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
             Err(error) => return error.into(),
         }
-    }
-}
-
-fn millis(duration: Duration) -> u32 {
-    u32::try_from(duration.as_millis()).unwrap_or(u32::MAX)
-}
-
-/// Which link of a peer to this pod counts, read by the event loop for each frame.
-#[derive(Debug, Default)]
-pub struct CurrentLink(AtomicU64);
-
-impl CurrentLink {
-    pub fn set(&self, link: LinkNo) {
-        self.0.store(link.0, Ordering::Release);
-    }
-    pub fn is(&self, link: LinkNo) -> bool {
-        self.0.load(Ordering::Acquire) == link.0
     }
 }

@@ -1,8 +1,8 @@
-//! Before a pod takes part again, it asks the others whether its disk has all that they remember of it.
+//! Before a pod takes part, it asks its peers whether its disk still has everything that it once acknowledged.
 //!
-//! A majority of the pods with the lowest numbers is enough, as many as a shard has copies: they never leave, and any other may have
-//! left for good. A pod that starts with them knows what a majority did. But only the pods that a disk could reach know how far it came
-//! later. So the pod waits a little for all others.
+//! The pods with the lowest numbers, as many as a shard has replicas, never leave the cluster. Hearing a majority of them is
+//! enough to start, since any other pod may have left for good. But the disk's latest writes may be known only to other pods, so
+//! the pod also waits a little for all of them.
 
 use super::formed::Formed;
 use super::hello::{Hello, Refusal};
@@ -13,10 +13,10 @@ use kassa_protocols::timeline::Timelines;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// How long a majority waits for the rest.
+/// How long the roll call waits for all pods, before a majority is enough.
 const WAITS_FOR_ALL: Duration = Duration::from_secs(1);
 
-/// Where there are two histories every pod has to stop: one that finds out goes on to tell the others for so long.
+/// If a disk has two histories, every pod must stop. The pod that finds out keeps telling the others for this long.
 const TELLS_FOR: Duration = Duration::from_millis(500);
 
 /// What a pod learns of the others before it takes part.
@@ -35,7 +35,7 @@ pub struct Heard {
 #[derive(Clone, Debug)]
 pub struct RollCall {
     hello: Hello,
-    /// The others, and whether each was heard.
+    /// The other pods, and whether each has been heard.
     heard: BTreeMap<PodId, bool>,
     /// How many pods never leave: those with the lowest numbers.
     stay: usize,
@@ -70,7 +70,7 @@ impl RollCall {
 }
 
 impl Meeting for RollCall {
-    /// If the pod may take part: what it heard.
+    /// What the pod has heard, or why it must stop.
     type Found = Result<Heard, Refusal>;
 
     fn hello(&self) -> &Hello {
@@ -88,7 +88,7 @@ impl Meeting for RollCall {
         self.level = self.level.max(theirs.terms.level());
         let formed = self.hello.formed.as_ref();
         let is_known = |pod, disk| {
-            // Of itself it may say what is not on its disk yet.
+            // Skip the peer's own history, which may include writes that are not on its disk yet.
             pod != me && pod != theirs.pod && formed.is_some_and(|formed| formed.disk_of(pod) == Some(disk))
         };
         self.hello.timelines.learn(&theirs.timelines, is_known);
@@ -135,7 +135,7 @@ mod tests {
     use super::*;
     use kassa_protocols::ids::{DiskId, Replacement};
 
-    /// Or a pod that was away for long would wait for ever.
+    /// Otherwise a pod that was away during the replacement would wait for ever.
     #[test]
     fn a_disk_that_was_replaced_meanwhile_is_heard() {
         let mut roll_call = RollCall::new(hello(0, 1, 0), [PodId(1)].into_iter(), 3);

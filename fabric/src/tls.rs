@@ -1,11 +1,10 @@
-//! TLS between pods: who may speak on a link at all.
+//! Mutual TLS between pods.
 //!
-//! Both ends show a certificate that a CA of the cluster has signed for the one name [`NAME`], whatever
-//! their addresses are: pods move, and the hello behind it says which pod it is.
+//! Both ends show a certificate that a CA of the cluster has signed for the name [`NAME`]. Addresses are not checked, since pods
+//! move. The hello that follows says which pod the peer is.
 //!
-//! The files are read again while the pod runs. What they say counts for the links that are made from then
-//! on, as client and as server at once. No session is ever resumed: that would let in a peer whose CA is no
-//! longer trusted.
+//! The files are read again while the pod runs, and new certificates apply to new links in both directions. Sessions are never
+//! resumed, since that would admit a peer whose CA is no longer trusted.
 
 mod settings;
 #[cfg(test)]
@@ -14,7 +13,6 @@ pub(super) mod tests;
 use kassa_contract::status::Certificate;
 use parking_lot::Mutex;
 use rustls::ClientConnection;
-use rustls::pki_types::ServerName;
 use settings::{Contents, Settings, Validity};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -32,10 +30,10 @@ pub use settings::{TlsError, explain, provider};
 pub const NAME: &str = "fabric.kassa";
 /// How often the files are read again.
 const READ_AGAIN_AFTER: Duration = Duration::from_secs(10);
-/// What is read from a socket at a time: rustls by itself asks for 4 KiB.
+/// The size of one read from the socket. rustls alone would read 4 KiB at a time.
 const READ_BYTES: usize = 64 << 10;
-/// How much of a refused peer is read, and for how long, so that it gets to read why: a connection that is
-/// closed with something unread on it is reset, and the reason lost.
+/// How many bytes are still read from a refused peer, and for how long. Closing a connection with unread data resets it, and the
+/// peer would never see the reason for the refusal.
 const LINGER_BYTES: u64 = 64 << 10;
 const LINGER: Duration = Duration::from_millis(200);
 /// Room for encrypted bytes that is kept from one frame to the next.
@@ -46,15 +44,15 @@ const SEALED_BYTES_KEPT: usize = 1 << 20;
 pub struct Files {
     /// The CAs whose certificates are accepted.
     pub ca: PathBuf,
-    /// This pod's certificate, and what stands between it and the CA.
+    /// This pod's certificate, followed by any intermediate certificates.
     pub cert: PathBuf,
     pub key: PathBuf,
 }
 
-/// Whether pods that have these three texts as `files` would accept each other.
+/// Checks that pods with this CA, certificate and key would accept each other. `files` only gives the names for errors.
 ///
 /// # Errors
-/// What is wrong with which.
+/// Names the file that is unusable, and the reason.
 pub fn check(ca: &str, cert: &str, key: &str, files: &Files) -> Result<(), TlsError> {
     Settings::new(&Contents::new(ca, cert, key), files, seconds(SystemTime::now())).map(drop)
 }
@@ -67,25 +65,25 @@ pub struct Tls {
 
 struct Current {
     settings: Arc<Settings>,
-    /// What the settings were made of.
+    /// The file contents from which the settings were built.
     contents: Contents,
-    /// Why the files, as they were read last, are of no use.
+    /// Why the files could not be used when they were last read.
     problem: Option<TlsError>,
 }
 
 impl Files {
-    /// As Kubernetes and cert-manager name them.
+    /// The files in `dir`, with the names that Kubernetes and cert-manager use.
     pub fn named_in(dir: &Path) -> Self {
         Self { ca: dir.join("ca.crt"), cert: dir.join("tls.crt"), key: dir.join("tls.key") }
     }
 }
 
 impl Tls {
-    /// Reads the files. A certificate that has expired or is not valid yet is taken, and warned of: the pod then gets its
-    /// links without being started again.
+    /// Reads the files. A certificate that has expired or is not valid yet only causes a warning, so that the pod needs no
+    /// restart once it has a valid one.
     ///
     /// # Errors
-    /// What is wrong with the files.
+    /// If a file cannot be read or used.
     pub fn open(files: Files) -> Result<Self, TlsError> {
         let contents = Contents::read(&files)?;
         let settings = Arc::new(Settings::new(&contents, &files, seconds(SystemTime::now()))?);
@@ -93,7 +91,7 @@ impl Tls {
         Ok(Self { files, current: Mutex::new(current) })
     }
 
-    /// Follows the files for ever.
+    /// Reloads the files periodically, for ever.
     pub async fn follow(self: Arc<Self>) {
         loop {
             let this = self.clone();
@@ -107,8 +105,8 @@ impl Tls {
         self.read_again_at(seconds(SystemTime::now()));
     }
 
-    /// Takes what the files hold, if that is good. Files that are not in use are judged anew each time, since time alone
-    /// can make them good.
+    /// Switches to the files' contents if they are valid. Rejected files are checked again each time, since a certificate may
+    /// become valid later.
     fn read_again_at(&self, now_s: u64) {
         let problem = self.take_files(now_s).err();
         let mut current = self.current.lock();
@@ -154,18 +152,17 @@ impl Tls {
     /// The dialer's half of the TLS handshake.
     ///
     /// # Errors
-    /// If the connection breaks, or the peer is none of the cluster. Whether it takes this pod for one shows
-    /// only when it is read from.
+    /// If the connection breaks, or the peer has no certificate of the cluster. If the peer refuses this pod's certificate, that
+    /// shows only at the first read.
     pub async fn connect(&self, stream: TcpStream) -> io::Result<client::TlsStream<TcpStream>> {
         let config = self.current.lock().settings.client.clone();
-        let name = ServerName::try_from(NAME).expect("it is a DNS name");
-        TlsConnector::from(config).connect(name, stream).await
+        TlsConnector::from(config).connect(settings::name(), stream).await
     }
 
-    /// The accepter's half.
+    /// The accepting half of the TLS handshake.
     ///
     /// # Errors
-    /// As [`Self::connect`]; nothing of what the peer says behind its certificate has been looked at then.
+    /// If the connection breaks, or the peer has no certificate of the cluster. None of the peer's data has been parsed then.
     pub async fn accept(&self, stream: TcpStream) -> io::Result<server::TlsStream<BufReader<TcpStream>>> {
         let config = self.current.lock().settings.server.clone();
         let stream = BufReader::with_capacity(READ_BYTES, stream);
@@ -199,7 +196,7 @@ impl Sealer {
         Self { session, sealed: Vec::new() }
     }
 
-    /// `frame` as it is to go over the wire, behind what was sealed before.
+    /// Encrypts `frame`. The results must be sent in the order of the calls.
     ///
     /// # Errors
     /// If the session has broken.
@@ -207,7 +204,7 @@ impl Sealer {
         self.sealed.clear();
         self.sealed.shrink_to(SEALED_BYTES_KEPT);
         while !frame.is_empty() {
-            // As much as the session takes at a time, so that it is still in the cache when it is copied.
+            // Encrypt one piece at a time, so that the piece is still in the cache when it is copied.
             let taken = self.session.writer().write(frame)?;
             frame = &frame[taken..];
             while self.session.wants_write() {

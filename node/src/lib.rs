@@ -42,9 +42,12 @@ pub use disks::{Replace, Waiting};
 pub use group::{META, Meta};
 pub use io::{DiskRead, counts, message, trace};
 pub use message::{CallId, CallKind, Message, Part};
-pub use pod::{Node, inspect::Figures};
+pub use pod::{Node, inspect::NodeMetrics};
 pub use shards::{export, lookup, orders::Meta as OrdersMeta};
 pub use wal::{log, log::store_of, timelines};
+
+#[doc(hidden)]
+pub use NodeMetrics as Figures;
 
 use bytes::Bytes;
 use kassa_contract::ledger::LedgerTime;

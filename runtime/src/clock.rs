@@ -2,79 +2,76 @@
 
 use kassa_contract::ledger::LedgerTime;
 use kassa_protocols::time::{Span, Time};
-use std::sync::{Arc, PoisonError, RwLock};
+use parking_lot::RwLock;
+use std::sync::Arc;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 /// Turns readings of the monotonic clock into [`Time`]; clones agree with each other.
 ///
-/// It can be bent: to run at another rate, or jump ahead. Nothing in the pod may be wrong because of it,
-/// only early or late, and tests of whole clusters do it to see that.
+/// Tests can skew the clock, so that it runs at another rate or jumps ahead. They check that this only makes the pod early or
+/// late, and never wrong.
 #[derive(Clone, Debug)]
-pub struct Clock(Arc<RwLock<Bend>>);
+pub struct Clock(Arc<RwLock<Skew>>);
 
 /// Since `real`, when the clock showed `shown`, it has run at `percent` of the right rate.
 #[derive(Clone, Copy, Debug)]
-struct Bend {
+struct Skew {
     real: Instant,
     shown: Duration,
     percent: u64,
 }
 
 const RIGHT_PERCENT: u64 = 100;
-/// A clock that stands still is looked at again after this.
+/// How long to wait before reading a stopped clock again.
 const LOOK_AGAIN_AFTER: Duration = Duration::from_secs(1);
-/// A hundred years: later than that is never, and `Instant` need not hold it.
+/// A hundred years. Longer waits are cut to this, so that `Instant` cannot overflow.
 const FAR: Duration = Duration::from_secs(100 * 365 * 24 * 3_600);
 
 impl Clock {
     #[must_use]
     pub fn start() -> Self {
-        let bend = Bend { real: Instant::now(), shown: Duration::ZERO, percent: RIGHT_PERCENT };
-        Self(Arc::new(RwLock::new(bend)))
+        let skew = Skew { real: Instant::now(), shown: Duration::ZERO, percent: RIGHT_PERCENT };
+        Self(Arc::new(RwLock::new(skew)))
     }
 
     /// Microseconds since the clock was started, plus one: zero is before every reading.
     #[must_use]
     pub fn now(&self) -> Time {
-        let micros = self.bend().shown_at(Instant::now()).as_micros();
+        let micros = self.0.read().shown_at(Instant::now()).as_micros();
         Time(u64::try_from(micros).expect("half a million years of uptime fit") + 1)
     }
 
-    /// The moment at which the clock will show `time`, if it is not bent meanwhile.
+    /// The moment at which the clock will show `time`, unless it is skewed meanwhile.
     #[must_use]
     pub fn instant(&self, time: Time) -> Instant {
-        let bend = self.bend();
-        let missing = Duration::from_micros(time.0.saturating_sub(1)).saturating_sub(bend.shown).min(FAR);
-        match bend.percent {
-            RIGHT_PERCENT => bend.real + missing,
+        let skew = *self.0.read();
+        let missing = Duration::from_micros(time.0.saturating_sub(1)).saturating_sub(skew.shown).min(FAR);
+        match skew.percent {
+            RIGHT_PERCENT => skew.real + missing,
             0 => Instant::now() + LOOK_AGAIN_AFTER,
-            percent => bend.real + scaled(missing, RIGHT_PERCENT, percent),
+            percent => skew.real + scaled(missing, RIGHT_PERCENT, percent),
         }
     }
 
     /// Makes the clock show a later time from now on.
     pub fn jump(&self, ahead: Duration) {
-        self.change(|bend| bend.shown += ahead);
+        self.change(|skew| skew.shown += ahead);
     }
 
     /// Makes the clock run at `percent` of the right rate from now on.
     pub fn run_at(&self, percent: u64) {
-        self.change(|bend| bend.percent = percent);
+        self.change(|skew| skew.percent = percent);
     }
 
-    fn bend(&self) -> Bend {
-        *self.0.read().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn change(&self, change: impl FnOnce(&mut Bend)) {
-        let mut bend = self.0.write().unwrap_or_else(PoisonError::into_inner);
+    fn change(&self, change: impl FnOnce(&mut Skew)) {
+        let mut skew = self.0.write();
         let now = Instant::now();
-        *bend = Bend { real: now, shown: bend.shown_at(now), ..*bend };
-        change(&mut bend);
+        *skew = Skew { real: now, shown: skew.shown_at(now), ..*skew };
+        change(&mut skew);
     }
 }
 
-impl Bend {
+impl Skew {
     fn shown_at(&self, at: Instant) -> Duration {
         let passed = at.saturating_duration_since(self.real);
         let passed =
@@ -94,13 +91,13 @@ pub fn wall() -> LedgerTime {
     LedgerTime(wall_us() / 1_000)
 }
 
-/// Microseconds since 1970, for people.
+/// Microseconds since 1970, for display.
 #[must_use]
 pub fn wall_us() -> u64 {
     span(UNIX_EPOCH.elapsed().unwrap_or_default()).0
 }
 
-/// A duration as the pure code counts it, rounded down to microseconds.
+/// Converts a duration to a [`Span`], rounding down to microseconds.
 #[must_use]
 pub fn span(duration: Duration) -> Span {
     Span(u64::try_from(duration.as_micros()).unwrap_or(u64::MAX))

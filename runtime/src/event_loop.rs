@@ -1,14 +1,13 @@
-//! The loop: wait, drain, read the clock, step, persist, send, reply.
+//! The event loop. Each round waits for inputs, reads the clock, steps the node, and then persists, sends and replies.
 //!
-//! It runs on a thread of its own. It never waits for the network, only for its inbox, the time, and
-//! the disk. Load makes its rounds larger, not its queues longer: all that came in during one round's
-//! fsync is the next round.
+//! The loop has its own thread. It waits for its inbox, for timers and for the disk, but never for the network. Everything that
+//! arrives during one round's fsync forms the next round, so more load makes rounds larger instead of queues longer.
 
 use super::clock::{Clock, span, wall};
+use super::event_log::{EventLog, RoundTimes};
 use super::faults::SlowDisk;
-use super::figures::{Board, Figures};
 use super::handle::{Event, Handle, Inspection};
-use super::news::{News, RoundTimes};
+use super::metrics::{Board, PodMetrics};
 use super::persist::Writer;
 use super::reader::Reader;
 use super::recovered::Recovered;
@@ -37,29 +36,28 @@ use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, oneshot};
 use tracing::info;
 
-/// Inputs of one round. More would make the first of them wait for the last; a round of this many
-/// already costs far more than its fsync.
+/// The most inputs in one round. A round of this size already costs far more than its fsync, so more would only add latency.
 const INPUTS_MAX: usize = 4_096;
-/// What the pod says of itself to health checks is looked at this often.
-const LOOK_EVERY: Span = Span::from_millis(50);
-/// The same while the pod rests. Its beats are far more frequent, so one of them does it.
-const LOOK_AT_REST_EVERY: Span = Span::from_millis(450);
-/// After a round that nothing came into, the loop rests for at least this long, even if the node
-/// wants to be woken at once again: it must not keep a core busy.
-const REST_MIN: Span = Span(200);
-/// The link to a pod that has failed is down by then.
+/// How often the loop publishes the pod's readiness and metrics.
+const PUBLISH_EVERY: Span = Span::from_millis(50);
+/// How often a resting pod publishes them. The loop does not wake for this, since heartbeats wake it far more often.
+const PUBLISH_AT_REST_EVERY: Span = Span::from_millis(450);
+/// After a round without inputs, the loop sleeps at least this long, even if the node's next timer is due. Otherwise the loop
+/// could spin.
+const SLEEP_MIN: Span = Span(200);
+/// How long a peer's reported failure is shown at least. The link to the failed process is down by then.
 const FAILURE_KEPT_MIN: Duration = Duration::from_secs(3);
 
 /// Says how often this process has allocated memory. The program sets it if its allocator counts.
 pub static ALLOCATIONS: OnceLock<fn() -> u64> = OnceLock::new();
 
-/// The pod's own, besides its stores.
+/// The pod's data directory, apart from the stores in it.
 pub struct Directory {
     pub path: PathBuf,
     pub identity: Identity,
-    /// How slow its disk is made to be.
+    /// The delay that tests add to each sync.
     pub disk: SlowDisk,
-    /// Held until the stores are closed.
+    /// The directory's lock, held until the stores are closed.
     pub lock: File,
 }
 
@@ -77,8 +75,8 @@ impl Recovered {
         Directory { path, identity, disk, lock }: Directory,
     ) -> io::Result<JoinHandle<()>> {
         let (replies, batches) = mpsc::unbounded_channel();
-        tokio::spawn(hand_out(batches, handle.board().clone()));
-        let news = News::new(self.me);
+        tokio::spawn(deliver_replies(batches, handle.board().clone()));
+
         let event_loop = EventLoop {
             node: self.node,
             me: self.me,
@@ -93,8 +91,8 @@ impl Recovered {
             clients: FxHashMap::default(),
             replies,
             own_frames: VecDeque::new(),
-            news,
-            looked_at: None,
+            event_log: EventLog::new(self.me),
+            published_at: None,
             rounds: 0,
             leaving: None,
             busy: Duration::ZERO,
@@ -109,8 +107,8 @@ impl Recovered {
 
 type Replies = Vec<(oneshot::Sender<Reply>, Reply)>;
 
-/// Wakes the clients of a round from within the runtime: one wake-up from outside a round, not one a client.
-async fn hand_out(mut batches: mpsc::UnboundedReceiver<(Instant, Replies)>, board: Arc<Board>) {
+/// Passes replies to their clients from within tokio. The loop then wakes another thread once per round, not once per client.
+async fn deliver_replies(mut batches: mpsc::UnboundedReceiver<(Instant, Replies)>, board: Arc<Board>) {
     while let Some((known, batch)) = batches.recv().await {
         let is_checkout =
             |(_, reply): &&(_, Reply)| matches!(reply.outcome, Outcome::Done(Answer::CheckedOut { .. }));
@@ -136,14 +134,14 @@ struct EventLoop {
     handle: Handle,
     inbox: Receiver<Event>,
     clients: FxHashMap<ClientId, oneshot::Sender<Reply>>,
-    /// As many are in it at a time as requests are held, which the node bounds.
+    /// Needs no bound of its own, since the node limits the number of open requests.
     replies: mpsc::UnboundedSender<(Instant, Replies)>,
-    /// What the node said to itself in the last round.
+    /// The frames that the node sent to itself in the last round.
     own_frames: VecDeque<Vec<Message>>,
-    news: News,
-    looked_at: Option<Time>,
+    event_log: EventLog,
+    published_at: Option<Time>,
     rounds: u64,
-    /// Who waits until this pod has handed over what it leads.
+    /// Notified once this pod has handed over all shards that it leads.
     leaving: Option<oneshot::Sender<()>>,
     busy: Duration,
     /// When and why other pods have stopped themselves.
@@ -159,15 +157,16 @@ impl EventLoop {
         loop {
             self.wait(&mut events, idle);
             let began = Instant::now();
-            // After the drain: what came in while this pod was stopped is judged by the time it is now.
+            // Read the clock after draining the inbox. Inputs that arrived while the process was paused must not get a time from
+            // before the pause.
             let now = self.clock.now();
             idle = self.own_frames.is_empty() && events.is_empty();
-            if !self.take_in(now, events.drain(..)) {
+            if !self.handle_events(now, events.drain(..)) {
                 break;
             }
             let inputs = began.elapsed();
-            let looks = now >= self.look_at();
-            if looks {
+            let publishes = now >= self.publish_at();
+            if publishes {
                 let waiting = self.links.waiting().into_iter();
                 let waiting =
                     waiting.map(|(pod, (disk, waited))| (pod, Waiting { disk, waited: span(waited) }));
@@ -184,34 +183,34 @@ impl EventLoop {
             self.follow_disks();
             let stepped = began.elapsed();
             self.carry_out(round);
-            if self.leaving.is_some() && self.node.has_handed_over() {
-                // An error means that it is waited for no longer.
-                let _ = self.leaving.take().map(|done| done.send(()));
+            if let Some(done) = self.leaving.take_if(|_| self.node.has_handed_over()) {
+                // An error means that the caller has stopped waiting.
+                let _ = done.send(());
             }
             self.handle.readiness().stand_aside(self.node.refuses_clients(now));
-            if looks {
-                self.look(now);
+            if publishes {
+                self.publish(now);
             }
             self.rounds += 1;
             let took = began.elapsed();
             self.busy += took;
             let times = RoundTimes { inputs, timers: stepped - inputs, writing: took - stepped };
-            self.news.round_ended(began, times);
+            self.event_log.round_ended(began, times);
         }
         self.handle.readiness().close("this pod is stopping");
-        // Those who asked learn that the outcome is not known, or that nothing was done.
+        // Dropping the queued requests tells their clients that the outcome is unknown.
         self.inbox.try_iter().for_each(drop);
         self.reader.close();
         self.writer.close();
     }
 
-    /// Waits until there is something to do, and takes what is there, up to a bound.
+    /// Waits for an event or a timer, and then takes up to [`INPUTS_MAX`] events from the inbox.
     fn wait(&self, events: &mut Vec<Event>, idle: bool) {
         if self.own_frames.is_empty() {
-            let look_at = if self.node.is_resting() { Time::NEVER } else { self.look_at() };
-            let mut until = self.node.next_wakeup().min(look_at);
+            let publish_at = if self.node.is_resting() { Time::NEVER } else { self.publish_at() };
+            let mut until = self.node.next_wakeup().min(publish_at);
             if idle {
-                until = until.max(self.clock.now() + REST_MIN);
+                until = until.max(self.clock.now() + SLEEP_MIN);
             }
             // `recv_deadline` would yield before it sleeps. A thread that yields on a busy machine loses its time slice,
             // and no event wakes it.
@@ -226,8 +225,8 @@ impl EventLoop {
     }
 
     /// Steps the node through a round's inputs; `false` if the loop is to end.
-    fn take_in(&mut self, now: Time, events: impl Iterator<Item = Event>) -> bool {
-        // First of all: nothing is asked anew on behalf of a client that is gone.
+    fn handle_events(&mut self, now: Time, events: impl Iterator<Item = Event>) -> bool {
+        // Disconnects come first, so that no call is retried for a client that has gone.
         for client in self.handle.take_gone() {
             if self.clients.remove(&client).is_some() {
                 self.node.step(now, Input::Gone { client });
@@ -239,7 +238,7 @@ impl EventLoop {
         for event in events {
             let input = match event {
                 Event::Ask { client, request, deadline, reply } => {
-                    // Whoever is gone by now asks for nothing any more.
+                    // The client disconnected while its request was queued.
                     if reply.is_closed() {
                         continue;
                     }
@@ -255,7 +254,7 @@ impl EventLoop {
                     match self.node.replace(pod, waiting) {
                         Ok(Replace::Ask(op)) => {
                             self.clients.insert(client, reply);
-                            // Asked again it is done once: the command names both disks.
+                            // Any key will do: the command names both disks, so a repeat has no further effect.
                             let request = Request::new(op, OpId(u128::from(client.0)));
                             Input::Request { client, request, deadline }
                         }
@@ -300,7 +299,7 @@ impl EventLoop {
         true
     }
 
-    /// What the node is to hear of an event of the links.
+    /// Turns an event of the links into an input, unless the event does not concern the node.
     fn admit(&mut self, event: kassa_fabric::Event<Message>) -> Option<Input> {
         match self.links.admit(event)? {
             Admitted::Frame { from, messages } => {
@@ -315,12 +314,12 @@ impl EventLoop {
                 if up {
                     hit("link.up");
                 } else {
-                    // It may come back, and be asked whether it has all that it told.
+                    // If the peer reconnects, the handshake checks that its disk still has everything that it has acknowledged.
                     self.links.remember(self.node.timelines().clone());
                 }
                 Some(Input::Link { peer, up })
             }
-            // What this pod might still say would be taken for what that disk says.
+            // Stop at once: peers would mistake further messages for those of the valid disk.
             Admitted::Refused(ended) => self.end(&ended.why, ended.known),
         }
     }
@@ -330,7 +329,7 @@ impl EventLoop {
         self.follow_disks();
     }
 
-    /// Of a disk that was replaced nothing more is taken in; a pod whose own was says nothing more.
+    /// Cuts the links to replaced disks. Ends the process if this pod's own disk was replaced, or if a disk has two histories.
     fn follow_disks(&mut self) {
         for (pod, replacement) in self.node.take_replaced() {
             if pod == self.me {
@@ -344,7 +343,7 @@ impl EventLoop {
         }
     }
 
-    /// Keeps builds below `level` from this disk, and from new links with this pod.
+    /// Marks the disk with `level`. Builds that do not support the level can then neither use the disk nor connect to this pod.
     fn mark(&mut self, level: Level) {
         if level <= self.identity.level {
             return;
@@ -356,8 +355,8 @@ impl EventLoop {
         info!(%level, "the disk is marked with a new cluster level: older builds cannot use it any more");
     }
 
-    /// Ends the process: it may not take part. Where there are two histories the others learn of the one that it
-    /// belongs to, or has met, so that they end too.
+    /// Ends the process, because the cluster has refused this pod. If a disk has two histories, the peers are first sent the
+    /// evidence, so that they stop too.
     fn end(&mut self, why: &refusal::Refusal, known: Timelines) -> ! {
         if matches!(why, refusal::Refusal::Forked { .. }) {
             let known = [Message::Timelines(Box::new(known))];
@@ -372,7 +371,7 @@ impl EventLoop {
         exit::refused(&text)
     }
 
-    /// Ends the process, since its disk has failed. The others are told why: its own log may be on that disk.
+    /// Ends the process after a disk failure. The peers are told the reason, since this pod's log file may be on the failed disk.
     fn fail(&mut self, why: &str) -> ! {
         for peer in self.node.peers() {
             self.links.send(peer, &[Message::Failed(why.to_owned())]);
@@ -380,10 +379,10 @@ impl EventLoop {
         exit::fail_stop(why)
     }
 
-    /// **Persist before send**: the one place where what a round says leaves the pod.
+    /// **Persist before send**: the only place where a round's messages and replies leave the pod.
     ///
-    /// Early frames promise nothing about this pod's disk, and replies rest on what earlier rounds made
-    /// durable. Everything else leaves when the round's commit is on the disk.
+    /// Early frames promise nothing about this pod's disk, and replies depend only on what earlier rounds made durable. Late
+    /// frames leave after the round's commit is on the disk.
     fn carry_out(&mut self, round: Round) {
         let Round { early, commit, late, replies, reads } = round;
         reads.into_iter().for_each(|read| self.reader.read(read));
@@ -395,7 +394,8 @@ impl EventLoop {
         hit_if(answers, "replies.before");
         self.reply(replies);
         hit_if(answers, "replies.after");
-        let copied = failpoint::ENABLED && late.iter().flat_map(|(_, messages)| messages).any(ends_a_part);
+        let copied =
+            failpoint::ENABLED && late.iter().flat_map(|(_, messages)| messages).any(acknowledges_chunk);
         hit_if(copied, "copy.before-switch");
         if let Some(commit) = commit
             && let Err(error) = self.writer.persist(commit)
@@ -408,7 +408,7 @@ impl EventLoop {
         hit_if(leaves_late, "late.after");
     }
 
-    /// What the node says of itself, and what its rounds have cost.
+    /// The node's status, completed with what only the runtime knows: costs, certificate, refused peers and build.
     fn status(&self) -> Status {
         let (sent, status) = (self.links.sent(), self.node.status());
         let cost = Cost {
@@ -427,7 +427,7 @@ impl EventLoop {
         Status { cost, certificate, refused: refused.collect(), build, disk_level, ..status }
     }
 
-    /// Whether any of these frames are for others.
+    /// Whether failpoints are enabled, and any of these frames is for another pod.
     fn leaves(&self, frames: &[(PodId, Vec<Message>)]) -> bool {
         failpoint::ENABLED && frames.iter().any(|(to, _)| *to != self.me)
     }
@@ -446,31 +446,29 @@ impl EventLoop {
     }
 
     fn reply(&mut self, replies: Vec<(ClientId, Reply)>) {
-        let known = replies
-            .into_iter()
-            .filter_map(|(client, reply)| self.clients.remove(&client).map(|client| (client, reply)));
-        let batch: Replies = known.collect();
+        let with_sender = |(client, reply)| Some((self.clients.remove(&client)?, reply));
+        let batch: Replies = replies.into_iter().filter_map(with_sender).collect();
         if !batch.is_empty() {
             // An error means that the runtime is shutting down, and its clients with it.
             let _ = self.replies.send((Instant::now(), batch));
         }
     }
 
-    fn look_at(&self) -> Time {
-        let every = if self.node.is_resting() { LOOK_AT_REST_EVERY } else { LOOK_EVERY };
-        self.looked_at.map_or(Time(0), |at| at + every)
+    fn publish_at(&self) -> Time {
+        let every = if self.node.is_resting() { PUBLISH_AT_REST_EVERY } else { PUBLISH_EVERY };
+        self.published_at.map_or(Time(0), |at| at + every)
     }
 
-    /// Publishes what the pod says of itself.
-    fn look(&mut self, now: Time) {
-        self.looked_at = Some(now);
+    /// Publishes the pod's readiness and metrics, and brings the links and the disk's level up to date.
+    fn publish(&mut self, now: Time) {
+        self.published_at = Some(now);
         self.links.remember(self.node.timelines().clone());
         self.links.expect(&self.node.peers());
-        // An upgrade does not ask a pod that has left and still runs.
+        // An upgrade skips pods that have left the cluster but still run. Such a pod marks its own disk here.
         self.mark(self.node.level());
         let status = self.status();
-        self.news.tell(&status);
-        if self.news.readiness_changed(&status) {
+        self.event_log.log_changes(&status);
+        if self.event_log.readiness_changed(&status) {
             self.handle.readiness().publish(status.not_ready.clone());
         }
         let (node, syncs) = (self.node.figures(now), self.writer.syncs.clone());
@@ -485,23 +483,14 @@ impl EventLoop {
         let links: Vec<LinkStatus> = self.node.peers().into_iter().map(link).collect();
         let unheard = links.iter().filter(|link| link.is_heard() == Some(false)).map(|link| link.pod);
         let status = Status { unheard: unheard.collect(), ..status };
+        let Identity { formed, fixed, .. } = &self.identity;
         let origin = Origin {
-            cluster: self
-                .identity
-                .formed
-                .as_ref()
-                .map(|formed| formed.cluster.to_string())
-                .unwrap_or_default(),
+            cluster: formed.as_ref().map(|formed| formed.cluster.to_string()).unwrap_or_default(),
             shards: node.shards,
-            settings: self
-                .identity
-                .fixed
-                .iter()
-                .map(|(key, value)| (key.to_owned(), value.to_owned()))
-                .collect(),
+            settings: fixed.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
         };
-        let figures = Figures { node, status, origin, links, syncs, busy: self.busy };
-        self.handle.board().publish(figures);
+        let metrics = PodMetrics { node, status, origin, links, syncs, busy: self.busy };
+        self.handle.board().publish(metrics);
     }
 }
 
@@ -511,7 +500,7 @@ fn hit_if(holds: bool, site: &str) {
     }
 }
 
-/// Whether a message says that a part of a copy was taken; the last one switches it in.
-const fn ends_a_part(message: &Message) -> bool {
+/// Whether the message acknowledges a chunk of a snapshot. The round that acknowledges the last chunk installs the snapshot.
+const fn acknowledges_chunk(message: &Message) -> bool {
     matches!(message, Message::Copied { next: Some(_), .. })
 }

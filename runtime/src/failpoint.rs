@@ -1,13 +1,13 @@
 //! All places at which a test can have the process crash; see [`kassa_storage::failpoint`].
 //!
-//! Sites lie between any two things that a crash may part: what goes to a disk, to a peer, to a client.
+//! There is a site between any two effects that a crash may separate: disk writes, messages to peers, and replies to clients.
 
 pub use kassa_storage::failpoint::{ENABLED, hit, hit_in};
 
 /// The sites that the tables of each module have.
 pub const OF_EACH_STORE: [&str; 2] = ["before-checkpoint", "after-checkpoint"];
 
-/// All others, in the order in which a pod passes them.
+/// The other sites of a running pod, in the order in which the pod passes them.
 pub const SITES: [&str; 36] = [
     // A start: the identity is drawn, or read; stores are made, or opened; the cluster forms; logs are read.
     "identity.before",
@@ -52,7 +52,7 @@ pub const SITES: [&str; 36] = [
     "close.after",
 ];
 
-/// The sites of a conversion. The first three are passed by any, the fourth by `kassa convert`, and the others by `kassa up`.
+/// The sites of a conversion. Every conversion passes the first three, `kassa convert` the fourth, and `kassa up` the rest.
 pub const OF_CONVERT: [&str; 9] = [
     "convert.begun",
     "convert.shard-written",
@@ -72,7 +72,7 @@ pub const OF_BACKUP: [&str; 4] =
 /// The site of `kassa restore --pod`, after each part of the pod has been moved into its directory.
 pub const OF_RESTORE: &str = "restore.moved";
 
-/// The site that the environment names, if it is none of those here.
+/// The site that the environment names, if no such site exists.
 #[must_use]
 pub fn unknown() -> Option<&'static str> {
     let of_a_store = |site: &str| {

@@ -1,8 +1,7 @@
-//! What `kassa torture` may do to a pod while it runs: cut and slow links, a slow disk, a bent clock.
+//! The faults that `kassa torture` injects into a running pod: cut or slow links, a slow disk, and a skewed clock.
 //!
-//! A pod takes such orders on its standard input alone, and only if it was started with
-//! `--faults-from-stdin`, so that nobody but the process that started it can give them. All is done where
-//! the world would do it: below the protocols, at the socket, before an fsync, in the clock's reading.
+//! A pod reads fault commands only from its standard input, and only with `--faults-from-stdin`. So only the process that started
+//! the pod can give them. Faults act below the protocols, as real ones do: at the socket, before an fsync, or in the clock.
 
 use super::clock::Clock;
 use kassa_protocols::ids::PodId;
@@ -10,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// What is wrong with one pod on purpose; at first nothing. Clones are of the same pod.
+/// The faults injected into one pod. Clones share their state.
 #[derive(Clone, Debug)]
 pub struct Faults {
     pub links: Arc<kassa_fabric::faults::Faults>,
@@ -37,7 +36,7 @@ impl SlowDisk {
 }
 
 impl Faults {
-    /// None, of a pod that has these `peers` and this `clock`.
+    /// No faults yet, for a pod with these `peers` and this `clock`.
     pub fn none(peers: impl IntoIterator<Item = PodId>, clock: Clock) -> Self {
         Self { links: Arc::new(kassa_fabric::faults::Faults::none(peers)), disk: SlowDisk::default(), clock }
     }

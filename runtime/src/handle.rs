@@ -1,29 +1,29 @@
-//! How the rest of the process speaks to the event loop: one bounded inbox, and the readiness that
-//! the loop publishes.
+//! How the rest of the process reaches the event loop: through one bounded inbox. The loop publishes its readiness here too.
 //!
-//! Nobody waits to get into the inbox. A client that finds it full is shed, having done nothing; a
-//! link that finds it full is reset, and its peer repeats what was lost.
+//! No sender waits for room in the inbox. If the inbox is full, a client's request is rejected without effect. A link is reset
+//! instead, and the peer resends what was lost.
 
 use super::clock::{Clock, span};
-use super::figures::Board;
+use super::metrics::Board;
 use bytes::Bytes;
 use crossbeam_channel::{Receiver, Sender, TrySendError, unbounded};
 use futures_util::FutureExt;
 use kassa_contract::level::Level;
 use kassa_contract::request::{Outcome, Request};
+use kassa_fabric::{Links, Network, faults::Faults, hello::Hello};
 use kassa_node::{ClientId, Input, Message, Node, Reply};
 use kassa_protocols::ids::{DiskId, PodId};
 use kassa_protocols::time::Time;
 use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::future::Future;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
+use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
-/// What the event loop is told.
+/// An item in the event loop's inbox.
 #[derive(Debug)]
 pub enum Event {
     Ask {
@@ -32,7 +32,7 @@ pub enum Event {
         deadline: Time,
         reply: oneshot::Sender<Reply>,
     },
-    /// An operator has the disk of a pod replaced by that of the empty pod that waits.
+    /// An operator asks to replace a pod's lost disk with the empty disk that waits to join.
     Replace {
         pod: PodId,
         client: ClientId,
@@ -40,7 +40,7 @@ pub enum Event {
         reply: oneshot::Sender<Reply>,
     },
     Fabric(kassa_fabric::Event<Message>),
-    /// The pod is to stop: it gives what it leads to others, and serves on.
+    /// The pod will stop soon. It hands its leaderships to other pods, and keeps serving meanwhile.
     HandOver {
         done: oneshot::Sender<()>,
     },
@@ -57,18 +57,18 @@ pub enum Event {
         reply: oneshot::Sender<Level>,
     },
     Inspect(Inspection),
-    /// The result of a read beside the loop.
+    /// The result of a disk read on the reader thread.
     Read(Input),
-    /// For the operators' port of another pod.
+    /// A message for the operators' port of another pod.
     Mail {
         to: PodId,
         body: Bytes,
     },
-    /// Ends the loop after the round in hand.
+    /// Ends the loop.
     Stop,
 }
 
-/// A look at the node between two of its steps.
+/// A function that inspects the node between two of its steps.
 pub struct Inspection(pub(super) Box<Inspect>);
 type Inspect = dyn FnOnce(&mut Node, Time) + Send + Sync;
 
@@ -78,14 +78,14 @@ impl fmt::Debug for Inspection {
     }
 }
 
-/// Asks the pod from any task. Cheap to clone.
+/// Sends requests to the event loop from any task. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Handle {
-    /// A list, which `offer` bounds. A ring would use all of its memory in turn.
+    /// An unbounded channel, whose length `offer` limits. A bounded channel is a ring, which in time touches all of its memory.
     inbox: Sender<Event>,
     capacity: usize,
-    /// Clients that went away: apart from the inbox, since none of them may be missed when it is full. Never
-    /// more than have asked and are not answered.
+    /// Clients that have disconnected. They bypass the inbox, so that none is missed when the inbox is full. The list is never
+    /// longer than the number of unanswered requests.
     gone: Arc<Mutex<Vec<ClientId>>>,
     next_client: Arc<AtomicU64>,
     clock: Clock,
@@ -94,9 +94,8 @@ pub struct Handle {
 }
 
 impl Handle {
-    /// A handle and the inbox that it fills, of `capacity` events; clients may fill half of it, so
-    /// that a flood of them never costs a link. Closed until [`Readiness::open`] is called: whoever
-    /// reads the inbox (the event loop, or a test that plays it) does that when it starts.
+    /// Creates a handle and its inbox of `capacity` events. Clients may fill only half of the inbox, so that a flood of requests
+    /// never resets a link. Requests are rejected until the reader of the inbox calls [`Readiness::open`].
     #[must_use]
     pub fn channel(capacity: usize, clock: Clock) -> (Self, Receiver<Event>) {
         let (inbox, events) = unbounded();
@@ -115,14 +114,13 @@ impl Handle {
         (handle, events)
     }
 
-    /// Hands `request` over at once, before the returned future is polled: so it is finished or never
-    /// begun. Dropping the future ends the wait, not what was begun. It resolves by `wait` from now
-    /// on, give or take a round of the loop.
+    /// Submits `request` at once, before the returned future is polled. Dropping the future ends the wait, but does not undo the
+    /// request. The future resolves within `wait`, give or take a round of the loop.
     pub fn ask(&self, request: Request, wait: Duration) -> impl Future<Output = Outcome> + use<> {
         self.ask_for_reply(request, wait).map(|reply| reply.outcome)
     }
 
-    /// As [`Self::ask`], for a caller that shows orders and has to know whether one is stale.
+    /// Like [`Self::ask`], but also says whether a cart in the answer may be stale.
     pub fn ask_for_reply(&self, request: Request, wait: Duration) -> impl Future<Output = Reply> + use<> {
         let asked = if self.readiness.aside.load(Ordering::Acquire) {
             Err(Outcome::Unavailable)
@@ -134,14 +132,14 @@ impl Handle {
         wait_for_reply(asked)
     }
 
-    /// Has the disk of a pod replaced; see [`Self::ask`].
+    /// Asks to replace a pod's lost disk. The future behaves like that of [`Self::ask`].
     pub fn replace(&self, pod: PodId, wait: Duration) -> impl Future<Output = Outcome> + use<> {
         let asked =
             self.submit(wait, |client, deadline, reply| Event::Replace { pod, client, deadline, reply });
         wait_for_reply(asked).map(|reply| reply.outcome)
     }
 
-    /// Hands over an event that has no answer. Whether the loop runs, and had room for it.
+    /// Submits an event without waiting for an answer. Returns `false` if the loop is not running or the inbox is full.
     pub fn tell(&self, event: Event) -> bool {
         self.readiness.open.load(Ordering::Acquire) && self.offer(event).is_ok()
     }
@@ -153,7 +151,7 @@ impl Handle {
         answer.await.ok()
     }
 
-    /// What `look` finds in the node. Customers wait while it runs.
+    /// Runs `look` on the event loop, and returns its result. Keep `look` short, since all requests wait meanwhile.
     pub async fn inspect<R: Send + 'static>(
         &self,
         look: impl FnOnce(&mut Node, Time) -> R + Send + Sync + 'static,
@@ -164,7 +162,7 @@ impl Handle {
         .await
     }
 
-    /// Threads that call this at once may each add one event too many.
+    /// Adds an event unless the inbox is full. Concurrent callers may each exceed the capacity by one event.
     #[expect(clippy::result_large_err, reason = "a link gets its event back")]
     fn offer(&self, event: Event) -> Result<(), TrySendError<Event>> {
         if self.inbox.len() < self.capacity {
@@ -178,23 +176,23 @@ impl Handle {
         &self,
         wait: Duration,
         event: impl FnOnce(ClientId, Time, oneshot::Sender<Reply>) -> Event,
-    ) -> Result<Asked, Outcome> {
+    ) -> Result<ReplyReceiver, Outcome> {
         if !self.readiness.open.load(Ordering::Acquire) {
             return Err(Outcome::Unavailable);
         }
         let client = ClientId(self.next_client.fetch_add(1, Ordering::Relaxed));
         let (reply, answer) = oneshot::channel();
         match self.offer(event(client, self.clock.now() + span(wait), reply)) {
-            Ok(()) => Ok(Asked { client: Some(client), answer, gone: self.gone.clone() }),
+            Ok(()) => Ok(ReplyReceiver { client: Some(client), answer, gone: self.gone.clone() }),
             Err(TrySendError::Full(_)) => Err(Outcome::Overloaded),
             Err(TrySendError::Disconnected(_)) => Err(Outcome::Unavailable),
         }
     }
 
-    /// Whether clients should be sent to this pod; else why not, for people.
+    /// Checks whether clients should be sent to this pod.
     ///
     /// # Errors
-    /// The reasons, at least one.
+    /// The reasons why the pod is not ready, as text for operators.
     pub fn ready(&self) -> Result<(), Vec<String>> {
         if self.is_stopping() {
             return Err(vec!["this pod is stopping".to_owned()]);
@@ -203,7 +201,7 @@ impl Handle {
         if reasons.is_empty() { Ok(()) } else { Err(reasons) }
     }
 
-    /// Where the loop publishes its figures.
+    /// Where the loop publishes its metrics.
     #[must_use]
     pub const fn board(&self) -> &Arc<Board> {
         &self.board
@@ -215,10 +213,20 @@ impl Handle {
         self.inbox.len()
     }
 
+    /// Starts the pod's links, which deliver to this inbox: see [`kassa_fabric::start`].
+    ///
+    /// The links' tasks and the decoding of messages are generic. This function has them compiled in this optimized crate, and not
+    /// in the caller's.
+    #[inline(never)]
+    pub fn start_links(&self, port: TcpListener, hello: Hello, peers: Network, faults: Arc<Faults>) -> Links {
+        let handle = self.clone();
+        kassa_fabric::start(port, hello, peers, faults, Box::new(move |event| handle.deliver(event)))
+    }
+
     /// Puts an event of the fabric into the inbox, without waiting.
     ///
     /// # Errors
-    /// Gives the event back if there is no room. Once the loop has ended it takes all, for nobody.
+    /// Returns the event if the inbox is full. Once the loop has ended, events are accepted and dropped.
     pub fn deliver(&self, event: kassa_fabric::Event<Message>) -> Result<(), kassa_fabric::Event<Message>> {
         match self.offer(Event::Fabric(event)) {
             Err(TrySendError::Full(Event::Fabric(event))) => Err(event),
@@ -232,8 +240,8 @@ impl Handle {
         std::mem::take(&mut *self.gone.lock())
     }
 
-    /// The pod is to stop: from now on it is not ready, and gives what it leads to others, while it serves on.
-    /// Resolves once it leads nothing that another could lead.
+    /// Begins an orderly stop: the pod reports that it is not ready, and hands over its leaderships while it keeps serving.
+    /// Resolves once the pod leads no shard that another pod could lead.
     pub async fn hand_over(&self) {
         self.readiness.stop();
         let (done, handed_over) = oneshot::channel();
@@ -250,7 +258,7 @@ impl Handle {
 
     /// Asks the loop to end, also if the inbox is full.
     pub fn stop(&self) {
-        // An error means that there is no loop any more: what was asked for.
+        // An error means that the loop has ended already.
         let _ = self.inbox.send(Event::Stop);
     }
 
@@ -266,17 +274,17 @@ impl Handle {
 }
 
 /// A client that waits for its answer.
-struct Asked {
-    /// Until it is answered.
+struct ReplyReceiver {
+    /// `None` once the client has its answer.
     client: Option<ClientId>,
     answer: oneshot::Receiver<Reply>,
     gone: Arc<Mutex<Vec<ClientId>>>,
 }
 
-async fn wait_for_reply(asked: Result<Asked, Outcome>) -> Reply {
+async fn wait_for_reply(asked: Result<ReplyReceiver, Outcome>) -> Reply {
     match asked {
         Ok(mut asked) => {
-            // A loop that ended with the request in hand may have sent it on.
+            // The loop may have forwarded the request before it ended, so the outcome is unknown.
             let reply = (&mut asked.answer).await.unwrap_or_else(|_| Outcome::Unknown.into());
             asked.client = None;
             reply
@@ -285,13 +293,13 @@ async fn wait_for_reply(asked: Result<Asked, Outcome>) -> Reply {
     }
 }
 
-impl Drop for Asked {
+impl Drop for ReplyReceiver {
     fn drop(&mut self) {
         self.gone.lock().extend(self.client);
     }
 }
 
-/// What the pod says of itself to health checks: readable at any time, however busy the loop is.
+/// The pod's answer to health checks. It can be read at any time, however busy the loop is.
 #[derive(Debug, Default)]
 pub struct Readiness {
     open: AtomicBool,
@@ -301,28 +309,28 @@ pub struct Readiness {
 }
 
 impl Readiness {
-    /// From now on somebody reads the inbox.
+    /// Starts accepting requests. The reader of the inbox calls this.
     pub fn open(&self) {
         self.open.store(true, Ordering::Release);
     }
 
-    /// From now on nobody does: clients are told that nothing was done.
+    /// Stops accepting requests. Later clients are told that the pod is unavailable.
     pub fn close(&self, reason: &str) {
         self.open.store(false, Ordering::Release);
         self.publish(vec![reason.to_owned()]);
     }
 
-    /// From now on no clients should be sent here; those that come are served all the same.
+    /// Makes health checks fail from now on. Requests that still arrive are served.
     pub fn stop(&self) {
         self.stopping.store(true, Ordering::Release);
     }
 
-    /// Why no clients should be sent here; nothing if they should.
+    /// Sets the reasons why the pod is not ready. An empty list means that it is ready.
     pub fn publish(&self, reasons: Vec<String>) {
         *self.reasons.lock() = reasons;
     }
 
-    /// Whether clients are put off to other pods, which are faster by far.
+    /// Sets whether this pod rejects requests, so that the proxy sends them to a much faster pod.
     pub fn stand_aside(&self, aside: bool) {
         self.aside.store(aside, Ordering::Release);
     }
@@ -365,7 +373,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_dropped_wait_is_told() {
-        // However full the inbox is.
+        // The disconnect is recorded even if the inbox is full.
         let (handle, events) = Handle::channel(2, Clock::start());
         handle.readiness().open();
         let asked = handle.ask(request(), WAIT);

@@ -1,16 +1,25 @@
-//! The event loop around [`kassa_node`]: the only part that touches storage and fabric.
+//! Runs a [`kassa_node::Node`] on a real disk, network and clock.
+//!
+//! The node does no IO. One thread, the event loop, gives the node its inputs and carries out the effects. Each pass of the loop
+//! is a *round*: it takes all waiting inputs, writes at most one log record, and sends the resulting messages. A message that
+//! depends on the log record leaves only after the record is synced.
 //!
 //! # Layout
-//! [`handle`] is how tasks reach the loop, [`event_loop`] the loop, [`recovered`] what it starts with, [`persist`] its way to the disk,
-//! [`stores`] what lies there; [`faults`] is what may be made ill on purpose; [`clock`] reads the time, `news` tells the log what changed, [`figures`] tells monitoring how it goes.
+//! - [`handle`]: how HTTP handlers and links send events to the loop.
+//! - [`recovered`]: replays the log at a start.
+//! - [`event_loop`]: the loop itself.
+//! - [`stores`] opens and reads the log and the tables, [`persist`] writes them, and `reader` reads old ledger pages.
+//! - [`clock`]: the monotonic clock and the wall clock.
+//! - [`metrics`], `event_log` and [`version`]: what operators see.
+//! - [`faults`] and [`failpoint`]: faults and crashes that tests inject.
 
 pub mod clock;
+mod event_log;
 pub mod event_loop;
 pub mod failpoint;
 pub mod faults;
-pub mod figures;
 pub mod handle;
-mod news;
+pub mod metrics;
 pub mod persist;
 mod reader;
 pub mod recovered;
@@ -18,3 +27,5 @@ pub mod stores;
 pub mod version;
 
 pub use handle::Handle;
+#[doc(hidden)]
+pub use metrics as figures;

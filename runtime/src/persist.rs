@@ -1,4 +1,4 @@
-//! Makes a round's commit durable: the one way to the disk.
+//! Makes a round's commit durable. A running pod writes its stores only here.
 //!
 //! The event loop writes the log record. A thread of its own writes the tables, one store after the other.
 
@@ -18,7 +18,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// How long each store took.
+/// How long the write to each store took.
 type Written = Result<Vec<(&'static str, Duration)>, CommitError>;
 
 pub struct Writer {
@@ -31,13 +31,13 @@ pub struct Writer {
     ended: Receiver<Written>,
     thread: JoinHandle<()>,
     written: Cost,
-    /// How long what was synced took, by store.
+    /// The durations of synced writes, by store.
     pub syncs: BTreeMap<&'static str, Histogram>,
 }
 
 impl Writer {
     /// # Errors
-    /// If its thread cannot be started.
+    /// If the thread that writes the tables cannot be started.
     pub fn start(Stores { log, tables, .. }: Stores, disk: SlowDisk) -> std::io::Result<Self> {
         let ((begin, begun), (end, ended)) = (bounded(1), bounded(1));
         let thread = std::thread::Builder::new().name("kassa-tables".to_owned()).spawn({
@@ -48,7 +48,7 @@ impl Writer {
         Ok(Self { log, tables, disk, writing: None, begin, ended, thread, written, syncs })
     }
 
-    /// Returns once all of the commit is on the disk that anything waits for.
+    /// Writes the commit. Waits for the log record if `sync` is set, and for the tables unless `in_background` is set.
     ///
     /// # Errors
     /// If the disk fails. The caller stops the process at once.
@@ -71,7 +71,8 @@ impl Writer {
         if !tables.is_empty() {
             for (_, changes) in &mut tables {
                 changes.sort();
-                // An idempotency key may expire here, and be changed by a copy too. Its deletion comes first, and stays.
+                // One commit may both expire an idempotency key and install it from a snapshot. The deletion sorts first and
+                // wins.
                 changes.dedup_by(|(shard, (key, _)), (of, (before, _))| shard == of && key == before);
             }
             *self.tables.pending.write() = tables;
@@ -143,7 +144,8 @@ fn write_pending(tables: &Tables, disk: &SlowDisk) -> Written {
         let changes =
             changes.iter().map(|(shard, (key, value))| (number(*shard), &key[..], value.as_deref()));
         tables.of(*module).commit(changes, true)?;
-        // After the store's position has moved: a copy of it that lacks a shard must not pass beside an older log.
+        // Clear only after the store's position has advanced. A copy of the store that lacks the shard is then refused if it is
+        // combined with an older log.
         if !cleared.is_empty() {
             tables.of(*module).clear(&cleared.iter().map(|(shard, _)| number(*shard)).collect::<Vec<_>>())?;
         }

@@ -8,7 +8,7 @@ use std::io;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-/// More reads than these are dropped, and their calls repeated later. One poll of the feed makes a read for each shard.
+/// The most reads in the queue. Further reads are dropped, and their callers retry. One poll of the feed reads each shard once.
 const QUEUED_MAX: usize = 256;
 
 pub struct Reader {

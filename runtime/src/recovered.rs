@@ -67,7 +67,7 @@ impl Recovered {
         self.node
     }
 
-    /// What the disk holds of all disks' pasts.
+    /// The histories of all disks, as this disk has recorded them.
     #[must_use]
     pub fn timelines(&self) -> Timelines {
         self.node.timelines().clone()
@@ -79,7 +79,7 @@ impl Recovered {
         self.node.peers()
     }
 
-    /// The others have nothing against this disk, and know that of all. What this pod says of them from now on.
+    /// Call this once the peers have accepted this disk. Merges the disk histories `heard` from them, and returns the result.
     pub fn take_part(&mut self, now: Time, heard: &Timelines) -> Timelines {
         self.node.take_part(now, heard);
         self.node.timelines().clone()

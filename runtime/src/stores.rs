@@ -1,4 +1,4 @@
-//! The pod's log and the tables of its modules, and how a shard finds its place in them.
+//! Opens the pod's log and the tables of its modules, and maps each shard to its store.
 
 use bytes::Bytes;
 use kassa_contract::exit::fail_stop;
@@ -12,8 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The cluster group's shard number in the payment store: no payment shard has it, and the one above
-/// is the store's own.
+/// The cluster group's shard number in the payment store. No payment shard has this number, and the store reserves `u16::MAX`.
 const CLUSTER_SHARD_NO: u16 = u16::MAX - 1;
 /// The most shards of a module, so that none has the number of the cluster group.
 pub const SHARDS_MAX: u16 = 1024;
@@ -26,7 +25,7 @@ pub struct Stores {
     pub tables: Arc<Tables>,
 }
 
-/// One store a module; the cluster group lives in payment's.
+/// One store for each module. The cluster group lives in the payment store.
 pub struct Tables {
     order: Store,
     stock: Store,
@@ -35,18 +34,18 @@ pub struct Tables {
     pub(super) pending: RwLock<kassa_node::Tables>,
 }
 
-/// Where the log is.
+/// The name of the log's directory.
 pub const JOURNAL: &str = "journal";
 /// All stores of a pod, by the name of their directories.
 pub const NAMES: [&str; 4] = [JOURNAL, "order", "stock", "payment"];
 
-/// Where the stores of a pod lie under its directory.
+/// The directories of a pod's stores.
 #[must_use]
 pub fn directories(pod_directory: &Path) -> Vec<PathBuf> {
     NAMES.iter().map(|name| pod_directory.join(name)).collect()
 }
 
-/// How the files that this process may open are divided, so that clients never take those of the stores.
+/// Divides the process's limit on open files, so that client connections never use up the files that the stores need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OpenFiles {
     pub each_store: usize,
@@ -54,10 +53,10 @@ pub struct OpenFiles {
 }
 
 impl OpenFiles {
-    /// Journals, links, the operators' port, and clients that are told to come back.
+    /// Files reserved for journals, links, the operators' port, and connections that are being turned away.
     const OTHERS: usize = 256;
 
-    /// As the limit is now.
+    /// Divides the current limit.
     #[must_use]
     pub fn now() -> Self {
         Self::of(getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX))
@@ -71,18 +70,18 @@ impl OpenFiles {
     }
 }
 
-/// The stores of a pod, locked and found whole. Nothing in them has been changed.
+/// The stores of a pod, locked and checked for damage. Nothing in them has been changed yet.
 pub struct InspectedStores {
     pub log: InspectedLog,
-    /// Of orders, stock and payment.
+    /// The order, stock and payment stores.
     modules: [Inspected; 3],
 }
 
 impl Stores {
-    /// Opens the stores side by side. Those of a pod that has formed must be there.
+    /// Opens the stores in parallel. If the pod's cluster has `formed`, the stores must exist already.
     ///
     /// # Errors
-    /// If one is not whole, or in use.
+    /// If a store is damaged, missing or in use.
     pub fn open(
         pod_directory: &Path,
         pod: PodId,
@@ -92,10 +91,10 @@ impl Stores {
         Self::inspect(pod_directory, pod, formed, stall_max)?.open()
     }
 
-    /// The first half of [`Self::open`].
+    /// Locks and checks the stores without changing them. This is the first half of [`Self::open`].
     ///
     /// # Errors
-    /// As above.
+    /// If a store is damaged, missing or in use.
     pub fn inspect(
         pod_directory: &Path,
         pod: PodId,
@@ -106,11 +105,11 @@ impl Stores {
         InspectedStores::of(NAMES.map(|name| pod_directory.join(name)), options)
     }
 
-    /// Opens private copies of the stores of a pod that has formed, which go to the first of the `places` that takes them. The
-    /// copies must outlive the stores. Of each store about `checked_bytes` of table files are compared with their checksums first.
+    /// Copies a pod's stores to the first of the `places` that can hold them, and opens the copies. Keep the returned copies
+    /// until the stores are closed. In each store, about `checked_bytes` of table files are first compared with their checksums.
     ///
     /// # Errors
-    /// As above, or if no place takes the copies.
+    /// If a store is damaged, missing or in use, or if no place can hold the copies.
     pub fn open_copies(
         pod_directory: &Path,
         places: &[PathBuf],
@@ -128,7 +127,7 @@ impl Stores {
 }
 
 impl InspectedStores {
-    /// All stores are found whole before any is opened, so a start that is refused changes none of them.
+    /// Checks all stores before any is opened, so that a refused start changes none of them.
     fn of(
         [journal, order, stock, payment]: [PathBuf; 4],
         given: impl Fn() -> Options + Sync,
@@ -140,14 +139,14 @@ impl InspectedStores {
         };
         let log = Log::inspect(&journal, options())?;
         let modules = [(order, options()), (stock, options().small()), (payment, options())];
-        let [order, stock, payment] = at_once(modules, |(dir, options)| Store::inspect(&dir, options));
+        let [order, stock, payment] = in_parallel(modules, |(dir, options)| Store::inspect(&dir, options));
         Ok(Self { log, modules: [order?, stock?, payment?] })
     }
 
     /// # Errors
     /// If a store cannot be opened or written.
     pub fn open(self) -> Result<Stores, OpenError> {
-        let [order, stock, payment] = at_once(self.modules, Inspected::open);
+        let [order, stock, payment] = in_parallel(self.modules, Inspected::open);
         let tables = Tables { order: order?, stock: stock?, payment: payment?, pending: RwLock::default() };
         let (log, records) = self.log.open()?;
         Ok(Stores { log, records, tables: Arc::new(tables) })
@@ -165,7 +164,7 @@ impl Tables {
         }
     }
 
-    /// The changes that a scan has to put over what the store has.
+    /// The unwritten changes that a scan must merge with the stored records.
     fn pending_under(&self, shard: Shard, prefix: &[u8], after: Option<&[u8]>) -> Vec<Change> {
         changes_from(&self.pending.read(), shard, prefix)
             .take_while(|(key, _)| key.starts_with(prefix))
@@ -188,7 +187,7 @@ fn changes_from<'a>(
     })
 }
 
-/// The number under which a shard's records lie in its store.
+/// The shard's number within its store.
 #[must_use]
 pub fn number(shard: Shard) -> u16 {
     match shard.module {
@@ -205,10 +204,8 @@ impl Disk for Tables {
         {
             return value.clone();
         }
-        match self.of(shard.module).get(number(shard), key) {
-            Ok(value) => value,
-            Err(error) => fail_stop(&format!("{shard}: {error}")),
-        }
+        let stored = self.of(shard.module).get(number(shard), key);
+        stored.unwrap_or_else(|error| fail_stop(&format!("{shard}: {error}")))
     }
 
     fn scan(&self, shard: Shard, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<(Bytes, Bytes)> {
@@ -238,8 +235,11 @@ impl Disk for Tables {
     }
 }
 
-/// Does the same to each on a thread of its own.
-fn at_once<T: Send, R: Send, const N: usize>(each: [T; N], work: impl Fn(T) -> R + Copy + Send) -> [R; N] {
+/// Runs `work` on each value, on one thread per value.
+fn in_parallel<T: Send, R: Send, const N: usize>(
+    each: [T; N],
+    work: impl Fn(T) -> R + Copy + Send,
+) -> [R; N] {
     std::thread::scope(|scope| {
         let threads = each.map(|one| scope.spawn(move || work(one)));
         threads.map(|thread| thread.join().expect("a panic has ended the process"))

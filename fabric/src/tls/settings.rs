@@ -1,4 +1,4 @@
-//! What the certificate files mean to rustls, and what may be wrong with them.
+//! Checks the certificate files, and builds the rustls configurations from them.
 
 use super::{Files, NAME};
 use rustls::client::{Resumption, WebPkiServerVerifier, danger::ServerCertVerifier, verify_server_name};
@@ -15,7 +15,7 @@ use std::time::{Duration, UNIX_EPOCH};
 /// The latest time that a certificate can name: the end of the year 9999, in seconds since 1970.
 const END_OF_TIME_S: u64 = 253_402_300_799;
 
-/// What is wrong with which file.
+/// A problem with one of the certificate files.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{path}: {why}")]
 pub struct TlsError {
@@ -38,7 +38,7 @@ impl TlsError {
     }
 }
 
-/// What the three files hold.
+/// The contents of the CA, certificate and key files.
 #[derive(PartialEq, Eq)]
 pub struct Contents {
     ca: Vec<u8>,
@@ -51,7 +51,8 @@ impl Contents {
         Self { ca: ca.into(), cert: cert.into(), key: key.into() }
     }
 
-    /// Reads them as of one moment: Kubernetes replaces all at once, and a key goes with its certificate only.
+    /// Reads the files until two readings agree. Kubernetes may replace them in the middle of a reading, and the key must match
+    /// the certificate.
     pub fn read(files: &Files) -> Result<Self, TlsError> {
         let mut contents = Self::read_once(files)?;
         loop {
@@ -69,7 +70,7 @@ impl Contents {
     }
 }
 
-/// How links are encrypted and peers are judged, on both ends.
+/// The TLS configurations for dialing and for accepting.
 pub struct Settings {
     pub client: Arc<ClientConfig>,
     pub server: Arc<ServerConfig>,
@@ -81,9 +82,10 @@ pub struct Settings {
 /// The dates of intermediate CAs count. Those of the CAs in `ca.crt` do not: rustls trusts them for as long as they are listed.
 #[derive(Clone, Copy, Debug)]
 pub struct Validity {
-    /// A second in which the certificate is accepted: the first one, if that was yet to come when the files were read.
+    /// A time at which the certificate is valid. If it was not valid yet when the files were read, this is its first valid
+    /// second.
     pub accepted_at_s: u64,
-    /// The last one.
+    /// The last second in which the certificate is valid.
     pub expires_at_s: u64,
 }
 
@@ -102,7 +104,8 @@ impl Validity {
             };
         }
         verify(accepted_at_s)?;
-        // Errors would not do for the end: a file may offer several chains, and the one that lasts longest counts.
+        // Find the expiry by bisection. An error's date is not enough: a file may offer several chains, and the longest-lived one
+        // counts.
         let (mut expires_at_s, mut refused_at_s) = (accepted_at_s, END_OF_TIME_S + 1);
         while expires_at_s + 1 < refused_at_s {
             let middle = expires_at_s.midpoint(refused_at_s);
@@ -118,7 +121,7 @@ impl Validity {
 
 impl Settings {
     /// # Errors
-    /// If the peers could not accept what `contents` hold, other than for the date.
+    /// If peers would refuse these files for any reason other than their dates.
     pub fn new(contents: &Contents, files: &Files, now_s: u64) -> Result<Self, TlsError> {
         let chain = certificates(&contents.cert, &files.cert)?;
         let key = PrivateKeyDer::from_pem_slice(&contents.key)
@@ -133,13 +136,13 @@ impl Settings {
         let servers = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone())
             .build()
             .map_err(|error| in_ca(&error))?;
-        // A stranger need not be told whose certificate it lacks.
+        // Do not reveal the names of the CAs to strangers.
         let clients = WebPkiClientVerifier::builder_with_provider(roots, provider.clone())
             .clear_root_hint_subjects()
             .build()
             .map_err(|error| in_ca(&error))?;
 
-        // As the peers will, but for the date.
+        // Verify this pod's certificate as its peers will, at a given time.
         let verify = |at_s| {
             let at = UnixTime::since_unix_epoch(Duration::from_secs(at_s));
             servers.verify_server_cert(&chain[0], &chain[1..], &name(), &[], at)?;
@@ -175,7 +178,7 @@ impl Settings {
     }
 }
 
-/// Both ends are kassa, so that one suite and one way to agree on keys suffice: those that cost the least.
+/// Both ends are kassa, so only the cheapest cipher suite and key exchange are offered.
 #[must_use]
 #[expect(
     deprecated,
@@ -189,11 +192,11 @@ pub fn provider() -> CryptoProvider {
     }
 }
 
-fn name() -> ServerName<'static> {
+pub fn name() -> ServerName<'static> {
     ServerName::try_from(NAME).expect("it is a DNS name")
 }
 
-/// At least one certificate.
+/// Parses a PEM file, which must hold at least one certificate.
 fn certificates(pem: &[u8], path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     let found = found.map_err(|error| TlsError::new(path, format!("it is not in PEM format: {error:?}")))?;
@@ -235,7 +238,7 @@ fn is_other_name(why: &CertificateError) -> bool {
     matches!(why, CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. })
 }
 
-/// Why there is no link, in the words of whoever runs the pods.
+/// Explains a TLS error to an operator.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the rest says of itself what it is")]
 pub fn explain(error: &Error) -> String {
     match error {
@@ -252,7 +255,8 @@ pub fn explain(error: &Error) -> String {
     }
 }
 
-/// That a client's certificate is for the name of pods: rustls looks at no name, and the CA may sign for others too.
+/// Checks that a client's certificate is for [`NAME`]. rustls does not check clients' names, and the CA may also sign
+/// certificates for other services.
 pub fn check_name(chain: Option<&[CertificateDer<'_>]>) -> Result<(), Error> {
     let certificate = chain.and_then(<[_]>::first).ok_or(Error::NoCertificatesPresented)?;
     verify_server_name(&ParsedCertificate::try_from(certificate)?, &name())

@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// What only monitoring asks for; `Status` has the rest.
 #[derive(Clone, Debug, Default)]
-pub struct Figures {
+pub struct NodeMetrics {
     pub counts: Counts,
     /// Shards of each module, held here or not.
     pub shards: u16,
@@ -189,14 +189,14 @@ impl Node {
     }
 
     #[must_use]
-    pub fn figures(&self, now: Time) -> Figures {
+    pub fn figures(&self, now: Time) -> NodeMetrics {
         let participants = || self.shards.stock().map(|stock| stock.participant());
         let mut lag = BTreeMap::new();
         for group in self.shards.groups() {
             let most: &mut u64 = lag.entry(group.shard().module).or_default();
             *most = group.replica().lacks().unwrap_or_default().max(*most);
         }
-        Figures {
+        NodeMetrics {
             counts: self.shards.counts(),
             shards: self.config.shards,
             reservations: participants().map(|it| it.held().0 as u64).sum(),

@@ -103,9 +103,7 @@ impl Start {
         let hello = Hello { terms, formed: heard.formed, timelines, takes_part: true, ..hello };
 
         let Self { config, handle, inbox, fabric, network, faults, .. } = self;
-        let inlet = handle.clone();
-        let deliver = Box::new(move |event| inlet.deliver(event));
-        let links = kassa_fabric::start(fabric, hello, network, faults.links, deliver);
+        let links = handle.start_links(fabric, hello, network, faults.links);
         links.refuse(heard.refused);
         let directory =
             Directory { path: config.data, identity: pod.identity, disk: faults.disk, lock: pod.lock };

@@ -1,5 +1,5 @@
-//! What monitoring is told: published by the event loop now and then, and read without asking it, so that a loop
-//! that hangs is seen to.
+//! The pod's metrics. The event loop publishes them periodically, and readers never wait for the loop. So monitoring still
+//! answers, and shows the problem, when the loop hangs.
 
 use bytes::Bytes;
 use kassa_contract::ledger::Origin;
@@ -12,32 +12,35 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
 
+#[doc(hidden)]
+pub use PodMetrics as Figures;
+
 const MAIL_MAX: usize = 256;
 
-/// The node's figures, and what it costs to run it.
+/// The node's metrics, with those of the disk, the links and the event loop.
 #[derive(Clone, Debug, Default)]
-pub struct Figures {
-    pub node: kassa_node::Figures,
+pub struct PodMetrics {
+    pub node: kassa_node::NodeMetrics,
     pub status: Status,
     pub origin: Origin,
     pub links: Vec<LinkStatus>,
     /// How long the fsyncs of each store took.
     pub syncs: BTreeMap<&'static str, Histogram>,
-    /// For how long the loop was at work, and not waiting for something to do.
+    /// The total time that the loop has spent working instead of waiting.
     pub busy: Duration,
 }
 
-/// Where they are published.
+/// What the event loop shares with the operators' port: the latest metrics, and messages from other pods.
 #[derive(Debug, Default)]
 pub struct Board {
-    newest: Mutex<Option<(Instant, Arc<Figures>)>>,
-    /// Of checkouts: how long an answer that the loop knows takes to reach the task of its client.
+    newest: Mutex<Option<(Instant, Arc<PodMetrics>)>>,
+    /// How long the answer to a checkout takes from the event loop to the task that serves the client.
     pub answers: Mutex<Histogram>,
     mailbox: Mutex<Option<mpsc::Sender<(PodId, Bytes)>>>,
 }
 
 impl Board {
-    /// What the operators' ports of other pods send to this one's, from now on.
+    /// Starts receiving the messages that the operators' ports of other pods send to this pod.
     pub fn open_mailbox(&self) -> mpsc::Receiver<(PodId, Bytes)> {
         let (mailbox, mail) = mpsc::channel(MAIL_MAX);
         *self.mailbox.lock() = Some(mailbox);
@@ -46,18 +49,18 @@ impl Board {
 
     pub(super) fn deliver_mail(&self, from: PodId, body: Bytes) {
         if let Some(mailbox) = &*self.mailbox.lock() {
-            // Without room it is lost, as on a link that is down.
+            // If the mailbox is full, the message is lost, as on a link that is down.
             let _ = mailbox.try_send((from, body));
         }
     }
 
-    pub fn publish(&self, figures: Figures) {
-        *self.newest.lock() = Some((Instant::now(), Arc::new(figures)));
+    pub fn publish(&self, metrics: PodMetrics) {
+        *self.newest.lock() = Some((Instant::now(), Arc::new(metrics)));
     }
 
-    /// The newest, and when they were; none before the loop has begun.
+    /// The latest metrics, and when they were published. `None` until the loop has started.
     #[must_use]
-    pub fn newest(&self) -> Option<(Instant, Arc<Figures>)> {
+    pub fn newest(&self) -> Option<(Instant, Arc<PodMetrics>)> {
         self.newest.lock().clone()
     }
 }

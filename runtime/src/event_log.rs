@@ -1,4 +1,4 @@
-//! What changed about the pod, told in the log: one line an event.
+//! Logs changes of the pod's leadership and readiness, and slow rounds. Each event gets one line.
 
 use kassa_contract::status::{Status, WaitingStatus};
 use kassa_protocols::ids::PodId;
@@ -19,12 +19,12 @@ pub struct RoundTimes {
     pub writing: Duration,
 }
 
-/// Remembers what was told last.
-#[derive(Debug)]
-pub struct News {
+/// Remembers the state that was last logged, so that only changes are logged.
+#[derive(Debug, Default)]
+pub struct EventLog {
     me: PodId,
     leads: BTreeMap<String, BTreeSet<u16>>,
-    /// Empty pods that this pod is to have refilled, and what keeps it from that.
+    /// The empty pods that are due for an automatic refill, each with what blocks the refill, if anything does.
     waiting: BTreeMap<u8, Option<String>>,
     not_ready: Option<Vec<String>>,
     too_wide: Option<String>,
@@ -32,40 +32,32 @@ pub struct News {
     long_round: Option<(Instant, Duration)>,
 }
 
-impl News {
-    #[must_use]
-    pub const fn new(me: PodId) -> Self {
-        Self {
-            me,
-            leads: BTreeMap::new(),
-            waiting: BTreeMap::new(),
-            not_ready: None,
-            too_wide: None,
-            long_round: None,
-        }
+impl EventLog {
+    pub fn new(me: PodId) -> Self {
+        Self { me, ..Self::default() }
     }
 
     /// Warns of a round that kept clients waiting, and says where its time went.
     pub fn round_ended(&mut self, began: Instant, times: RoundTimes) {
-        if self.is_long_round_news(began, times.inputs + times.timers + times.writing) {
+        if self.should_log_round(began, times.inputs + times.timers + times.writing) {
             let [inputs_ms, timers_ms, writing_ms] =
                 [times.inputs, times.timers, times.writing].map(|time| time.as_millis());
             warn!(inputs_ms, timers_ms, writing_ms, "a round of the event loop took long");
         }
     }
 
-    fn is_long_round_news(&mut self, began: Instant, took: Duration) -> bool {
-        let is_told = |(at, before)| began - at < LONG_ROUNDS_APART && took < before * 2;
-        let is_news = took >= LONG_ROUND && !self.long_round.is_some_and(is_told);
-        if is_news {
+    fn should_log_round(&mut self, began: Instant, took: Duration) -> bool {
+        let is_repeat = |(at, before)| began - at < LONG_ROUNDS_APART && took < before * 2;
+        let is_due = took >= LONG_ROUND && !self.long_round.is_some_and(is_repeat);
+        if is_due {
             self.long_round = Some((began, took));
         }
-        is_news
+        is_due
     }
 
-    /// Logs the shards that this pod leads since the last time, or leads no longer: one line a module. Warns of
-    /// empty pods that are refilled unless somebody stops them, and of more pods than shards.
-    pub fn tell(&mut self, status: &Status) {
+    /// Logs the leaderships gained and lost since the last call. Warns of empty pods that will be refilled automatically, and of
+    /// a cluster with more pods than shards.
+    pub fn log_changes(&mut self, status: &Status) {
         for line in self.lines(status) {
             info!("{line}");
         }
@@ -147,45 +139,45 @@ mod tests {
 
     #[test]
     fn leadership_is_told_once_a_change() {
-        let mut news = News::new(PodId(1));
+        let mut log = EventLog::new(PodId(1));
         let first = status(&[("stock", 1, 1), ("stock", 2, 0), ("stock", 3, 1), ("payment", 1, 1)]);
-        assert_eq!(news.lines(&first), ["leader gained: payment [1]", "leader gained: stock [1, 3]"]);
-        assert!(news.lines(&first).is_empty());
+        assert_eq!(log.lines(&first), ["leader gained: payment [1]", "leader gained: stock [1, 3]"]);
+        assert!(log.lines(&first).is_empty());
         let second = status(&[("stock", 1, 0), ("stock", 2, 1), ("stock", 3, 1)]);
         assert_eq!(
-            news.lines(&second),
+            log.lines(&second),
             ["leader lost: payment [1]", "leader gained: stock [2]", "leader lost: stock [1]"]
         );
     }
 
     #[test]
     fn a_pod_that_will_be_refilled_is_warned_of_once_and_when_that_changes() {
-        let mut news = News::new(PodId(1));
+        let mut log = EventLog::new(PodId(1));
         let status = |refilled_in_s, held_up: Option<&str>| {
             let held_up = held_up.map(str::to_owned);
             let waiting = vec![WaitingStatus { pod: 2, waited_s: 3, refilled_in_s, held_up }];
             Status { waiting, ..Status::default() }
         };
         assert!(
-            news.warnings(&status(None, None)).is_empty(),
+            log.warnings(&status(None, None)).is_empty(),
             "another pod leads, or nobody is refilled unasked"
         );
-        let lines = news.warnings(&status(Some(57), None));
+        let lines = log.warnings(&status(Some(57), None));
         assert!(lines.len() == 1 && lines[0].contains("refilled in 57 s"), "{lines:?}");
-        assert!(news.warnings(&status(Some(56), None)).is_empty());
-        assert_eq!(news.warnings(&status(Some(55), Some("pod 0 is refilled first"))).len(), 1);
-        assert!(news.warnings(&status(Some(55), Some("pod 0 is refilled first"))).is_empty());
-        assert!(news.warnings(&Status::default()).is_empty());
-        assert_eq!(news.warnings(&status(Some(60), None)).len(), 1);
+        assert!(log.warnings(&status(Some(56), None)).is_empty());
+        assert_eq!(log.warnings(&status(Some(55), Some("pod 0 is refilled first"))).len(), 1);
+        assert!(log.warnings(&status(Some(55), Some("pod 0 is refilled first"))).is_empty());
+        assert!(log.warnings(&Status::default()).is_empty());
+        assert_eq!(log.warnings(&status(Some(60), None)).len(), 1);
     }
 
     #[test]
     fn more_pods_than_shards_are_warned_of_once() {
-        let mut news = News::new(PodId(1));
+        let mut log = EventLog::new(PodId(1));
         let mut warnings = |pods, shards| {
             let plan =
                 PlanStatus { pods, payment_pods: pods, stock_pods: pods, shards, ..PlanStatus::default() };
-            news.warnings(&Status { plan, ..Status::default() })
+            log.warnings(&Status { plan, ..Status::default() })
         };
         assert_eq!([(24, 24), (3, 1), (30, 0)].map(|(pods, shards)| warnings(pods, shards).len()), [0; 3]);
         let warning = warnings(25, 24).concat();
@@ -198,17 +190,17 @@ mod tests {
 
     #[test]
     fn readiness_is_published_when_it_changes() {
-        let mut news = News::new(PodId(1));
+        let mut log = EventLog::new(PodId(1));
         let waiting = Status { not_ready: vec!["no leader".to_owned()], ..Status::default() };
-        assert!(news.readiness_changed(&waiting));
-        assert!(!news.readiness_changed(&waiting));
-        assert!(news.readiness_changed(&Status::default()));
-        assert!(news.readiness_changed(&waiting));
+        assert!(log.readiness_changed(&waiting));
+        assert!(!log.readiness_changed(&waiting));
+        assert!(log.readiness_changed(&Status::default()));
+        assert!(log.readiness_changed(&waiting));
     }
 
     #[test]
     fn long_rounds_are_logged_without_filling_the_log() {
-        let (mut news, start) = (News::new(PodId(0)), Instant::now());
+        let (mut log, start) = (EventLog::new(PodId(0)), Instant::now());
         for (at_s, took_ms, is_logged) in [
             (0, 249, false),
             (1, 300, true),
@@ -218,7 +210,7 @@ mod tests {
             (13, 300, true),
         ] {
             let (began, took) = (start + Duration::from_secs(at_s), Duration::from_millis(took_ms));
-            assert_eq!(news.is_long_round_news(began, took), is_logged, "at {at_s} s");
+            assert_eq!(log.should_log_round(began, took), is_logged, "at {at_s} s");
         }
     }
 }

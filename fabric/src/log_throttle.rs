@@ -1,4 +1,4 @@
-//! One log line an event, also when the event repeats a hundred times a second.
+//! Throttles warnings, so that an event that repeats a hundred times a second is logged once.
 
 use parking_lot::Mutex;
 use std::fmt::Display;
@@ -8,22 +8,22 @@ use tracing::warn;
 /// A repeated line is left out for this long: long enough to keep a log readable over a night with a
 /// pod down, short enough to show that it still is.
 const REPEAT_AFTER: Duration = Duration::from_secs(30);
-/// Different lines within that time, after which they are left out too: strangers can vary theirs.
+/// The most kinds of lines within [`REPEAT_AFTER`]. Without this bound, a stranger could fill the log by varying its errors.
 const LINES_MAX: usize = 16;
 
-/// Remembers what was said lately, and when.
+/// Remembers which kinds of lines were logged recently, and when.
 #[derive(Debug, Default)]
-pub struct Quiet(Mutex<Vec<(String, Instant)>>);
+pub struct LogThrottle(Mutex<Vec<(String, Instant)>>);
 
-impl Quiet {
-    /// Says `line`, unless one of its kind was said lately.
+impl LogThrottle {
+    /// Logs `line`, unless a line of the same kind was logged recently.
     pub fn warn(&self, kind: &str, line: impl Display) {
         if self.allows(kind, Instant::now()) {
             warn!(target: "kassa_fabric", "{line}");
         }
     }
 
-    /// Whether a line of this kind should be said now.
+    /// Whether a line of this kind should be logged now.
     pub fn allows(&self, kind: &str, now: Instant) -> bool {
         let mut said = self.0.lock();
         said.retain(|(_, at)| now.saturating_duration_since(*at) < REPEAT_AFTER);
@@ -34,7 +34,7 @@ impl Quiet {
         is_new
     }
 
-    /// What was said before is worth saying again: something has changed since.
+    /// Lets every kind of line be logged again. Call this when the situation has changed.
     pub fn forget(&self) {
         self.0.lock().clear();
     }
@@ -46,19 +46,19 @@ mod tests {
 
     #[test]
     fn a_line_is_said_once_per_interval() {
-        let (quiet, start) = (Quiet::default(), Instant::now());
-        assert!(quiet.allows("refused", start));
-        assert!(!quiet.allows("refused", start + REPEAT_AFTER / 2));
-        assert!(quiet.allows("silent", start + REPEAT_AFTER / 2));
-        assert!(quiet.allows("refused", start + REPEAT_AFTER));
-        quiet.forget();
-        assert!(quiet.allows("refused", start + REPEAT_AFTER));
+        let (throttle, start) = (LogThrottle::default(), Instant::now());
+        assert!(throttle.allows("refused", start));
+        assert!(!throttle.allows("refused", start + REPEAT_AFTER / 2));
+        assert!(throttle.allows("silent", start + REPEAT_AFTER / 2));
+        assert!(throttle.allows("refused", start + REPEAT_AFTER));
+        throttle.forget();
+        assert!(throttle.allows("refused", start + REPEAT_AFTER));
     }
 
     #[test]
     fn varied_lines_are_bounded_too() {
-        let (quiet, start) = (Quiet::default(), Instant::now());
-        let said = (0..100).filter(|i| quiet.allows(&i.to_string(), start)).count();
+        let (throttle, start) = (LogThrottle::default(), Instant::now());
+        let said = (0..100).filter(|i| throttle.allows(&i.to_string(), start)).count();
         assert_eq!(said, LINES_MAX);
     }
 }

@@ -135,7 +135,7 @@ fn write(data: &Path, left: &[StoppedPod], sources: &BTreeMap<Shard, usize>) -> 
     let disks = Disks::new(placement.clone(), pods.collect::<anyhow::Result<_>>()?);
     let failed = |error| fail::impossible(format!("{error}\nnothing is recovered"));
     for (&shard, pods) in &placement {
-        for page in left[sources[&shard]].node.shards().export(shard, pods, &replaced) {
+        for page in left[sources[&shard]].node.shards().export_pages(shard, pods, &replaced) {
             let changes = page.into_iter().map(|(key, value)| (key, Some(value))).collect();
             disks.write(shard, changes).map_err(failed)?;
         }

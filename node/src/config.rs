@@ -1,4 +1,4 @@
-//! What a node is told: who it is, who the others are, how each module is replicated.
+//! A node's configuration: its identity, its peers, how each module is replicated, and its time-outs and limits.
 
 use kassa_protocols::ids::{DiskId, PodId, Replacement};
 use kassa_protocols::tables::Disk;
@@ -33,18 +33,18 @@ pub struct Config {
     pub me: PodId,
     /// The pods that formed the cluster. The cluster group says who has come since.
     pub pods: Vec<PodId>,
-    /// As many have addresses: no more can come.
+    /// The number of pods with a configured address. The cluster cannot grow beyond it.
     pub pods_max: u8,
     /// The disks that the cluster formed with.
     pub disks: BTreeMap<PodId, DiskId>,
-    /// Of a pod whose disk took the place of a lost one: what was replaced by then, itself included. The
-    /// cluster group says what was replaced since, and to all others.
+    /// If this pod's disk replaced a lost one: all replacements up to and including that one. Pods learn all other replacements
+    /// from the cluster group.
     pub replaced: BTreeMap<PodId, Replacement>,
     pub shards: u16,
     pub replicas: usize,
-    /// So many of the pods hold payment and orders: the first ones ...
+    /// How many pods hold payment and carts, counted from the first pod.
     pub payment_pods: usize,
-    /// ... and so many hold stock: the last ones.
+    /// How many pods hold stock, counted from the last pod.
     pub stock_pods: usize,
     pub payment: Protocol,
     pub stock: Protocol,
@@ -67,47 +67,46 @@ pub struct Setup<'a> {
     pub now: Time,
 }
 
-/// Intervals. They decide when to ask, retry or suspect. Only `stamp_within` and `given_up_after` guard a promise.
+/// Intervals for retries and for detecting failures. Correctness depends only on `stamp_within` and `given_up_after`.
 #[derive(Clone, Copy, Debug)]
 pub struct Timing {
     pub heartbeat: Span,
     pub election: Span,
     /// How long a shard is idle before it goes quiet, and a pod before it rests.
     pub quiet_after: Span,
-    /// How long a question waits for an answer before it is asked again.
+    /// How long a call waits for its response before it is sent again.
     pub ask_again: Span,
     /// How long a majority of replicas is waited for before a read is asked of the leader.
     pub read_patience: Span,
-    /// How long an order's operation waits for a leader before any replica takes it.
+    /// How long a cart's operation waits for a leader before any replica takes it.
     pub anywhere_after: Span,
-    /// How long after a change was asked for its calls may be stamped. With the time that a request may wait for its turn, it must be
+    /// For how long after a write arrives its calls may get a new stamp. This time plus the time in the HTTP queue must be
     /// shorter than the proxy's time-out.
     pub stamp_within: Span,
-    /// When the proxy may have given this pod up, and asked another one.
+    /// The age of a request at which the proxy may have timed out and asked another pod.
     pub given_up_after: Span,
-    /// The beat on which the confirmations gathered by then are sent.
+    /// How often the collected confirmations are sent to stock.
     pub confirm_after: Span,
-    /// The beat on which the charges finished by then are logged.
+    /// How often the finished charges are logged.
     pub finish_after: Span,
     /// How often a changed watermark is sent to a stock shard that hears nothing else.
     pub watermark_every: Span,
-    /// How long an empty pod has waited when it is refilled without `kassa replace`; never if none.
+    /// How long an empty pod waits before it is refilled without `kassa replace`. `None` turns automatic refills off.
     pub replace_lost_after: Option<Span>,
 }
 
-/// Bounds; each sheds or defers what is beyond it.
+/// Limits on memory and work. Anything beyond a limit is rejected or deferred.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// Client requests that one pod holds at a time: past it, 429.
+    /// The most open requests on one pod. Further requests get status 429.
     pub requests_max: usize,
-    /// Log bytes at the most. From half of it on, the shard that needs the oldest record is checkpointed.
+    /// The size limit of the pod's log. From half of this size on, the shard that needs the oldest record is checkpointed.
     pub log_bytes_max: usize,
-    /// Records of a shard in memory beyond which it is checkpointed.
+    /// A shard is checkpointed when it has more records than this in memory.
     pub dirty_max: usize,
-    /// What the records of all shards may take of memory, about, beyond which the shard that has the most is
-    /// checkpointed.
+    /// When the records of all shards take more memory than this, the shard that takes the most is checkpointed.
     pub records_bytes_max: usize,
-    /// So many confirmations of a payment shard are sent without waiting for their beat.
+    /// A payment shard sends its confirmations early once it has collected this many.
     pub confirm_batch_max: usize,
     /// A message of the outbox ends with the delivery that reaches this size.
     pub delivery_message_bytes: usize,
@@ -115,25 +114,25 @@ pub struct Limits {
     pub expiry_backlog_bytes: usize,
     /// Chosen entries of a busy shard that its followers have not heard of: see [`paxos::Timing::untold_max`].
     pub untold_max: u64,
-    /// Edits of an order beyond which its owner folds them into lines.
+    /// When a cart has this many edits, its owner folds them into lines.
     pub order_edits_max: usize,
-    /// What a shard keeps in memory of its log for replicas that lag: those that lag further get a snapshot.
+    /// The bytes of its log that a shard keeps in memory for lagging replicas. A replica that lags further gets a snapshot.
     pub history_bytes_max: usize,
-    /// Edits of an order shard that are remembered for a replica that is away.
+    /// Edits of a cart shard that are remembered for a replica that is away.
     pub journal_entries_max: usize,
-    /// Orders that a replica asks another one for at a time, where all replicas of a pod ask at once.
+    /// How many carts a replica fetches at a time when all replicas of its pod are fetching.
     pub orders_asked_min: usize,
-    /// So many orders that a replica fetches at once are logged. More go to its tables alone.
+    /// Up to this many carts that are fetched together are logged. A larger batch is written only to the tables.
     pub orders_logged_max: usize,
-    /// An order shard with orders in so many buckets probes before it lists them.
+    /// A cart shard with this many non-empty buckets probes for differences before it lists its carts.
     pub orders_large_buckets: usize,
-    /// Record bytes of snapshots that this pod takes in, all shards together: beyond it a snapshot is given up.
+    /// The memory limit for the incoming snapshots of all shards. A snapshot that exceeds it is abandoned.
     pub copies_bytes_max: usize,
-    /// Record bytes in one chunk of a snapshot, about.
+    /// The approximate size of one chunk of a snapshot.
     pub copy_part_bytes: usize,
-    /// Chunks of a snapshot sent and not acknowledged.
+    /// The most unacknowledged chunks of a snapshot.
     pub copy_window: u32,
-    /// A change of size moves one shard of a module at a time and pauses, as long as it will end within this time.
+    /// The target duration of a resize. While a resize is on schedule, it moves one shard per module at a time, with pauses.
     pub resize_aim: Span,
 }
 
@@ -153,7 +152,7 @@ impl Default for Timing {
             election: Span::from_millis(250),
             quiet_after: Span::from_millis(500),
             ask_again: Span::from_millis(500),
-            // Some round trips and fsyncs: a replica that takes longer is ill.
+            // Several round trips and fsyncs. A healthy replica answers sooner.
             read_patience: Span::from_millis(20),
             anywhere_after: Span::from_millis(1_500),
             // nginx gives a pod up after 2 s, of which a request may wait 0.6 s for its turn.
@@ -173,7 +172,7 @@ impl Default for Limits {
             requests_max: 8_192,
             log_bytes_max: 8 << 20,
             dirty_max: 6_144,
-            // Several times what as many records of the usual size take.
+            // Several times what all shards take with `dirty_max` records of the usual size.
             records_bytes_max: 384 << 20,
             confirm_batch_max: 512,
             // Some hundred usual deliveries. One such message for each pair of 24 shards fits into the queue of a link.
@@ -189,8 +188,8 @@ impl Default for Limits {
             orders_logged_max: 128,
             orders_large_buckets: eventual::LARGE_BUCKETS,
             copies_bytes_max: 1 << 30,
-            // Together 2 MiB: far below what a link may have queued, and nothing beside it waits for
-            // more than 20 ms on a link of 1 Gbit/s; enough to keep one busy over a round trip.
+            // The window is 2 MiB. That keeps a link of 1 Gbit/s busy for a round trip, delays other messages by at most 20 ms,
+            // and is far below the limit of a link's queue.
             copy_part_bytes: 256 << 10,
             copy_window: 8,
             // With the time in which pods start, that is less than a minute.

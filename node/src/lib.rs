@@ -1,24 +1,26 @@
-//! One pod as a pure composition: `(input, time) → effects`.
+//! One pod of a cluster as a state machine without IO: `(input, time) → effects`.
 //!
-//! The same code runs in the binary, under `runtime`'s event loop, and in the simulator. The loop
-//! around it, wherever it runs, does this and nothing else:
+//! A pod routes its clients' requests to the leaders of shards, holds replicas of some shards, and leads some of those. The rules
+//! of the shop are in [`kassa_shop`], and consensus is in [`kassa_protocols`]. [`Node`] connects the two.
+//!
+//! The same code runs under the real event loop and in the simulator. Both drive a node in *rounds*:
 //!
 //! 1. wait for input until `next_wakeup`, drain what is there, *then* read the clock;
 //! 2. `step` each input (frames to oneself first), `tick`, then `flush` into one [`Round`];
-//! 3. hand `early` to the links and `replies` to the clients: they rest on what was durable before this
+//! 3. hand `early` to the links and `replies` to the clients: they depend only on what was durable before this
 //!    round; make the `commit` durable; abort the process if that fails;
 //! 4. hand `late` to the links; a frame to oneself is the first input of the next round.
 //!
-//! After each step it asks `take_replaced`: from then on frames of a disk that was replaced are not handed over.
+//! After each step, the loop calls [`Node::take_replaced`], and drops all further frames of the replaced disks.
 //!
 //! # Layout
 //! Each folder has a type that owns its state, and gets the others as arguments. A folder imports only those above it here.
 //!
 //! | folder | type | job |
 //! |---|---|---|
-//! | `io` | `Outbox`, `Routes` | messages, what a round sends and logs, and who leads which shard |
+//! | `io` | `RoundBuffer`, `Routes` | messages, what a round sends and logs, and who leads which shard |
 //! | `group` | `Group`, `Service` | one replicated shard of any module, and the calls that its leader serves |
-//! | `shards` | `Shards` | this pod's replicas of stock, payment, orders and the cluster group |
+//! | `shards` | `Shards` | this pod's replicas of stock, payment, carts and the cluster group |
 //! | `router` | `Router` | takes clients' requests to the leaders, and repeats calls until they are answered |
 //! | `wal` | `Wal`, `RollbackCheck` | the pod's log and checkpoints; notices a disk that was rolled back |
 //! | `health` | `Pace`, `Rest`, `Readiness` | which pods are slow, silent or stopping, and whether this one is idle or has caught up |
@@ -43,7 +45,7 @@ pub use group::{META, Meta};
 pub use io::{DiskRead, counts, message, trace};
 pub use message::{CallId, CallKind, Message, Part};
 pub use pod::{Node, inspect::NodeMetrics};
-pub use shards::{export, lookup, orders::Meta as OrdersMeta};
+pub use shards::{carts::Meta as OrdersMeta, export, lookup};
 pub use wal::{log, log::store_of, timelines};
 
 #[doc(hidden)]
@@ -59,26 +61,26 @@ use kassa_protocols::time::Time;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// A client's request on this pod, as the api numbers it.
+/// Identifies one request of a client on this pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ClientId(pub u64);
 
 /// What can happen to a pod.
 #[derive(Debug)]
 pub enum Input {
-    /// A client asks; `deadline` is when its wait ends.
+    /// A client's request. The client waits until `deadline`.
     Request { client: ClientId, request: Request, deadline: Time },
-    /// A client went away: its wait ends, what it began does not.
+    /// A client has disconnected. Its request may still take effect.
     Gone { client: ClientId },
     /// One frame of a peer (or of this pod itself), in the order sent.
     Frame { from: PodId, messages: Vec<Message> },
     /// The outgoing link to a peer came up or went down; on down, what was queued on it is lost.
     Link { peer: PodId, up: bool },
-    /// The empty pods that wait at this moment. To be told often, also when there are none.
+    /// The empty pods that wait to join. The runtime gives this input often, even when there are none.
     Waiting(BTreeMap<PodId, Waiting>),
     /// The process is to end soon: see [`Node::has_handed_over`].
     HandOver,
-    /// An operator wants this pod to lead nothing that another one can lead; or wants that no longer.
+    /// An operator drains this pod (`true`), so that it hands over its leaderships, or ends the drain (`false`).
     Drain(bool),
     /// An operator has marked these disks with `level`, and wants the cluster raised to it.
     Raise { level: Level, marked: BTreeMap<PodId, DiskId> },
@@ -100,15 +102,16 @@ pub const CLEAR: Change = (Bytes::new(), None);
 /// What a round has to make durable, in this order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Commit {
-    /// Of the log record; grows by one a record.
+    /// The position of the log record. Each record has the next position.
     pub position: u64,
     pub record: Bytes,
-    /// Whether anything waits for the log record: if not, it may reach the disk with a later one.
+    /// Whether the record must be synced now. If not, it may reach the disk with a later record.
     pub sync: bool,
-    /// What checkpoints write, by store. Each is on the disk before the next begins.
-    /// Those of earlier commits are on the disk before anything of this commit is written.
+    /// The changes of checkpoints, by store. Each store's changes must be durable before the next store is written. If there are
+    /// any, the tables of earlier commits must be durable before any part of this commit is written.
     pub tables: Tables,
-    /// Nothing waits for the tables. Reads see them at once, and [`Input::Written`] says when they are on the disk.
+    /// If set, the round does not wait for the tables. Reads see the changes at once, and [`Input::Written`] says when they are
+    /// durable.
     pub in_background: bool,
     /// Log records below this position are covered by tables that are on the disk already.
     pub cut_below: Option<u64>,
@@ -118,7 +121,7 @@ pub struct Commit {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reply {
     pub outcome: Outcome,
-    /// The outcome shows an order as some replica has it. The order's owner may know of later edits, or of a payment.
+    /// The outcome shows a cart as some replica has it. The cart's owner may know of later edits, or of a payment.
     pub is_stale: bool,
 }
 
@@ -128,22 +131,22 @@ impl From<Outcome> for Reply {
     }
 }
 
-/// What a round leaves to be done. See the module's top for the order.
+/// The effects of one round. The crate's documentation says in which sequence the loop carries them out.
 #[derive(Debug, Default)]
 pub struct Round {
     pub early: Vec<(PodId, Vec<Message>)>,
     pub commit: Option<Commit>,
     pub late: Vec<(PodId, Vec<Message>)>,
     pub replies: Vec<(ClientId, Reply)>,
-    /// To be run at any time, on another thread.
+    /// Disk reads, which may run at any time on another thread.
     pub reads: Vec<DiskRead>,
 }
 
-/// What one replica holds: at one position all of a shard's replicas have the same digest.
+/// The digest of one replica's records. All replicas of a shard have the same digest at the same position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Held {
     pub shard: Shard,
-    /// The index that the records reflect.
+    /// The index of the last applied log entry.
     pub position: u64,
     pub digest: u64,
 }

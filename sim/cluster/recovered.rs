@@ -166,7 +166,8 @@ impl Shop {
         let mut unfinished = [0, 0];
         for (shard, pods) in left[0].shards().placement() {
             let module = if shard.module == Module::Order { Module::Payment } else { shard.module };
-            for page in left[source(Shard { module, ..shard })].shards().export(shard, &pods, &replaced) {
+            for page in left[source(Shard { module, ..shard })].shards().export_pages(shard, &pods, &replaced)
+            {
                 disk.write(shard, page.into_iter().map(|(key, value)| (key, Some(value))).collect());
             }
             if shard.module == Module::Payment {

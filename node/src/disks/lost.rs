@@ -1,4 +1,4 @@
-//! Lost disks that are replaced though nobody types `kassa replace`.
+//! Replaces lost disks automatically, without `kassa replace`.
 //!
 //! An empty pod waits until the cluster has agreed that its disk takes the place of the known one. Where
 //! `replace_lost_after` is set, the pod that leads the cluster group asks for that once the empty pod has waited
@@ -12,12 +12,11 @@
 //!   be the one that brings the shard back.
 //! - One disk at a time: the next waits until the one before is whole.
 //!
-//! Time decides only when it is asked. What becomes of it is decided in the cluster group's log, as for
-//! `kassa replace`.
+//! Time only decides when a replacement is proposed. The cluster group's log decides the result, as for `kassa replace`.
 
 use super::DiskRegistry;
 use crate::health::Pace;
-use crate::io::Outbox;
+use crate::io::RoundBuffer;
 use crate::shards::Shards;
 use kassa_contract::status::WaitingStatus;
 use kassa_protocols::ids::{DiskId, PodId};
@@ -31,28 +30,28 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Waiting {
     pub disk: DiskId,
-    /// For how long it has been heard without a break.
+    /// For how long the pod has been heard without a break.
     pub waited: Span,
 }
 
-/// Right after a crash the dead pod's links may still seem to be up, and after a loss of power everywhere the
-/// others are yet to come. So only after this time does a leader decide, and say what keeps a pod from being refilled.
+/// How long a new leader waits before it replaces a disk, and a pod before it reports what blocks a refill. Right after a crash,
+/// a dead pod's links may still seem to be up. After a power failure, other pods may still be starting.
 const SETTLED_AFTER: Span = Span::from_millis(2_000);
 
-/// What the count rests on beside who waits.
+/// The state of the cluster that decides whether a waiting pod may be refilled.
 struct Facts<'a> {
     /// Whether this pod leads the cluster group.
     leads: bool,
-    /// This pod, and those that it or another one is connected with.
+    /// This pod, and all pods that have a link with this pod or with one of its peers.
     connected: BTreeSet<PodId>,
     disks: &'a Disks,
     plan: &'a Plan,
 }
 
-/// Who waits, and how long it counts.
+/// Counts down to the automatic refill of each empty pod.
 #[derive(Debug, Default)]
 pub struct LostDisks {
-    /// How long an empty pod has to wait, if it is ever to be refilled unasked.
+    /// How long an empty pod has to wait. `None` if automatic refills are off.
     after: Option<Span>,
     leads_since: Option<Time>,
     /// When each pod was last connected with the disk that the cluster knows.
@@ -72,12 +71,12 @@ impl DiskRegistry {
         mut waiting: BTreeMap<PodId, Waiting>,
         shards: &mut Shards,
         pace: &Pace,
-        out: &Outbox,
+        out: &RoundBuffer,
     ) {
         // A pod that was just let in is still reported for a while.
         waiting.retain(|&pod, it| self.of(pod) != Some(it.disk));
         let plan = shards.plan();
-        // A pod that has nothing to lose need not wait.
+        // A pod that holds no shards has no data to lose, so it joins without waiting.
         let is_new = |pod| plan.is_wanted(pod) && !plan.holds(pod) && !out.is_up(pod);
         let newcomer = waiting.iter().find(|(pod, _)| is_new(**pod)).map(|(&pod, it)| (pod, it.disk));
         waiting.retain(|&pod, _| plan.holds(pod));
@@ -85,11 +84,8 @@ impl DiskRegistry {
         let connected = linked.chain(pace.linked_to_others(now)).collect();
         let facts = Facts { leads: shards.leads_cluster(), connected, disks: &shards.cluster().disks, plan };
         if let Some((pod, new)) = self.lost.judge(now, &waiting, &facts).or(newcomer) {
-            shards.submit_to_cluster(Command::Replace {
-                pod,
-                old: self.of(pod).unwrap_or(DiskId::NONE),
-                new,
-            });
+            let old = self.of(pod).unwrap_or(DiskId::NONE);
+            shards.submit_to_cluster(Command::Replace { pod, old, new });
         }
     }
 }
@@ -99,7 +95,7 @@ impl LostDisks {
         Self { after, ..Self::default() }
     }
 
-    /// Takes note of who waits. Gives the pod whose disk is to be replaced now, if there is one.
+    /// Updates the countdowns. Returns the pod whose disk should be replaced now, if there is one.
     fn judge(
         &mut self,
         now: Time,
@@ -131,7 +127,7 @@ impl LostDisks {
     }
 }
 
-/// Why the disk of `pod` cannot be replaced now, for people.
+/// Why the disk of `pod` cannot be replaced now, as text for operators.
 fn held_up(pod: PodId, facts: &Facts<'_>) -> Option<String> {
     if facts.connected.contains(&pod) {
         return Some("that one is connected: two pods were started with this number".to_owned());
@@ -171,7 +167,7 @@ mod tests {
         waiting: BTreeMap<PodId, Waiting>,
     }
 
-    /// Of shards that these pods hold.
+    /// A plan with one shard for each set of pods.
     fn plan(sets: Vec<Vec<PodId>>) -> Plan {
         let mut plan = Plan::default();
         let pods: Vec<PodId> = sets.iter().flatten().copied().collect();
@@ -196,7 +192,7 @@ mod tests {
     }
 
     impl Watch {
-        /// Its disk is lost, and it starts again with another one.
+        /// The pod loses its disk, and restarts with an empty one.
         fn lose(&mut self, pod: u8) {
             self.connected.remove(&PodId(pod));
             self.waiting.insert(PodId(pod), Waiting { disk: DiskId(100 + u128::from(pod)), waited: Span(0) });

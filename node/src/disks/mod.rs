@@ -1,8 +1,8 @@
 //! Which disk each pod has, as this pod knows it.
 //!
-//! The cluster group agrees on which disks were replaced (`modules::disks`). A pod that applies a replacement forgets what the lost
-//! disk had acknowledged, and has the runtime cut the links to that disk before anything else is taken in. The leaders of the
-//! pod's shards then have the lost disk go and the new one come (`placement`).
+//! The cluster group agrees on which disks were replaced ([`kassa_shop::disks`]). A pod that applies a replacement forgets what
+//! the lost disk had acknowledged, and the runtime cuts the links to that disk before the next input. The leaders of the affected
+//! shards then remove the lost disk from their members, and add the new one (`placement`).
 //!
 //! A round that applies a replacement checkpoints the cluster group, so that nothing which rests on the replacement leaves before
 //! it is durable. A pod that learns that its own disk was replaced takes part in nothing any more, since its votes would count
@@ -14,7 +14,7 @@ mod refill;
 pub use {lost::Waiting, refill::Refills};
 
 use crate::config::Config;
-use crate::io::Outbox;
+use crate::io::RoundBuffer;
 use kassa_contract::request::{NotReplaced, Op};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{DiskId, PodId, Replacement, Shard};
@@ -44,7 +44,7 @@ pub struct DiskRegistry {
     joined_as: Option<Replacement>,
     replaced: Replaced,
     /// Replacements that the runtime has not taken yet.
-    news: Vec<(PodId, Replacement)>,
+    untaken: Vec<(PodId, Replacement)>,
     lost: LostDisks,
 }
 
@@ -56,9 +56,9 @@ impl DiskRegistry {
         let (joined_as, lost) =
             (replaced.get(&me).copied(), LostDisks::new(config.timing.replace_lost_after));
         let mut registry =
-            Self { me, first: config.disks.clone(), joined_as, replaced, news: Vec::new(), lost };
+            Self { me, first: config.disks.clone(), joined_as, replaced, untaken: Vec::new(), lost };
         registry.follow(&stored);
-        registry.news.clear();
+        registry.untaken.clear();
         registry
     }
 
@@ -66,8 +66,8 @@ impl DiskRegistry {
         &self.replaced
     }
 
-    pub fn take_news(&mut self) -> Vec<(PodId, Replacement)> {
-        std::mem::take(&mut self.news)
+    pub fn take_replaced(&mut self) -> Vec<(PodId, Replacement)> {
+        std::mem::take(&mut self.untaken)
     }
 
     /// How many disks the pod has lost.
@@ -85,13 +85,14 @@ impl DiskRegistry {
         self.count(self.me) > self.joined_as.map_or(0, |own| own.count)
     }
 
-    /// Takes note of what the cluster group has `agreed` on. Gives the pods that have a new disk.
+    /// Takes note of what the cluster group has `agreed` on. Returns the pods that have a new disk.
     pub fn follow(&mut self, agreed: &Disks) -> Vec<PodId> {
         let agreed = agreed.replaced().iter().map(|(&pod, agreed)| (pod, agreed.replacement));
-        let news: Vec<_> = agreed.filter(|(pod, replacement)| replacement.count > self.count(*pod)).collect();
-        self.replaced.extend(news.iter().copied());
-        self.news.extend(&news);
-        news.into_iter().map(|(pod, _)| pod).collect()
+        let untaken: Vec<_> =
+            agreed.filter(|(pod, replacement)| replacement.count > self.count(*pod)).collect();
+        self.replaced.extend(untaken.iter().copied());
+        self.untaken.extend(&untaken);
+        untaken.into_iter().map(|(pod, _)| pod).collect()
     }
 
     /// All pods that there ever were, as far as this one knows.
@@ -99,21 +100,21 @@ impl DiskRegistry {
         plan.known().chain(self.replaced.keys().copied()).chain([self.me]).collect()
     }
 
-    /// The other pods that are needed, and those that are still connected, which have yet to hear that they are not.
-    pub fn peers(&self, plan: &Plan, out: &Outbox) -> Vec<PodId> {
+    /// The other pods that the plan needs, and those that are still connected. The latter must yet learn that they may stop.
+    pub fn peers(&self, plan: &Plan, out: &RoundBuffer) -> Vec<PodId> {
         let is_here = |pod| plan.is_wanted(pod) || plan.holds(pod) || out.is_up(pod);
         self.pods(plan).into_iter().filter(|&pod| pod != self.me && is_here(pod)).collect()
     }
 
-    /// The first of the pods that stay decide in the cluster group. All pods follow it, also those that have left: only so do they
-    /// hear that they may stop.
+    /// The holders of the cluster group. The lowest-numbered pods that stay are its voters. All other pods are learners, even
+    /// those that have left, since that is how they learn that they may stop.
     pub fn cluster_holding(&self, plan: &Plan) -> Holding {
         let held = self.pods(plan).into_iter().map(|pod| (pod, self.count(pod))).collect();
         Holding { wanted: plan.cluster_voters(), held, is_placed: true, plan: 0 }
     }
 
-    /// The number of the replica that this pod is to have, if any. A new disk first reads in the log what the lost one held. So
-    /// nothing is its own before the cluster has `agreed` on the new disk.
+    /// The number of the replica that this pod should have, if any. A new disk first replays old plans, which list the lost
+    /// disk's replicas. So the pod claims no replica until `agreed` includes its own disk.
     pub fn own_replica(&self, agreed: &Disks, holding: &Holding) -> Option<u32> {
         let known = agreed.replaced().get(&self.me).map_or(0, |disk| disk.replacement.count);
         let is_own = known >= self.joined_as.map_or(0, |own| own.count) || breaks::is("lost-replica");
@@ -126,7 +127,7 @@ impl DiskRegistry {
         pod: PodId,
         waiting: Option<DiskId>,
         cluster: &Cluster,
-        out: &Outbox,
+        out: &RoundBuffer,
     ) -> Result<Replace, NotReplaced> {
         let old = self.of(pod).ok_or(NotReplaced::UnknownPod(pod))?;
         match (waiting.filter(|waiting| *waiting != old), cluster.disks.replaced().get(&pod)) {

@@ -1,9 +1,10 @@
-//! A pod on a new disk begins a new replica of each of its shards. It tells all others how far it has come, so that operators can
-//! see it, until the cluster group has noted that the pod is whole.
+//! Tracks the refill of a pod whose disk was replaced. The pod begins a new replica of each of its shards. It reports its
+//! progress to all pods, for operators to see, until the cluster group records that the pod is *whole*, that is, has all of its
+//! data again.
 
 use super::DiskRegistry;
 use crate::io::message::{Message, Part};
-use crate::io::{Outbox, Routes};
+use crate::io::{RoundBuffer, Routes};
 use crate::shards::Shards;
 use bytes::Bytes;
 use kassa_contract::status::{DiskStatus, Refill};
@@ -21,7 +22,7 @@ pub struct Refills {
     me: PodId,
     /// The replacement by which this pod's disk joined, unless it is the pod's first.
     own: Option<Replacement>,
-    /// Records, log entries and edits of orders that have come to refill this pod, and their bytes.
+    /// Records, log entries and edits of carts that have come to refill this pod, and their bytes.
     records: u64,
     bytes: u64,
     report_at: Time,
@@ -39,7 +40,7 @@ impl Refills {
         self.own.is_some() && shards.cluster().disks.replaced().get(&self.me).is_none_or(|disk| !disk.whole)
     }
 
-    /// How far this pod has come, if its disk took the place of a lost one.
+    /// The progress of this pod's refill, if its disk has replaced a lost one.
     pub fn progress(&self, shards: &Shards) -> Option<Refill> {
         self.own?;
         // These shards count even if they move to another pod instead.
@@ -85,7 +86,7 @@ impl Refills {
         self.bytes += bytes as u64;
     }
 
-    /// Another pod reports its progress, or has a new disk and none yet.
+    /// Stores another pod's progress. `None` resets it, when that pod gets a new disk.
     pub fn note(&mut self, pod: PodId, refill: Option<Refill>) {
         self.others.remove(&pod);
         self.others.extend(refill.map(|refill| (pod, refill)));
@@ -102,7 +103,7 @@ impl Refills {
         shards: &Shards,
         disks: &DiskRegistry,
         routes: &Routes,
-        out: &mut Outbox,
+        out: &mut RoundBuffer,
     ) {
         if self.next_wakeup(shards) > now {
             return;
@@ -132,11 +133,7 @@ impl Refills {
             whole: agreed.get(&pod).is_some_and(|disk| disk.replacement == *known && disk.whole),
             refill: if pod == self.me { self.progress(shards) } else { self.others.get(&pod).copied() },
         };
-        disks
-            .replaced
-            .iter()
-            .filter(|(pod, _)| plan.is_wanted(**pod) || plan.holds(**pod))
-            .map(status)
-            .collect()
+        let staying = disks.replaced.iter().filter(|(pod, _)| plan.is_wanted(**pod) || plan.holds(**pod));
+        staying.map(status).collect()
     }
 }

@@ -1,15 +1,15 @@
-//! A refusal stays true.
+//! Keeps a delayed attempt of a request from succeeding after the client was told of a refusal.
 //!
-//! Refusals store nothing, so an earlier attempt of a request that wakes up late must not succeed behind
-//! one. A leader remembers in memory what it refused and counts its refusals; a call carries the count
-//! that its pod had last heard when the request came in. One stamped before its key's refusal, in an
-//! older ballot, or before what the leader has forgotten goes back, and its pod stamps it anew only while
-//! that client is still connected. One stamped before the oldest bucket of keys may have taken effect
-//! under a key that is forgotten: its outcome is unknown.
+//! Refusals are not stored, so an idempotency key alone cannot prevent that. Instead, a leader counts its refusals and remembers
+//! the recent ones in memory. Each call carries a [`Stamp`] with the count that the calling pod last heard.
+//!
+//! A call is *stale* if its stamp is older than a refusal of its key, is older than the refusals that the leader still remembers,
+//! or has another ballot. A stale call is sent back, and its pod stamps it again only if the client is still connected. A call
+//! that is older than the oldest stored idempotency key may have taken effect already, so its outcome is unknown.
 //!
 //! A proxy makes several attempts of one request, and may have given up the one that arrives last. So while this leader
-//! remembers the refusal, it gives the same answer to all attempts of that request, however they are stamped. Edits of an
-//! order are judged anew: another replica may have taken one meanwhile.
+//! remembers the refusal, it gives the same answer to all attempts of that request, however they are stamped. Edits of a
+//! cart are judged anew: another replica may have taken one meanwhile.
 
 use crate::io::message::{CallId, Stamp};
 use kassa_contract::request::{Refusal, Request, RequestId};
@@ -19,11 +19,11 @@ use kassa_protocols::time::{ShardTime, Span};
 use kassa_shop::keys;
 use std::collections::{HashMap, VecDeque};
 
-/// Refused keys that a leader remembers; an older attempt than the oldest of them is stamped anew.
+/// The most refused keys that a leader remembers. A call stamped before the oldest of them needs a new stamp.
 const REFUSED_MAX: usize = 16_384;
-/// A key is looked up when the request is applied, up to so much later by the shard's time. Until then it must not be forgotten.
+/// The longest shard time between admitting a request and applying it. The request's key must not expire in between.
 const APPLIED_WITHIN: Span = Span::from_millis(60_000);
-/// Refused requests under one key that it remembers: the last ones.
+/// The most refused requests that a leader remembers for one key.
 const REPEATS_MAX: usize = 8;
 
 #[derive(Debug, Default)]
@@ -52,17 +52,17 @@ pub enum Verdict {
     Admitted,
     /// This very attempt is under way: its answer will come.
     Repeated,
-    /// Another attempt is under way: this one is to be asked again. Two at once could be judged apart, the
-    /// one refused and the other not.
+    /// Another attempt with this key is in progress, so the caller must retry. Of two concurrent attempts, one could be refused
+    /// and the other succeed.
     Pending,
-    /// An attempt of the same request is refused: so is this one, if this pod still leads.
+    /// An earlier attempt of this request was refused. This attempt gets the same refusal, if this pod still leads.
     Refused(Refusal),
     Stale,
     Unknown,
 }
 
 impl Admission {
-    /// A new term.
+    /// Starts afresh when this pod becomes leader.
     pub fn lead(&mut self, ballot: Ballot) {
         *self = Self { ballot, ..Self::default() };
     }
@@ -112,8 +112,8 @@ impl Admission {
         self.pending.remove(&key);
     }
 
-    /// A batch voids the keys of what it covers: attempts stamped before it go back, or a late copy of one
-    /// that took effect before the batch would take effect once more behind it.
+    /// Makes all earlier stamps stale. A batch voids the idempotency keys of the records that it replaces, so a delayed copy of
+    /// an applied request would otherwise take effect a second time.
     pub const fn fence(&mut self) {
         self.refusals += 1;
         self.forgotten = self.refusals;

@@ -1,10 +1,10 @@
-//! Deleting what has arrived of a snapshot that never ended.
+//! Deletes the chunks of an interrupted snapshot.
 //!
 //! A replica that has applied nothing writes the chunks of a snapshot as they come (see `placement`). They have to go before
 //! another snapshot begins, or the log's first entry is applied. They may be larger than memory, so each round deletes one page.
 //! Meanwhile the replica turns snapshots down and ignores entries, and its peers send them again.
 //!
-//! The shard is not cleared with one write, as one that has left the pod is. That would forget the replica's promise.
+//! Clearing the shard with one write would be quicker, but would also delete the replica's Paxos promise.
 
 use super::{Group, META, Snapshots};
 use bytes::Bytes;
@@ -13,19 +13,19 @@ use kassa_protocols::paxos::Message;
 use kassa_protocols::time::{Span, Time};
 use kassa_shop::machine::{Machine, Saved};
 
-/// Records that one step reads and deletes at the most: a millisecond or two of the event loop.
+/// The most records that one step deletes. They take the event loop a millisecond or two.
 const PAGE_RECORDS_MAX: usize = 512;
-/// The replica asks its peers for the shard again so long after the last page.
+/// How long after the last deleted page the replica asks its peers for the shard again.
 const ASK_AFTER: Span = Span::from_millis(20);
 
-/// What the records of a replica that has applied nothing hold of a snapshot.
+/// Which snapshot chunks are stored in a replica that has applied nothing yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Chunks {
-    /// An earlier run of the pod may have left some.
+    /// An earlier run of the pod may have left chunks behind.
     Unknown,
-    /// All chunks so far of the snapshot that began last.
+    /// The latest snapshot is arriving, and all of its chunks so far are stored.
     Arriving,
-    /// Some, of which those up to this key are deleted.
+    /// Old chunks are being deleted. The records up to this key are gone.
     Discarding {
         after: Bytes,
     },
@@ -66,7 +66,8 @@ impl<M: Machine, T> Group<M, T> {
         }
     }
 
-    /// Whether the message brings entries that cannot be applied yet. The log's first entry begins to make room for them.
+    /// Whether the message must be ignored, because it brings entries while chunks are being deleted. The arrival of the log's
+    /// first entry starts that deletion.
     ///
     /// A replica that had accepted the first entry before the snapshot began may learn in other ways that it is chosen. Then the
     /// chunks are deleted in one step.

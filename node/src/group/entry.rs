@@ -1,15 +1,14 @@
-//! What a round submitted, as entries of the log.
+//! Packs the commands of a round into log entries.
 
 use bytes::Bytes;
 use kassa_shop::machine::encode;
 use serde::Serialize;
 use smallvec::SmallVec;
 
-/// Commands of a round that are more than this become several entries: an entry has to fit a message. One command
-/// alone is far smaller.
+/// The size limit of an entry, which must fit into one message. A single command is far smaller.
 const ENTRY_BYTES_MAX: usize = 1 << 20;
 
-/// The first of the commands as one entry, and how many they are: usually all.
+/// Encodes the first queued commands as one entry, and says how many it took. Usually all of them fit.
 pub(super) fn one_entry<C: Serialize, T>(queued: &[(C, T)]) -> (usize, Bytes) {
     let mut count = queued.len();
     loop {

@@ -40,13 +40,13 @@ use tail::Tail;
 /// A log has stalled if its leader could propose nothing for so long. Senders have repeated their commands by then.
 const STALLED_AFTER: Span = Span::from_millis(1_000);
 
-/// Where a shard's checkpoint stands, in its own record.
+/// The key of a shard's [`Meta`] record.
 pub const META: &[u8] = b"!";
 
 /// What a checkpoint stores beside the records, in the same batch.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Meta {
-    /// Log records of this shard up to this position are covered, but for what was retained there.
+    /// The checkpoint covers the shard's log records up to this position, except those that were logged again with it.
     pub position: u64,
     /// The number of the replica.
     pub replica: u32,
@@ -89,26 +89,26 @@ pub struct Group<M: Machine, T> {
     blocked_since: Option<Time>,
     /// For each proposed command, in order: the index of its entry, and who waits for it.
     proposed: VecDeque<(u64, T)>,
-    /// What waits for the next read-index round, and by ticket for those under way.
+    /// The reads that wait for the next read-index round. `reading` has those whose round has begun, by ticket.
     reads: Vec<Reading<M, T>>,
     reading: BTreeMap<u64, Vec<Reading<M, T>>>,
     outputs: VecDeque<Output<M, T>>,
-    /// Peers that lack more than the log has.
+    /// Peers that are too far behind to catch up from the log.
     snapshots_wanted: Vec<PodId>,
     coverage: Coverage,
-    /// Of the whole shard, this group's and its service's.
+    /// The effects of this group and of its service.
     out: Effects,
-    /// What the records hold of a snapshot, until the replica applies something.
+    /// Which snapshot chunks are stored. This matters only until the replica applies its first entry.
     chunks: Chunks,
-    /// Bytes of such records that one step deletes, about.
+    /// Roughly how many bytes of old chunks one step deletes.
     discard_bytes_max: usize,
-    /// For reads that do not go through the leader.
+    /// The accepted but unapplied commands, for reads that do not go through the leader.
     tail: Tail<M::Command>,
 }
 
 impl<M: Machine, T> Group<M, T> {
-    /// From the shard's checkpoint on disk. Without one it begins with the members with which the shard `formed`: the log has
-    /// all that changed since.
+    /// Loads the group from the shard's checkpoint. Without a checkpoint, the group begins with the members that `formed` the
+    /// shard, and learns later changes from the log.
     pub fn new(
         Setup { config, tables, now }: Setup<'_>,
         shard: Shard,
@@ -151,7 +151,7 @@ impl<M: Machine, T> Group<M, T> {
         let state = State::new(shard, M::WATCHED, Arc::clone(tables));
         // Where nothing was applied, there is at most the beginning of a snapshot, which is inconsistent.
         let is_whole = durable.applied > 0 || breaks::is("half-copy-read");
-        // The cluster group's machine comes ready, since its plan says who holds the group.
+        // The caller has already rebuilt the cluster group's machine, since its plan says who holds the group.
         let must_rebuild = is_whole && shard != Shard::CLUSTER;
         let saved = if must_rebuild { Saved::load(&mut machine, &state) } else { Saved::default() };
         let mut replica = Box::new(Replica::new(config, durable, now));
@@ -183,26 +183,15 @@ impl<M: Machine, T> Group<M, T> {
         &self.machine
     }
 
-    /// Queues a command for the next entry. This pod must lead.
-    fn submit(&mut self, command: M::Command, waiter: T) {
-        self.queued.push((command, waiter));
-    }
-
-    /// Answers the query, if there is one, after the next read-index round. This pod must lead.
-    fn read(&mut self, query: Option<M::Query>, waiter: T) {
-        self.reads.push((query, waiter));
-    }
-
     /// Takes back the commands of these waiters, as far as they are not proposed yet. They will never be applied.
     ///
     /// A proposed command is never taken back. This forbids: a coordinator releases the units of a charge that a follower has
     /// accepted, and the charge is chosen later.
     fn withdraw(&mut self, mut is_withdrawn: impl FnMut(&T) -> bool) {
         let withdrawn: Vec<_> = self.queued.extract_if(.., |(_, waiter)| is_withdrawn(waiter)).collect();
-        withdrawn
-            .into_iter()
-            .rev()
-            .for_each(|(_, waiter)| self.outputs.push_front(Output::Withdrawn(waiter)));
+        for (_, waiter) in withdrawn.into_iter().rev() {
+            self.outputs.push_front(Output::Withdrawn(waiter));
+        }
     }
 
     /// Commands and reads that have no outcome yet.
@@ -211,7 +200,7 @@ impl<M: Machine, T> Group<M, T> {
         self.queued.len() + self.proposed.len() + self.reads.len() + reading
     }
 
-    /// Gives the machine and its records as applied so far, for what a leader looks up before it submits.
+    /// Runs `look` on the machine and its records as applied so far. A leader uses this before it submits a command.
     pub fn look<R>(&mut self, look: impl FnOnce(&M, &mut State) -> R) -> R {
         self.state.time = self.replica.time();
         look(&self.machine, &mut self.state)
@@ -243,7 +232,7 @@ impl<M: Machine, T> Group<M, T> {
 
     fn apply(&mut self, index: u64, entry: &paxos::Entry) {
         if index == 1 && !breaks::is("log-upon-parts") {
-            // The log has it all: a snapshot that was under way is not needed.
+            // The replica catches up from the start of the log, so a partial snapshot is not needed.
             while !self.discard_chunks() {}
         }
         let paxos::Body::Commands(commands) = &entry.body else { return };
@@ -314,7 +303,7 @@ impl<M: Machine, T> Replicated for Group<M, T> {
             return;
         }
         let (shard, replica) = (self.shard, self.replica.member().disk);
-        // Drained and not taken: the replica fills the same buffers again.
+        // Drain the buffers instead of taking them, so that the replica reuses their memory.
         let fx = &mut self.replica.out;
         for record in fx.persist.drain(..) {
             self.out.log(shard, Record::Paxos(record));
@@ -334,7 +323,8 @@ impl<M: Machine, T> Replicated for Group<M, T> {
         if let paxos::Message::CatchUp { ballot, .. } = message
             && self.holding.wanted.contains(&from)
         {
-            // A learner does not reject a lower ballot, so it would never become a member.
+            // A learner ignores a leader below its promised ballot without sending a rejection, and so would never become a
+            // member.
             self.handle_promise(now, from, ballot);
         }
         if !self.must_discard_before(&message) {

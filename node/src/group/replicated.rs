@@ -10,7 +10,7 @@ use kassa_protocols::tables::{Change, Difference, State};
 use kassa_protocols::time::Time;
 use kassa_shop::plan::Holding;
 
-/// A replica that lacks no more than so many entries has them within a round trip.
+/// A replica that lacks at most this many entries counts as caught up, since one round trip brings them.
 const LAG_MAX: u64 = 64;
 
 /// A group of any module.
@@ -52,8 +52,8 @@ pub trait Replicated: Snapshots {
         self.drain();
     }
 
-    /// A pod has promised a ballot, whose candidate may be gone. A leader below that ballot has to stand above it, or the pod
-    /// would ignore the leader for ever.
+    /// Handles a peer's promise to a candidate that may be gone. A leader with a lower ballot must be elected again with a higher
+    /// one, or the peer would ignore that leader for ever.
     fn handle_promise(&mut self, now: Time, from: PodId, promised: Ballot) {
         let ballot = self.replica().ballot();
         if promised > ballot && self.is_leading() && !breaks::is("promise-unheeded") {
@@ -70,7 +70,7 @@ pub trait Replicated: Snapshots {
         replica.members().towards(&self.holding().members(), replica.member(), presence, may_join)
     }
 
-    /// Whether this pod is to become a member, and is none yet.
+    /// Whether the plan wants this pod as a member, and the pod is not one yet.
     fn is_learning(&self) -> bool {
         !self.replica().is_member() && self.holding().wanted.contains(&self.replica().member().pod)
     }
@@ -95,7 +95,7 @@ pub trait Replicated: Snapshots {
 
 /// A group's records as a whole: see [`super::snapshot`].
 pub trait Snapshots {
-    /// Gives the state the records that only the machine has so far.
+    /// Writes the changes that the machine has kept only in memory to the shard's records.
     fn save_deferred(&mut self);
 
     /// All records in key order, deferred ones included.
@@ -112,7 +112,7 @@ pub trait Snapshots {
     /// records and position as one batch. `difference` is `None` if the chunks are written already.
     fn install(&mut self, now: Time, difference: Option<Difference>, position: paxos::Durable) -> bool;
 
-    /// The shard's state as of now, behind the log record at `position`.
+    /// The changes for a checkpoint of the current state, which follows the log record at `position`.
     fn checkpoint(&mut self, position: u64) -> Vec<Change>;
 }
 
@@ -126,7 +126,7 @@ pub enum Lag {
     #[error("is being refilled")]
     Records,
     #[error("has not compared its orders with their owner's")]
-    Orders,
+    Carts,
 }
 
 /// How much of the pod's log a shard's checkpoint covers.
@@ -139,7 +139,8 @@ pub struct Coverage {
 }
 
 impl Coverage {
-    /// Of a replica without a checkpoint that is not the pod's first of the shard. The log may have records of earlier ones.
+    /// Marks a replica without a checkpoint that was added after the cluster formed. Recovery skips the shard's log records,
+    /// since they may belong to an earlier replica.
     pub const NONE: u64 = u64::MAX;
 
     pub fn new(replica: u32, checkpoint: Option<u64>) -> Self {

@@ -48,9 +48,9 @@ pub enum Waiter<W> {
     Requester(Requester),
     /// The outcome is known. It is sent once a read-index round confirms that this pod still leads.
     Known(Requester, Box<Outcome>),
-    /// The command of the machine's deadline.
+    /// No client waits: the command was submitted because the machine's deadline came, as when holds expire.
     Deadline,
-    /// The `Clock` in front of an entry.
+    /// No client waits: the command only advances the ledger's time.
     Clock,
     Module(W),
 }
@@ -58,7 +58,7 @@ pub enum Waiter<W> {
 pub struct Service<M: Machine, W> {
     group: Group<M, Waiter<W>>,
     admission: Admission,
-    /// When the command of the machine's deadline is to be submitted. The end of time while one is under way.
+    /// When the machine's deadline is checked next. [`Time::NEVER`] while the deadline's command is in progress.
     deadline_at: Option<Time>,
     /// The newest batch that this leader has submitted without a call.
     batch_followed: Incarnation,
@@ -98,8 +98,12 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
     pub fn look<R>(&mut self, look: impl FnOnce(&M, &mut State) -> R) -> R {
         self.group.look(look)
     }
+    fn stamp(&self) -> Stamp {
+        self.admission.stamp(self.group.replica.time())
+    }
+
     pub fn stamp_if_leading(&self) -> Option<Stamp> {
-        self.is_leading().then(|| self.admission.stamp(self.group.replica.time()))
+        self.is_leading().then(|| self.stamp())
     }
     /// Writes that are admitted and not answered yet.
     pub fn admitted(&self) -> usize {
@@ -139,7 +143,7 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
         if !self.is_leading() {
             return self.abandon(waiter);
         }
-        self.group.submit(command, waiter);
+        self.group.queued.push((command, waiter));
         None
     }
 
@@ -148,7 +152,7 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
         if !self.is_leading() {
             return self.abandon(waiter);
         }
-        self.group.read(query, waiter);
+        self.group.reads.push((query, waiter));
         None
     }
 
@@ -163,7 +167,8 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
         None
     }
 
-    /// Takes back what a stalled log has not proposed: all that the service waits for, and these waiters of the module.
+    /// Withdraws the commands that a stalled log has not proposed. A command of the module is withdrawn only if `is_withdrawn`
+    /// says so.
     pub fn withdraw(&mut self, is_withdrawn: impl Fn(&W) -> bool) {
         self.group.withdraw(|waiter| !matches!(waiter, Waiter::Module(waiter) if !is_withdrawn(waiter)));
     }
@@ -174,7 +179,7 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
             (Some(key), _) => self.admission.answered(key),
             (None, _) => {}
         }
-        let stamp = self.admission.stamp(self.group.replica.time());
+        let stamp = self.stamp();
         self.group.out.send_or_relay(requester.from, Message::Response { id: requester.id, stamp, response });
     }
 
@@ -221,8 +226,7 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
         match waiter {
             Waiter::Requester(requester) => match M::cold_read(&outcome) {
                 Some(read) => {
-                    let call =
-                        (requester.from, requester.id, self.admission.stamp(self.group.replica.time()));
+                    let call = (requester.from, requester.id, self.stamp());
                     self.group.out.read(DiskRead { shard: self.group.shard, read: read.clone(), call });
                 }
                 None => self.respond(requester, outcome.into()),
@@ -247,8 +251,8 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
         (due <= time).then_some(due)
     }
 
-    /// Submits the command of the machine's deadline once that has come by `time`, which is of the cluster clock. Unless this shard
-    /// `has_turn`, the command waits.
+    /// Submits the command of the machine's deadline, once the cluster clock's `time` has reached the deadline and this shard
+    /// `has_turn`.
     pub fn tick(&mut self, now: Time, time: Option<LedgerTime>, has_turn: bool) {
         if self.is_meeting_deadline() {
             return;
@@ -287,7 +291,8 @@ impl<M: Sharded<Outcome: Into<Response>>, W> Service<M, W> {
         self.group.flush(now);
     }
 
-    /// Like [`Self::admit`]. A write of `/v1` needs its entries, so the first one begins the ledger, and is asked for again.
+    /// Like [`Self::admit`], but a write of `/v1` needs a ledger. If the ledger has not begun, this begins it and tells the
+    /// requester to retry.
     pub fn admit_with_ledger(
         &mut self,
         requester: Requester,

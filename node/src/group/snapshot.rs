@@ -1,8 +1,8 @@
 //! A group's records as a whole: its checkpoints, and the snapshots that `placement` sends and receives.
 //!
-//! A checkpoint holds exactly the state at its position, as one batch with the record that names the
-//! position. Log records that it does not cover (accepted, not yet chosen; a promise) are logged again
-//! with it, so that everything older can be cut.
+//! A checkpoint writes the exact state at its log position, in one batch with the record that names the position. It does not
+//! cover the replica's promise, or entries that are accepted but not chosen. Those are logged again, so that all older log
+//! records can be cut.
 
 use super::{Chunks, Coverage, Group, META, Meta, Replicated, Snapshots};
 use crate::io::message::Record;
@@ -24,7 +24,7 @@ impl<M: Machine, T> Snapshots for Group<M, T> {
     }
 
     fn takes_chunks(&self) -> bool {
-        // A pod knows by the cluster's own records what it holds, and goes by them from its start.
+        // A starting pod reads the cluster group's records to learn which shards it holds, so they must never be partial.
         self.replica.applied() == 0 && self.shard != Shard::CLUSTER
     }
 

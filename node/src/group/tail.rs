@@ -1,5 +1,5 @@
-//! What a replica has accepted and not applied, for quorum reads, and for answers about an order that are given
-//! without its owner.
+//! The commands that a replica has accepted but not applied. Quorum reads need them, and so do answers about a cart that are
+//! given without its owner.
 
 use super::Group;
 use kassa_protocols::ids::Ballot;
@@ -9,9 +9,8 @@ use serde::de::DeserializeOwned;
 use std::collections::VecDeque;
 
 /// The commands that a replica has accepted and not applied, decoded once for all reads.
-#[derive(Debug)]
 pub(super) struct Tail<C> {
-    /// At one index there is one entry in the log of a ballot.
+    /// The ballot under which the entries were accepted. Within one ballot, the entry at an index never changes.
     accepted: Ballot,
     first: u64,
     entries: VecDeque<Vec<C>>,

@@ -1,14 +1,14 @@
 //! A pod that cannot keep up, is drained or is to stop gives away the shards that it leads.
 
 use super::pace::Pace;
-use crate::io::Outbox;
+use crate::io::RoundBuffer;
 use crate::shards::Shards;
 use kassa_protocols::ids::PodId;
 
 /// Tells each replica who is to lead its shard.
 ///
-/// That is the first fit pod of the shard, or the lowest where leaders gather, once it has been well for a while. A leader that
-/// is less fit than others, or should not hold the shard, hands over to any of them at once.
+/// The preferred leader is the shard's first fit pod, or the lowest-numbered one if leaders are gathered. It takes over once it
+/// has been healthy for a while. A leader that is less fit than other replicas, or should not hold the shard, hands over at once.
 pub fn prefer_leaders(pace: &Pace, shards: &mut Shards) {
     for group in shards.groups_mut() {
         let wanted = &group.holding().wanted;
@@ -23,7 +23,7 @@ pub fn prefer_leaders(pace: &Pace, shards: &mut Shards) {
 }
 
 /// Whether each shard has another leader than this pod, or no pod that could take over.
-pub fn is_done(pace: &Pace, shards: &Shards, out: &Outbox) -> bool {
+pub fn is_done(pace: &Pace, shards: &Shards, out: &RoundBuffer) -> bool {
     shards.groups().all(|group| {
         group.replica().leader().is_some_and(|leader| leader != group.replica().member().pod)
             || !pace.successors(&group.holding().wanted).any(|pod| out.is_up(pod))

@@ -1,57 +1,55 @@
 //! How fast the pods answer each other, and which of them cannot keep up.
 //!
-//! Every pod asks the others on a beat for a sign of life, a few at a time where they are many. The answer comes behind the
-//! fsync of the round that the question came into: what it takes is the wait of link and disk together, as for acknowledgements.
-//! With the question goes what the requester measured last, so that all pods judge by the same table. A pod's
-//! *wait* is the shortest that any other has for it. It *lags* if that is several times what the pods
-//! beside it need. So a machine that is busy as a whole has no laggards, and it is never a majority that
-//! lags: the median of the others is always one that does not.
+//! On each *beat*, a pod pings its peers, a few at a time in a large cluster. A peer answers after the fsync of its current
+//! round, so the latency covers both link and disk, as that of an acknowledgement does. Each ping carries the sender's latest
+//! measurements, so that all pods judge by the same data.
 //!
-//! A laggard is alive, votes and acknowledges. It gives the shards that it leads to the next pod in
-//! their order of preference, and puts clients off to other pods, until it has kept up again for a while.
-//! A pod that is drained or is to stop says so with its questions, and gives away what it leads as well.
-//! Who lags or stops is only ever a reason to hand over, never to doubt what a pod says.
+//! A pod's *wait* is the lowest latency that any peer measures for it. The pod *lags* if its wait is several times the median of
+//! the other pods. So no pod lags when the whole machine is busy, and a majority never lags.
+//!
+//! A lagging pod still votes and acknowledges. But it hands over its leaderships and turns clients away, until it has kept up for
+//! a while. A pod that is drained or stopping says so in its pings, and hands over too. None of this affects whether a pod's
+//! messages are trusted.
 
-use crate::io::Outbox;
+use crate::io::RoundBuffer;
 use crate::io::message::{Duty, Message};
 use kassa_protocols::ids::{Module, PodId};
 use kassa_protocols::time::{Span, Time};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// So many are asked on a beat: in a large cluster, pods would else do little but ask each other.
-const ASKED_MAX: usize = 8;
+/// The most peers pinged on one beat. Without this limit, the pods of a large cluster would do little else.
+const PINGED_MAX: usize = 8;
 /// The beat of a pod that rests. A longer one would count as a pause of its process: see `router::pauses`.
 const REST_BEAT: Span = Span::from_millis(80);
-/// How often such a pod asks each other one. It is a multiple of its beat.
+/// How often a resting pod pings each peer. This is a multiple of [`REST_BEAT`].
 const REST_PING_EVERY: Span = Span::from_millis(960);
-/// So many waits go with a question.
-const TOLD_MAX: usize = 2 * ASKED_MAX;
-/// A wait is the median of so many answers, so that one slow fsync is none.
+/// The most latency samples sent in one ping.
+const SAMPLES_MAX: usize = 2 * PINGED_MAX;
+/// A peer's latency is the median of this many answers, so that one slow fsync does not count.
 const ANSWERS: usize = 6;
-/// What a pod measured is of no use after this: it is gone, or nothing is heard of it.
+/// A peer's measurements expire after this time, since the peer is then down or unreachable.
 const FRESH: Span = Span::from_millis(1_000);
-/// Nor after so many turns of asking all pods, which take longer where they are many.
+/// In a large cluster, measurements last longer: for this many cycles of pinging all peers.
 const FRESH_TURNS: u64 = 3;
-/// Below this nobody lags: a round with its fsync takes as long when a machine is busy.
+/// A pod with a shorter wait never lags. On a busy machine, a normal round with its fsync takes this long.
 const WAIT_MIN: Span = Span::from_millis(8);
-/// A pod lags if it is waited for so many times as long as the others are ...
+/// A pod lags if its wait is more than this many times that of the other pods.
 const LAGS_TIMES: u64 = 4;
-/// ... and keeps up again if it is less than so many times. Not much less than the above: pods measure by clocks
-/// of their own, and where one goes at half the pace of the others, all but it look twice as fast.
+/// A lagging pod recovers below this factor. The factor must not be much lower than [`LAGS_TIMES`], since pods measure with their
+/// own clocks. If one clock runs at half speed, all other pods look twice as fast.
 const WELL_TIMES: u64 = 3;
-/// While shards move, a pod that does most of the work is compared with some that have just come. So is the pod on which leaders
-/// gather with its followers. It lags if it is so many times as slow again.
+/// An extra factor on [`LAGS_TIMES`] when the load is uneven by design: while shards move to new pods, and for the pod on which
+/// leaders are gathered.
 const UNEVEN_TIMES: u64 = 4;
-/// How long after a move that holds.
+/// For how long after a move the load counts as uneven.
 const UNEVEN_FOR: Span = Span::from_millis(3_000);
-/// So few say nothing: of two pods that are slow to each other either may be the ill one.
+/// A pod is compared with at least this many others. If two pods are slow to answer each other, either may be at fault.
 const OTHERS_MIN: usize = 2;
-/// For so long must a pod have been slow before it lags: longer than a stall of its disk, or than a busy machine
-/// lets one process wait.
+/// How long a pod must be slow before it lags. This is longer than a brief stall of a disk or of the scheduler.
 const LAGS_AFTER: Span = Span::from_millis(500);
-/// The same while shards move. A pod that takes in a shard is slow for a second or two, and then it is the next pod's turn.
+/// Replaces [`LAGS_AFTER`] while shards move, since receiving a shard slows a pod for a second or two.
 const LAGS_AFTER_IN_MOVES: Span = Span::from_millis(3_000);
-/// For so long must it have kept up before it no longer does: leaders move only now and then.
+/// How long a lagging pod must keep up before it recovers, so that leaders do not move back and forth.
 const WELL_AFTER: Span = Span::from_millis(2_000);
 
 /// One pod's view of how fast all pods are.
@@ -63,15 +61,15 @@ pub struct Pace {
     next_at: Time,
     peers: BTreeMap<PodId, Peer>,
     lagging: BTreeSet<PodId>,
-    /// What pods say of themselves, this one among them.
+    /// The duty that each pod has announced, including this pod.
     duties: BTreeMap<PodId, Duty>,
-    /// The other pods whose last word was that they stop. Unlike a duty, this outlasts the link.
+    /// The peers whose last ping said that they are stopping. Unlike a duty, this is kept when the link goes down.
     said_stopping: BTreeSet<PodId>,
     /// Whether a duty has changed since the last beat.
-    news: bool,
+    new_duty: bool,
     /// Pods whose measured speed disagrees with their mark as lagging, and since when.
     changing: BTreeMap<PodId, Time>,
-    /// Until then some pods have much less to do than others.
+    /// Until this time, the load counts as uneven because shards have moved.
     uneven_until: Time,
     /// The pods that hold payment or stock, and not both.
     only_module: BTreeMap<PodId, Module>,
@@ -79,21 +77,21 @@ pub struct Pace {
 
 #[derive(Debug, Default)]
 struct Peer {
-    /// When the question left that it has not answered yet, and when it goes again: the answer is lost where
-    /// the link that it takes was not up yet, or broke, and the requester hears nothing of that.
+    /// When the unanswered ping was first sent. The ping is repeated at `again_at`, since its answer may be lost unnoticed on the
+    /// peer's link.
     asked: Option<Time>,
-    /// When the latest question left.
+    /// When the latest ping was sent.
     asked_at: Time,
     again_at: Time,
     answers: VecDeque<Span>,
-    /// Whether its answer is overdue, here or at another pod.
+    /// Whether the peer's answer is overdue, here or at another pod.
     is_silent: bool,
-    /// What it said of its waits, and when.
+    /// The latencies in the peer's last ping, and when that ping arrived.
     told: Option<(Time, Vec<(PodId, Span)>)>,
 }
 
 impl Peer {
-    /// How long it is waited for: an answer that is overdue counts as one.
+    /// The peer's median latency, or the age of an overdue ping if that is greater.
     fn wait(&self, now: Time) -> Option<Span> {
         let overdue = self.asked.map(|asked| now.since(asked));
         median(self.answers.iter().copied()).max(overdue.filter(|wait| *wait > WAIT_MIN))
@@ -111,7 +109,7 @@ impl Pace {
         self.gathered
     }
 
-    /// These are the other pods now; and whether shards move between them.
+    /// Sets the current peers. `moves` says whether shards are moving between pods.
     pub fn follow(&mut self, now: Time, peers: &[PodId], moves: bool) {
         if moves {
             self.uneven_until = now + UNEVEN_FOR;
@@ -122,7 +120,7 @@ impl Pace {
         }
     }
 
-    /// These pods hold each module now.
+    /// Sets the pods that hold each module.
     pub fn follow_modules(&mut self, pods: &BTreeMap<Module, Vec<PodId>>) {
         let of = |module| pods.get(&module).map_or(&[][..], Vec::as_slice);
         let only = |module, other| {
@@ -143,7 +141,7 @@ impl Pace {
         self.next_at
     }
 
-    /// The next beat is now.
+    /// Makes the next beat due at once.
     pub const fn hurry(&mut self, now: Time) {
         self.next_at = now;
     }
@@ -151,10 +149,14 @@ impl Pace {
     /// Whether no pod is silent, lags or seems about to, no duty has just changed, and this pod is not to stop.
     pub fn is_settled(&self) -> bool {
         let all_answer = self.peers.values().all(|peer| !peer.is_silent);
-        all_answer && self.lagging.is_empty() && self.changing.is_empty() && !self.news && !self.is_stopping()
+        all_answer
+            && self.lagging.is_empty()
+            && self.changing.is_empty()
+            && !self.new_duty
+            && !self.is_stopping()
     }
 
-    /// Marks the pods whose answers take half a beat longer than usual. Gives those that were not marked yet.
+    /// Marks the pods whose answers take half a beat longer than usual. Returns those that were not marked yet.
     pub fn find_silent(&mut self, now: Time) -> Vec<PodId> {
         let mut silent = Vec::new();
         for (&pod, peer) in self.peers.iter_mut().filter(|(_, peer)| !peer.is_silent) {
@@ -166,7 +168,7 @@ impl Pace {
         silent
     }
 
-    /// Another pod has found this one silent. That holds until it answers here.
+    /// A peer reports that `pod` is silent. The pod counts as silent until it answers this pod's ping.
     pub fn handle_silent(&mut self, now: Time, pod: PodId) {
         if let Some(peer) = self.peers.get_mut(&pod).filter(|peer| !peer.is_silent) {
             peer.is_silent = true;
@@ -183,7 +185,7 @@ impl Pace {
         &self.lagging
     }
 
-    /// This pod's duty changes: the others hear of it at once, whether they owe an answer or not. A stop is final.
+    /// Changes this pod's duty, and pings the peers at once, even those with an unanswered ping. A stop cannot be taken back.
     pub fn announce(&mut self, now: Time, duty: Duty) {
         if !self.is_stopping() {
             self.note_duty(now, self.me, duty);
@@ -193,7 +195,7 @@ impl Pace {
         }
     }
 
-    /// As the pod says itself.
+    /// The duty that the pod has announced.
     pub fn duty(&self, pod: PodId) -> Duty {
         self.duties.get(&pod).copied().unwrap_or_default()
     }
@@ -207,18 +209,18 @@ impl Pace {
     }
 
     /// The other pods that are stopping, or have stopped in good order and are not back.
-    pub fn told_to_stop(&self, out: &Outbox) -> BTreeSet<PodId> {
+    pub fn told_to_stop(&self, out: &RoundBuffer) -> BTreeSet<PodId> {
         self.said_stopping.iter().copied().filter(|&pod| self.stops(pod) || !out.is_up(pod)).collect()
     }
 
     fn note_duty(&mut self, now: Time, pod: PodId, duty: Duty) {
         if self.duties.insert(pod, duty).unwrap_or_default() != duty {
-            self.news = true;
+            self.new_duty = true;
             self.next_at = now;
         }
     }
 
-    /// The higher, the less a pod should lead.
+    /// Ranks a pod as a leader: 0 is healthy, and higher values are worse.
     pub fn unfitness(&self, pod: PodId) -> u8 {
         match self.duty(pod) {
             Duty::Full => u8::from(self.lagging.contains(&pod)),
@@ -227,19 +229,18 @@ impl Pace {
         }
     }
 
-    /// How long each of the others took to answer of late.
+    /// The recent median latency of each peer.
     pub fn round_trips(&self) -> impl Iterator<Item = (PodId, Span)> {
         self.peers.iter().filter_map(|(&pod, peer)| Some((pod, median(peer.answers.iter().copied())?)))
     }
 
-    /// Those of `replicas`, the preferred leader first, to whom this pod gives away what it leads because it lags or
-    /// is to stop; nobody if it does neither, or they are no better off.
+    /// The `replicas` that are fitter to lead than this pod. There are none while this pod is healthy.
     pub fn successors<'a>(&'a self, replicas: &'a [PodId]) -> impl Iterator<Item = PodId> + 'a {
         let own = self.unfitness(self.me);
         replicas.iter().copied().filter(move |&pod| self.unfitness(pod) < own)
     }
 
-    /// Those of `replicas` that should rather lead than this pod, the best first; or this pod itself.
+    /// The preferred leaders among `replicas`, the best first. This pod may be one of them.
     pub fn preferred(&self, replicas: &[PodId]) -> Vec<PodId> {
         if !self.gathered {
             return replicas.iter().copied().min_by_key(|&pod| self.unfitness(pod)).into_iter().collect();
@@ -256,7 +257,7 @@ impl Pace {
         if let Some(peer) = self.peers.get_mut(&peer) {
             *peer = Peer::default();
         }
-        // A pod that comes back says so if it is to stop again.
+        // Reset the peer's duty. If the peer is still drained or stopping, its next ping says so.
         self.note_duty(now, peer, Duty::Full);
     }
 
@@ -284,8 +285,8 @@ impl Pace {
         }
     }
 
-    /// On the beat: asks those that owe no answer, and judges. Whether somebody began or ceased to lag or to stop.
-    pub fn tick(&mut self, now: Time, rests: bool, out: &mut Outbox) -> bool {
+    /// On each beat, pings peers and decides which pods lag. Returns whether any pod's fitness has changed.
+    pub fn tick(&mut self, now: Time, rests: bool, out: &mut RoundBuffer) -> bool {
         if now < self.next_at {
             return false;
         }
@@ -298,14 +299,20 @@ impl Pace {
             self.peers.iter().filter_map(|(&pod, peer)| Some((pod, peer.wait(now)?))).collect();
         self.ask(now, &waits, is_due, out);
         let changed = self.judge(now, waits);
-        std::mem::take(&mut self.news) || changed
+        std::mem::take(&mut self.new_duty) || changed
     }
 
-    /// Asks those whose turn it is. That a pod is to stop, all hear at once.
-    fn ask(&mut self, now: Time, waits: &[(PodId, Span)], is_due: impl Fn(&Peer) -> bool, out: &mut Outbox) {
+    /// Pings the peers whose turn it is. A stopping pod pings all of them at once.
+    fn ask(
+        &mut self,
+        now: Time,
+        waits: &[(PodId, Span)],
+        is_due: impl Fn(&Peer) -> bool,
+        out: &mut RoundBuffer,
+    ) {
         let mut newest: Vec<(PodId, Span)> = waits.to_vec();
         newest.sort_by_key(|(pod, _)| std::cmp::Reverse(self.peers[pod].asked_at));
-        newest.truncate(TOLD_MAX);
+        newest.truncate(SAMPLES_MAX);
         let (duty, stopping) = (self.duty(self.me), self.is_stopping());
         let owes = |peer: &Peer| peer.asked.is_some() && peer.again_at > now;
         let mut due: Vec<(&PodId, &mut Peer)> = self
@@ -314,16 +321,16 @@ impl Pace {
             .filter(|(pod, peer)| is_due(peer) && !owes(peer) && out.is_up(**pod))
             .collect();
         due.sort_by_key(|(_, peer)| peer.asked_at);
-        for (&pod, peer) in due.into_iter().take(if stopping { usize::MAX } else { ASKED_MAX }) {
+        for (&pod, peer) in due.into_iter().take(if stopping { usize::MAX } else { PINGED_MAX }) {
             let sent = *peer.asked.get_or_insert(now);
             (peer.asked_at, peer.again_at) = (now, now + FRESH);
             out.send_before_sync(pod, Message::Ping { sent, waits: newest.clone(), duty });
         }
     }
 
-    /// For how long it counts what a pod said.
+    /// For how long a peer's measurements are valid.
     fn fresh(&self) -> Span {
-        let turns = self.peers.len().div_ceil(ASKED_MAX) as u64;
+        let turns = self.peers.len().div_ceil(PINGED_MAX) as u64;
         FRESH.max(Span(FRESH_TURNS * turns * self.beat.0))
     }
 
@@ -345,7 +352,7 @@ impl Pace {
                     (wait.0 < (WELL_TIMES * others.0).max(WAIT_MIN.0), WELL_AFTER)
                 }
                 (Some(wait), Some(others)) => (wait.0 > (lags_times * others.0).max(WAIT_MIN.0), lags_after),
-                // Nothing to compare it by: it may be all that there is.
+                // Without a comparison the pod does not lag, since it may be the only one left.
                 (None, _) | (_, None) => (lags, Span(0)),
             };
             if !contrary {
@@ -361,7 +368,7 @@ impl Pace {
         changed
     }
 
-    /// What the others said lately of how long they wait for whom.
+    /// The latencies that peers have reported recently, each with the pod that was measured.
     fn told(&self, now: Time) -> impl Iterator<Item = (PodId, Span)> {
         let fresh = self.fresh();
         let told = self.peers.values().filter_map(|peer| peer.told.as_ref());
@@ -373,14 +380,14 @@ impl Pace {
         self.told(now).map(|(pod, _)| pod)
     }
 
-    /// The shortest that any pod waits for each.
+    /// For each pod, the lowest latency that any other pod measures.
     fn waits(&self, now: Time, mine: Vec<(PodId, Span)>) -> BTreeMap<PodId, Span> {
         let mut shortest: BTreeMap<PodId, Span> = BTreeMap::new();
         for (pod, wait) in self.told(now).chain(mine) {
             let known = shortest.entry(pod).or_insert(wait);
             *known = wait.min(*known);
         }
-        // Of whoever is gone something may still be told; it is not one of those to compare with.
+        // Peers may still report the latency of a pod that is down. Leave that pod out of the comparison.
         let fresh = self.fresh();
         let gone = |pod: &PodId| {
             let told = self.peers.get(pod).and_then(|peer| peer.told.as_ref());
@@ -391,7 +398,7 @@ impl Pace {
     }
 }
 
-/// The median; of two the greater.
+/// The median. Of two middle values, this takes the greater.
 fn median(spans: impl Iterator<Item = Span>) -> Option<Span> {
     let mut spans: Vec<Span> = spans.collect();
     spans.sort_unstable();
@@ -521,7 +528,7 @@ mod tests {
     #[test]
     fn a_question_whose_answer_was_lost_is_asked_again() {
         let (mut pace, mut now) = of(2);
-        let mut out = Outbox::new(PodId(0));
+        let mut out = RoundBuffer::new(PodId(0));
         out.link(PodId(1), true);
         let mut asks = |pace: &mut Pace, now: Time| {
             pace.tick(now, false, &mut out);

@@ -1,11 +1,11 @@
 //! When a pod is ready after a start.
 //!
-//! A pod is *ready* once each of its replicas has caught up with its leader, as heard from that leader since
-//! the start. So a rolling restart that waits for each pod never stops a second replica
-//! of a shard while the first is behind. It stays ready from then on until it is to stop, or was away for so long
-//! that it needs a snapshot. A shard without a leader makes no pod unready: the others know no more, and a
-//! load balancer that left out all of them would serve nobody. Nor does a slow disk: such a pod refuses clients
-//! itself (`pace`), and nginx asks another one.
+//! A pod is *ready* once each of its replicas has heard from its leader and has caught up. So a rolling restart that waits for
+//! readiness never stops a second replica of a shard while the first is behind. The pod then stays ready until it stops or needs
+//! a snapshot.
+//!
+//! A shard that loses its leader makes no pod unready: all pods would be affected alike, and a load balancer would have none
+//! left. A slow disk does not either. Such a pod refuses clients itself (`pace`), and nginx asks another pod.
 //!
 //! While a pod applies what it has missed, its rounds take several times as long. So it refuses clients then, and takes
 //! no leadership that is offered. It also refuses clients until it has heard what it has missed.
@@ -43,7 +43,7 @@ impl Readiness {
         }
     }
 
-    /// This pod holds the shard no more.
+    /// Forgets a shard that has left this pod.
     pub fn forget(&mut self, shard: Shard) {
         self.behind.remove(&shard);
     }
@@ -59,7 +59,8 @@ impl Readiness {
         self.behind.iter().filter(|shard| **shard != Shard::CLUSTER).filter_map(|shard| shards.lag(*shard))
     }
 
-    /// Whether this pod still applies what others have chosen before its start. They lead, so they can serve its clients.
+    /// Whether this pod is still applying entries that it missed before its start. Other pods lead those shards, and can serve
+    /// its clients.
     pub fn applies_backlog(&self, shards: &Shards) -> bool {
         !self.has_caught_up && self.lags(shards).any(|lag| matches!(lag, Lag::Entries(_)))
     }

@@ -9,7 +9,7 @@
 
 use super::pace::Pace;
 use crate::Input;
-use crate::io::Outbox;
+use crate::io::RoundBuffer;
 use crate::io::message::Message;
 use crate::shards::Shards;
 use kassa_contract::level::Level;
@@ -70,13 +70,13 @@ impl Rest {
         self.asleep_until = None;
     }
 
-    /// A client waits here.
+    /// Records that a client is waiting, which ends the pod's rest.
     pub const fn note_client(&mut self, now: Time, pace: &mut Pace) {
         self.asked_at = now;
         self.end(now, pace);
     }
 
-    /// Something has happened that the next beat of a resting pod would see too late.
+    /// Ends the rest at once, because a resting pod's next beat would react too late.
     const fn end(&mut self, now: Time, pace: &mut Pace) {
         self.asleep_until = None;
         if std::mem::replace(&mut self.is_resting, false) {
@@ -90,8 +90,8 @@ impl Rest {
         now: Time,
         pace: &mut Pace,
         shards: &mut Shards,
-        out: &mut Outbox,
-        peers: impl FnOnce(&Shards, &Outbox) -> Vec<PodId>,
+        out: &mut RoundBuffer,
+        peers: impl FnOnce(&Shards, &RoundBuffer) -> Vec<PodId>,
     ) {
         if shards.level() < Level::QUIET && !breaks::is("quiet-at-first-level") {
             return;

@@ -1,4 +1,4 @@
-//! What a pod counts as it goes, for monitoring: plain numbers, and the time that its steps are given.
+//! The counters and histograms of a pod. Durations use the time that is passed to each step, since the node reads no clock.
 
 use kassa_contract::money::Money;
 use kassa_contract::request::{Outcome, Refusal};
@@ -7,17 +7,16 @@ use kassa_protocols::ids::Module;
 use kassa_protocols::time::Span;
 use serde::{Deserialize, Serialize};
 
-/// The upper bounds of the buckets of every histogram, in microseconds: from less than an fsync takes to the
-/// longest that a request may.
+/// The upper bounds of every histogram's buckets, in microseconds. They range from less than an fsync to a request's time-out.
 pub const BOUNDS_US: [u64; 16] = [
     100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000,
     2_500_000, 5_000_000, 10_000_000,
 ];
 
-/// How long something took, many times over.
+/// A histogram of durations.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Histogram {
-    /// By bucket; the last is for whatever took longer than all bounds.
+    /// The count of each bucket. The last bucket has the durations above all bounds.
     pub counts: [u64; BOUNDS_US.len() + 1],
     pub sum_us: u64,
 }
@@ -28,7 +27,7 @@ impl Histogram {
         self.sum_us += took.0;
     }
 
-    /// What was recorded since it was as `earlier`.
+    /// The durations recorded since the copy `earlier` was taken.
     #[must_use]
     pub fn since(&self, earlier: &Self) -> Self {
         Self {
@@ -37,7 +36,7 @@ impl Histogram {
         }
     }
 
-    /// What so many percent took at the most, in microseconds. Times count as evenly spread within a bucket.
+    /// Estimates a percentile in microseconds, by linear interpolation within its bucket.
     #[must_use]
     pub fn percentile(&self, percent: u64) -> Option<u64> {
         let (mut left, mut lower) = (self.count() * percent, 0);
@@ -69,15 +68,15 @@ impl Histogram {
 /// What a pod has counted since it started.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Counts {
-    /// How the checkouts that it coordinated ended.
+    /// The outcomes of the checkouts that this pod has coordinated.
     pub checkouts: Checkouts,
-    /// The sum of those that were committed.
+    /// The total amount of the sales.
     pub sold: Money,
-    /// From the beginning of a checkout until all of its units are set aside.
+    /// The time from the start of a checkout until all of its units are reserved.
     pub reserve: Histogram,
-    /// From there until it is charged.
+    /// The time from the last reservation until the charge is applied.
     pub charge: Histogram,
-    /// How often it came to lead a shard of each module.
+    /// How often this pod was elected leader, by module.
     elections: [u64; MODULES.len()],
 }
 
@@ -86,9 +85,9 @@ pub struct Checkouts {
     pub committed: u64,
     pub out_of_stock: u64,
     pub insufficient_credit: u64,
-    /// For another reason: no such order, another amount paid before.
+    /// Refused for any other reason, such as an unknown cart.
     pub refused: u64,
-    /// Its client had stopped waiting.
+    /// The client had stopped waiting.
     pub given_up: u64,
 }
 
@@ -103,7 +102,7 @@ impl Checkouts {
     }
 }
 
-/// Those that have leaders: orders are led by whoever leads the payments of their shard.
+/// The modules that elect leaders. A cart shard follows the leader of its payment shard.
 const MODULES: [Module; 3] = [Module::Cluster, Module::Payment, Module::Stock];
 
 impl Counts {

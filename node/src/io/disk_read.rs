@@ -7,7 +7,7 @@ use kassa_protocols::ids::{PodId, Shard};
 use kassa_protocols::tables::Disk;
 use kassa_shop::ledger::ColdRead;
 
-/// The runtime may drop it when it has too many. The pod that has called then repeats its call.
+/// A read of ledger pages. The runtime may drop it if too many are queued, and the calling pod then retries.
 #[derive(Debug)]
 pub struct DiskRead {
     pub(crate) shard: Shard,

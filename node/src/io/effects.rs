@@ -1,4 +1,4 @@
-//! What a shard has to send and to log, in order, until the pod takes it: see [`super::outbox`].
+//! What a shard has to send and to log, in order, until the pod takes it: see [`super::round_buffer`].
 
 use super::counts::Counts;
 use super::disk_read::DiskRead;
@@ -6,11 +6,11 @@ use super::message::{Message, Record};
 use super::trace::Stage;
 use kassa_protocols::ids::{PodId, Shard};
 
-/// Gathered by one shard. Where a message goes is decided when the pod takes it.
+/// The effects of one shard. A message's route is chosen only when the pod takes the effects.
 #[derive(Debug, Default)]
 pub struct Effects {
     pub(super) gathered: Vec<Effect>,
-    /// Counted since the replica began. The pod does not take these.
+    /// Counters since the replica began. Taking the effects does not reset them.
     pub counts: Counts,
 }
 
@@ -26,7 +26,7 @@ pub(super) enum Effect {
     Read(Box<DiskRead>),
 }
 
-/// See the methods of the same names of [`super::outbox::Outbox`].
+/// The ways of sending are explained at [`super::RoundBuffer`].
 impl Effects {
     pub fn send_or_relay(&mut self, to: PodId, message: Message) {
         self.gathered.push(Effect::SendOrRelay(to, message));
@@ -40,6 +40,7 @@ impl Effects {
     pub fn send_after_sync(&mut self, to: PodId, message: Message) {
         self.gathered.push(Effect::SendAfterSync(to, message));
     }
+    /// Logs a record, which is synced before the late messages of the round leave.
     pub fn log(&mut self, shard: Shard, record: Record) {
         self.gathered.push(Effect::Log(shard, record));
     }
@@ -49,6 +50,7 @@ impl Effects {
     pub fn read(&mut self, read: DiskRead) {
         self.gathered.push(Effect::Read(Box::new(read)));
     }
+    /// Logs a record again, because the shard's checkpoint does not cover it.
     pub fn retain(&mut self, shard: Shard, record: Record) {
         self.gathered.push(Effect::Retain(shard, record));
     }

@@ -22,63 +22,63 @@ use serde::{Deserialize, Serialize};
 /// Everything that pods say to each other.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
-    /// Of the sender's replica of that number: another one than its receiver knows has nothing to say yet, or any more.
+    /// A Paxos message. `replica` is the number of the sender's replica. The receiver ignores the message if it knows another
+    /// replica on that pod.
     Paxos { shard: Shard, replica: u32, message: paxos::Message },
-    /// `to` is the number of the receiver's replica, as far as the sender knows: what an earlier one was told or had counts
-    /// for nothing.
+    /// A message of cart replication. `replica` and `to` are the numbers of the sender's and the receiver's replicas. A message
+    /// from or to an earlier replica is ignored.
     Order { shard: ShardNo, replica: u32, to: u32, message: eventual::Message },
     /// A request to a shard's leader, on behalf of a client of the sender.
     Call(Box<Call>),
-    /// Its answer.
+    /// The answer to `Call`.
     Response { id: CallId, stamp: Stamp, response: Response },
-    /// Coordinator of a checkout → leader of a stock shard.
+    /// Coordinator of a checkout → leader of a stock shard: reserve these units.
     Reserve { shard: ShardNo, txn: TxnId, lines: Units, wait: bool, watermark: TxnId },
-    /// Its answer.
+    /// The answer to `Reserve` or `ReserveFor`.
     Vote { shard: ShardNo, txn: TxnId, vote: Vote },
-    /// Coordinator of checkouts → leader of a stock shard: outcomes, many at a time.
+    /// Coordinator of checkouts → leader of a stock shard: confirm or release these reservations.
     Resolve { shard: ShardNo, confirm: Txns, release: Txns, watermark: TxnId },
-    /// Its answer.
+    /// The answer to `Resolve`.
     Resolved { shard: ShardNo, txns: Txns, watermark: TxnId },
-    /// The receiver does not lead this stock shard: what was sent to it is to be sent elsewhere.
+    /// The sender does not lead this stock shard, so the coordinator must send its messages to another pod.
     NotCoordinator { shard: ShardNo, payment: ShardNo, leader: Option<PodId> },
-    /// Leader of a stock shard → a replica of the payment shard: what became of these?
+    /// Leader of a stock shard → a replica of the payment shard: asks for the outcomes of these transactions.
     Doubt { payment: ShardNo, stock: ShardNo, txns: Vec<TxnId>, asked_by: PodId },
-    /// Its answer, of the leader, after a round of its own ballot that began after the call.
+    /// The answer to `Doubt`. The leader sends it after a read-index round that began after the question arrived.
     Fate { stock: ShardNo, fates: Vec<(TxnId, Fate)> },
-    /// To be passed on to `to`, whose link to the sender is down: one hop.
+    /// Asks the receiver to forward a message to `to`, which the sender may not reach directly. A message is relayed only once.
     Relay { to: PodId, from: PodId, message: Box<Message> },
-    /// A part of a copy of a shard: its records, or none where there is none any more; a later part
-    /// stands above an earlier. With the last, the position that all parts together are of.
+    /// One chunk of a snapshot.
     Copy(Part),
-    /// Its answer: all parts below this one are here, with the last of them durably taken in; or none:
-    /// what came before it is not, so it has to begin anew.
+    /// The answer to `Copy`: all chunks below `next` have arrived. After the last chunk, the snapshot is durable. `None` asks the
+    /// sender to begin again.
     Copied { shard: Shard, copy: u64, next: Option<u32> },
-    /// Any pod → a replica of a shard whose reads ask a majority: this item or user as you know it?
+    /// Any pod → a replica: asks for its state of an item or a user, in a quorum read.
     Read { shard: Shard, id: CallId, op: Op },
-    /// Its answer.
+    /// The answer to `Read`.
     ReadAnswer { id: CallId, shown: Box<Shown> },
-    /// Any pod → any pod: say something, behind the fsync of your round; with how long the sender waited for
-    /// each pod that it asked before, and whether it is drained or is to stop. `sent` is the sender's time.
+    /// Any pod → any pod: asks for a `Pong` after the receiver's current fsync. Carries the sender's time, the latencies that it
+    /// has measured, and whether it is drained or stopping.
     Ping { sent: Time, waits: Vec<(PodId, Span)>, duty: Duty },
-    /// Its answer.
+    /// The answer to `Ping`, with the ping's `sent`.
     Pong(Time),
     /// Any pod → any pod, first on a link: what the sender knows of all disks.
     Timelines(Box<Timelines>),
-    /// Any pod → any pod, with what rests on it: how far the sender's disk has come in its latest run.
+    /// Any pod → any pod: the log position that the sender has synced. It goes with the messages that depend on that position.
     Synced { run: u32, position: u64 },
-    /// A pod on a new disk → all: how far it has come.
+    /// A pod on a new disk → all pods: the progress of its refill.
     Refilling(Box<Refill>),
     /// Coordinator of a blocking commit → itself: this decision is on the disk now.
     Decided(TxnId),
-    /// Leader of a payment shard → the pod that coordinated these, which have voted yes: what became of them?
+    /// Leader of a payment shard → the coordinator of a blocking commit: asks for the outcomes of these prepared transactions.
     Inquire { payment: ShardNo, txns: Vec<TxnId> },
-    /// Its answer, of what it knows: whether they were committed.
+    /// The answer to `Inquire`: whether each transaction was committed. Undecided ones are left out.
     Outcomes { payment: ShardNo, told: Vec<(TxnId, bool)> },
     /// Between the operators' ports of two pods, in a frame of its own. The node never gets it.
     Operator(Bytes),
-    /// Why the sender stops itself, likewise.
+    /// The failure that makes the sender stop. Like `Operator`, this never reaches the node.
     Failed(String),
-    /// A leader → the pods without a replica of its shard: ask me.
+    /// A leader → the pods without a replica of its shard: the sender now leads this shard.
     Leads(Shard),
     /// Any pod → any pod, first in each frame: the sender's wall clock, and the latest ledger time that it knows. From level 2 on,
     /// like the variants after it.
@@ -87,9 +87,9 @@ pub enum Message {
     ReserveFor { shard: ShardNo, txn: TxnId, lines: Units, wait: bool, watermark: TxnId, purpose: Purpose },
     /// Leader of a payment shard → leader of a stock shard: what the outbox has for it, oldest first.
     Deliver { shard: ShardNo, payment: ShardNo, deliveries: Vec<Delivery> },
-    /// Its answer: all deliveries up to `mark` are applied.
+    /// The answer to `Deliver`: all deliveries up to `mark` are applied.
     Delivered { shard: ShardNo, payment: ShardNo, mark: DeliveryNo },
-    /// Any pod → any pod: this pod does not answer my ping. Wake your shards until it answers yours.
+    /// Any pod → any pod: the named pod does not answer pings. The receiver keeps its shards awake until that pod answers.
     Silent(PodId),
 }
 
@@ -128,17 +128,17 @@ impl Message {
     }
 }
 
-/// What a pod says of its own will to lead.
+/// Whether a pod is willing to lead shards.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Duty {
     #[default]
     Full,
-    /// An operator has moved the leaders off it.
+    /// An operator wants the pod to lead no shards.
     Drained,
     Stopping,
 }
 
-/// What a replica tells of an item or a user, as of what it has applied.
+/// One replica's answer in a quorum read, from the state that it has applied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shown {
     pub by: Member,
@@ -150,12 +150,12 @@ pub struct Shown {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct CallId(pub u64);
 
-/// What the asking pod had last heard of the shard when the request came in: fences attempts that wake
-/// up late (see `group::admission`).
+/// What the calling pod had last heard from the shard's leader. The leader uses the stamp to reject delayed attempts: see
+/// `group::admission`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stamp {
     pub ballot: Ballot,
-    /// The refusals that the leader of that ballot had made.
+    /// How many requests the leader of that ballot had refused.
     pub refusals: u64,
     pub time: ShardTime,
 }
@@ -165,7 +165,7 @@ pub struct Call {
     pub id: CallId,
     pub shard: Shard,
     pub stamp: Stamp,
-    /// How long the requester will wait yet.
+    /// How much longer the client will wait.
     pub remaining_ms: u32,
     /// The id of its request: see [`super::trace`].
     pub trace: u64,
@@ -176,44 +176,44 @@ pub struct Call {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
     pub request: Request,
-    /// Of the order that it names, as its pod knows it.
+    /// The incarnation of the request's cart, as the calling pod knows it.
     pub incarnation: Incarnation,
-    /// Of the item that it adds, as it was read.
+    /// The price that the calling pod has read, if the request adds an item to a cart.
     pub price: Option<Money>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CallKind {
     Op(Operation),
-    /// `pay`, `cancel` or `status` of an order by a user: the order was found where it lives.
+    /// `pay`, `cancel` or `status` at the user's shard, after `Owner` has found the cart in another shard.
     OfOrder {
         request: Request,
         order: CartRef,
         removed: bool,
     },
-    /// Whose order is this?
+    /// Asks which user a cart belongs to.
     Owner {
         order: OrderId,
         incarnation: Incarnation,
     },
-    /// An order operation at any replica, since no leader can be reached.
+    /// A cart operation at any replica, since no leader can be reached.
     Anywhere(Operation),
-    /// Cluster group: log this.
+    /// Asks the cluster group to log this command.
     Cluster(cluster::Command),
-    /// Cluster group: a read-index round, then the newest batch of orders that covers the index.
+    /// Asks the cluster group for the newest batch of carts that covers this index, after a read-index round.
     OrderBatch(u64),
-    /// A shard of a module: log this batch if you have not.
+    /// Asks a shard to log this batch, unless it has done so already.
     Log(BatchRecord),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Response {
     Outcome(Outcome),
-    /// Ask again: the leader that is named, or later. It is led elsewhere, or too early for this.
+    /// The pod does not lead the shard, or is not ready. Retry at the named leader, or later.
     AskAgain(Option<PodId>),
-    /// Stamp it anew, if its client is still there.
+    /// The call's stamp is too old. Retry with a new stamp, if the client is still connected.
     Stale,
-    /// A newer batch covers the order: look again.
+    /// A newer batch has replaced the cart, so the caller must locate the cart again.
     Overwritten(Option<BatchRecord>),
     Owner {
         order: CartRef,
@@ -268,21 +268,21 @@ impl From<cluster::Outcome> for Response {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Fate {
-    /// Charged: confirm.
+    /// The transaction was charged, so stock confirms the reservation.
     Charged,
     InFlight,
-    /// Never charged: release.
+    /// The transaction will never be charged, so stock releases the reservation.
     Aborted,
 }
 
-/// Some records of a copy of a shard, or none where there is none any more; a later part stands above an earlier.
+/// One chunk of a snapshot. A record without a value is a deletion, and a later chunk overrides an earlier one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {
     pub shard: Shard,
     pub copy: u64,
     pub no: u32,
     pub records: Vec<Change>,
-    /// With the last, the position that all parts together are of.
+    /// Set in the last chunk: the log position whose state the whole snapshot shows.
     pub position: Option<Box<paxos::Durable>>,
 }
 
@@ -291,6 +291,6 @@ pub struct Part {
 pub enum Record {
     Paxos(paxos::Record),
     Order(eventual::Record),
-    /// A commit that this pod has decided, alone: of no other replica.
+    /// The decision of a blocking commit that this pod has coordinated. The record is not replicated.
     Decided(TxnId),
 }

@@ -4,9 +4,9 @@ pub mod counts;
 mod disk_read;
 mod effects;
 pub mod message;
-mod outbox;
+mod round_buffer;
 mod routes;
 pub mod trace;
 
 pub use trace::{Attempt, Stage, Trace};
-pub use {counts::Counts, disk_read::DiskRead, effects::Effects, outbox::Outbox, routes::Routes};
+pub use {counts::Counts, disk_read::DiskRead, effects::Effects, round_buffer::RoundBuffer, routes::Routes};

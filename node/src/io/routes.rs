@@ -13,18 +13,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// How long one replica is guessed to lead before the next one is.
 const GUESS_TURN: Span = Span::from_millis(250);
-/// How long a hint at a pod whose link is down is followed: by way of a third pod it may be right, but a
-/// pod that is gone for good never denies it.
+/// How long a hint is followed while the link to its pod is down. A relay may still reach the pod, but a dead pod would never
+/// correct the hint.
 const HINT_AT_ONE_DOWN: Span = Span::from_millis(500);
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Routes {
     me: PodId,
     payment: Vec<Vec<PodId>>,
     stock: Vec<Vec<PodId>>,
     cluster: Vec<PodId>,
     leaders: FxHashMap<Shard, PodId>,
-    /// Each with when it was first given.
+    /// The leaders that other pods have named, and when each hint first came.
     hints: BTreeMap<Shard, (PodId, Time)>,
     /// Shards whose members change. A new replica here may not hear their leader.
     moving: BTreeSet<Shard>,
@@ -36,23 +36,14 @@ impl Routes {
     pub fn new(config: &Config) -> Self {
         let Config { shards, replicas, payment_pods, stock_pods, .. } = *config;
         let (payment, stock) = place_two(&config.pods, shards, replicas, payment_pods, stock_pods);
-        Self {
-            me: config.me,
-            payment,
-            stock,
-            cluster: config.pods.clone(),
-            leaders: FxHashMap::default(),
-            hints: BTreeMap::new(),
-            moving: BTreeSet::new(),
-            changed: Vec::new(),
-        }
+        Self { me: config.me, payment, stock, cluster: config.pods.clone(), ..Self::default() }
     }
 
     pub const fn me(&self) -> PodId {
         self.me
     }
 
-    /// The shards as the cluster formed.
+    /// The holders of all shards. Before the first [`Self::hold`], these are the holders with which the cluster formed.
     pub fn holdings(&self) -> BTreeMap<Shard, Holding> {
         let of = |module, sets: &[Vec<PodId>]| {
             let holdings = sets.iter().cloned().map(Holding::first);
@@ -62,7 +53,7 @@ impl Routes {
         of(Module::Payment, &self.payment).into_iter().chain(stock).collect()
     }
 
-    /// Who should hold a shard, and who does.
+    /// Records which pods should hold a shard, and which do.
     pub fn hold(&mut self, shard: Shard, holding: &Holding) {
         let others = holding.held.keys().filter(|pod| !holding.wanted.contains(pod));
         let pods = holding.wanted.iter().chain(others).copied().collect();
@@ -79,7 +70,7 @@ impl Routes {
         }
     }
 
-    /// The pods that hold the shard, the one that prefers to lead first. Order and payment shards of one
+    /// The pods that hold the shard, the one that prefers to lead first. Cart and payment shards of one
     /// number have the same replica set.
     pub fn replicas(&self, shard: Shard) -> Vec<PodId> {
         match shard.module {
@@ -89,26 +80,22 @@ impl Routes {
         }
     }
 
-    /// What the shard's own replica here says.
+    /// Records the leader that this pod's replica of the shard knows.
     pub fn observe(&mut self, shard: Shard, leader: Option<PodId>) {
-        let known = self.leaders.get(&shard).copied();
-        if known == leader {
+        if self.leaders.get(&shard).copied() == leader {
             return;
         }
-        match leader {
-            Some(leader) => {
-                self.leaders.insert(shard, leader);
-                // Older than this. Kept, it could lead in a circle once this pod holds the shard no more.
-                self.hints.remove(&shard);
-                self.changed.push(shard);
-            }
-            None => {
-                self.leaders.remove(&shard);
-            }
+        if let Some(leader) = leader {
+            self.leaders.insert(shard, leader);
+            // The hint is outdated. If it stayed, calls could go in a circle after the shard has left this pod.
+            self.hints.remove(&shard);
+            self.changed.push(shard);
+        } else {
+            self.leaders.remove(&shard);
         }
     }
 
-    /// This pod holds the shard no more: what its replica knew last is a hint, unless it has a newer one.
+    /// The shard has left this pod. Its last known leader becomes a hint, unless there is a newer hint.
     pub fn leave(&mut self, now: Time, shard: Shard) {
         if let Some(leader) = self.leaders.remove(&shard).filter(|leader| *leader != self.me) {
             self.hints.entry(shard).or_insert((leader, now));
@@ -116,7 +103,7 @@ impl Routes {
         self.changed.push(shard);
     }
 
-    /// What another pod said of a shard that this pod holds no replica of.
+    /// Records a leader that another pod has named.
     pub fn hint(&mut self, now: Time, shard: Shard, leader: PodId) {
         if self.hints.get(&shard).is_none_or(|(known, _)| *known != leader) {
             self.hints.insert(shard, (leader, now));
@@ -143,7 +130,7 @@ impl Routes {
         self.leaders.get(&shard).or_else(|| self.hints.get(&shard).map(|(leader, _)| leader)).copied()
     }
 
-    /// The leader. If no replica here is sure to learn it: one replica after the other, as time goes on.
+    /// The shard's leader. If none is known and no local replica will learn it, guesses each replica in turn.
     pub fn leader_or_guess(&self, shard: Shard, now: Time) -> Option<PodId> {
         let turn = u32::try_from(now.0 / GUESS_TURN.0 % 64).unwrap_or(0);
         let will_learn = || self.replicas(shard).contains(&self.me) && !self.moving.contains(&shard);
@@ -151,16 +138,17 @@ impl Routes {
         self.leader(shard).or_else(guess)
     }
 
-    /// The pod is gone.
+    /// Drops the hints that name a pod which is gone.
     pub fn forget_hints_of(&mut self, pod: PodId) {
         self.hints.retain(|_, (leader, _)| *leader != pod);
     }
-    /// Forgets hints at pods whose links are down that have been followed for long enough.
+    /// Drops old hints that name a pod whose link is down.
     pub fn expire_hints(&mut self, now: Time, is_up: impl Fn(PodId) -> bool) {
         self.hints.retain(|_, (leader, since)| is_up(*leader) || now.since(*since) < HINT_AT_ONE_DOWN);
     }
 
-    /// Where to ask when the leader is not known: the `attempt`-th replica, round and round. Those that are up come first.
+    /// The replica to try on this `attempt` when the leader is unknown. Attempts cycle through all replicas, connected ones
+    /// first.
     pub fn guess(&self, shard: Shard, attempt: u32, is_up: impl Fn(PodId) -> bool) -> Option<PodId> {
         let mut replicas = self.replicas(shard);
         replicas.sort_by_key(|&pod| !is_up(pod));
@@ -181,9 +169,8 @@ mod tests {
 
     /// Pod 0, for a shard on pods 1 to 3.
     fn routes() -> Routes {
-        let (stock, cluster, leaders, hints, moving, changed) = Default::default();
         let payment = vec![[1, 2, 3].map(PodId).to_vec()];
-        Routes { me: PodId(0), payment, stock, cluster, leaders, hints, moving, changed }
+        Routes { me: PodId(0), payment, ..Routes::default() }
     }
 
     #[test]

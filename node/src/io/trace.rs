@@ -1,15 +1,15 @@
 //! The stages that the latest requests passed on this pod, for `kassa trace`.
 //!
-//! A mark is three words in a ring, so every request can leave some. Nothing in the node depends on them.
+//! A mark takes 24 bytes in a ring buffer, which is cheap enough for every request. The node's behaviour never depends on marks.
 
 use kassa_protocols::ids::{PodId, Shard, ShardNo, TxnId};
 use kassa_protocols::time::Time;
 use std::collections::VecDeque;
 use std::fmt;
 
-/// Some seconds of the heaviest load.
+/// The capacity of the ring, which is enough for a few seconds of the heaviest load.
 const MARKS_MAX: usize = 1 << 18;
-/// What the ring takes of memory.
+/// The memory that the ring takes.
 pub const BYTES_MAX: usize = MARKS_MAX * size_of::<Mark>();
 
 #[derive(Clone, Copy, Debug)]
@@ -21,7 +21,7 @@ pub struct Mark {
     pub stage: Stage,
 }
 
-/// As much of a transaction's id as tells it from the others in the ring.
+/// A shortened transaction id, which is long enough to be unique within the ring.
 #[derive(Clone, Copy, Debug)]
 pub struct Attempt([u8; 7]);
 

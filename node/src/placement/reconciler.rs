@@ -1,17 +1,18 @@
-//! How the pods that should hold a shard come to do so, and no others.
+//! Moves replicas until each shard is on exactly the pods that the plan names.
 //!
-//! The cluster group has a plan (`modules/plan`). A pod that should hold a shard and does not yet begins an empty replica, and
-//! *learns*: it is sent the shard's log, and a snapshot of the records that the log no longer has. The leader makes it a member once it has caught
-//! up, and has those go that should not hold the shard, one at a time (`kassa_protocols::members`). A pod that left keeps
-//! its replica until it has heard of that, and until a majority of the members has its edits of orders. Then it says so,
-//! and clears its tables. A new disk comes to its shards in the same way.
+//! The cluster group holds the plan ([`kassa_shop::plan`]). A pod that should hold a shard begins an empty replica as a
+//! *learner*. It gets the shard's log, and a snapshot if the log is too short. Once the learner has caught up, the leader makes
+//! it a member, and removes unwanted members one at a time ([`kassa_protocols::members`]).
+//!
+//! A removed pod keeps its replica until it has learned of its removal, and until a majority of the members has its edits of
+//! carts. Then it reports that it has left, and clears its tables. A new disk gets its shards in the same way.
 
 use crate::disks::DiskRegistry;
 use crate::health::Pace;
 use crate::io::message::Message;
-use crate::io::{Outbox, Routes};
+use crate::io::{RoundBuffer, Routes};
 use crate::shards::Shards;
-use crate::wal::{Wal, with_orders};
+use crate::wal::{Wal, with_carts};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::Shard;
 use kassa_protocols::time::{Span, Time};
@@ -21,11 +22,12 @@ use kassa_shop::plan::{Holding, Plan, Schedule};
 /// How often members are compared with the plan, at rest and while any shard moves. A move is a dozen steps on several pods.
 const EVERY: Span = Span::from_millis(50);
 const EVERY_MOVING: Span = Span::from_millis(10);
-/// How long a step of the plan that came to nothing is waited for.
+/// How long the leader waits before it plans again, if its last step had no effect.
 const PLAN_AGAIN: Span = Span::from_millis(1_000);
-/// How long a move is waited for before the next one begins: a pod that is away must not hold up all.
+/// After this time the next move begins even if the last is unfinished, so that one absent pod cannot block all moves.
 const MOVE_ALONE: Span = Span::from_millis(4_000);
 
+#[derive(Default)]
 pub struct Reconciler {
     /// See [`crate::config::Limits::resize_aim`].
     resize_aim: Span,
@@ -45,19 +47,12 @@ pub struct Replicas<'a> {
     pub disks: &'a DiskRegistry,
     pub routes: &'a mut Routes,
     pub wal: &'a mut Wal,
-    pub out: &'a mut Outbox,
+    pub out: &'a mut RoundBuffer,
 }
 
 impl Reconciler {
     pub fn new(resize_aim: Span, now: Time) -> Self {
-        Self {
-            resize_aim,
-            next_at: now,
-            schedule: Schedule::default(),
-            planned: (0, now),
-            reported: (0, now),
-            followed: 0,
-        }
+        Self { resize_aim, next_at: now, planned: (0, now), reported: (0, now), ..Self::default() }
     }
 
     /// Takes note of the plan, and says whether it has changed.
@@ -84,7 +79,7 @@ impl Reconciler {
     }
 
     /// The leader of the cluster group moves few shards at a time, so that customers notice little.
-    fn plan_move(&mut self, now: Time, shards: &Shards, pace: &Pace, out: &Outbox) -> Option<Command> {
+    fn plan_move(&mut self, now: Time, shards: &Shards, pace: &Pace, out: &RoundBuffer) -> Option<Command> {
         let (plan, (version, at)) = (shards.plan(), self.planned);
         let is_up = |pod| out.is_up(pod);
         let has_waited = now.since(at) >= if plan.is_moving(is_up) { MOVE_ALONE } else { PLAN_AGAIN };
@@ -93,7 +88,7 @@ impl Reconciler {
         if !shards.leads_cluster() || must_wait || self.schedule.pauses(now, self.resize_aim) {
             return None;
         }
-        // What a stopping pod is given may go with its disk.
+        // Move no shard to a stopping pod, whose disk may be deleted with it.
         let stays = |pod| is_up(pod) && !pace.stops(pod);
         let late = self.schedule.late(now, self.resize_aim);
         let next = if has_waited {
@@ -143,7 +138,7 @@ impl Replicas<'_> {
         for (shard, holding, own) in self.copy_of_plan() {
             self.routes.hold(shard, &holding);
             let foreign: Vec<Shard> =
-                with_orders(shard).filter(|it| self.shards.has_foreign_records(*it, own)).collect();
+                with_carts(shard).filter(|it| self.shards.has_foreign_records(*it, own)).collect();
             if foreign.is_empty() && own.is_some() {
                 self.shards.open(now, shard, holding);
             }
@@ -151,7 +146,7 @@ impl Replicas<'_> {
         }
     }
 
-    /// Tells the replicas here of a new plan, and drops those that it no longer has. Gives their shards.
+    /// Tells the replicas here of a new plan, and drops those that it no longer has. Returns their shards.
     pub fn follow_plan(&mut self, now: Time) -> Vec<Shard> {
         let mut dropped = Vec::new();
         for (shard, holding, own) in self.copy_of_plan() {
@@ -168,7 +163,7 @@ impl Replicas<'_> {
             if here.is_some() {
                 self.shards.remove(shard);
                 self.routes.leave(now, shard);
-                with_orders(shard).for_each(|shard| self.wal.clear(shard, self.out));
+                with_carts(shard).for_each(|shard| self.wal.clear(shard, self.out));
                 dropped.push(shard);
             }
         }
@@ -180,7 +175,7 @@ impl Replicas<'_> {
     /// Begins the replicas that should be here and are not, once nothing is left of earlier ones.
     fn begin_missing(&mut self, now: Time) {
         let is_free = |shard| {
-            self.shards.group(shard).is_none() && !with_orders(shard).any(|it| self.wal.is_clearing(it))
+            self.shards.group(shard).is_none() && !with_carts(shard).any(|it| self.wal.is_clearing(it))
         };
         let missing = self.wanted().filter(|(shard, _, own)| own.is_some() && is_free(*shard));
         for (shard, holding) in

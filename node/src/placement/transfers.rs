@@ -1,4 +1,5 @@
-//! Snapshots on their way, for a replica whose gap the log no longer spans. On the wire a snapshot is a `Copy`, and a chunk a `Part`.
+//! Transfers a snapshot to a replica that is too far behind to catch up from the log. In messages, a snapshot is called `Copy`,
+//! and a chunk `Part`.
 //!
 //! A shard may be many times larger than what a link may have queued, and a pod that was away for long needs dozens of snapshots.
 //! So a pod sends a peer one snapshot at a time, and the other shards wait in a queue. A few chunks are under way, and each

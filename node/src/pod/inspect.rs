@@ -16,19 +16,19 @@ use kassa_protocols::time::{Span, Time};
 use kassa_protocols::timeline::Timelines;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What only monitoring asks for; `Status` has the rest.
+/// The metrics of a node that are not part of its [`Status`].
 #[derive(Clone, Debug, Default)]
 pub struct NodeMetrics {
     pub counts: Counts,
-    /// Shards of each module, held here or not.
+    /// The number of shards of each module in the whole cluster.
     pub shards: u16,
-    /// Units that are set aside by checkouts, in shards that this pod leads: how many checkouts, and since when the
-    /// oldest has done so, as far as this pod has led them.
+    /// How many checkouts have reserved units in the shards that this pod leads. The age of the oldest reservation counts only
+    /// the time in which this pod has led.
     pub reservations: u64,
     pub oldest_reservation: Span,
     /// Checkouts that wait for units that others have set aside.
     pub waiting: u64,
-    /// By module: how many entries the replica here that is furthest behind lacks, as far as it has heard.
+    /// For each module, the most entries that a replica on this pod is known to lack.
     pub lag: BTreeMap<Module, u64>,
     /// How long the log is that no checkpoint covers yet.
     pub log_bytes: u64,
@@ -73,7 +73,7 @@ impl Node {
         self.disks.is_replaced()
     }
 
-    /// What to ask for so that `waiting`, the disk of an empty pod, takes the place of the disk of `pod`.
+    /// The operation that replaces the disk of `pod` with `waiting`, the disk of an empty pod.
     ///
     /// # Errors
     /// If there is nothing to replace, or nothing to replace it with.
@@ -87,7 +87,7 @@ impl Node {
         self.rollback.known()
     }
 
-    /// The pod whose disk has two histories, if this pod belongs to either. It must not go on then.
+    /// The pod whose disk has two histories, if this pod has found one. This pod must then stop.
     #[must_use]
     pub const fn forked(&self) -> Option<PodId> {
         self.rollback.forked()
@@ -105,7 +105,7 @@ impl Node {
         handover::is_done(&self.pace, &self.shards, &self.out)
     }
 
-    /// Whether other pods would answer clients much sooner.
+    /// Whether this pod should turn clients away, because other pods would answer much sooner.
     #[must_use]
     pub fn refuses_clients(&self, now: Time) -> bool {
         self.pace.lagging().contains(&self.config.me)
@@ -124,7 +124,7 @@ impl Node {
         self.out.trace()
     }
 
-    /// `None` of an id that no order can have.
+    /// Where an entity lives, and its recent history. `None` for an id that no cart can have.
     pub fn locate(&mut self, entity: &Entity) -> Option<Located> {
         let shard = self.router.shard_of(entity, &self.shards)?;
         Some(self.shards.locate(entity, shard, self.router.routes()))

@@ -7,10 +7,10 @@ use crate::config::Config;
 use crate::disks::{DiskRegistry, Refills};
 use crate::health::handover::prefer_leaders;
 use crate::health::{Pace, Readiness, Rest};
-use crate::io::Outbox;
+use crate::io::RoundBuffer;
 use crate::io::message::{Duty, Message};
 use crate::placement::{Receiving, Reconciler, Replicas, Sending};
-use crate::router::{Router, Surroundings};
+use crate::router::{Router, RouterEnv};
 use crate::shards::Shards;
 use crate::wal::{RollbackCheck, Wal};
 use crate::{Input, Round};
@@ -25,7 +25,7 @@ use std::collections::BTreeMap;
 /// One pod.
 pub struct Node {
     config: Config,
-    out: Outbox,
+    out: RoundBuffer,
     shards: Shards,
     router: Router,
     wal: Wal,
@@ -73,7 +73,7 @@ impl Node {
         self.run_to_rest(now);
     }
 
-    /// Lets time pass.
+    /// Runs the timers that are due.
     pub fn tick(&mut self, now: Time) {
         if !self.wake(now) {
             return;
@@ -82,7 +82,7 @@ impl Node {
             self.rest.note_client(now, &mut self.pace);
         }
         if now >= self.pace.next_wakeup() {
-            let peers = |shards: &Shards, out: &Outbox| self.disks.peers(shards.plan(), out);
+            let peers = |shards: &Shards, out: &RoundBuffer| self.disks.peers(shards.plan(), out);
             self.rest.judge(now, &mut self.pace, &mut self.shards, &mut self.out, peers);
         }
         if self.pace.tick(now, self.rest.is_resting(), &mut self.out) {
@@ -108,7 +108,7 @@ impl Node {
         shards.min(self.pace.next_wakeup()).min(self.router.next_wakeup())
     }
 
-    /// Ends the round, and gives what its inputs led to.
+    /// Ends the round, and returns its effects.
     pub fn flush(&mut self, now: Time) -> Round {
         let mut round = if self.rest.is_asleep(now) { self.out.drain() } else { self.flush_shards(now) };
         self.rollback.tell(&mut round);
@@ -120,7 +120,7 @@ impl Node {
         self.shards.flush(now, &mut self.out);
         self.run_to_rest(now);
         if self.is_replaced() {
-            // Whatever this round holds would be said in the name of another disk.
+            // This disk was replaced, so peers would mistake its messages for those of the new disk.
             return Round::default();
         }
         let commit = self.wal.commit(now, &mut self.shards, &mut self.rollback, &mut self.out);
@@ -128,9 +128,10 @@ impl Node {
         Round { commit, ..self.out.drain() }
     }
 
-    /// The disks that were replaced since the last call. Frames of the old ones count no more, so ask after every step.
+    /// The disks that were replaced since the last call. Call this after every step, since frames of the old disks must be
+    /// dropped from then on.
     pub fn take_replaced(&mut self) -> Vec<(PodId, Replacement)> {
-        self.disks.take_news()
+        self.disks.take_replaced()
     }
 
     /// Notes the time, and says whether this pod still takes part.
@@ -140,8 +141,8 @@ impl Node {
         !self.is_replaced()
     }
 
-    fn route(&mut self, now: Time, step: impl FnOnce(&mut Router, &mut Surroundings)) {
-        step(&mut self.router, &mut Surroundings { now, shards: &self.shards, out: &mut self.out });
+    fn route(&mut self, now: Time, step: impl FnOnce(&mut Router, &mut RouterEnv)) {
+        step(&mut self.router, &mut RouterEnv { now, shards: &self.shards, out: &mut self.out });
     }
 
     fn place<R>(&mut self, step: impl FnOnce(&mut Reconciler, &mut Replicas, &Pace) -> R) -> R {
@@ -239,7 +240,7 @@ impl Node {
                 out.send_after_sync(from, Pong(sent));
             }
             Pong(sent) => self.pace.handle_pong(now, from, sent),
-            // Without a link, the pod could never answer. Its shards are awake anyway.
+            // Without a link, that pod could never clear the suspicion. A missing link keeps the shards awake anyway.
             Silent(pod) if !out.is_up(pod) => {}
             Silent(pod) => self.pace.handle_silent(now, pod),
             Timelines(theirs) => {
@@ -259,8 +260,9 @@ impl Node {
 
     /// `replica` is the number of the sender's replica.
     fn handle_paxos(&mut self, now: Time, from: PodId, shard: Shard, replica: u32, message: paxos::Message) {
-        // A pod that would keep clients waiting takes no leadership from a fit leader. That leader sees only this shard's log.
-        // Other shards may be far behind, and the new owner of orders answers nothing before it has fetched all of them.
+        // Decline a healthy leader's offer of leadership if this pod would keep clients waiting. That leader sees only this
+        // shard's log. Other shards here may be far behind, and a new owner of carts answers nothing until it has fetched all of
+        // them.
         let would_hold_up =
             || self.shards.lacks_orders(shard) || self.readiness.applies_backlog(&self.shards);
         if matches!(message, paxos::Message::Offer(_)) && self.pace.unfitness(from) == 0 && would_hold_up() {

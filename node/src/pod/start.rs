@@ -1,8 +1,8 @@
 //! How a pod starts: from its checkpoints, then its log, and then what its peers know of its disk.
 
 use super::{
-    DiskRegistry, Node, Outbox, Pace, Readiness, Receiving, Reconciler, Refills, Rest, RollbackCheck, Router,
-    Sending, Shards, Wal,
+    DiskRegistry, Node, Pace, Readiness, Receiving, Reconciler, Refills, Rest, RollbackCheck, RoundBuffer,
+    Router, Sending, Shards, Wal,
 };
 use crate::config::{Config, Setup};
 use crate::wal::log::LogError;
@@ -20,7 +20,7 @@ impl Node {
         let (me, router, disks) = (config.me, Router::new(&config, now), DiskRegistry::new(&config, tables));
         let setup = Setup { config: &config, tables, now };
         let mut node = Self {
-            out: Outbox::new(me),
+            out: RoundBuffer::new(me),
             shards: Shards::new(setup, router.routes(), |plan| disks.cluster_holding(plan)),
             router,
             wal: Wal::new(config.limits, tables),
@@ -50,7 +50,7 @@ impl Node {
         self.wal.goes_with(position, packed)
     }
 
-    /// Takes back a record of the log, in order of position.
+    /// Replays one log record. Records must come in order of position.
     ///
     /// # Errors
     /// If the record is of another version or does not decode. The pod must not take part then.
@@ -58,15 +58,15 @@ impl Node {
         self.wal.recover(position, packed, &mut self.shards, &mut self.rollback)
     }
 
-    /// The whole log is read.
+    /// Finishes recovery, after the last log record.
     pub fn recovered(&mut self, now: Time) {
         self.wal.recovered(&self.shards, &mut self.rollback);
         self.shards.recovered(now);
         self.settle_all(now);
     }
 
-    /// The peers have nothing against this disk, so a new run begins. `heard` is what they know of all disks. To be called once,
-    /// before the first round.
+    /// Begins a new run, once the peers have accepted this disk. `heard` has their disk histories. Call this once, before the
+    /// first round.
     pub fn take_part(&mut self, now: Time, heard: &Timelines) {
         // A pod may be paused before its first round.
         if !breaks::is("standstill-before-first-round") {

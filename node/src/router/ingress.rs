@@ -1,4 +1,4 @@
-//! Client requests that this pod holds, from the first byte understood to the answer.
+//! The open requests of this pod's clients, from their arrival to their reply.
 //!
 //! A request becomes one or more calls to shard leaders, one after the other (all shards at once for
 //! a batch). A call is sent again, under the same key, to the present leader, until it is answered or the
@@ -25,96 +25,96 @@ use std::collections::BTreeMap;
 #[cfg(test)]
 mod tests;
 
-/// Times that a call follows a hint at once.
+/// After this many attempts, a redirected call waits for the next retry instead of following the redirect at once.
 const REDIRECTS_MAX: u32 = 3;
 
 /// What a request is waiting for.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Stage {
-    /// The batch of the order with this index is not known here: a read-index round of the cluster group tells.
+#[derive(PartialEq, Eq)]
+enum Phase {
+    /// The batch that created the cart with this index. This pod does not know the batch, and asks the cluster group.
     FindBatch(u64),
-    /// The item's price, to add it to an order.
+    /// The item's price, to add it to a cart.
     Price,
-    /// Whose order it is, to pay it.
+    /// The user whom the cart belongs to, in order to pay for the cart.
     Owner,
     /// The operation itself.
     Main,
     /// The batch record from the cluster group.
     LogBatch,
-    /// All shards of the module, to log the batch; and how many have yet to.
+    /// All shards of the module have to log the batch. `left` of them have not done so yet.
     Spread { batch: BatchRecord, left: usize },
-    /// The cluster group, to note that all have.
+    /// The cluster group has to record that all shards have the batch.
     Loaded { n: u64 },
 }
 
-struct Pending {
+/// A client's request that has no reply yet.
+struct OpenRequest {
     request: Request,
     typed: Typed,
-    /// Until when its calls may be stamped. The proxy then asks another pod. If a change is refused there, it must not be made
-    /// here later, though nobody may have told this pod.
+    /// Until when the request's calls may be stamped. After that, the proxy may have asked another pod without telling this one.
+    /// A write that was refused there must not succeed here.
     stamped_until: Time,
-    /// Another pod may have refused an edit by then: no replica but the order's owner may take it any more.
+    /// From this time on, only the cart's owner may take the edit, since another pod may have refused a retry of it.
     given_up: Time,
     deadline: Time,
-    stage: Stage,
+    phase: Phase,
     price: Option<Money>,
     incarnation: Incarnation,
-    /// Whether anything was sent on that may yet take effect.
+    /// Whether a call was sent that may still take effect.
     sent_on: bool,
     /// Whether any replica was allowed to answer. A response does not say whether it is the owner's.
     is_relaxed: bool,
 }
 
-#[derive(Debug)]
-pub(super) struct Asked {
+/// A call that waits for its response.
+pub(super) struct OpenCall {
     client: ClientId,
     pub(super) call: Call,
-    /// The pod it was last sent to and when; `None` while there is nobody to send it to.
+    /// Where and when the call was last sent. `None` while it waits to be sent.
     sent: Option<(PodId, Time)>,
     since: Time,
     attempts: u32,
     /// Whether a quorum of replicas may answer the call, and the answers so far.
     pub(super) is_lookup: bool,
-    pub(super) gathering: Option<Gathering>,
+    pub(super) gathering: Option<QuorumRead>,
 }
 
-/// The answers to one read of so many replicas, and until when they are waited for.
-#[derive(Debug)]
-pub(super) struct Gathering {
+/// A quorum read in progress: its deadline, the number of replicas asked, and their answers.
+pub(super) struct QuorumRead {
     pub(super) until: Time,
     pub(super) asked: usize,
     pub(super) answers: BTreeMap<PodId, Shown>,
 }
 
-/// What `ingress` wants of the node around it.
+/// What the router must do for the ingress.
 #[derive(Debug)]
 pub enum Action {
-    /// Send it to the shard's leader, then call `sent`.
+    /// Send the call to its shard's leader, and then call [`Ingress::sent`].
     Send(CallId),
     Reply(ClientId, Reply),
 }
 
 #[derive(Default)]
 pub struct Ingress {
-    /// This pod chooses the keys of both, so a cheap hash is enough.
-    clients: FxHashMap<ClientId, Box<Pending>>,
-    pub(super) asked: FxHashMap<CallId, Box<Asked>>,
+    /// This pod chooses the keys of both maps, so a cheap hash function is safe.
+    clients: FxHashMap<ClientId, Box<OpenRequest>>,
+    pub(super) asked: FxHashMap<CallId, Box<OpenCall>>,
     next: u64,
     timing: Timing,
     pub(super) pauses: Pauses,
 }
 
-/// What the ingress must know of the cluster to route.
-pub struct Map<'a> {
+/// Finds the shard of a user or a cart.
+pub struct Locator<'a> {
     pub shards: u16,
     pub order_batch: &'a dyn Fn(u64) -> Option<BatchRecord>,
 }
 
-impl Map<'_> {
+impl Locator<'_> {
     pub fn user(&self, user: &str) -> Shard {
         Shard { module: Module::Payment, no: shard_of(user.as_bytes(), self.shards) }
     }
-    /// The shard that an order lives in and its incarnation; `Err(index)` if no batch is known for it.
+    /// The shard that a cart lives in and its incarnation; `Err(index)` if no batch is known for it.
     pub fn order(&self, order: &OrderId) -> Option<Result<(Shard, Incarnation), u64>> {
         if let Some(index) = order.index() {
             let Some(batch) = (self.order_batch)(index) else { return Some(Err(index)) };
@@ -127,8 +127,8 @@ impl Map<'_> {
 }
 
 impl Ingress {
-    /// Numbers its calls from a place of its own in each life of the pod: an answer to what an earlier
-    /// life asked, late on a slow way, must not pass for one to a call of this life.
+    /// Call ids start at a random number in each run of the pod. Otherwise a delayed response to an earlier run could be mistaken
+    /// for the response to a new call.
     pub fn new(seed: u64, timing: Timing) -> Self {
         Self { next: (seed << 20) >> 1, timing, ..Self::default() }
     }
@@ -142,17 +142,17 @@ impl Ingress {
         client: ClientId,
         (request, typed): (Request, Typed),
         deadline: Time,
-        map: &Map<'_>,
+        map: &Locator<'_>,
     ) -> Vec<Action> {
-        let stage = if request.op.is_load() { Stage::LogBatch } else { first_stage(&typed, None) };
+        let phase = if request.op.is_load() { Phase::LogBatch } else { first_phase(&typed, None) };
         let sent = self.pauses.sent(now);
-        let pending = Pending {
+        let pending = OpenRequest {
             request,
             typed,
             stamped_until: sent + self.timing.stamp_within,
             given_up: sent + self.timing.given_up_after,
             deadline,
-            stage,
+            phase,
             price: None,
             incarnation: Incarnation(0),
             sent_on: false,
@@ -162,7 +162,8 @@ impl Ingress {
         self.advance(now, client, map)
     }
 
-    /// The client's wait ends; what it began does not. A batch has several steps, and only this pod takes them.
+    /// Forgets the request of a client that has disconnected. A batch is carried on, since only this pod takes its remaining
+    /// steps.
     pub fn gone(&mut self, client: ClientId) {
         if self.clients.get(&client).is_some_and(|pending| !pending.request.op.is_load()) {
             self.clients.remove(&client);
@@ -170,8 +171,8 @@ impl Ingress {
         }
     }
 
-    /// Makes the call that the request's stage needs. The request has no other call at this time.
-    fn advance(&mut self, now: Time, client: ClientId, map: &Map<'_>) -> Vec<Action> {
+    /// Makes the call that the request's phase needs. The request has no other call at this time.
+    fn advance(&mut self, now: Time, client: ClientId, map: &Locator<'_>) -> Vec<Action> {
         let Some(pending) = self.clients.get_mut(&client) else { return Vec::new() };
         let mut request = pending.request.clone();
         let mut shard = match &pending.typed {
@@ -184,7 +185,7 @@ impl Ingress {
                 Some(Ok((shard, incarnation))) => {
                     pending.incarnation = incarnation;
                     if matches!(op, CartOp::OfPayer(user, _) if map.user(user.as_str()) != shard) {
-                        pending.stage = Stage::Owner;
+                        pending.phase = Phase::Owner;
                         let kind = CallKind::Owner { order: order.clone(), incarnation };
                         return vec![self.ask(now, client, shard, kind)];
                     }
@@ -197,8 +198,8 @@ impl Ingress {
             }
         };
         let mut is_lookup = is_lookup(&pending.typed);
-        if pending.stage == Stage::Price {
-            request.op = pending.typed.price_query().expect("only such a request has this stage");
+        if pending.phase == Phase::Price {
+            request.op = pending.typed.price_query().expect("only such a request has this phase");
             (shard, is_lookup) = (fixed_shard(&Typed::of(&request.op, request.key, map.shards)), true);
         }
         let kind =
@@ -214,12 +215,12 @@ impl Ingress {
         let trace = self.clients.get(&client).map_or(0, |pending| pending.request.id.0);
         let call = Call { id, shard, stamp: Stamp::default(), remaining_ms: 0, trace, kind };
         let asked =
-            Asked { client, call, sent: None, since: now, attempts: 0, is_lookup: false, gathering: None };
+            OpenCall { client, call, sent: None, since: now, attempts: 0, is_lookup: false, gathering: None };
         self.asked.insert(id, Box::new(asked));
         Action::Send(id)
     }
 
-    /// Stamps a call that has no stamp yet with what was last heard of its shard.
+    /// Gives a call the latest stamp of its shard, unless the call has a stamp already or is too old to get one.
     pub fn stamp(&mut self, now: Time, id: CallId, stamp: Stamp) {
         if let Some(asked) = self.asked.get_mut(&id)
             && asked.call.stamp == Stamp::default()
@@ -241,7 +242,7 @@ impl Ingress {
         self.asked.get(&id).map(|asked| asked.call.shard)
     }
 
-    /// How often it was sent, to try other ways; and how long it has waited.
+    /// How often the call was sent, and how long it has waited.
     pub fn attempts(&self, now: Time, id: CallId) -> (u32, Span) {
         self.asked.get(&id).map_or((0, Span(0)), |asked| (asked.attempts, now.since(asked.since)))
     }
@@ -254,7 +255,7 @@ impl Ingress {
         let Some(pending) = self.clients.get_mut(&asked.client) else { return };
         let op = &pending.request.op;
         let only_reads =
-            op.is_read() || matches!(pending.stage, Stage::FindBatch(_) | Stage::Price | Stage::Owner);
+            op.is_read() || matches!(pending.phase, Phase::FindBatch(_) | Phase::Price | Phase::Owner);
         // This pod sees whether its own replica takes an edit, and then calls `edited`.
         pending.sent_on |= !(only_reads || op.is_edit() && to == me);
     }
@@ -266,7 +267,8 @@ impl Ingress {
         }
     }
 
-    /// Whether this may be asked of any replica: an operation of an order, which has waited long enough for a leader.
+    /// Lets any replica serve a cart's operation that has waited too long for a leader. Returns `false` if the call needs the
+    /// leader.
     pub fn relax(&mut self, now: Time, id: CallId) -> bool {
         let Some(asked) = self.asked.get_mut(&id) else { return false };
         let (CallKind::Op(operation) | CallKind::Anywhere(operation)) = &asked.call.kind else {
@@ -282,18 +284,14 @@ impl Ingress {
         anywhere
     }
 
-    /// Questions to send (again): to a pod that was lost, of a shard whose leader changed, or unanswered
-    /// for `patience`.
-    pub fn due(&self, now: Time, patience: Span, lost: impl Fn(Shard, Option<PodId>) -> bool) -> Vec<CallId> {
-        let mut due: Vec<CallId> = self
-            .asked
-            .iter()
-            .filter(|(_, asked)| {
-                let late = asked.sent.is_none_or(|(_, at)| now.since(at) >= patience);
-                late || lost(asked.call.shard, asked.sent.map(|(to, _)| to))
-            })
-            .map(|(&id, _)| id)
-            .collect();
+    /// The calls to send now: those that are unsent, unanswered for `patience`, or `lost` judging by their shard and last
+    /// receiver.
+    pub fn due(&self, now: Time, patience: Span, lost: &dyn Fn(Shard, Option<PodId>) -> bool) -> Vec<CallId> {
+        let is_due = |asked: &OpenCall| {
+            let late = asked.sent.is_none_or(|(_, at)| now.since(at) >= patience);
+            late || lost(asked.call.shard, asked.sent.map(|(to, _)| to))
+        };
+        let mut due: Vec<_> = self.asked.values().filter(|it| is_due(it)).map(|it| it.call.id).collect();
         due.sort_unstable();
         due
     }
@@ -324,20 +322,20 @@ impl Ingress {
         vec![Action::Reply(client, Reply { outcome, is_stale })]
     }
 
-    /// An answer has come. Late or repeated ones find nothing and do nothing.
+    /// Handles the response to a call. A late or repeated response is ignored.
     pub fn handle_response(
         &mut self,
         now: Time,
         id: CallId,
         response: Response,
-        map: &Map<'_>,
+        map: &Locator<'_>,
     ) -> Vec<Action> {
         let Some(asked) = self.asked.get_mut(&id) else { return Vec::new() };
         let client = asked.client;
         match response {
             Response::AskAgain(leader) => {
-                // At once if it is news, else when it is looked over: two pods that point at each other, or a
-                // leader that is not ready yet, must not be asked in a circle.
+                // Retry at once only if another leader is named. Otherwise wait for the next check, or the call would spin
+                // between two pods that name each other, or at a leader that is not ready.
                 let asked_pod = asked.sent.take().map(|(to, _)| to);
                 let news = leader.is_some() && leader != asked_pod && asked.attempts < REDIRECTS_MAX;
                 return if news { vec![Action::Send(id)] } else { Vec::new() };
@@ -345,15 +343,14 @@ impl Ingress {
             Response::Stale if !may_be_stamped(&self.clients, now, client) => {
                 return self.end(client, Outcome::Unknown);
             }
-            // Under a new number: a late refusal of the old one must not end what may be done now.
+            // Use a new call id, so that a late refusal of the old call cannot end a request that may now succeed.
             Response::Stale => {
                 self.next += 1;
                 let again = CallId(self.next);
-                let asked = self.asked.remove(&id).map(|mut asked| {
+                if let Some(mut asked) = self.asked.remove(&id) {
                     (asked.call.id, asked.call.stamp) = (again, Stamp::default());
-                    asked
-                });
-                self.asked.extend(asked.map(|asked| (again, asked)));
+                    self.asked.insert(again, asked);
+                }
                 return vec![Action::Send(again)];
             }
             Response::Overwritten(_) => {
@@ -364,7 +361,7 @@ impl Ingress {
                     None => self.end(client, Outcome::Unknown),
                 };
             }
-            // An earlier copy may have been taken: this is no word on the request.
+            // An earlier copy of the call may have been accepted, so the client must not be told that nothing happened.
             Response::Outcome(Outcome::Overloaded) if asked.attempts > 1 => {
                 asked.sent = None;
                 return Vec::new();
@@ -385,30 +382,36 @@ impl Ingress {
         self.answered(now, client, response, map)
     }
 
-    /// Takes an answer to the call of a client's stage, and goes on to the next.
-    fn answered(&mut self, now: Time, client: ClientId, response: Response, map: &Map<'_>) -> Vec<Action> {
+    /// Handles the response that ends a request's current phase, and begins the next phase.
+    fn answered(
+        &mut self,
+        now: Time,
+        client: ClientId,
+        response: Response,
+        map: &Locator<'_>,
+    ) -> Vec<Action> {
         let Some(pending) = self.clients.get_mut(&client) else { return Vec::new() };
-        match (&mut pending.stage, response) {
-            (Stage::FindBatch(_), Response::Batch(batch)) => {
-                // The record just read routes it, even if this pod has not applied it yet.
-                pending.stage = first_stage(&pending.typed, pending.price);
+        match (&mut pending.phase, response) {
+            (Phase::FindBatch(_), Response::Batch(batch)) => {
+                // Route by the batch in the response, even if this pod has not applied that batch yet.
+                pending.phase = first_phase(&pending.typed, pending.price);
                 let known = map.order_batch;
                 let order_batch = |index: u64| {
                     known(index).filter(|b| b.incarnation >= batch.incarnation).or(Some(batch.clone()))
                 };
-                let map = Map { shards: map.shards, order_batch: &order_batch };
+                let map = Locator { shards: map.shards, order_batch: &order_batch };
                 self.advance(now, client, &map)
             }
-            (&mut Stage::FindBatch(index), Response::NoBatch) => {
+            (&mut Phase::FindBatch(index), Response::NoBatch) => {
                 self.end(client, Outcome::Refused(Refusal::OrderNotFound(OrderId::of_index(index))))
             }
-            (Stage::Price, Response::Outcome(Outcome::Done(Answer::Item { price, .. }))) => {
+            (Phase::Price, Response::Outcome(Outcome::Done(Answer::Item { price, .. }))) => {
                 pending.price = Some(price);
-                pending.stage = Stage::Main;
+                pending.phase = Phase::Main;
                 self.advance(now, client, map)
             }
-            (Stage::Owner, Response::Owner { order, removed }) => {
-                pending.stage = Stage::Main;
+            (Phase::Owner, Response::Owner { order, removed }) => {
+                pending.phase = Phase::Main;
                 let Typed::Order(_, CartOp::OfPayer(user, _)) = &pending.typed else {
                     unreachable!("only a payer asks")
                 };
@@ -416,54 +419,51 @@ impl Ingress {
                 let order = CartRef { user: user.clone(), ..order };
                 vec![self.ask(now, client, shard, CallKind::OfOrder { request, order, removed })]
             }
-            (Stage::LogBatch, Response::Batch(batch)) => {
+            (Phase::LogBatch, Response::Batch(batch)) => {
                 let module =
                     if matches!(batch.load, Load::Items { .. }) { Module::Stock } else { Module::Payment };
-                pending.stage = Stage::Spread { batch: batch.clone(), left: usize::from(map.shards) };
+                pending.phase = Phase::Spread { batch: batch.clone(), left: usize::from(map.shards) };
                 (0..map.shards)
                     .map(|no| self.ask(now, client, Shard::new(module, no), CallKind::Log(batch.clone())))
                     .collect()
             }
-            (Stage::Spread { batch, left }, Response::Done) => {
+            (Phase::Spread { batch, left }, Response::Done) => {
                 *left -= 1;
                 if *left > 0 && !breaks::is("batch-answered-early") {
                     return Vec::new();
                 }
                 let (n, incarnation) = (batch.load.n(), batch.incarnation);
-                pending.stage = Stage::Loaded { n };
+                pending.phase = Phase::Loaded { n };
                 let kind = CallKind::Cluster(Command::Loaded(incarnation));
                 vec![self.ask(now, client, Shard::CLUSTER, kind)]
             }
-            (Stage::Loaded { n }, Response::Done) => {
-                let n = *n;
-                self.end(client, Outcome::Done(Answer::Loaded(n)))
-            }
-            (Stage::Main, Response::Outcome(outcome)) => self.reply(client, outcome),
+            (&mut Phase::Loaded { n }, Response::Done) => self.end(client, Outcome::Done(Answer::Loaded(n))),
+            (Phase::Main, Response::Outcome(outcome)) => self.reply(client, outcome),
             (_, Response::Outcome(outcome)) => self.end(client, outcome),
             (_, _) => self.end(client, Outcome::Unknown),
         }
     }
 
     fn find_batch(&mut self, now: Time, client: ClientId, index: u64) -> Vec<Action> {
-        self.clients.entry(client).and_modify(|pending| pending.stage = Stage::FindBatch(index));
+        self.clients.entry(client).and_modify(|pending| pending.phase = Phase::FindBatch(index));
         vec![self.ask(now, client, Shard::CLUSTER, CallKind::OrderBatch(index))]
     }
 }
 
-fn may_be_stamped(clients: &FxHashMap<ClientId, Box<Pending>>, now: Time, client: ClientId) -> bool {
+fn may_be_stamped(clients: &FxHashMap<ClientId, Box<OpenRequest>>, now: Time, client: ClientId) -> bool {
     clients.get(&client).is_some_and(|pending| pending.request.op.is_read() || now < pending.stamped_until)
         || breaks::is("stamped-late")
 }
 
-fn first_stage(typed: &Typed, price: Option<Money>) -> Stage {
-    if price.is_none() && typed.price_query().is_some() { Stage::Price } else { Stage::Main }
+fn first_phase(typed: &Typed, price: Option<Money>) -> Phase {
+    if price.is_none() && typed.price_query().is_some() { Phase::Price } else { Phase::Main }
 }
 
 const fn is_lookup(typed: &Typed) -> bool {
     matches!(typed, Typed::Stock(_, Access::Lookup(_)) | Typed::Payment(_, Access::Lookup(_)))
 }
 
-/// The shard of an operation that is about no order.
+/// The shard of an operation that does not concern a cart.
 const fn fixed_shard(typed: &Typed) -> Shard {
     match *typed {
         Typed::Stock(no, _) => Shard { module: Module::Stock, no },

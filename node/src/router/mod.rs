@@ -10,10 +10,10 @@ mod quorum_reads;
 use crate::ClientId;
 use crate::config::Config;
 use crate::io::message::{Call, CallId, Message, Response, Stamp};
-use crate::io::{Outbox, Routes, Stage};
+use crate::io::{RoundBuffer, Routes, Stage};
 use crate::shards::Shards;
 use crate::shards::lookup::Entity;
-use ingress::{Action, Ingress, Map};
+use ingress::{Action, Ingress, Locator};
 use kassa_contract::request::{NotScaled, Outcome, Refusal, Request};
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::placement::shard_of;
@@ -25,7 +25,7 @@ use rustc_hash::FxHashMap;
 /// How long a shard's last stamp is used for calls. Idempotency keys are kept far longer, so only a call that was long on its way
 /// has a stamp from before the oldest key.
 const STAMP_KEPT: Span = Span::from_millis(60_000);
-/// How many times longer an order's operation waits for a leader that can be reached.
+/// How many times longer a cart's operation waits for a leader that can be reached.
 const PATIENCE_WITH_THE_SLOW: u64 = 3;
 /// How often waiting requests are checked.
 const CHECK_EVERY: Span = Span::from_millis(20);
@@ -44,10 +44,10 @@ pub struct Router {
 }
 
 /// What the router needs of the pod, for one step.
-pub struct Surroundings<'a> {
+pub struct RouterEnv<'a> {
     pub now: Time,
     pub shards: &'a Shards,
-    pub out: &'a mut Outbox,
+    pub out: &'a mut RoundBuffer,
 }
 
 impl Router {
@@ -76,7 +76,7 @@ impl Router {
     pub const fn reads_settled(&self) -> u64 {
         self.reads_settled
     }
-    /// The pod is not paused at this moment.
+    /// Records that the process is running, so that pauses can be detected.
     pub fn runs(&mut self, now: Time) {
         self.ingress.pauses.runs(now);
     }
@@ -90,7 +90,7 @@ impl Router {
 
     pub fn handle_request(
         &mut self,
-        pod: &mut Surroundings,
+        pod: &mut RouterEnv,
         client: ClientId,
         request: Request,
         deadline: Time,
@@ -116,7 +116,7 @@ impl Router {
 
     pub fn handle_response(
         &mut self,
-        pod: &mut Surroundings,
+        pod: &mut RouterEnv,
         from: PodId,
         id: CallId,
         stamp: Stamp,
@@ -135,9 +135,9 @@ impl Router {
     }
 
     /// Runs a step of the ingress, and carries out what it asks for.
-    fn advance(&mut self, pod: &mut Surroundings, step: impl FnOnce(&mut Ingress, &Map) -> Vec<Action>) {
+    fn advance(&mut self, pod: &mut RouterEnv, step: impl FnOnce(&mut Ingress, &Locator) -> Vec<Action>) {
         let order_batch = |index| pod.shards.cluster().order_batch(index).cloned();
-        let map = Map { shards: self.config.shards, order_batch: &order_batch };
+        let map = Locator { shards: self.config.shards, order_batch: &order_batch };
         for action in step(&mut self.ingress, &map) {
             match action {
                 Action::Send(id) => self.send_call(pod, id),
@@ -146,10 +146,10 @@ impl Router {
         }
     }
 
-    /// The shard in which an entity lives. `None` of an id that no order can have.
+    /// The shard in which an entity lives. `None` for an id that no cart can have.
     pub fn shard_of(&self, entity: &Entity, shards: &Shards) -> Option<Shard> {
         let order_batch = |index| shards.cluster().order_batch(index).cloned();
-        let map = Map { shards: self.config.shards, order_batch: &order_batch };
+        let map = Locator { shards: self.config.shards, order_batch: &order_batch };
         Some(match entity {
             Entity::Order(order) => map.order(order)?.ok()?.0,
             Entity::User(user) => map.user(user.as_str()),
@@ -160,20 +160,20 @@ impl Router {
     }
 
     /// Repeats the calls that `peer` has not answered.
-    pub fn repeat_calls_to(&mut self, pod: &mut Surroundings, peer: PodId) {
-        let lost = self.ingress.due(pod.now, Span(u64::MAX), |_, to| to == Some(peer));
+    pub fn repeat_calls_to(&mut self, pod: &mut RouterEnv, peer: PodId) {
+        let lost = self.ingress.due(pod.now, Span(u64::MAX), &|_, to| to == Some(peer));
         lost.into_iter().for_each(|id| self.send_call(pod, id));
     }
 
     /// Sends the calls of these shards to their new leaders.
-    pub fn follow_leaders(&mut self, pod: &mut Surroundings, changed: &[Shard]) {
+    pub fn follow_leaders(&mut self, pod: &mut RouterEnv, changed: &[Shard]) {
         let is_lost = |shard, to| changed.contains(&shard) && to != self.routes.leader(shard);
-        let lost = self.ingress.due(pod.now, Span(u64::MAX), is_lost);
+        let lost = self.ingress.due(pod.now, Span(u64::MAX), &is_lost);
         lost.into_iter().for_each(|id| self.send_call(pod, id));
     }
 
     /// Ends the requests whose deadline has passed, and repeats calls that are overdue.
-    pub fn tick(&mut self, pod: &mut Surroundings) {
+    pub fn tick(&mut self, pod: &mut RouterEnv) {
         let now = pod.now;
         if now < self.check_at {
             return;
@@ -183,7 +183,7 @@ impl Router {
         self.advance(pod, |ingress, _| ingress.expire(now));
         let has_leader = |shard| self.routes.leader(shard).is_some();
         let has_found_leader = |shard, to: Option<PodId>| to.is_none() && has_leader(shard);
-        let mut due = self.ingress.due(now, self.config.timing.ask_again, has_found_leader);
+        let mut due = self.ingress.due(now, self.config.timing.ask_again, &has_found_leader);
         due.retain(|&id| {
             let (attempts, waited) = self.ingress.attempts(now, id);
             attempts > 0 || waited >= GUESS_AFTER || self.ingress.shard_of(id).is_some_and(has_leader)
@@ -196,7 +196,7 @@ impl Router {
     }
 
     /// Sends a call to the leader of its shard. Without a known leader the call waits, or goes to one replica after the other.
-    fn send_call(&mut self, pod: &mut Surroundings, id: CallId) {
+    fn send_call(&mut self, pod: &mut RouterEnv, id: CallId) {
         let Some(shard) = self.ingress.shard_of(id) else { return };
         let (now, me, timing) = (pod.now, self.config.me, self.config.timing);
         if self.reads_by_quorum(now, id, shard, pod.out) {
@@ -209,13 +209,13 @@ impl Router {
         let (attempts, waited) = self.ingress.attempts(now, id);
         let guess = || self.routes.guess(shard, attempts, |peer| pod.out.is_up(peer));
         let (mut to, is_here) = (self.routes.leader(shard), || pod.shards.group(shard).is_some());
-        // A leader that seems to be there is slow rather than out of reach.
+        // A connected leader is probably slow rather than unreachable, so wait longer for it.
         let patience =
             if to.is_some_and(|leader| pod.out.is_up(leader)) { PATIENCE_WITH_THE_SLOW } else { 1 };
         if waited.0 >= patience * timing.anywhere_after.0 && self.ingress.relax(now, id) {
             to = if is_here() { Some(me) } else { guess() };
         }
-        // A replica here will hear of the next leader.
+        // A local replica will soon learn the next leader. If there is one, guess only after a while.
         let to = to.or_else(|| guess().filter(|_| !is_here() || waited >= timing.ask_again));
         let Some(to) = to.filter(|to| pod.out.can_reach(*to)) else { return };
         let Some(call) = self.ingress.call(now, id) else { return };

@@ -7,22 +7,22 @@ use kassa_protocols::breaks;
 use kassa_protocols::time::{Span, Time};
 use std::collections::VecDeque;
 
-/// A pod runs on every beat, and much oftener under load.
+/// A longer gap between two rounds counts as a pause. Even an idle pod has a round on every heartbeat.
 const GAP_MIN: Span = Span::from_millis(100);
-/// For so long after it goes on a pod takes in what came before. A request may wait for its turn, and then for a round that is
-/// slow. A round that takes longer still counts by itself.
+/// For this long after a pause, new requests may have been sent before the pause. They may have waited in the HTTP queue, and
+/// then for a slow round. An even slower round counts as a pause itself.
 const CATCHES_UP_FOR: Span = Span::from_millis(2_000);
 
 #[derive(Debug, Default)]
 pub struct Pauses {
-    /// `None` until it runs.
+    /// When the pod last ran. `None` before its first round.
     ran: Option<Time>,
-    /// When it went on of late, and for how long it had stood still.
+    /// The end and the length of each recent pause.
     stops: VecDeque<(Time, Span)>,
 }
 
 impl Pauses {
-    /// The pod runs.
+    /// Records that the pod is running, and notes a pause if it has not run for a while.
     pub fn runs(&mut self, now: Time) {
         while self.stops.front().is_some_and(|(ended, _)| now.since(*ended) >= CATCHES_UP_FOR) {
             self.stops.pop_front();
@@ -34,9 +34,10 @@ impl Pauses {
         self.ran = Some(now);
     }
 
-    /// When a request may have been sent that comes in now.
+    /// The earliest time at which a request that arrives now may have been sent.
     ///
-    /// It may have missed one turn between two stops. Not all of them count: where every sync is slow, each round is one.
+    /// The two longest pauses count, since the request may have missed the round between them. Counting all pauses would be too
+    /// strict: on a disk with slow syncs, every round is one.
     pub fn sent(&self, now: Time) -> Time {
         let (mut longest, mut second) = (0, 0);
         for (_, stop) in &self.stops {

@@ -1,16 +1,14 @@
-//! Reads of items and users that ask a majority of the replicas instead of the leader: where a module is on
-//! [`Protocol::Quorum`].
+//! Quorum reads: with [`Protocol::Quorum`], a read of an item or a user asks a majority of the replicas instead of the leader.
 //!
-//! The pod asks all replicas of the shard, itself included if it is one. Each answers with what it has applied, and
-//! says up to where its log may change that; `paxos::judge` says when the answers settle it. If they do not, since a
-//! change is on its way or too few replicas answer, the leader is asked as for everything else: it answers as soon
-//! as the change is applied. Without a leader the replicas are asked again.
+//! The pod asks all replicas of the shard, including its own. Each answers from its applied state, and names the last unapplied
+//! entry that may change the answer. [`judge`] decides whether the answers prove a current value. They do not while a write is in
+//! progress, or if too few replicas answer. The pod then asks the leader, or the replicas again if there is no leader.
 
-use super::ingress::Gathering;
-use super::{Router, Surroundings};
+use super::ingress::QuorumRead;
+use super::{Router, RouterEnv};
 use crate::config::Protocol;
 use crate::io::message::{CallId, CallKind, Message, Response, Shown};
-use crate::io::{Outbox, Stage};
+use crate::io::{RoundBuffer, Stage};
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::paxos::{Verdict, judge};
 use kassa_protocols::time::Time;
@@ -18,7 +16,13 @@ use std::collections::BTreeMap;
 
 impl Router {
     /// Whether the call is a read that waits for the replicas. Asks them if it is time.
-    pub(super) fn reads_by_quorum(&mut self, now: Time, id: CallId, shard: Shard, out: &mut Outbox) -> bool {
+    pub(super) fn reads_by_quorum(
+        &mut self,
+        now: Time,
+        id: CallId,
+        shard: Shard,
+        out: &mut RoundBuffer,
+    ) -> bool {
         let protocol = if shard.module == Module::Stock { self.config.stock } else { self.config.payment };
         let asked =
             self.ingress.asked.get_mut(&id).filter(|asked| asked.is_lookup && protocol == Protocol::Quorum);
@@ -37,14 +41,14 @@ impl Router {
         }
         out.mark(asked.call.trace, Stage::SentToReplicas(shard));
         let until = now + self.config.timing.read_patience;
-        asked.gathering = Some(Gathering { until, asked: near.len(), answers: BTreeMap::new() });
+        asked.gathering = Some(QuorumRead { until, asked: near.len(), answers: BTreeMap::new() });
         for pod in near {
             out.send_or_relay(pod, Message::Read { shard, id, op: operation.request.op.clone() });
         }
         true
     }
 
-    pub fn handle_read_answer(&mut self, pod: &mut Surroundings, from: PodId, id: CallId, shown: Shown) {
+    pub fn handle_read_answer(&mut self, pod: &mut RouterEnv, from: PodId, id: CallId, shown: Shown) {
         let (now, Some(asked)) = (pod.now, self.ingress.asked.get_mut(&id)) else { return };
         let Some(gathering) = &mut asked.gathering else { return };
         gathering.answers.insert(from, shown);

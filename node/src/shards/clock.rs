@@ -37,7 +37,7 @@ impl Clock {
         self.cluster.note_wall(now, pod, wall);
     }
 
-    /// Some ledger has come to this time.
+    /// Records that some ledger has reached this time.
     pub fn observe(&mut self, time: LedgerTime) {
         self.latest = self.latest.max(time);
     }

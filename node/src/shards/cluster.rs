@@ -7,15 +7,16 @@ use kassa_protocols::ids::PodId;
 use kassa_shop::cluster::{Cluster, Command};
 use kassa_shop::operations::Typed;
 
-pub enum Pending {
-    /// A call for the newest batch of orders that covers this index.
+/// What waits for the outcome of a command, or for a read-index round.
+pub enum ClusterWait {
+    /// A call for the newest batch of carts that covers this index.
     OrderBatch(Requester, u64),
     /// The pod submits its command again later if it had no effect.
     Unattended,
 }
 
 pub struct ClusterShard {
-    pub service: Service<Cluster, Pending>,
+    pub service: Service<Cluster, ClusterWait>,
 }
 
 impl ClusterShard {
@@ -33,7 +34,7 @@ impl ClusterShard {
         if let CallKind::Cluster(command) = call.kind {
             self.service.submit(command, Waiter::Requester(requester));
         } else if let CallKind::OrderBatch(index) = call.kind {
-            self.service.read(None, Waiter::Module(Pending::OrderBatch(requester, index)));
+            self.service.read(None, Waiter::Module(ClusterWait::OrderBatch(requester, index)));
         } else if let CallKind::Op(Operation { request, .. }) = call.kind
             && let Typed::Cluster(command) = Typed::of(&request.op, request.key, shards)
             && let Some(requester) = self.service.admit(requester, call.stamp, &request)
@@ -45,7 +46,8 @@ impl ClusterShard {
         }
     }
 
-    /// A pod that is up is not given up, and neither is its disk. Only the leader knows that, so no rule can check it.
+    /// Refuses to forget a connected pod, or to replace its disk. Links are not replicated state, so the leader checks this
+    /// before it logs the command.
     fn refusal(&self, command: &Command, is_up: impl Fn(PodId) -> bool) -> Option<Refusal> {
         let Cluster { disks, plan, .. } = self.service.machine();
         if let Command::Replace { pod, new, .. } = *command {
@@ -61,11 +63,11 @@ impl ClusterShard {
     pub fn poll(&mut self) {
         while let Some(output) = self.service.poll() {
             match output {
-                Output::Outcome(Pending::OrderBatch(requester, index), _) => {
+                Output::Outcome(ClusterWait::OrderBatch(requester, index), _) => {
                     let batch = self.service.machine().order_batch(index).cloned();
                     self.service.respond(requester, batch.map_or(Response::NoBatch, Response::Batch));
                 }
-                Output::Abandoned(Pending::OrderBatch(requester, _)) => self.service.ask_again(requester),
+                Output::Abandoned(ClusterWait::OrderBatch(requester, _)) => self.service.ask_again(requester),
                 Output::Stalled => self.service.withdraw(|_| true),
                 Output::Outcome(..) | Output::Abandoned(_) | Output::Withdrawn(_) => {}
                 Output::Leading(_) | Output::Deposed => {}

@@ -2,9 +2,10 @@
 //! cluster that has lost its majority. `kassa convert` takes them from the data of e732328, and `kassa restore` from a backup.
 
 use super::Shards;
-use super::orders::{CartShard, meta};
+use super::carts::{CartShard, meta};
 use crate::group::{META, Meta, Replicated};
 use bytes::Bytes;
+use kassa_contract::ledger::LedgerTime;
 use kassa_protocols::eventual::{self, Sets};
 use kassa_protocols::ids::{Ballot, Member, Module, PodId, Replacement, Shard, ShardNo};
 use kassa_protocols::members::Members;
@@ -13,30 +14,31 @@ use kassa_protocols::tables::State;
 use kassa_protocols::time::ShardTime;
 use kassa_shop::disks::Disks;
 use kassa_shop::keys::Expiry;
+use kassa_shop::ledger::{self, Ledger};
 use kassa_shop::machine::encode;
 use kassa_shop::order::CartSet;
 use std::collections::BTreeMap;
 use std::iter;
 
-/// Log records up to this position are covered by what a new disk begins with.
+/// The log position of the checkpoints with which a new disk begins.
 pub const POSITION: u64 = 1;
-/// A cluster has fewer replicas than that fit before it begins anew.
+/// Each recovery gets its own range of replica numbers, of this many bits. No cluster uses up its range.
 const REPLICAS_BITS: u32 = 20;
 /// An exported page ends at so many records or bytes. Each page costs a sync of the new disks.
 const PAGE_RECORDS_MAX: usize = 1 << 16;
 const PAGE_BYTES_MAX: usize = 4 << 20;
 
 impl Shards {
-    /// All edits of orders that this pod holds in a shard.
+    /// All edits of carts that this pod holds in a shard.
     pub fn orders(&mut self, no: ShardNo) -> Vec<(Bytes, Bytes)> {
-        self.payment.get_mut(no).map(|payment| payment.orders.sets()).unwrap_or_default()
+        self.payment.get_mut(no).map(|payment| payment.carts.sets()).unwrap_or_default()
     }
 
     /// Takes in the edits that another pod holds: carts are the union of all that is known.
     pub fn merge_orders(&mut self, no: ShardNo, sets: Vec<(Bytes, Bytes)>) {
         let Some(payment) = self.payment.get_mut(no) else { return };
         for (entity, set) in sets {
-            payment.orders.recover(eventual::Record::Whole { entity, set });
+            payment.carts.recover(eventual::Record::Whole { entity, set });
         }
     }
 
@@ -54,7 +56,8 @@ impl Shards {
         placement
     }
 
-    /// How new this pod's replica of a shard is beside others; `None` if it has none, or a disk that was not whole.
+    /// The ballot and index of this replica's newest entry, for choosing the newest replica. `None` if the pod has no complete
+    /// replica.
     #[must_use]
     pub fn newest(&self, shard: Shard) -> Option<(Ballot, u64)> {
         let module = if shard.module == Module::Order { Module::Payment } else { shard.module };
@@ -64,9 +67,9 @@ impl Shards {
         replica.filter(is_whole).map(Replica::newest)
     }
 
-    /// The records of a shard for a cluster whose disks were all `replaced`: the same for each of the `pods` that get it. Those of
-    /// stock and payment come a page at a time. The pod is [forced](crate::Node::force).
-    pub fn export<'a>(
+    /// The records with which a shard begins on each of `pods`, after all disks were `replaced`. Stock and payment come a page at
+    /// a time. Call [`crate::Node::force`] first.
+    pub fn export_pages<'a>(
         &'a self,
         shard: Shard,
         pods: &[PodId],
@@ -75,7 +78,7 @@ impl Shards {
         let replica = new_replica_number(replaced);
         match (shard.module, self.group(shard)) {
             (Module::Order, _) => {
-                Box::new(self.payment.get(shard.no).map(|payment| payment.orders.export(replica)).into_iter())
+                Box::new(self.payment.get(shard.no).map(|payment| payment.carts.export(replica)).into_iter())
             }
             (_, None) => Box::new(iter::empty()),
             (Module::Cluster, Some(group)) => Box::new(iter::once(self.export_cluster(group, replaced))),
@@ -84,6 +87,24 @@ impl Shards {
                 Box::new(pages(group.state()).chain([vec![new_checkpoint(group, replica, members)]]))
             }
         }
+    }
+
+    /// All of [`Self::export_pages`] at once, with a new ledger epoch that begins at `now`. Release 0.2.0 has this method.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn export(
+        &self,
+        shard: Shard,
+        pods: &[PodId],
+        replaced: &BTreeMap<PodId, Replacement>,
+        now: LedgerTime,
+    ) -> Vec<(Bytes, Bytes)> {
+        let mut records: Vec<_> = self.export_pages(shard, pods, replaced).flatten().collect();
+        let has_ledger = matches!(shard.module, Module::Stock | Module::Payment);
+        for (_, head) in records.iter_mut().filter(|(key, _)| has_ledger && key[..] == [ledger::HEAD]) {
+            *head = Ledger::with_new_epoch(head, now);
+        }
+        records
     }
 
     fn export_cluster(
@@ -105,8 +126,8 @@ impl Shards {
         records
     }
 
-    /// The checkpoint of a shard of payment, stock or the cluster group, where this new cluster begins with records. All
-    /// transactions in the records have rounds below `round`.
+    /// The first checkpoint record of a payment, stock or cluster shard, for a new cluster that begins with data. All
+    /// transactions in the data must have ballot rounds below `round`.
     #[must_use]
     pub fn first_checkpoint(&self, shard: Shard, time: ShardTime, round: u64) -> (Bytes, Bytes) {
         let plan = self.plan();
@@ -121,12 +142,12 @@ impl Shards {
     }
 }
 
-/// The checkpoint of an order shard of a new cluster, which begins with these records of orders.
+/// The checkpoint of a cart shard of a new cluster, which begins with these records of carts.
 #[must_use]
 pub fn first_order_checkpoint(records: impl IntoIterator<Item = (Bytes, Bytes)>) -> (Bytes, Bytes) {
     let mut digests = vec![0_u64; eventual::BUCKETS.into()];
     for (key, record) in records {
-        // A key is the table, the bucket and the order's id.
+        // A key is the table, the bucket and the cart's id.
         let digest = &mut digests[usize::from(key[1])];
         *digest = digest.wrapping_add(CartSet::record_digest(&record));
     }
@@ -135,7 +156,7 @@ pub fn first_order_checkpoint(records: impl IntoIterator<Item = (Bytes, Bytes)>)
 
 impl CartShard {
     fn sets(&mut self) -> Vec<(Bytes, Bytes)> {
-        let (_, mut store) = self.parts(&[]);
+        let (_, mut store) = self.parts();
         let entities: Vec<Bytes> =
             (0..eventual::BUCKETS).flat_map(|bucket| store.list(bucket)).map(|(entity, _)| entity).collect();
         entities.into_iter().filter_map(|entity| Some((entity.clone(), store.whole(&entity)?))).collect()
@@ -145,14 +166,14 @@ impl CartShard {
         let mut records = self.state.scan(&[]);
         records.retain(|(key, _)| key != META);
         let digests = self.replica.durable().digests;
-        // All replicas begin with the same: none owes another anything.
+        // All replicas begin with the same carts, so none has edits to send to another.
         let durable = eventual::Durable { digests, ..eventual::Durable::default() };
         records.push(meta(POSITION, replica, durable));
         records
     }
 }
 
-/// The number of all replicas of a cluster that begins anew: above those of the one before, whichever disk knows of them.
+/// The replica number that all shards get in a recovery. It is above every number that any disk of the old cluster knows.
 fn new_replica_number(replaced: &BTreeMap<PodId, Replacement>) -> u32 {
     replaced.values().map(|known| known.count).max().unwrap_or_default() << REPLICAS_BITS
 }

@@ -71,10 +71,8 @@ impl Shards {
     /// The size of the ledgers of all replicas here.
     pub fn ledger_bytes(&self) -> u64 {
         let stock = self.stock.values().map(|it| it.service.machine().ledger());
-        stock
-            .chain(self.payment.values().map(|it| it.service.machine().ledger()))
-            .map(|it| it.head().bytes)
-            .sum()
+        let payment = self.payment.values().map(|it| it.service.machine().ledger());
+        stock.chain(payment).map(|ledger| ledger.head().bytes).sum()
     }
 
     /// How far ledger time is ahead of the cluster clock, as after a jump of most wall clocks.
@@ -120,8 +118,8 @@ impl Shards {
             ("decisions", usize::try_from(locks.decisions).unwrap_or(usize::MAX)),
             ("commands that wait for locks", waiting_for_locks),
             ("folds", payment(PaymentShard::folds)),
-            ("edits that are not durable", payment(|it| it.orders.replica.positions().1)),
-            ("answers about orders", payment(|it| it.orders.held_answers())),
+            ("edits that are not durable", payment(|it| it.carts.replica.positions().1)),
+            ("answers about orders", payment(|it| it.carts.held_answers())),
         ]
     }
 
@@ -142,7 +140,8 @@ fn held(group: &dyn Replicated, is_void: impl Fn(&[u8], &[u8]) -> bool) -> Held 
     // Before the first entry there is at most the beginning of a snapshot.
     let records = if position == 0 { Vec::new() } else { group.records() };
     for (key, value) in records {
-        // Each replica drops expired keys and void records when it likes; its own place in the log is not a record.
+        // Skip what may differ between replicas: the checkpoint record, and the keys and void records that each drops in its own
+        // time.
         if key != META && key.first() != Some(&keys::TABLE) && !is_void(&key, &value) {
             digest = digest.wrapping_add(xxh3_64_with_seed(&value, xxh3_64(&key)));
         }

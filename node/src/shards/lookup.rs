@@ -1,6 +1,6 @@
-//! What an operator is told of one order, user or item: where it is, and what happened to it.
+//! What an operator is told of one cart, user or item: where it is, and what happened to it.
 //!
-//! An order is the set of its operations, so it has its own history. Users and items have only a state. Their history is what
+//! A cart is the set of its operations, so it has its own history. Users and items have only a state. Their history is what
 //! the end of the shard's log, which a replica keeps in memory, says of them. The log has commands, not their outcomes.
 
 use super::Shards;
@@ -14,9 +14,9 @@ use kassa_shop::{payment, stock};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-/// So much of the log is decoded, while customers wait.
+/// The most log bytes that one lookup decodes. All requests wait meanwhile.
 const LOG_BYTES_MAX: usize = 128 << 10;
-/// So many of the latest events are told.
+/// The most events in a history. The latest ones are kept.
 const EVENTS_MAX: usize = 50;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -32,9 +32,9 @@ pub struct Located {
     pub shard: String,
     pub replicas: Vec<u8>,
     pub leader: Option<u8>,
-    /// How far the replica on this pod is, if there is one.
+    /// The index that this pod's replica has applied, if the pod has a replica.
     pub applied: Option<u64>,
-    /// Oldest first.
+    /// The entity's recent events, oldest first.
     pub history: Vec<String>,
 }
 
@@ -51,7 +51,7 @@ impl Shards {
                 replica.map(|it| latest(it, |command: stock::Command| command.describe(item, &mut reserved)))
             }
             Entity::Order(order) => self.payment.get_mut(shard.no).and_then(|payment| {
-                Some(of_order(&payment.orders.load(order, payment.service.machine().order_batch(order))?))
+                Some(cart_history(&payment.carts.load(order, payment.service.machine().order_batch(order))?))
             }),
         };
         let mut history = history.unwrap_or_default();
@@ -81,7 +81,7 @@ fn latest<C: DeserializeOwned>(replica: &Replica, describe: impl FnMut(C) -> Opt
     commands.filter_map(describe).collect()
 }
 
-fn of_order(set: &CartSet) -> Vec<String> {
+fn cart_history(set: &CartSet) -> Vec<String> {
     let events = set.operations().filter_map(|(_, operation)| {
         Some(match operation {
             Operation::Created { user } => (0, format!("created for user {user}")),

@@ -1,11 +1,11 @@
 //! Replicas begin and end on this pod, and leaders change the members of their shards. `placement` says when.
 
+use super::carts::{self, CartShard};
 use super::cluster::ClusterShard;
-use super::orders::{self, CartShard};
 use super::{Clock, ExpiryPacer, PaymentShard, ShardMap, Shards, StockShard};
 use crate::config::{Config, Protocol, Setup};
 use crate::group::{Group, META, Meta, Replicated, Service};
-use crate::io::{Outbox, Routes};
+use crate::io::{RoundBuffer, Routes};
 use kassa_contract::level::Level;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, Shard};
@@ -18,7 +18,8 @@ use kassa_shop::plan::{Holding, Plan};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// So many new replicas remember the receipts that they have fetched. A move brings one at a time, and a new disk all.
+/// The most new replicas that remember which receipts they have fetched. A move creates one replica at a time, but a new disk
+/// creates all at once.
 const REMEMBERING_MAX: usize = 2;
 
 impl Shards {
@@ -49,7 +50,7 @@ impl Shards {
     /// Whether the tables have records of the shard that do not belong to the replica of this number.
     pub fn has_foreign_records(&self, shard: Shard, replica: Option<u32>) -> bool {
         match self.tables.get(shard, META) {
-            Some(meta) if shard.module == Module::Order => replica != Some(orders::replica_of(&meta)),
+            Some(meta) if shard.module == Module::Order => replica != Some(carts::replica_of(&meta)),
             Some(meta) => replica != Some(decode::<Meta>(&meta).replica),
             None => !self.tables.scan(shard, &[], None, 1).is_empty(),
         }
@@ -65,18 +66,18 @@ impl Shards {
             let group = Group::new(setup, shard, config.stock, holding, formed, Default::default());
             self.stock.insert(no, StockShard::new(no, group, config));
         } else {
-            let orders = CartShard::new(setup, no, &holding);
+            let carts = CartShard::new(setup, no, &holding);
             let group = Group::new(setup, shard, config.payment, holding, formed, Default::default());
-            self.payment.insert(no, PaymentShard::new(no, group, orders, config));
+            self.payment.insert(no, PaymentShard::new(no, group, carts, config));
         }
     }
 
     /// Makes a new replica on a running pod. The pod's log has nothing for it.
-    pub fn begin(&mut self, now: Time, shard: Shard, holding: Holding, out: &mut Outbox) {
+    pub fn begin(&mut self, now: Time, shard: Shard, holding: Holding, out: &mut RoundBuffer) {
         self.open(now, shard, holding);
         if let Some(payment) = self.payment_of(shard) {
-            payment.orders.step(|replica, _| replica.recovered());
-            payment.fetch_orders_first(now);
+            payment.carts.step(|replica, _| replica.recovered());
+            payment.fetch_carts_first(now);
         }
         self.group_mut(shard).into_iter().for_each(|group| group.step(&|replica| replica.recovered(now)));
         self.take_effects_of(shard, out);
@@ -84,7 +85,7 @@ impl Shards {
 
     /// Drops this pod's replica of a shard.
     pub fn remove(&mut self, shard: Shard) {
-        // The pod's counters never fall, and the cluster group always stays.
+        // The pod's counters must never fall, so move them to the cluster group, which is never removed.
         let counts = self.group(shard).map(|group| *group.counts()).unwrap_or_default();
         self.cluster.service.out().counts.add(&counts);
         if shard.module == Module::Stock {
@@ -96,8 +97,8 @@ impl Shards {
 
     /// Takes note of who should hold the shard, and who does.
     pub fn hold(&mut self, now: Time, shard: Shard, holding: Holding) {
-        if let Some(orders) = self.payment_of(shard).map(PaymentShard::orders_under_ballot) {
-            holding.held.iter().for_each(|(&pod, &replica)| orders.replica.replaced(now, pod, replica));
+        if let Some(carts) = self.payment_of(shard).map(PaymentShard::carts_under_ballot) {
+            holding.held.iter().for_each(|(&pod, &replica)| carts.replica.replaced(now, pod, replica));
         }
         if let Some(group) = self.group_mut(shard) {
             group.hold(now, holding);
@@ -105,18 +106,18 @@ impl Shards {
     }
 
     /// In each shard that this pod leads, takes the next step towards the members that the plan wants.
-    pub fn change_members(&mut self, now: Time, out: &Outbox) {
+    pub fn change_members(&mut self, now: Time, out: &RoundBuffer) {
         for group in self.groups_mut().filter(|group| group.shard().module != Module::Payment) {
             if let Some(next) = group.next_members(now, &|_| true) {
                 group.step(&|replica| _ = replica.change(now, next));
             }
         }
-        let fetching = self.payment.values().filter(|payment| payment.orders.replica.fetches()).count();
+        let fetching = self.payment.values().filter(|payment| payment.carts.replica.fetches()).count();
         for payment in self.payment.values_mut() {
             payment.change_members(now, fetching);
             payment.share_members(now, out);
         }
-        let fetched = self.payment.values_mut().map(|payment| &mut payment.orders.fetched);
+        let fetched = self.payment.values_mut().map(|payment| &mut payment.carts.fetched);
         fetched.filter(|fetched| fetched.is_some()).skip(REMEMBERING_MAX).for_each(|fetched| *fetched = None);
     }
 

@@ -3,7 +3,7 @@
 use super::Shards;
 use crate::group::Requester;
 use crate::io::message::{Call, CallId, Message, Response, Stamp};
-use crate::io::{Outbox, Routes, Stage};
+use crate::io::{RoundBuffer, Routes, Stage};
 use kassa_contract::request::Op;
 use kassa_protocols::ids::{Module, OpId, PodId, Shard, TxnId};
 use kassa_protocols::time::Time;
@@ -19,14 +19,14 @@ impl Shards {
         }
     }
 
-    /// Serves a call. Says whether this pod's replica of the orders has taken an edit for it.
+    /// Serves a call. Says whether this pod's replica of the carts has taken an edit for it.
     pub fn handle_call(
         &mut self,
         now: Time,
         from: PodId,
         call: Call,
         routes: &Routes,
-        out: &mut Outbox,
+        out: &mut RoundBuffer,
     ) -> bool {
         let (requester, shard) = (Requester::of(from, &call), call.shard);
         if from != self.config.me {
@@ -37,9 +37,9 @@ impl Shards {
         } else if let Some(stock) = self.stock_of(shard) {
             stock.handle_call(now, requester, call);
         } else if let Some(payment) = self.payment_of(shard) {
-            let newest_edit = payment.orders.newest_edit();
+            let newest_edit = payment.carts.newest_edit();
             payment.handle_call(now, requester, &call);
-            return payment.orders.newest_edit() != newest_edit;
+            return payment.carts.newest_edit() != newest_edit;
         } else {
             let response = Response::AskAgain(routes.leader(shard));
             out.send_or_relay(from, Message::Response { id: call.id, stamp: Stamp::default(), response });
@@ -48,7 +48,7 @@ impl Shards {
     }
 
     /// Gives this pod's answer in a quorum read.
-    pub fn handle_read(&mut self, from: PodId, id: CallId, op: &Op, out: &mut Outbox) {
+    pub fn handle_read(&mut self, from: PodId, id: CallId, op: &Op, out: &mut RoundBuffer) {
         let shown = match Typed::of(op, OpId(0), self.config.shards) {
             Typed::Stock(no, access) => self.stock.get_mut(no).and_then(|it| it.service.show(access)),
             Typed::Payment(no, access) => self.payment.get_mut(no).and_then(|it| it.service.show(access)),
@@ -59,14 +59,14 @@ impl Shards {
         }
     }
 
-    /// Takes a message about checkouts or orders.
+    /// Takes a message about checkouts or carts.
     pub fn handle_message(
         &mut self,
         now: Time,
         from: PodId,
         message: Message,
         routes: &mut Routes,
-        out: &mut Outbox,
+        out: &mut RoundBuffer,
     ) {
         if let Message::NotCoordinator { shard, payment, leader } = message {
             routes.redirect(now, Shard { module: Module::Stock, no: shard }, from, leader);

@@ -2,6 +2,7 @@
 //!
 //! Each module has a file or folder here, with what its leader does beyond the common [`crate::group::Service`].
 
+pub mod carts;
 mod checkpoints;
 mod clock;
 mod cluster;
@@ -10,7 +11,6 @@ mod inspect;
 pub mod lookup;
 mod members;
 mod messages;
-pub mod orders;
 mod payment;
 mod shard_map;
 mod stock;
@@ -19,7 +19,7 @@ use crate::Round;
 use crate::config::{Commit, Config};
 use crate::group::{Lag, Replicated, Waiter};
 use crate::io::message::Message;
-use crate::io::{Outbox, Routes};
+use crate::io::{RoundBuffer, Routes};
 use clock::Clock;
 use cluster::ClusterShard;
 use kassa_contract::ledger::LedgerTime;
@@ -45,7 +45,7 @@ pub struct Shards {
     clock: Clock,
     cluster: ClusterShard,
     stock: ShardMap<StockShard>,
-    /// Each with the order shard of its number.
+    /// Each payment shard contains the cart shard of the same number.
     payment: ShardMap<PaymentShard>,
     expiry: ExpiryPacer,
     /// Shards that may have something to act on: see [`Self::poll`].
@@ -62,7 +62,7 @@ impl Shards {
         let heard = if self.clock.has_ledger() { Level::LEDGER } else { Level::FIRST };
         self.founding_level.max(self.cluster().level).max(heard)
     }
-    /// The blocking commit is only a yardstick, and has no ledger.
+    /// Whether the shards keep ledgers. The blocking commit exists only for comparison, and has none.
     pub fn keeps_ledger(&self) -> bool {
         self.config.commit == Commit::Reserve && self.level() >= Level::LEDGER
     }
@@ -79,7 +79,7 @@ impl Shards {
     }
     fn tick_clock(&mut self, now: Time) {
         if self.keeps_ledger() {
-            // This matters only until the pod has a cluster clock, and it looks at all shards.
+            // The check visits all shards, so skip it once the pod has a cluster time and no longer needs the result.
             let commits_alone = self.clock.cluster_time().is_none()
                 && self.led().any(|group| group.replica().members().len() == 1);
             self.clock.tick(now, &self.cluster.service.machine().plan, commits_alone);
@@ -101,7 +101,7 @@ impl Shards {
     }
     /// Submits a command, if this pod leads the cluster group. The caller submits it again later if it had no effect.
     pub fn submit_to_cluster(&mut self, command: Command) {
-        self.cluster.service.submit(command, Waiter::Module(cluster::Pending::Unattended));
+        self.cluster.service.submit(command, Waiter::Module(cluster::ClusterWait::Unattended));
     }
 
     /// The payment shard, if `shard` is one and this pod holds it.
@@ -112,7 +112,7 @@ impl Shards {
         self.stock.get_mut(shard.no).filter(|_| shard.module == Module::Stock)
     }
 
-    /// This pod's replica of a shard. An order shard has none: it goes with its payments.
+    /// This pod's replica of a shard. A cart shard has none: it goes with its payments.
     pub fn group(&self, shard: Shard) -> Option<&dyn Replicated> {
         Some(match shard.module {
             Module::Cluster => self.cluster.service.group(),
@@ -148,30 +148,30 @@ impl Shards {
 
     /// The records of all shards here.
     pub fn states(&self) -> impl Iterator<Item = &State> {
-        self.groups().map(Replicated::state).chain(self.payment.values().map(|payment| &payment.orders.state))
+        self.groups().map(Replicated::state).chain(self.payment.values().map(|payment| &payment.carts.state))
     }
 
     /// What the replica here lacks, unless it has caught up.
     pub fn lag(&self, shard: Shard) -> Option<Lag> {
-        // A replica that comes while another one is yet to go is not missed.
+        // A learner does not count as lagging while the replica that it will replace is still there.
         let is_missed = |it: &&dyn Replicated| !it.is_learning() || it.holding().spare().next().is_none();
-        let orders = self.orders_of(shard).filter(|orders| !orders.has_caught_up());
-        self.group(shard).filter(is_missed)?.lag().or(orders.map(|_| Lag::Orders))
+        let carts = self.carts_of(shard).filter(|carts| !carts.has_caught_up());
+        self.group(shard).filter(is_missed)?.lag().or(carts.map(|_| Lag::Carts))
     }
 
-    /// Whether the shard is of payment, and this pod could not serve its orders at once.
+    /// Whether the shard is of payment, and this pod could not serve its carts at once.
     pub fn lacks_orders(&self, shard: Shard) -> bool {
-        self.orders_of(shard).is_some_and(|orders| !orders.has_caught_up() || orders.fetches())
+        self.carts_of(shard).is_some_and(|carts| !carts.has_caught_up() || carts.fetches())
     }
 
-    fn orders_of(&self, shard: Shard) -> Option<&kassa_protocols::eventual::Replica> {
-        self.payment.get(shard.no).filter(|_| shard.module == Module::Payment).map(|it| &it.orders.replica)
+    fn carts_of(&self, shard: Shard) -> Option<&kassa_protocols::eventual::Replica> {
+        self.payment.get(shard.no).filter(|_| shard.module == Module::Payment).map(|it| &it.carts.replica)
     }
 
-    pub fn link(&mut self, now: Time, peer: PodId, up: bool, out: &mut Outbox) {
+    pub fn link(&mut self, now: Time, peer: PodId, up: bool, out: &mut RoundBuffer) {
         self.groups_mut().for_each(|group| group.step(&|replica| replica.link(now, peer, up)));
         for payment in self.payment.values_mut() {
-            payment.orders_under_ballot().step(|replica, store| replica.link(now, peer, up, store));
+            payment.carts_under_ballot().step(|replica, store| replica.link(now, peer, up, store));
         }
         self.take_effects(out);
         self.touch_all();
@@ -181,16 +181,16 @@ impl Shards {
         self.groups().all(|group| group.replica().is_quiet())
     }
 
-    /// Says whether idle shards may be quiet. Those that are quiet, and may not be, wake.
-    pub fn allow_quiet(&mut self, now: Time, is_allowed: bool, out: &mut Outbox) {
+    /// Sets whether idle shards may go quiet. If not, quiet shards wake.
+    pub fn allow_quiet(&mut self, now: Time, is_allowed: bool, out: &mut RoundBuffer) {
         for group in self.groups_mut() {
             group.step(&|replica| replica.allow_quiet(now, is_allowed));
             out.take(group.out());
         }
     }
 
-    /// The link to a pod is up, so the decisions of that pod can be asked for.
-    pub fn inquire_of(&mut self, now: Time, pod: PodId, out: &mut Outbox) {
+    /// Asks a pod that has just reconnected for its decisions of the blocking commit.
+    pub fn inquire_of(&mut self, now: Time, pod: PodId, out: &mut RoundBuffer) {
         for payment in self.payment.values_mut() {
             payment.inquire(now, Some(pod));
             payment.pass_on(out);
@@ -198,7 +198,7 @@ impl Shards {
     }
 
     /// A stock shard has a new leader, or the link to its leader is new. Coordinators repeat what it has not answered.
-    pub fn stock_leader_changed(&mut self, now: Time, stock: ShardNo, out: &mut Outbox) {
+    pub fn stock_leader_changed(&mut self, now: Time, stock: ShardNo, out: &mut RoundBuffer) {
         for (no, payment) in self.payment.iter_mut() {
             payment.stock_leader_changed(now, stock);
             payment.pass_on(out);
@@ -207,7 +207,7 @@ impl Shards {
     }
 
     /// If this pod leads the shard, it tells those `peers` that may have no replica. They might wait for a dead pod otherwise.
-    pub fn announce(&self, shard: Shard, peers: &[PodId], out: &mut Outbox) {
+    pub fn announce(&self, shard: Shard, peers: &[PodId], out: &mut RoundBuffer) {
         let Some(group) = self.group(shard).filter(|_| shard != Shard::CLUSTER) else { return };
         if group.replica().leader() != Some(self.config.me) || breaks::is("leader-not-announced") {
             return;
@@ -220,12 +220,12 @@ impl Shards {
     }
 
     /// Takes the effects of a shard that has had a step, and has it polled.
-    pub fn touch(&mut self, shard: Shard, out: &mut Outbox) {
+    pub fn touch(&mut self, shard: Shard, out: &mut RoundBuffer) {
         self.touched.insert(shard);
         self.take_effects_of(shard, out);
     }
 
-    /// Has all shards polled.
+    /// Marks all shards to be polled.
     pub fn touch_all(&mut self) {
         self.touched = self.list().into_iter().collect();
     }
@@ -234,13 +234,13 @@ impl Shards {
         !self.touched.is_empty()
     }
 
-    pub fn take_effects(&mut self, out: &mut Outbox) {
+    pub fn take_effects(&mut self, out: &mut RoundBuffer) {
         out.take(self.cluster.service.out());
         self.stock.values_mut().for_each(|stock| out.take(stock.service.out()));
         self.payment.values_mut().for_each(|payment| payment.pass_on(out));
     }
 
-    pub fn take_effects_of(&mut self, shard: Shard, out: &mut Outbox) {
+    pub fn take_effects_of(&mut self, shard: Shard, out: &mut RoundBuffer) {
         if let Some(payment) = self.payment_of(shard) {
             payment.pass_on(out);
         } else if let Some(group) = self.group_mut(shard) {
@@ -249,7 +249,7 @@ impl Shards {
     }
 
     /// Lets the next shard that was touched act on its outcomes, and gives that shard. It may have left this pod.
-    pub fn poll(&mut self, now: Time, routes: &Routes, out: &mut Outbox) -> Option<Shard> {
+    pub fn poll(&mut self, now: Time, routes: &Routes, out: &mut RoundBuffer) -> Option<Shard> {
         let shard = self.touched.pop_first()?;
         if shard == Shard::CLUSTER {
             self.cluster.poll();
@@ -267,7 +267,7 @@ impl Shards {
         Some(shard)
     }
 
-    pub fn tick(&mut self, now: Time, routes: &Routes, out: &mut Outbox) {
+    pub fn tick(&mut self, now: Time, routes: &Routes, out: &mut RoundBuffer) {
         let mut woken = Vec::new();
         for group in self.groups_mut().filter(|group| group.next_wakeup() <= now) {
             group.tick(now);
@@ -282,11 +282,11 @@ impl Shards {
         self.expiry.tick(now, reached, &mut self.payment);
         for (no, payment) in self.payment.iter_mut() {
             payment.cluster_time = cluster_time;
-            let are_orders_due = payment.orders.replica.next_wakeup() <= now;
-            if are_orders_due {
-                payment.orders.step(|replica, store| replica.tick(now, store));
+            let are_carts_due = payment.carts.replica.next_wakeup() <= now;
+            if are_carts_due {
+                payment.carts.step(|replica, store| replica.tick(now, store));
             }
-            if are_orders_due || payment.next_checkout_wakeup() <= now {
+            if are_carts_due || payment.next_checkout_wakeup() <= now {
                 self.touched.insert(Shard { module: Module::Payment, no });
             }
             payment.tick_checkouts(now);
@@ -304,13 +304,13 @@ impl Shards {
     pub fn next_wakeup(&self) -> Time {
         let stock = self.stock.values().map(StockShard::next_wakeup);
         let payment =
-            self.payment.values().map(|it| it.orders.replica.next_wakeup().min(it.next_checkout_wakeup()));
+            self.payment.values().map(|it| it.carts.replica.next_wakeup().min(it.next_checkout_wakeup()));
         let groups = self.groups().map(Replicated::next_wakeup);
         groups.chain(stock).chain(payment).fold(self.cluster.service.next_wakeup(), Time::min)
     }
 
     /// Ends a round: each leader proposes what was submitted.
-    pub fn flush(&mut self, now: Time, out: &mut Outbox) {
+    pub fn flush(&mut self, now: Time, out: &mut RoundBuffer) {
         let time = if self.keeps_ledger() { self.clock.stamp(now) } else { LedgerTime(0) };
         for stock in self.stock.values_mut() {
             stock.serve_queue();

@@ -1,4 +1,4 @@
-//! A value for some shards of one module. A checkout looks up dozens, so they lie in an array and not in a tree.
+//! A map from shard numbers to values. It is an array and not a tree, since one checkout makes dozens of lookups.
 
 use kassa_protocols::ids::ShardNo;
 

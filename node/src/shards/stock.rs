@@ -22,14 +22,14 @@ use kassa_shop::stock::{Command, Outcome, Purpose, Stock, Txns, Units};
 use std::collections::BTreeMap;
 use under_way::{UnderWay, Work};
 
-/// How often the reservations that are held are checked for doubts.
+/// How often the leader looks for reservations that are held for so long that it should ask payment about them.
 const DOUBT_EVERY: Span = Span::from_millis(100);
-/// Transactions asked about in one message at the most.
+/// The most transactions in one `Doubt` message.
 const DOUBT_BATCH_MAX: usize = 256;
 /// How long a count waits for the reservations of its item to end. It is less than nginx waits for a pod.
 const COUNT_WAIT: Span = Span::from_millis(1_000);
 
-/// A client's count of an item.
+/// A stocktaking request, which sets an item's units to a counted number.
 pub struct Count {
     requester: Requester,
     command: Command,
@@ -47,7 +47,7 @@ pub struct Wanted {
 }
 
 /// What waits for the outcome of a command.
-pub enum Pending {
+pub enum StockWait {
     Reserve(Wanted),
     Resolve {
         from: PodId,
@@ -57,7 +57,7 @@ pub enum Pending {
     /// The pod of the leader that has sent the deliveries, and its shard.
     Deliver(PodId, ShardNo),
     Count(Box<Count>),
-    /// The end of a doubt. If it has no effect, the question is asked again.
+    /// A confirmation or release that a `Fate` message has caused. If the command is lost, the leader asks payment again.
     Fate(TxnId),
     /// A batch. If it has no effect, it is submitted again.
     Unattended,
@@ -66,11 +66,11 @@ pub enum Pending {
 pub struct StockShard {
     no: ShardNo,
     shards: u16,
-    pub service: Service<Stock, Pending>,
-    /// Who waits for units, and who has them.
+    pub service: Service<Stock, StockWait>,
+    /// The checkouts that wait for units, and those that have reserved some.
     participant: Participant,
     under_way: UnderWay,
-    /// Counts whose items had reservations.
+    /// Counts that wait until their items have no reservations.
     counts: Vec<Count>,
     doubts_at: Time,
     /// Whether a reservation locks its items, as in the blocking commit.
@@ -78,7 +78,7 @@ pub struct StockShard {
 }
 
 impl StockShard {
-    pub fn new(no: ShardNo, group: Group<Stock, Waiter<Pending>>, config: &Config) -> Self {
+    pub fn new(no: ShardNo, group: Group<Stock, Waiter<StockWait>>, config: &Config) -> Self {
         let (service, exclusive) = (Service::new(group), config.commit == Commit::Blocking);
         Self {
             no,
@@ -125,7 +125,7 @@ impl StockShard {
 
     fn submit_count(&mut self, count: Count) {
         if self.service.is_leading() {
-            self.submit(count.command.clone(), Pending::Count(Box::new(count)));
+            self.submit(count.command.clone(), StockWait::Count(Box::new(count)));
         } else {
             self.service.ask_again(count.requester);
         }
@@ -165,7 +165,7 @@ impl StockShard {
     }
 
     /// Does nothing unless this pod leads.
-    fn submit(&mut self, command: Command, pending: Pending) {
+    fn submit(&mut self, command: Command, pending: StockWait) {
         if self.service.is_leading() {
             self.under_way.begin(&pending);
             self.service.submit(command, Waiter::Module(pending));
@@ -221,12 +221,12 @@ impl StockShard {
             Some(purpose) => Command::ReserveFor { txn, lines, watermark, purpose },
             None => Command::Reserve { txn, lines, watermark },
         };
-        self.submit(command, Pending::Reserve(wanted));
+        self.submit(command, StockWait::Reserve(wanted));
     }
 
     fn handle_resolve(&mut self, from: PodId, mut confirm: Txns, mut release: Txns, watermark: TxnId) {
         if !self.service.is_leading() && breaks::is("confirm-by-anyone") {
-            return self.finish(Pending::Resolve { from, txns: confirm, watermark }, Outcome::Acknowledged);
+            return self.finish(StockWait::Resolve { from, txns: confirm, watermark }, Outcome::Acknowledged);
         }
         if !self.service.is_leading() {
             return self.redirect(from, watermark.shard);
@@ -235,7 +235,7 @@ impl StockShard {
         for txn in &release {
             self.participant.remove(*txn);
         }
-        let pending = |txns: &Txns| Pending::Resolve { from, txns: txns.clone(), watermark };
+        let pending = |txns: &Txns| StockWait::Resolve { from, txns: txns.clone(), watermark };
         if confirm.is_empty() && release.is_empty() && !self.under_way.has(Work::Watermark(from, watermark)) {
             self.submit(Command::Watermark(watermark), pending(&confirm));
         }
@@ -250,8 +250,8 @@ impl StockShard {
         }
     }
 
-    /// Logs the deliveries above the mark, unless others of that payment shard are under way. Their acknowledgement makes the courier
-    /// send the rest.
+    /// Logs the deliveries that are not applied yet, unless others from that payment shard are in progress. The acknowledgement
+    /// of those makes payment send the rest.
     fn handle_deliver(&mut self, from: PodId, payment: ShardNo, mut deliveries: Vec<Delivery>) {
         if !self.service.is_leading() {
             return self.redirect(from, payment);
@@ -260,9 +260,9 @@ impl StockShard {
         deliveries
             .retain(|it| it.number > mark || breaks::is("copies-logged") || breaks::is("delivery-repeated"));
         if deliveries.is_empty() {
-            self.finish(Pending::Deliver(from, payment), Outcome::Delivered(mark));
+            self.finish(StockWait::Deliver(from, payment), Outcome::Delivered(mark));
         } else if !self.under_way.has(Work::Deliver(from, payment)) {
-            self.submit(Command::Deliver { payment, deliveries }, Pending::Deliver(from, payment));
+            self.submit(Command::Deliver { payment, deliveries }, StockWait::Deliver(from, payment));
         }
     }
 
@@ -272,10 +272,10 @@ impl StockShard {
             let (txns, watermark) = ([txn].into(), no_watermark(txn));
             match fate {
                 Fate::Charged | Fate::Aborted if self.under_way.has(Work::Fate(txn)) => {}
-                Fate::Charged => self.submit(Command::Confirm { txns, watermark }, Pending::Fate(txn)),
+                Fate::Charged => self.submit(Command::Confirm { txns, watermark }, StockWait::Fate(txn)),
                 Fate::Aborted => {
                     self.participant.remove(txn);
-                    self.submit(Command::Release { txns, watermark }, Pending::Fate(txn));
+                    self.submit(Command::Release { txns, watermark }, StockWait::Fate(txn));
                 }
                 Fate::InFlight => {}
             }
@@ -283,7 +283,7 @@ impl StockShard {
     }
 
     pub fn follow_batch(&mut self, batch: &BatchRecord) {
-        self.service.follow_batch(batch, Pending::Unattended);
+        self.service.follow_batch(batch, StockWait::Unattended);
     }
 
     /// Reserves for the queued checkouts whose turn has come. Called once a round, after the commands that may free units.
@@ -295,7 +295,7 @@ impl StockShard {
         let turns = self.service.look(|stock, view| {
             self.participant.turns(|item, units| {
                 let cover = cover(stock, view, item, units, self.exclusive);
-                // The turns of one round share what is available.
+                // The checkouts that are served in one round share the available units.
                 let total = taken.entry(item.clone()).or_default();
                 *total += units;
                 let is_short =
@@ -353,14 +353,14 @@ impl StockShard {
             }
             match output {
                 Output::Outcome(pending, outcome) => self.finish(pending, outcome),
-                Output::Abandoned(Pending::Reserve(Wanted { from, txn, .. })) => {
+                Output::Abandoned(StockWait::Reserve(Wanted { from, txn, .. })) => {
                     self.redirect(from, txn.shard)
                 }
-                Output::Abandoned(Pending::Resolve { from, watermark, .. }) => {
+                Output::Abandoned(StockWait::Resolve { from, watermark, .. }) => {
                     self.redirect(from, watermark.shard)
                 }
-                Output::Abandoned(Pending::Deliver(from, payment)) => self.redirect(from, payment),
-                Output::Abandoned(Pending::Count(count)) | Output::Withdrawn(Pending::Count(count)) => {
+                Output::Abandoned(StockWait::Deliver(from, payment)) => self.redirect(from, payment),
+                Output::Abandoned(StockWait::Count(count)) | Output::Withdrawn(StockWait::Count(count)) => {
                     self.service.ask_again(count.requester)
                 }
                 Output::Leading(_) => self.participant = Participant::default(),
@@ -372,17 +372,19 @@ impl StockShard {
                 }
                 // Coordinators repeat their commands after a while. They are not told, since they would repeat all at once.
                 Output::Stalled => self.service.withdraw(|_| true),
-                Output::Withdrawn(Pending::Reserve(Wanted { txn, .. })) => self.participant.still_busy(txn),
-                Output::Withdrawn(Pending::Unattended) => self.service.forget_followed_batch(),
-                Output::Withdrawn(Pending::Resolve { .. } | Pending::Deliver(..) | Pending::Fate(_))
-                | Output::Abandoned(Pending::Fate(_) | Pending::Unattended) => {}
+                Output::Withdrawn(StockWait::Reserve(Wanted { txn, .. })) => self.participant.still_busy(txn),
+                Output::Withdrawn(StockWait::Unattended) => self.service.forget_followed_batch(),
+                Output::Withdrawn(
+                    StockWait::Resolve { .. } | StockWait::Deliver(..) | StockWait::Fate(_),
+                )
+                | Output::Abandoned(StockWait::Fate(_) | StockWait::Unattended) => {}
             }
         }
     }
 
-    fn finish(&mut self, pending: Pending, outcome: Outcome) {
+    fn finish(&mut self, pending: StockWait, outcome: Outcome) {
         match pending {
-            Pending::Reserve(wanted) => {
+            StockWait::Reserve(wanted) => {
                 let Wanted { from, txn, .. } = wanted;
                 let vote = match outcome {
                     Outcome::Granted(granted) => Vote::Granted(granted),
@@ -406,18 +408,18 @@ impl StockShard {
                 self.participant.remove(txn);
                 self.vote(from, txn, vote);
             }
-            Pending::Resolve { from, txns, watermark } => {
+            StockWait::Resolve { from, txns, watermark } => {
                 self.service.out().send_or_relay(from, Message::Resolved { shard: self.no, txns, watermark });
             }
-            Pending::Deliver(from, payment) => {
+            StockWait::Deliver(from, payment) => {
                 let Outcome::Delivered(mark) = outcome else {
                     unreachable!("stock never refuses a delivery")
                 };
                 self.service.out().send_or_relay(from, Message::Delivered { shard: self.no, payment, mark });
             }
-            Pending::Count(count) if outcome.is_item_busy() => self.counts.push(*count),
-            Pending::Count(count) => self.service.respond(count.requester, outcome.into()),
-            Pending::Fate(_) | Pending::Unattended => {}
+            StockWait::Count(count) if outcome.is_item_busy() => self.counts.push(*count),
+            StockWait::Count(count) => self.service.respond(count.requester, outcome.into()),
+            StockWait::Fate(_) | StockWait::Unattended => {}
         }
     }
 }

@@ -8,7 +8,7 @@ use super::Wal;
 use super::log::{Logged, POSITION, STORES, Writing, beside, store_of};
 use super::timelines::{self, RollbackCheck};
 use crate::config::Limits;
-use crate::io::Outbox;
+use crate::io::RoundBuffer;
 use crate::shards::Shards;
 use crate::{CLEAR, Commit, Tables};
 use bytes::Bytes;
@@ -17,35 +17,37 @@ use kassa_protocols::ids::{Module, Shard};
 use kassa_protocols::tables::{Change, State};
 use kassa_protocols::time::Time;
 
-/// A snapshot may arrive faster than the tables take it. A shard with so many times `dirty_max` records in memory waits for them.
+/// A snapshot may arrive faster than the tables are written. The round waits for the disk once a shard has this many times
+/// `dirty_max` records in memory.
 const DIRTY_TIMES_MAX: usize = 2;
 
-/// What a shard has of records in memory.
-struct Held {
+/// The number and the size of a shard's records in memory.
+struct Footprint {
     records: usize,
     bytes: usize,
 }
 
 impl Wal {
-    /// What this round writes, if it does.
+    /// Builds this round's commit. `None` if there is nothing to write.
     pub fn commit(
         &mut self,
         now: Time,
         shards: &mut Shards,
         rollback: &mut RollbackCheck,
-        out: &mut Outbox,
+        out: &mut RoundBuffer,
     ) -> Option<Commit> {
         let mut due = std::mem::take(&mut self.due);
         due.extend(shards.due_orders());
-        // What a snapshot has brought is not in the log, and its end is acknowledged with this round.
-        let in_background = due.is_empty() && !rollback.has_news() || breaks::is("copy-in-background");
+        // Due checkpoints must be waited for. An installed snapshot, for example, is not in the log, and this round acknowledges
+        // it.
+        let in_background = due.is_empty() && !rollback.is_dirty() || breaks::is("copy-in-background");
         due.extend(self.due_for_room(shards));
         let cleared = self.shards_to_clear(&due);
-        // Receipts are derived from payment's log: what a payment checkpoint covers, the order shard has.
+        // A cart's receipts are derived from payment's log, so a payment checkpoint needs a checkpoint of the cart shard too.
         let paid = due.iter().filter(|shard| shard.module == Module::Payment);
-        let orders: Vec<Shard> = paid.map(|shard| Shard { module: Module::Order, no: shard.no }).collect();
+        let carts: Vec<Shard> = paid.map(|shard| Shard { module: Module::Order, no: shard.no }).collect();
         if !breaks::is("table-ahead-of-orders") {
-            due.extend(orders);
+            due.extend(carts);
         }
         due.sort_unstable();
         due.dedup();
@@ -68,12 +70,11 @@ impl Wal {
         let record = Logged { reached: rollback.reached(), written, records, retained }.pack();
         self.log.keep(position, self.limits.log_bytes_of(&record));
         if !tables.is_empty() {
-            let has_tables = |store| tables.iter().any(|(module, _)| *module == store);
-            STORES
-                .into_iter()
-                .zip(&mut written)
-                .filter(|(store, _)| has_tables(*store))
-                .for_each(|(_, at)| *at = position);
+            for (store, at) in STORES.into_iter().zip(&mut written) {
+                if tables.iter().any(|(module, _)| *module == store) {
+                    *at = position;
+                }
+            }
             // Only once these tables are on the disk may the log lose what they cover.
             let needed = shards.coverage().filter_map(|(_, coverage, _)| coverage.oldest_needed);
             let covered = self.log.cut(needed.fold(position, u64::min));
@@ -90,8 +91,8 @@ impl Wal {
         Some(Commit { position, record, sync, tables, in_background, cut_below })
     }
 
-    /// The shards whose checkpoints would shorten the log or free memory. While tables are being written, the round would
-    /// have to wait for those. It does so only at a limit, which slows a pod down to what its stores can take.
+    /// The shards whose checkpoints would shorten the log or free memory. While an earlier checkpoint is being written, a new one
+    /// would block the round. That is allowed only at a limit, and slows the pod down to the speed of its stores.
     fn due_for_room(&mut self, shards: &Shards) -> Vec<Shard> {
         let limits = self.limits;
         let held = || shards.states().map(State::held_bytes).sum::<usize>();
@@ -104,15 +105,15 @@ impl Wal {
         }
         let is_log_long = self.log.take_turn(limits.log_bytes_max, shards.groups().count());
         let sizes = shards.coverage().map(|(shard, coverage, state)| {
-            (shard, coverage.oldest_needed, Held { records: state.held(), bytes: state.held_bytes() })
+            (shard, coverage.oldest_needed, Footprint { records: state.held(), bytes: state.held_bytes() })
         });
         worth_a_checkpoint(&limits, is_log_long, sizes)
     }
 
     /// The shards that have left this pod, and whose records this round deletes. No round waits for tables only to do that.
     ///
-    /// The plan on the disk has to say first that they have left. This forbids: the orders of a shard are cleared, and the pod
-    /// dies before it writes the plan. Its next start takes the payments without their orders for a whole replica.
+    /// The plan on the disk has to say first that they have left. This forbids: the carts of a shard are cleared, and the pod
+    /// dies before it writes the plan. Its next start takes the payments without their carts for a whole replica.
     fn shards_to_clear(&mut self, due: &[Shard]) -> Vec<Shard> {
         let writes_plan = due.contains(&Shard::CLUSTER) && !breaks::is("cleared-before-plan");
         if writes_plan || due.is_empty() && self.log.writing.is_some() {
@@ -123,14 +124,14 @@ impl Wal {
     }
 }
 
-/// What a round writes to the tables, behind its log record at `position`.
+/// The changes that a round writes to the tables, after its log record at `position`.
 fn checkpoints(
     due: &[Shard],
     cleared: &[Shard],
     position: u64,
     shards: &mut Shards,
     rollback: &mut RollbackCheck,
-    out: &mut Outbox,
+    out: &mut RoundBuffer,
 ) -> Tables {
     let mut tables = Vec::new();
     for store in STORES {
@@ -141,7 +142,7 @@ fn checkpoints(
         }
         changes.extend(cleared.iter().filter(is_here).map(|&shard| (shard, CLEAR)));
         if store == timelines::SHARD.module {
-            changes.extend(rollback.take_news().map(|change| (timelines::SHARD, change)));
+            changes.extend(rollback.take_change().map(|change| (timelines::SHARD, change)));
         }
         if !changes.is_empty() {
             let newest = Bytes::copy_from_slice(&position.to_be_bytes());
@@ -157,7 +158,7 @@ fn checkpoints(
 fn worth_a_checkpoint(
     limits: &Limits,
     is_log_long: bool,
-    shards: impl Iterator<Item = (Shard, Option<u64>, Held)>,
+    shards: impl Iterator<Item = (Shard, Option<u64>, Footprint)>,
 ) -> Vec<Shard> {
     let mut due = Vec::new();
     let (mut bytes, mut largest, mut oldest) = (0, None, None);
@@ -186,7 +187,7 @@ mod tests {
         let limits = Limits { dirty_max: 10, records_bytes_max: 1_000, ..Limits::default() };
         let due = |is_log_long, shards: [(Option<u64>, usize, usize); 3]| {
             let shards = (0..).map(ShardNo).zip(shards).map(|(no, (needed, records, bytes))| {
-                (Shard { module: Module::Stock, no }, needed, Held { records, bytes })
+                (Shard { module: Module::Stock, no }, needed, Footprint { records, bytes })
             });
             let due = worth_a_checkpoint(&limits, is_log_long, shards);
             due.into_iter().map(|shard| shard.no.0).collect::<Vec<_>>()

@@ -1,4 +1,4 @@
-//! The pod's log: one packed record a round, for all of its shards.
+//! The format of the pod's log, and the accounting of its size. A round writes one record for all shards together.
 
 pub use crate::io::message::Record;
 
@@ -9,11 +9,11 @@ use kassa_shop::machine::encode_as;
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
-/// The format of a round's log record. Another one is refused before anything of it is believed.
+/// The format version of a log record. A record of another version is refused without being decoded.
 const LOG_VERSION: u8 = 10;
 
-/// The modules that have a store of their own for their tables, in the order in which a round writes them. Receipts are
-/// derived from payment's log: what payment's tables cover, those of orders have to have.
+/// The modules with a store of their own, in the order in which a round writes them. Carts come before payment: their receipts
+/// are derived from payment's log, and must be stored before a payment checkpoint replaces that log.
 pub const STORES: [Module; 3] = [Module::Order, Module::Payment, Module::Stock];
 
 /// The store that holds a module's shards: the cluster group lives with the payments.
@@ -26,41 +26,41 @@ pub const fn store_of(module: Module) -> Module {
     }
 }
 
-/// What belongs to a store, and to no shard, lies in it under this number, which no shard has.
+/// A pseudo-shard for the records that belong to a store as a whole. No real shard has its number.
 #[must_use]
 pub const fn beside(store: Module) -> Shard {
     Shard::new(store, u16::MAX - 2)
 }
-/// The log position of the newest checkpoint in a store.
+/// The key under which a store keeps the log position of its newest checkpoint.
 pub const POSITION: &[u8] = b"position";
 
 /// For each of [`STORES`] the log position of its newest checkpoint.
 pub type Written = [u64; STORES.len()];
 
-/// How far the tables on a disk have come.
+/// Reads the log position of each store's newest checkpoint.
 #[must_use]
 pub fn written(tables: &dyn Disk) -> Written {
     STORES.map(|store| position_of(tables.get(beside(store), POSITION)))
 }
-/// What lies under [`POSITION`].
+/// Decodes the value stored under [`POSITION`]. A store without that value is at position 0.
 #[must_use]
 pub fn position_of(stored: Option<Bytes>) -> u64 {
     stored.and_then(|stored| Some(u64::from_be_bytes(*stored.first_chunk()?))).unwrap_or_default()
 }
 
-/// What a round logs.
+/// The log record of one round.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Logged {
-    /// How far the disks of pods have come in their last known runs, by pod and run.
+    /// For each pod: the last known run of its disk, and the log position that the run has reached.
     pub reached: Vec<(PodId, u32, u64)>,
-    /// How far this pod's tables had come before the round.
+    /// The checkpoint positions of this pod's stores before the round.
     pub written: Written,
     pub records: Vec<(Shard, Record)>,
-    /// What the checkpoints of this round do not cover. It counts only where the checkpoint was written.
+    /// Older records that this round's checkpoints do not cover. Recovery uses them only if their checkpoint reached the disk.
     pub retained: Vec<(Shard, Record)>,
 }
 
-/// Why a log record is not to be believed.
+/// Why a log record cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LogError {
     #[error(
@@ -92,30 +92,26 @@ impl Logged {
         }
     }
 
-    /// What [`Self::pack`] packed.
+    /// Decodes a record that [`Self::pack`] has encoded.
     ///
     /// # Errors
     /// If the record is of another version, or does not decode.
     pub fn unpack(position: u64, packed: &[u8]) -> Result<Self, LogError> {
-        match packed.split_first() {
-            Some((&LOG_VERSION, body)) => {
-                postcard::from_bytes(body).map_err(|_| LogError::Undecodable { position })
-            }
-            Some((&found, _)) => Err(LogError::Version { position, found }),
-            None => Err(LogError::Undecodable { position }),
-        }
+        Self::check_version(position, packed)?;
+        let logged = packed.get(1..).and_then(|body| postcard::from_bytes(body).ok());
+        logged.ok_or(LogError::Undecodable { position })
     }
 
-    /// Whether tables that have come so far are of the same moment as a log that ends with this record, at `last`:
-    /// not if log and tables were copied one by one while the pod ran.
+    /// Whether tables at the positions `written` match a log that ends with this record, at position `last`. They may not if log
+    /// and tables were copied separately while the pod ran.
     #[must_use]
     pub fn goes_with(&self, written: Written, last: u64) -> bool {
         self.written.iter().zip(written).all(|(known, found)| (*known..=last).contains(&found))
     }
 }
 
-/// Which of its records the log holds, and how much of it no checkpoint covers.
-#[derive(Debug)]
+/// Tracks which records the log holds, and how many bytes no checkpoint covers yet.
+#[derive(Debug, Default)]
 pub struct Log {
     /// The position of the next record.
     pub next: u64,
@@ -125,12 +121,12 @@ pub struct Log {
     /// Bytes logged since a shard was last checkpointed to shorten the log.
     grown_bytes: usize,
     pub written: Written,
-    /// Tables that are on the disk cover the records below it: they go with the next record.
+    /// Durable checkpoints cover all records below this position. The next commit cuts them from the log.
     pub covered: Option<u64>,
     pub writing: Option<Writing>,
 }
 
-/// Tables that are on their way to the disk: of which commit, and what holds once they are there.
+/// A checkpoint that is being written: its commit's position, and the values that [`Log`] takes once the checkpoint is durable.
 #[derive(Clone, Copy, Debug)]
 pub struct Writing {
     pub position: u64,
@@ -139,19 +135,11 @@ pub struct Writing {
 }
 
 impl Log {
-    /// A log that was cut to nothing goes on behind the tables.
+    /// An empty log, whose positions continue after the newest checkpoint.
     #[must_use]
     pub fn new(written: Written) -> Self {
         let newest = written.into_iter().max().unwrap_or_default();
-        Self {
-            next: newest + 1,
-            kept: VecDeque::new(),
-            bytes: 0,
-            grown_bytes: 0,
-            written,
-            covered: None,
-            writing: None,
-        }
+        Self { next: newest + 1, written, ..Self::default() }
     }
     /// The tables of all commits up to `position` are on the disk.
     pub fn tables_written(&mut self, position: u64) {
@@ -159,7 +147,7 @@ impl Log {
             (self.written, self.covered) = (writing.written, self.covered.max(writing.covered));
         }
     }
-    /// A record that was found on disk, or is about to be written.
+    /// Counts a record that was found on disk, or is about to be written.
     pub fn keep(&mut self, position: u64, size: usize) {
         self.next = self.next.max(position + 1);
         self.kept.push_back((position, size));
@@ -186,7 +174,7 @@ impl Log {
         }
         is_due
     }
-    /// Everything below `position` is covered: it may be cut. `None` if nothing is below.
+    /// Forgets the records below `position`, and returns where the log may be cut. `None` if there are no such records.
     pub fn cut(&mut self, position: u64) -> Option<u64> {
         let mut cut = None;
         while let Some(&(first, size)) = self.kept.front()

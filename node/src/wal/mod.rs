@@ -1,6 +1,6 @@
 //! The pod's write-ahead log, which all of its shards share, and the checkpoints that let it be cut.
 //!
-//! This file reads the log back at a start. `checkpoint` makes what a round writes.
+//! This file replays the log at a start. `checkpoint` decides what each round writes.
 
 mod checkpoint;
 pub mod log;
@@ -10,7 +10,7 @@ pub(super) use timelines::RollbackCheck;
 
 use crate::config::Limits;
 use crate::group::Coverage;
-use crate::io::Outbox;
+use crate::io::RoundBuffer;
 use crate::shards::Shards;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, Shard};
@@ -25,16 +25,16 @@ pub struct Wal {
     log: Log,
     /// Shards that this round checkpoints in any case, and waits for.
     due: Vec<Shard>,
-    /// Shards of which the tables may have records, and this pod has no replica.
+    /// Shards that have no replica on this pod, but may still have records in the tables.
     clearing: BTreeSet<Shard>,
     /// The newest log record that was read back, without the records of shards.
     newest: Logged,
 }
 
-/// The shard and, if it is of payment, its order shard.
-pub fn with_orders(shard: Shard) -> impl Iterator<Item = Shard> {
-    let orders = (shard.module == Module::Payment).then_some(Shard { module: Module::Order, ..shard });
-    orders.into_iter().chain([shard])
+/// The shard, preceded by its cart shard if it is a payment shard.
+pub fn with_carts(shard: Shard) -> impl Iterator<Item = Shard> {
+    let carts = (shard.module == Module::Payment).then_some(Shard { module: Module::Order, ..shard });
+    carts.into_iter().chain([shard])
 }
 
 impl Wal {
@@ -53,8 +53,8 @@ impl Wal {
         self.due.push(shard);
     }
 
-    /// Has the shard's records deleted from the tables, and logs nothing more of it.
-    pub fn clear(&mut self, shard: Shard, out: &mut Outbox) {
+    /// Schedules the deletion of the shard's records, and drops what this round has logged for the shard.
+    pub fn clear(&mut self, shard: Shard, out: &mut RoundBuffer) {
         out.forget_logs(shard);
         self.clearing.insert(shard);
     }
@@ -72,7 +72,7 @@ impl Wal {
         Ok(Logged::unpack(position, packed)?.goes_with(self.log.written, position))
     }
 
-    /// Takes back a record of the log, in order of position.
+    /// Replays one log record. Records must come in order of position.
     pub fn recover(
         &mut self,
         position: u64,
@@ -95,7 +95,7 @@ impl Wal {
         Ok(())
     }
 
-    /// The whole log is read.
+    /// Finishes recovery, after the last log record.
     pub fn recovered(&mut self, shards: &Shards, rollback: &mut RollbackCheck) {
         rollback.recovered(&self.newest, self.log.written, self.log.last());
         // A replica without a checkpoint ignores the log at a start. So it needs one before it says anything.

@@ -1,13 +1,13 @@
 //! Notices a disk that was rolled back to an earlier state, or copied. Each pod remembers how far all disks have come: see
 //! [`kassa_protocols::timeline`].
 //!
-//! How far a disk has come goes with every frame that rests on it, and is remembered with the next sync here: the
-//! newest log record has it. So it costs no sync, and no message of its own. Runs are few, and kept in
-//! a table.
+//! A *run* is one life of a pod's process on a disk. Frames carry the log position that the sender has synced in its run, and the
+//! receiver stores that position in its next log record. So the check needs no extra sync or frame. The list of runs changes
+//! rarely, and is kept in a table.
 
 use super::log::{LogError, Logged, Written, beside};
 use crate::Round;
-use crate::io::Outbox;
+use crate::io::RoundBuffer;
 use crate::io::message::Message;
 use bytes::Bytes;
 use kassa_protocols::ids::{DiskId, Module, PodId, Shard};
@@ -21,23 +21,23 @@ use std::collections::BTreeMap;
 pub const SHARD: Shard = beside(Module::Payment);
 pub const KEY: &[u8] = b"timelines";
 
-/// Where nothing else is logged, what was heard of other disks is, after so long.
+/// An idle pod logs the positions heard from its peers after this time.
 const LOGGED_WITHIN: Span = Span::from_millis(500);
 
 #[derive(Default)]
 pub(crate) struct RollbackCheck {
     me: PodId,
     known: Timelines,
-    /// Whether a run began that the table does not have yet.
-    news: bool,
+    /// Whether the list of runs has changed since it was last written to the table.
+    is_dirty: bool,
     /// Whether the log and the tables of this pod are of one moment.
     whole: bool,
     /// The pod whose disk has two histories, if this pod belongs to either.
     forked: Option<PodId>,
-    /// Since when there is something that no log record has.
+    /// Since when a position has been known but not logged.
     unlogged: Option<Time>,
     now: Time,
-    /// What each peer was last told on its present link.
+    /// The position that each peer was last sent on its current link.
     told: BTreeMap<PodId, u64>,
 }
 
@@ -67,22 +67,22 @@ impl RollbackCheck {
         self.whole
     }
     /// Whether a round has to write the table, and to wait for it.
-    pub(super) const fn has_news(&self) -> bool {
-        self.news
+    pub(super) const fn is_dirty(&self) -> bool {
+        self.is_dirty
     }
 
     /// Begins a new run of this pod's disk.
     pub fn begin_run(&mut self, id: u64) {
         self.own().begin(id);
-        self.news = true;
+        self.is_dirty = true;
     }
 
     /// Takes what other pods know of their disks. `disk_of` gives the disk that the cluster knows of a pod.
     pub fn learn(&mut self, theirs: &Timelines, disk_of: impl Fn(PodId) -> Option<DiskId>) {
-        self.news |= self.known.learn(theirs, |pod, disk| pod != self.me && disk_of(pod) == Some(disk));
+        self.is_dirty |= self.known.learn(theirs, |pod, disk| pod != self.me && disk_of(pod) == Some(disk));
     }
 
-    /// Compares what a running peer knows with what this pod does.
+    /// Checks a running peer's disk histories against this pod's, to detect a disk with two histories.
     pub fn compare(&mut self, from: PodId, theirs: &Timelines) {
         let running = |pod| Speaker { pod, takes_part: true };
         if let Some(Conflict::Forked(pod)) = self.known.conflict(running(self.me), theirs, running(from)) {
@@ -90,19 +90,19 @@ impl RollbackCheck {
         }
     }
 
-    /// From a log record.
+    /// Restores the positions that a log record has saved.
     pub(super) fn recover(&mut self, reached: Vec<(PodId, u32, u64)>) {
         for (pod, run, position) in reached {
             self.handle_synced(pod, run, position);
         }
     }
 
-    /// The log is read: up to `last`, where it ends with this record.
+    /// Checks that log, tables and runs match. `newest` is the last log record, and `last` is its position.
     pub fn recovered(&mut self, newest: &Logged, written: Written, last: u64) {
         self.whole = self.own().found(last) && newest.goes_with(written, last);
     }
 
-    /// How far a disk has come.
+    /// Records that a pod's disk has reached `position` in this run.
     pub fn handle_synced(&mut self, pod: PodId, run: u32, position: u64) {
         if let Some((_, timeline)) = self.known.0.get_mut(&pod) {
             timeline.reached(run, position);
@@ -110,42 +110,43 @@ impl RollbackCheck {
         }
     }
 
-    /// Of a disk that was replaced nothing counts any more.
+    /// Forgets the history of a disk that was replaced.
     pub fn forget(&mut self, pod: PodId) {
-        self.news |= self.known.0.remove(&pod).is_some();
+        self.is_dirty |= self.known.0.remove(&pod).is_some();
     }
 
-    /// Lets time pass. Whether something was heard a while ago, and nothing has been logged since.
+    /// Notes the time, and returns whether a peer's position has stayed unlogged for too long.
     pub fn is_overdue(&mut self, now: Time) -> bool {
         self.now = now;
         self.unlogged.is_some_and(|since| now.since(since) >= LOGGED_WITHIN)
     }
 
-    /// For the next log record.
+    /// The positions of all disks, to be saved in the next log record.
     pub fn reached(&mut self) -> Vec<(PodId, u32, u64)> {
         self.unlogged = None;
         let timelines = self.known.0.iter();
         timelines.map(|(&pod, (_, timeline))| (pod, timeline.last(), timeline.end())).collect()
     }
 
-    /// For the table, if there is something new.
-    pub fn take_news(&mut self) -> Option<Change> {
-        let news = std::mem::take(&mut self.news);
-        news.then(|| (Bytes::from_static(KEY), Some(encode(&self.known))))
+    /// The table record with all runs, if they have changed.
+    pub fn take_change(&mut self) -> Option<Change> {
+        let is_dirty = std::mem::take(&mut self.is_dirty);
+        is_dirty.then(|| (Bytes::from_static(KEY), Some(encode(&self.known))))
     }
 
-    /// The first on a new link is how all disks have come to be what they are.
-    pub fn link(&mut self, peer: PodId, out: &mut Outbox) {
+    /// Sends the histories of all disks on a new link.
+    pub fn link(&mut self, peer: PodId, out: &mut RoundBuffer) {
         self.told.remove(&peer);
         out.send_after_sync(peer, Message::Timelines(Box::new(self.known.clone())));
     }
 
-    /// Has what leaves behind the commit of this round say how far it takes this disk, and what leaves before it how far the
-    /// last one did: a leader's answer rests on its own disk too.
+    /// Adds this disk's position to the round's frames. Late frames get the position of this round's commit. Early frames get
+    /// that of the previous commit, since a leader's answers depend on its own disk too.
     pub fn tell(&mut self, round: &mut Round) {
         let (run, position) = (self.own().last(), self.own().end());
         self.add(&mut round.early, run, position);
-        // What only says how far others are has no sync, and is not told: two idle pods would never end.
+        // A record that only saves the peers' positions is not synced, and not announced. Otherwise two idle pods would announce
+        // and log each other's positions for ever.
         let synced = round.commit.as_ref().filter(|commit| commit.sync);
         let position = synced.map_or(0, |commit| commit.position).max(self.own().end());
         self.own().reached(run, position);
@@ -161,8 +162,8 @@ impl RollbackCheck {
     }
 }
 
-/// What the disk of a stopped pod says: the record under [`KEY`], the newest log record with its position, and how far
-/// the tables have come. And whether log and tables are of one moment.
+/// Reads the disk histories of a stopped pod, and says whether its log and tables match. `stored` is the record under [`KEY`],
+/// `newest` is the last log record with its position, and `written` has the stores' checkpoint positions.
 ///
 /// # Errors
 /// If the log record is of another version, or does not decode.

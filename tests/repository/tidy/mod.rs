@@ -209,8 +209,18 @@ fn the_node_only_puts_its_parts_together() {
         modules.iter().filter(|(_, it)| it.implemented.contains("Node")).map(|(it, _)| it).collect();
     assert!((1..=3).contains(&files.len()), "{files:?}");
     assert!(modules["crate::pod"].fields["Node"].len() <= 15);
-    let parts =
-        ["Node", "Outbox", "Routes", "Group", "Service", "Shards", "Router", "Wal", "RollbackCheck", "Pace"];
+    let parts = [
+        "Node",
+        "RoundBuffer",
+        "Routes",
+        "Group",
+        "Service",
+        "Shards",
+        "Router",
+        "Wal",
+        "RollbackCheck",
+        "Pace",
+    ];
     for name in parts.into_iter().chain([
         "Readiness",
         "DiskRegistry",

@@ -3,7 +3,7 @@
 use super::*;
 use crate::config::{Commit, Config, Limits, Protocol, Setup, Timing};
 use crate::group::Replicated;
-use crate::io::Outbox;
+use crate::io::RoundBuffer;
 use kassa_contract::request::{Answer, Op, Refusal};
 use kassa_protocols::ids::Module;
 use kassa_protocols::members::Members;
@@ -65,7 +65,7 @@ impl Machine for Alarm {
 
 struct Pod {
     service: Service<Alarm, ()>,
-    out: Outbox,
+    out: RoundBuffer,
     now: Time,
     responses: Vec<Response>,
     rung: Vec<(Time, Span)>,
@@ -97,7 +97,7 @@ impl Pod {
         let mut group =
             Group::new(setup, shard, Protocol::Paxos, holding, Members::first(&[ME]), Alarm(None));
         group.step(&|replica| replica.recovered(Time(0)));
-        let (service, out) = (Service::new(group), Outbox::new(ME));
+        let (service, out) = (Service::new(group), RoundBuffer::new(ME));
         let mut pod = Self { service, out, now: Time(0), responses: Vec::new(), rung: Vec::new() };
         pod.run_for(Span::from_millis(2_000));
         assert!(pod.service.is_leading());

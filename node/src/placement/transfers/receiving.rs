@@ -1,6 +1,6 @@
 //! The receiver's side of snapshot transfers.
 
-use crate::io::Outbox;
+use crate::io::RoundBuffer;
 use crate::io::message::{Message, Part};
 use crate::shards::Shards;
 use crate::wal::Wal;
@@ -10,11 +10,11 @@ use kassa_protocols::tables::Difference;
 use kassa_protocols::time::Time;
 use std::collections::BTreeMap;
 
-/// The next chunk of a snapshot whose link broke. No chunk has this number.
+/// The value of `next` for a snapshot whose link broke. No chunk has this number, so all further chunks are rejected.
 const NO_MORE: u32 = u32::MAX;
 
 pub struct Receiving {
-    /// What the differences of all snapshots may take of memory.
+    /// The memory limit for the differences of all incoming snapshots.
     bytes_max: usize,
     arriving: BTreeMap<Shard, Arriving>,
     too_large: Option<Shard>,
@@ -33,12 +33,12 @@ struct Arriving {
 /// What became of a chunk.
 #[derive(PartialEq, Eq)]
 enum Taken {
-    /// Its predecessor is not here, or the snapshot is of no use any more.
+    /// The previous chunk is missing, or the snapshot is no longer usable.
     Unexpected,
     /// The replica has to delete the chunks of an earlier snapshot first.
     NotYet,
     Stored,
-    /// It was the last, and the replica has the snapshot's state now.
+    /// The chunk was the last one, and the replica now has the snapshot's state.
     Installed,
 }
 
@@ -52,7 +52,7 @@ impl Receiving {
         self.too_large
     }
 
-    /// This pod holds the shard no more.
+    /// Drops the incoming snapshot of a shard that has left this pod.
     pub fn forget(&mut self, shard: Shard) {
         self.arriving.remove(&shard);
     }
@@ -64,7 +64,7 @@ impl Receiving {
         (from, chunk): (PodId, Part),
         shards: &mut Shards,
         wal: &mut Wal,
-        out: &mut Outbox,
+        out: &mut RoundBuffer,
     ) -> bool {
         let Part { shard, copy, no, .. } = chunk;
         let taken = self.take(now, from, chunk, shards);
@@ -121,7 +121,7 @@ impl Receiving {
     }
 
     /// Ends the snapshots from a peer whose link has gone or come.
-    pub fn link(&mut self, peer: PodId, up: bool, out: &mut Outbox) {
+    pub fn link(&mut self, peer: PodId, up: bool, out: &mut RoundBuffer) {
         for (&shard, arriving) in self.arriving.iter_mut().filter(|(_, it)| it.from == peer) {
             (arriving.difference, arriving.next) = (None, NO_MORE);
             if up {

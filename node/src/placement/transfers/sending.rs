@@ -2,7 +2,7 @@
 
 use crate::config::Limits;
 use crate::group::{META, Replicated};
-use crate::io::Outbox;
+use crate::io::RoundBuffer;
 use crate::io::message::{Message, Part};
 use crate::shards::Shards;
 use bytes::Bytes;
@@ -44,8 +44,15 @@ impl Sending {
         Self { limits, number, current: BTreeMap::new(), queues: BTreeMap::new() }
     }
 
-    /// A peer lacks more of a shard than the log has. It gets a snapshot, in its turn.
-    pub fn enqueue(&mut self, now: Time, shard: Shard, peer: PodId, shards: &mut Shards, out: &mut Outbox) {
+    /// Queues a snapshot of the shard for a peer that cannot catch up from the log.
+    pub fn enqueue(
+        &mut self,
+        now: Time,
+        shard: Shard,
+        peer: PodId,
+        shards: &mut Shards,
+        out: &mut RoundBuffer,
+    ) {
         if self.current.get(&peer).is_some_and(|current| current.shard == shard) {
             return;
         }
@@ -63,7 +70,7 @@ impl Sending {
         peer: PodId,
         (shard, number, next): (Shard, u64, Option<u32>),
         shards: &mut Shards,
-        out: &mut Outbox,
+        out: &mut RoundBuffer,
     ) {
         let is_meant = |it: &&mut Snapshot| (it.shard, it.number) == (shard, number);
         let Some(current) = self.current.get_mut(&peer).filter(is_meant) else { return };
@@ -76,7 +83,7 @@ impl Sending {
     }
 
     /// Gives up the snapshots whose receivers are silent.
-    pub fn tick(&mut self, now: Time, shards: &mut Shards, out: &mut Outbox) {
+    pub fn tick(&mut self, now: Time, shards: &mut Shards, out: &mut RoundBuffer) {
         let silent = self.current.iter().filter(|(_, current)| now.since(current.heard_at) >= SILENCE_MAX);
         for peer in silent.map(|(&peer, _)| peer).collect::<Vec<_>>() {
             self.end(now, peer, false, shards);
@@ -91,7 +98,7 @@ impl Sending {
     }
 
     /// Sends a peer the next chunks, as far as the window goes.
-    fn send_chunks(&mut self, now: Time, peer: PodId, shards: &mut Shards, out: &mut Outbox) {
+    fn send_chunks(&mut self, now: Time, peer: PodId, shards: &mut Shards, out: &mut RoundBuffer) {
         loop {
             let Some(current) = self.current.get_mut(&peer) else {
                 let Some(shard) = self.queues.get_mut(&peer).and_then(VecDeque::pop_front) else { return };

@@ -102,7 +102,7 @@ impl ClusterClock {
         self.readings.get(&self.me).map(|reading| reading.aged(now))
     }
 
-    /// As of the last tick. Once a pod has a time, it always has one.
+    /// The cluster time as of the last tick. Once a pod has a time, it always has one.
     pub const fn time(&self) -> Option<ClusterTime> {
         self.time
     }
@@ -161,12 +161,8 @@ impl ClusterClock {
         if breaks::is("hold-counts-from-earliest") {
             return ClusterTime::between(now, earliest, earliest, false);
         }
-        ClusterTime::between(
-            now,
-            if breaks::is("fast-clock-followed") { latest } else { earliest },
-            latest,
-            false,
-        )
+        let earliest = if breaks::is("fast-clock-followed") { latest } else { earliest };
+        ClusterTime::between(now, earliest, latest, false)
     }
 }
 
@@ -188,7 +184,7 @@ mod tests {
             Self { clock, ledger: None, commits_alone: false }
         }
 
-        /// The first pods show these `walls`, and the others are silent. Gives the interval, and whether it is agreed.
+        /// The first pods show these `walls`, and the others are silent. Returns the interval, and whether it is agreed.
         fn hears(&mut self, now: u64, walls: &[u64]) -> Option<(u64, u64, bool)> {
             let (now, time) = (Time(now * 1_000_000), |seconds| LedgerTime(seconds * 1_000));
             (0..).zip(walls).for_each(|(pod, wall)| self.clock.note_wall(now, PodId(pod), time(*wall)));

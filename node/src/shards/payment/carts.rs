@@ -1,9 +1,9 @@
-//! What clients ask of orders at their owner, and of any replica when no owner can be reached.
+//! Serves requests about carts: at the leader, which is the carts' *owner*, or at any replica if no owner can be reached.
 
 use super::{PaymentShard, Pending};
 use crate::group::{Replicated, Requester, Waiter};
 use crate::io::message::{Operation, Response};
-use crate::shards::orders::{Held, NotTaken};
+use crate::shards::carts::{HeldReply, NotTaken};
 use kassa_contract::request::{Answer, OrderId, Outcome, Refusal, UserId};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, OpId};
@@ -13,14 +13,14 @@ use kassa_shop::payment::{CartPayments, CartRef, Command};
 use std::cmp::Ordering;
 
 impl PaymentShard {
-    pub(super) fn create_order(&mut self, now: Time, requester: Requester, key: OpId, user: &UserId) {
-        if self.orders.create(now, requester, key, user).is_err() {
+    pub(super) fn create_cart(&mut self, now: Time, requester: Requester, key: OpId, user: &UserId) {
+        if self.carts.create(now, requester, key, user).is_err() {
             self.service.reply(requester, Outcome::Overloaded);
         }
     }
 
-    /// Serves an operation at the order's owner. The client waits until `deadline`.
-    pub(super) fn serve_order(
+    /// Serves an operation at the cart's owner. The client waits until `deadline`.
+    pub(super) fn serve_cart(
         &mut self,
         now: Time,
         requester: Requester,
@@ -29,7 +29,7 @@ impl PaymentShard {
         deadline: Time,
     ) {
         let key = operation.request.key;
-        let Some(order) = self.order_even_removed(requester, id, operation.incarnation) else { return };
+        let Some(order) = self.cart_even_removed(requester, id, operation.incarnation) else { return };
         match op {
             CartOp::Find | CartOp::Edit(_) if self.is_removed(&order) => self.refuse_unknown(requester, id),
             CartOp::Find => self.after_read_index(Pending::Find(requester, order)),
@@ -42,10 +42,10 @@ impl PaymentShard {
                     self.fold(&order);
                     self.service.ask_again(requester);
                 }
-                Err(NotTaken::Refused(refusal)) => self.orders.hold(requester, Held::Judged(refusal)),
+                Err(NotTaken::Refused(refusal)) => self.carts.hold(requester, HeldReply::Judged(refusal)),
                 Err(NotTaken::Overloaded) => self.service.reply(requester, Outcome::Overloaded),
             },
-            // The order may be removed already, and the key of its removal be known.
+            // Submit even if the cart is removed already: the request may be a retry, which its key reveals.
             CartOp::Remove => self.submit_for(Command::Close { key, order }, Waiter::Requester(requester)),
             CartOp::Checkout if self.is_in_doubt(id) => self.service.ask_again(requester),
             CartOp::Checkout => self.checkout(now, requester, order, deadline),
@@ -56,7 +56,7 @@ impl PaymentShard {
         }
     }
 
-    /// Serves `pay`, `cancel` or `status` of an order that exists or has existed. Once the order is removed, another user can
+    /// Serves `pay`, `cancel` or `status` of a cart that exists or has existed. Once the cart is removed, another user can
     /// still cancel a payment for it. Otherwise only an earlier answer is repeated.
     pub(super) fn serve_payer(
         &mut self,
@@ -75,7 +75,7 @@ impl PaymentShard {
         }
     }
 
-    /// Edits an open order, as far as payment has applied its log.
+    /// Edits an open cart, as far as payment has applied its log.
     fn edit(
         &mut self,
         now: Time,
@@ -85,7 +85,7 @@ impl PaymentShard {
     ) -> Result<(), NotTaken> {
         let is_known =
             self.service.look(|payments, view| payments.has_edited(view, order, edit.0.request.key));
-        self.orders.edit(now, requester, self.batch_of(&order.order).as_ref(), edit, is_known)
+        self.carts.edit(now, requester, self.batch_of(&order.order).as_ref(), edit, is_known)
     }
 
     /// Sends the refusal of an edit, after its read-index round.
@@ -99,9 +99,9 @@ impl PaymentShard {
         self.service.reply(requester, Outcome::Refused(refusal));
     }
 
-    /// Shows an order, after the read-index round of a `find`. A batch or a removal may have been applied during the round.
-    pub(super) fn show_order(&mut self, requester: Requester, order: &CartRef) {
-        let Some(order) = self.order_even_removed(requester, &order.order, order.incarnation) else { return };
+    /// Shows a cart, after the read-index round of a `find`. A batch or a removal may have been applied during the round.
+    pub(super) fn show_cart(&mut self, requester: Requester, order: &CartRef) {
+        let Some(order) = self.cart_even_removed(requester, &order.order, order.incarnation) else { return };
         if self.is_removed(&order) {
             return self.refuse_unknown(requester, &order.order);
         }
@@ -109,23 +109,23 @@ impl PaymentShard {
     }
 
     fn hold_view(&mut self, requester: Requester, id: &OrderId) {
-        let view = self.orders.view(id, self.batch_of(id).as_ref()).map(Answer::Order);
+        let view = self.carts.view(id, self.batch_of(id).as_ref()).map(Answer::Order);
         let outcome =
             view.map_or_else(|| Outcome::Refused(Refusal::OrderNotFound(id.clone())), Outcome::Done);
-        self.orders.hold(requester, Held::Outcome(outcome));
+        self.carts.hold(requester, HeldReply::Outcome(outcome));
     }
 
     fn refuse_unknown(&mut self, requester: Requester, id: &OrderId) {
         self.service.reply_after_read_index(requester, Outcome::Refused(Refusal::OrderNotFound(id.clone())));
     }
 
-    /// What payment has applied for the order, unless a newer batch covers the order.
+    /// What payment has applied for the cart, unless a newer batch covers the cart.
     pub(super) fn payments_of(&mut self, order: &CartRef) -> Option<CartPayments> {
         self.service.look(|payments, view| payments.order(view, order).ok())
     }
 
     fn is_paid(&mut self, id: &OrderId) -> bool {
-        let payments = self.local_order(id).and_then(|order| self.payments_of(&order));
+        let payments = self.local_cart(id).and_then(|order| self.payments_of(&order));
         payments.is_some_and(|payments| payments.charge().is_some())
     }
 
@@ -133,9 +133,9 @@ impl PaymentShard {
         self.payments_of(order).is_some_and(|payments| payments.closed)
     }
 
-    /// The order in the newest incarnation that this shard knows, removed or not.
-    fn local_order(&mut self, id: &OrderId) -> Option<CartRef> {
-        let user = self.orders.owner(id, self.batch_of(id).as_ref())?;
+    /// The cart in the newest incarnation that this shard knows, removed or not.
+    fn local_cart(&mut self, id: &OrderId) -> Option<CartRef> {
+        let user = self.carts.owner(id, self.batch_of(id).as_ref())?;
         Some(CartRef { user, order: id.clone(), incarnation: self.incarnation_of(id) })
     }
 
@@ -143,8 +143,8 @@ impl PaymentShard {
         self.service.machine().order_batch(id).map_or(Incarnation(0), |batch| batch.incarnation)
     }
 
-    /// The order in this incarnation. If there is none, the requester gets its response.
-    pub(super) fn order_even_removed(
+    /// The cart in this incarnation. If there is none, the requester gets its response.
+    pub(super) fn cart_even_removed(
         &mut self,
         requester: Requester,
         id: &OrderId,
@@ -154,7 +154,7 @@ impl PaymentShard {
             Ordering::Greater => self.service.respond(requester, Response::Overwritten(self.batch_of(id))),
             // This shard's leader is about to log the requester's batch.
             Ordering::Less => self.service.ask_again(requester),
-            Ordering::Equal => match self.local_order(id) {
+            Ordering::Equal => match self.local_cart(id) {
                 Some(order) => return Some(order),
                 None => self.refuse_unknown(requester, id),
             },
@@ -162,7 +162,7 @@ impl PaymentShard {
         None
     }
 
-    /// Serves an operation at a replica that is not the order's owner. `stamp` is the shard time that the requester last heard.
+    /// Serves an operation at a replica that is not the cart's owner. `stamp` is the shard time that the requester last heard.
     pub(super) fn serve_without_owner(
         &mut self,
         now: Time,
@@ -172,7 +172,7 @@ impl PaymentShard {
     ) {
         let request = &operation.request;
         let (id, edit) = match Typed::of(&request.op, request.key, self.shards) {
-            Typed::CreateOrder(user) => return self.create_order(now, requester, request.key, &user),
+            Typed::CreateOrder(user) => return self.create_cart(now, requester, request.key, &user),
             Typed::Order(id, CartOp::Find) => (id, None),
             Typed::Order(id, CartOp::Edit(edit)) => (id, Some(edit)),
             Typed::Order(..)
@@ -182,16 +182,16 @@ impl PaymentShard {
             | Typed::Cluster(_) => return,
         };
         let order =
-            (self.incarnation_of(&id) == operation.incarnation).then(|| self.local_order(&id)).flatten();
+            (self.incarnation_of(&id) == operation.incarnation).then(|| self.local_cart(&id)).flatten();
         let Some(order) =
             order.filter(|_| !self.has_accepted_charge(&id) || breaks::is("accepted-charge-ignored"))
         else {
             return self.service.ask_again(requester);
         };
         let Some(edit) = edit else { return self.hold_view(requester, &id) };
-        // An edit that an owner refused while the order was paid must not slip into what a cancel has opened since.
+        // An edit that the owner refused while the cart was paid must not take effect after a cancel has reopened the cart.
         let open =
-            self.orders.checkout_lines(&id, self.batch_of(&id).as_ref()).and_then(|lines| lines.generation);
+            self.carts.checkout_lines(&id, self.batch_of(&id).as_ref()).and_then(|lines| lines.generation);
         let shard_time = self.service.group().replica().time();
         if !self.payments_of(&order).is_some_and(|payments| payments.may_edit(open, stamp, shard_time)) {
             return self.service.ask_again(requester);
@@ -204,13 +204,13 @@ impl PaymentShard {
         }
     }
 
-    /// Whether this replica has accepted a charge of the order and does not know its outcome. Only the owner may answer then.
+    /// Whether this replica has accepted a charge of the cart and does not know its outcome. Only the owner may answer then.
     ///
-    /// This forbids: p0 and p2 accept a charge, p0 tells its client, and p0 and p1 die. p2 shows the order as unpaid, and
+    /// This forbids: p0 and p2 accept a charge, p0 tells its client, and p0 and p1 die. p2 shows the cart as unpaid, and
     /// acknowledges an edit that the receipt later wipes out.
     fn has_accepted_charge(&mut self, id: &OrderId) -> bool {
-        let charges_order = |command: &Command| matches!(command, Command::Charge(charge) | Command::Prepare(charge) if charge.order.order == *id);
-        self.service.group_mut().unapplied().any(charges_order)
+        let charges_cart = |command: &Command| matches!(command, Command::Charge(charge) | Command::Prepare(charge) if charge.order.order == *id);
+        self.service.group_mut().unapplied().any(charges_cart)
             || self.service.machine().prepared().values().any(|vote| vote.order == *id)
     }
 }

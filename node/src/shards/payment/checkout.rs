@@ -7,7 +7,7 @@ use super::{PaymentShard, Pending};
 use crate::group::{Replicated, Requester};
 use crate::io::message::{Fate, Message, Response};
 use crate::io::{Attempt, Routes, Stage};
-use crate::shards::orders::Held;
+use crate::shards::carts::HeldReply;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, Outcome, Refusal};
 use kassa_protocols::breaks;
@@ -51,14 +51,11 @@ impl PaymentShard {
             let command = Command::Repeat { key, order: order.clone() };
             return self.submit(command, Pending::Repeat(requester, order, deadline));
         }
-        self.attempt(
-            now,
-            Checkout { subject: Subject::Cart(order), key, requester, deadline, since: now },
-            false,
-        );
+        let checkout = Checkout { subject: Subject::Cart(order), key, requester, deadline, since: now };
+        self.attempt(now, checkout, false);
     }
 
-    /// Reserves what the order holds now.
+    /// Reserves what the cart holds now.
     pub(super) fn attempt(&mut self, now: Time, checkout: Checkout<Requester>, in_turn: bool) {
         let Some(CartRef { order: id, incarnation, .. }) = checkout.subject.cart() else {
             self.mark_attempt(checkout.requester);
@@ -68,7 +65,7 @@ impl PaymentShard {
         if batch.as_ref().is_some_and(|batch| batch.incarnation > *incarnation) {
             return self.service.respond(checkout.requester, Response::Overwritten(batch));
         }
-        match self.orders.checkout_lines(id, batch.as_ref()) {
+        match self.carts.checkout_lines(id, batch.as_ref()) {
             None => {
                 let refusal = Refusal::OrderNotFound(id.clone());
                 self.refuse_after_round(checkout, refusal);
@@ -96,35 +93,37 @@ impl PaymentShard {
         }
     }
 
-    /// Carries out what the coordinator says.
     fn run(&mut self, now: Time, steps: impl IntoIterator<Item = Step<Requester>>) {
-        for step in steps {
-            match step {
-                Step::Reserve { shard, txn, units, wait } => {
-                    self.outgoing.reserve(shard, txn, units, wait);
-                }
-                Step::Release { shard, txn } => self.outgoing.release(shard, txn),
-                Step::Confirm { shard, txn } => self.outgoing.confirm(now, shard, txn),
-                Step::Watermark(shard) => self.outgoing.moved(shard),
-                Step::Finished(txn) => self.outgoing.finish(now, txn),
-                Step::Begin { checkout, in_turn } => self.attempt(now, checkout, in_turn),
-                Step::Granted { txn, order } => {
-                    let batch = self.batch_of(&order);
-                    let lines = self.orders.checkout_lines(&order, batch.as_ref());
-                    self.coordinate(now, |c| c.charge(now, txn, lines));
-                }
-                Step::Charge { charge, reserved_in } => {
-                    self.service.out().counts.reserve.record(reserved_in);
-                    self.propose(charge);
-                }
-                Step::Place { place, reserved_in } => {
-                    self.service.out().counts.reserve.record(reserved_in);
-                    self.propose_place(now, place);
-                }
-                Step::Refuse { checkout, refusal } => self.refuse_after_round(checkout, refusal),
-                Step::Paid { checkout, total } => self.paid(&checkout, total),
-                Step::Respond { checkout, outcome } => self.not_charged(&checkout, outcome),
+        steps.into_iter().for_each(|step| self.carry_out(now, step));
+    }
+
+    /// Carries out one step of the coordinator.
+    fn carry_out(&mut self, now: Time, step: Step<Requester>) {
+        match step {
+            Step::Reserve { shard, txn, units, wait } => {
+                self.outgoing.reserve(shard, txn, units, wait);
             }
+            Step::Release { shard, txn } => self.outgoing.release(shard, txn),
+            Step::Confirm { shard, txn } => self.outgoing.confirm(now, shard, txn),
+            Step::Watermark(shard) => self.outgoing.moved(shard),
+            Step::Finished(txn) => self.outgoing.finish(now, txn),
+            Step::Begin { checkout, in_turn } => self.attempt(now, checkout, in_turn),
+            Step::Granted { txn, order } => {
+                let batch = self.batch_of(&order);
+                let lines = self.carts.checkout_lines(&order, batch.as_ref());
+                self.coordinate(now, |c| c.charge(now, txn, lines));
+            }
+            Step::Charge { charge, reserved_in } => {
+                self.service.out().counts.reserve.record(reserved_in);
+                self.propose(charge);
+            }
+            Step::Place { place, reserved_in } => {
+                self.service.out().counts.reserve.record(reserved_in);
+                self.propose_place(now, place);
+            }
+            Step::Refuse { checkout, refusal } => self.refuse_after_round(checkout, refusal),
+            Step::Paid { checkout, total } => self.paid(&checkout, total),
+            Step::Respond { checkout, outcome } => self.not_charged(&checkout, outcome),
         }
     }
 
@@ -136,13 +135,11 @@ impl PaymentShard {
     fn propose(&mut self, charge: Charge) {
         self.mark(charge.receipt.txn, Stage::ChargeProposed);
         let pending = Pending::Charge(charge.receipt.txn);
-        self.submit(
-            if self.blocking.is_some() { Command::Prepare(charge) } else { Command::Charge(charge) },
-            pending,
-        );
+        let command = if self.blocking.is_some() { Command::Prepare } else { Command::Charge };
+        self.submit(command(charge), pending);
     }
 
-    /// The decision is made; or the last vote is in, and it is to be made.
+    /// Handles the outcome of a charge. In the blocking commit, the command was only the last vote, and the decision follows.
     pub(super) fn charge_applied(&mut self, now: Time, txn: TxnId, outcome: payment::Outcome) {
         self.mark(txn, Stage::ChargeApplied);
         if outcome == payment::Outcome::Prepared {
@@ -172,7 +169,8 @@ impl PaymentShard {
         self.coordinate(now, |c| c.release(now, txn, Then::Respond(Outcome::Unknown)));
     }
 
-    /// The decision is applied, and in time all stock shards are told. Gives the checkout whose client is to be told.
+    /// The charge is applied, so the coordinator begins to confirm the reservations. Returns the checkout, if its client still
+    /// needs an answer.
     pub(super) fn charged(&mut self, now: Time, txn: TxnId) -> Option<Checkout<Requester>> {
         let checkout = self.coordinator.as_mut().and_then(|c| c.take_charged(txn));
         self.coordinate(now, |c| c.charged(now, txn));
@@ -200,17 +198,18 @@ impl PaymentShard {
         self.service.out().counts.not_charged(&outcome);
         match checkout.subject {
             // The outcome rests on the cart's lines, and nothing else records them.
-            Subject::Cart(_) => self.orders.hold(checkout.requester, Held::Outcome(outcome)),
+            Subject::Cart(_) => self.carts.hold(checkout.requester, HeldReply::Outcome(outcome)),
             Subject::Purchase(_) => self.service.reply(checkout.requester, outcome),
         }
     }
 
-    /// A refusal that is no outcome of a charge waits for a round that begins now.
+    /// A refusal that did not go through the log is sent only after a new read-index round confirms that this pod still leads.
     fn refuse_after_round(&mut self, checkout: Checkout<Requester>, refusal: Refusal) {
         self.after_read_index(Pending::Refuse(Box::new(checkout), refusal));
     }
 
-    /// The round has passed. If the order was charged, removed or overwritten by now, it is checked out anew.
+    /// Sends a refusal after its read-index round. If the cart was charged, removed or replaced meanwhile, the checkout starts
+    /// again.
     pub(super) fn refuse_checkout(&mut self, now: Time, checkout: Checkout<Requester>, refusal: Refusal) {
         let cart = match &checkout.subject {
             Subject::Cart(cart) => cart.clone(),
@@ -219,7 +218,7 @@ impl PaymentShard {
             }
         };
         let overtaken = self.payments_of(&cart).is_none_or(|it| it.charge().is_some() || it.closed);
-        // An order that is not found stays so, whatever else has happened to it.
+        // A cart that is not found stays so, whatever else has happened to it.
         if !overtaken || matches!(refusal, Refusal::OrderNotFound(_)) {
             return self.not_charged(&checkout, Outcome::Refused(refusal));
         }
@@ -233,7 +232,7 @@ impl PaymentShard {
 
     pub(super) fn handle_resolved(&mut self, now: Time, shard: ShardNo, txns: &[TxnId], watermark: TxnId) {
         let Some(coordinator) = &self.coordinator else { return };
-        // Before the acknowledgements count, so that the watermark which they move is sent too.
+        // Do this before counting the acknowledgements. They may advance the watermark, which must then be sent too.
         self.outgoing.heard(coordinator, shard, watermark);
         for &txn in txns {
             self.coordinate(now, |c| c.acknowledged(now, shard, txn));
@@ -278,7 +277,7 @@ impl PaymentShard {
         self.service.out().send_or_relay(to, Message::Fate { stock, fates });
     }
 
-    /// A stock shard has a new leader, or the link to it is new: what it owes an answer to is sent again.
+    /// Resends all unanswered messages to a stock shard, because its leader or the link to that leader is new.
     pub fn stock_leader_changed(&mut self, now: Time, shard: ShardNo) {
         self.coordinate(now, |c| c.resend(now, Some(shard), true));
         self.courier.resend(shard);
@@ -328,13 +327,11 @@ impl PaymentShard {
                     out.send_or_relay(leader, Message::Resolve { shard, confirm, release, watermark });
                 }
                 ToStock::Reserve { txn, units: lines, wait, again } => {
-                    let message =
-                        match coordinator.subject_of(txn).filter(|_| names_cart).map(Subject::purpose) {
-                            Some(purpose) => {
-                                Message::ReserveFor { shard, txn, lines, wait, watermark, purpose }
-                            }
-                            None => Message::Reserve { shard, txn, lines, wait, watermark },
-                        };
+                    let purpose = coordinator.subject_of(txn).filter(|_| names_cart).map(Subject::purpose);
+                    let message = match purpose {
+                        Some(purpose) => Message::ReserveFor { shard, txn, lines, wait, watermark, purpose },
+                        None => Message::Reserve { shard, txn, lines, wait, watermark },
+                    };
                     if again { out.resend(leader, message) } else { out.send_or_relay(leader, message) }
                 }
             }

@@ -1,7 +1,7 @@
-//! Orders with many edits are folded: payment puts the order's lines in their place.
+//! Folds a cart with many edits: a command in payment's log replaces the edits with the lines that they add up to.
 //!
-//! Edits that come meanwhile are to ask again, as those do that come while the order's charge is being decided: one
-//! that slipped in would be acknowledged and not be part of what is charged.
+//! During a fold, as during a charge, new edits of the cart are told to retry. An edit that slipped in would be acknowledged, but
+//! would be missing from the result.
 
 use super::{PaymentShard, Pending};
 use kassa_contract::money::Money;
@@ -13,25 +13,25 @@ use kassa_shop::payment::{CartRef, Command, Outcome};
 use kassa_shop::receipt::{Receipt, ReceiptLine};
 
 impl PaymentShard {
-    /// How many orders are being folded.
+    /// How many carts are being folded.
     pub fn folds(&self) -> usize {
         self.folding.len()
     }
 
-    /// Whether edits of the order have to wait.
+    /// Whether edits of the cart have to wait.
     pub(super) fn is_settling(&self, order: &OrderId) -> bool {
         let is_charging = self.coordinator.as_ref().is_some_and(|coordinator| coordinator.is_charging(order));
         is_charging || self.is_in_doubt(order) || self.folding.contains(order)
     }
 
-    /// Has payment put the order's lines in the place of its edits, unless that is under way.
+    /// Submits the command that folds the cart, unless a fold is in progress.
     pub(super) fn fold(&mut self, order: &CartRef) {
         let id = &order.order;
         if !self.folding.insert(id.clone()) {
             return;
         }
         let batch = self.batch_of(id);
-        let lines = self.orders.checkout_lines(id, batch.as_ref());
+        let lines = self.carts.checkout_lines(id, batch.as_ref());
         let (Some(lines), Some(coordinator)) = (lines, &mut self.coordinator) else {
             self.folding.remove(id);
             return;
@@ -54,7 +54,7 @@ impl PaymentShard {
     pub(super) fn fold_applied(&mut self, id: &OrderId, outcome: &Outcome) {
         self.folding.remove(id);
         if *outcome == Outcome::Acknowledged {
-            self.orders.folded(id);
+            self.carts.folded(id);
         }
     }
 }

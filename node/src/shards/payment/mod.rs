@@ -1,7 +1,7 @@
-//! A payment shard on this pod, with the order shard of the same number. Their leader owns the orders and coordinates their
+//! A payment shard on this pod, with the cart shard of the same number. Their leader owns the carts and coordinates their
 //! checkouts.
 //!
-//! This file takes calls and passes outcomes on. `carts` has the operations on orders, `checkout` the checkouts, and `purchases`
+//! This file takes calls and passes outcomes on. `carts` has the operations on carts, `checkout` the checkouts, and `purchases`
 //! the orders of `/v1`. `expiry` says when each shard of the pod may expire its holds.
 
 mod blocking;
@@ -15,12 +15,12 @@ mod purchases;
 
 pub use expiry::ExpiryPacer;
 
+use super::carts::{CartShard, HeldReply};
 use super::clock::ClusterTime;
-use super::orders::{CartShard, Held};
 use crate::config::{Commit, Config};
 use crate::group::{Group, Output, Replicated, Requester, Service, Waiter};
 use crate::io::message::{Call, CallKind, Message, Operation, Response};
-use crate::io::{Outbox, Routes};
+use crate::io::{RoundBuffer, Routes};
 use blocking::{Blocking, Decision};
 use bytes::Bytes;
 use kassa_contract::ledger::LedgerOp;
@@ -40,13 +40,13 @@ use overwritten::Overwritten;
 use std::collections::BTreeSet;
 
 /// What waits for the outcome of a command, or for a read-index round.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub enum Pending {
     /// The charge or, in the blocking commit, the vote.
     Charge(TxnId),
     /// The decision of the blocking commit.
     Concluded(TxnId, Decision),
-    /// A checkout of an order that seems paid. The client waits until that time.
+    /// A checkout of a cart that seems paid. The client waits until that time.
     Repeat(Requester, CartRef, Time),
     Finished(Vec<TxnId>),
     Fold(OrderId),
@@ -57,13 +57,13 @@ pub enum Pending {
     Unattended,
     // The rest wait for a read-index round.
     Find(Requester, CartRef),
-    /// So many carts after this key, for a backup.
+    /// A backup's request for a page of carts: the key after which the page starts, and its size.
     Scan(Requester, Bytes, u16),
-    /// A call for the owner of an order, and whether the order is removed.
+    /// A call for the owner of a cart, and whether the cart is removed.
     Owner(Requester, CartRef, bool),
     /// A refused edit.
     Judged(Requester, Refusal),
-    /// A checkout that was refused without a charge. If the order was paid meanwhile, that is the answer.
+    /// A checkout that was refused without a charge. If the cart was paid meanwhile, that is the answer.
     Refuse(Box<Checkout<Requester>>, Refusal),
     /// The question of a stock shard's leader about its reservations.
     Doubt(PodId, ShardNo, Vec<TxnId>),
@@ -74,8 +74,8 @@ pub struct PaymentShard {
     /// The number of shards of each module.
     shards: u16,
     pub service: Service<Payments, Pending>,
-    pub orders: CartShard,
-    /// While this pod leads.
+    pub carts: CartShard,
+    /// Present while this pod leads the shard.
     coordinator: Option<Coordinator<Requester>>,
     outgoing: Outgoing,
     courier: Courier<(Requester, Outcome)>,
@@ -83,10 +83,10 @@ pub struct PaymentShard {
     pub cluster_time: Option<ClusterTime>,
     /// Only in a cluster with the blocking commit.
     blocking: Option<Box<Blocking>>,
-    /// Orders whose edits are being folded.
+    /// Carts whose edits are being folded.
     folding: BTreeSet<OrderId>,
-    /// Since when a new replica has waited for orders and fetched none.
-    orders_awaited_since: Option<Time>,
+    /// Since when a new replica has waited for carts and fetched none.
+    carts_awaited_since: Option<Time>,
     overwritten: Overwritten,
 }
 
@@ -94,7 +94,7 @@ impl PaymentShard {
     pub fn new(
         no: ShardNo,
         group: Group<Payments, Waiter<Pending>>,
-        orders: CartShard,
+        carts: CartShard,
         config: &Config,
     ) -> Self {
         let blocking =
@@ -109,14 +109,14 @@ impl PaymentShard {
             no,
             shards: config.shards,
             service: Service::new(group),
-            orders,
+            carts,
             coordinator: None,
             outgoing: Outgoing::new(timing),
             courier: Courier::new(config.limits.delivery_message_bytes),
             cluster_time: None,
             blocking,
             folding: BTreeSet::new(),
-            orders_awaited_since: None,
+            carts_awaited_since: None,
             overwritten: Overwritten::default(),
         }
     }
@@ -125,52 +125,52 @@ impl PaymentShard {
         self.coordinator.as_ref()
     }
 
-    /// The highest ballot promised. A leader's is its own.
+    /// The highest ballot that this replica has promised. On a leader, that is the leader's own ballot.
     fn ballot(&self) -> Ballot {
         self.service.group().replica().ballot()
     }
 
-    /// Whether this pod leads the payments and has gathered the orders.
+    /// Whether this pod leads the payments and has gathered the carts.
     fn is_serving(&self) -> bool {
-        self.service.is_leading() && self.orders.is_owned(self.ballot())
+        self.service.is_leading() && self.carts.is_owned(self.ballot())
     }
 
     /// Whether this pod takes itself for the owner, and has no links to a majority. The others may have a new owner, so this
-    /// pod shows no order until it has stepped down. Then it answers as any replica does, and the answer is marked as stale.
+    /// pod shows no cart until it has stepped down. Then it answers as any replica does, and the answer is marked as stale.
     fn is_cut_off_owner(&self) -> bool {
-        self.is_serving() && !self.orders.replica.reaches_majority() && !breaks::is("cut-off-owner-answers")
+        self.is_serving() && !self.carts.replica.reaches_majority() && !breaks::is("cut-off-owner-answers")
     }
 
-    /// The newest batch in this shard's log that covers the order.
+    /// The newest batch in this shard's log that covers the cart.
     fn batch_of(&self, order: &OrderId) -> Option<BatchRecord> {
         self.service.machine().order_batch(order).cloned()
     }
 
-    /// Gives the pod what this shard and its orders have to send and to log.
-    pub fn pass_on(&mut self, out: &mut Outbox) {
-        out.take(&mut self.orders.out);
+    /// Gives the pod what this shard and its carts have to send and to log.
+    pub fn pass_on(&mut self, out: &mut RoundBuffer) {
+        out.take(&mut self.carts.out);
         out.take(self.service.out());
     }
 
-    /// The order shard, once it knows payment's newest promise.
-    pub fn orders_under_ballot(&mut self) -> &mut CartShard {
-        self.orders.follow(self.ballot());
-        &mut self.orders
+    /// Tells the cart shard the ballot that payment has promised, and returns the cart shard.
+    pub fn carts_under_ballot(&mut self) -> &mut CartShard {
+        self.carts.replica.follow(self.ballot());
+        &mut self.carts
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "the other messages are for other parts of the pod")]
     pub fn handle_message(&mut self, now: Time, from: PodId, message: Message) {
-        let orders = &self.orders.replica;
+        let carts = &self.carts.replica;
         match message {
-            // What an earlier replica on either pod said or was told counts for nothing.
+            // Ignore messages from or to an earlier replica on either pod.
             Message::Order { replica, to, message, .. }
-                if (replica, to) == (orders.member_of(from).disk, orders.member().disk) =>
+                if (replica, to) == (carts.member_of(from).disk, carts.member().disk) =>
             {
                 if let eventual::Message::Ack { under, .. } = message {
-                    // No answer of the orders' owner counts below this ballot.
+                    // The peer has promised this ballot, so an owner with a lower ballot cannot get its answers confirmed.
                     self.service.group_mut().handle_promise(now, from, under);
                 }
-                self.orders_under_ballot().step(|it, store| it.handle(now, from, message, store));
+                self.carts_under_ballot().step(|it, store| it.handle(now, from, message, store));
             }
             Message::Vote { shard, txn, vote } => self.handle_vote(now, shard, txn, vote),
             Message::Resolved { shard, txns, watermark } => {
@@ -186,7 +186,7 @@ impl PaymentShard {
     }
 
     pub fn handle_call(&mut self, now: Time, requester: Requester, call: &Call) {
-        // A learner must not take an order that has not arrived yet for one that never existed.
+        // A learner must not take a cart that has not arrived yet for one that never existed.
         let is_member = self.service.group().replica().is_member();
         match &call.kind {
             CallKind::Anywhere(operation) if is_member && !self.is_serving() => {
@@ -209,7 +209,7 @@ impl PaymentShard {
                 }
             }
             CallKind::Owner { order, incarnation } => {
-                if let Some(order) = self.order_even_removed(requester, order, *incarnation) {
+                if let Some(order) = self.cart_even_removed(requester, order, *incarnation) {
                     let removed = self.is_removed(&order);
                     self.after_read_index(Pending::Owner(requester, order, removed));
                 }
@@ -230,8 +230,8 @@ impl PaymentShard {
                 self.after_read_index(Pending::Scan(requester, after, limit))
             }
             Typed::Payment(_, access) => self.serve_access(requester, access),
-            Typed::CreateOrder(user) => self.create_order(now, requester, request.key, &user),
-            Typed::Order(id, op) => self.serve_order(now, requester, (&id, op), operation, deadline),
+            Typed::CreateOrder(user) => self.create_cart(now, requester, request.key, &user),
+            Typed::Order(id, op) => self.serve_cart(now, requester, (&id, op), operation, deadline),
             Typed::Stock(..) | Typed::Cluster(_) => {}
         }
     }
@@ -265,10 +265,10 @@ impl PaymentShard {
         match pending {
             Pending::Repeat(requester, ..)
             | Pending::Find(requester, _)
-            | Pending::Decision(requester, _) => self.service.ask_again(requester),
-            Pending::Owner(requester, ..) | Pending::Judged(requester, _) | Pending::Scan(requester, ..) => {
-                self.service.ask_again(requester)
-            }
+            | Pending::Decision(requester, _)
+            | Pending::Owner(requester, ..)
+            | Pending::Judged(requester, _)
+            | Pending::Scan(requester, ..) => self.service.ask_again(requester),
             Pending::Refuse(checkout, _) => self.service.ask_again(checkout.requester),
             Pending::Fold(order) => drop(self.folding.remove(&order)),
             // The coordinator has the requester of a charge, and is dropped as well.
@@ -281,9 +281,9 @@ impl PaymentShard {
         self.service.follow_batch(batch, Pending::Unattended);
     }
 
-    /// Acts on what the group and the orders have to say.
+    /// Handles the outputs of the group, and the answers that the cart shard has released.
     pub fn poll(&mut self, now: Time, routes: &Routes) {
-        self.orders_under_ballot();
+        self.carts_under_ballot();
         self.forget_settled_decisions();
         self.derive_receipts();
         while let Some(output) = self.service.poll() {
@@ -294,11 +294,11 @@ impl PaymentShard {
                 }
                 Output::Abandoned(pending) | Output::Withdrawn(pending) => self.abandon(pending),
                 Output::Leading(ballot) => {
-                    self.orders.step(|replica, _| replica.own(now, ballot));
+                    self.carts.step(|replica, _| replica.own(now, ballot));
                     self.lead_checkouts(now, ballot);
                 }
                 Output::Deposed => {
-                    self.orders.step(|replica, _| replica.disown());
+                    self.carts.step(|replica, _| replica.disown());
                     self.drop_checkouts();
                     self.drop_deliveries();
                 }
@@ -310,23 +310,23 @@ impl PaymentShard {
                 }),
             }
         }
-        for (requester, held) in self.orders.take_passed() {
+        for (requester, held) in self.carts.take_passed() {
             match held {
-                Held::Outcome(Outcome::Done(Answer::Order(_))) if self.is_cut_off_owner() => {
+                HeldReply::Outcome(Outcome::Done(Answer::Order(_))) if self.is_cut_off_owner() => {
                     self.service.ask_again(requester)
                 }
-                Held::Outcome(outcome) => self.service.reply(requester, outcome),
-                Held::Judged(refusal) => self.after_read_index(Pending::Judged(requester, refusal)),
+                HeldReply::Outcome(outcome) => self.service.reply(requester, outcome),
+                HeldReply::Judged(refusal) => self.after_read_index(Pending::Judged(requester, refusal)),
             }
         }
-        for requester in self.orders.take_void() {
+        for requester in self.carts.take_void() {
             self.service.ask_again(requester);
         }
         self.send_to_stock(now, routes);
         self.send_deliveries(now, routes);
     }
 
-    /// Receipts follow the money: what payment has committed is written to the order, on every replica.
+    /// Copies the receipts that payment has committed into their carts. Every replica does this by itself.
     fn derive_receipts(&mut self) {
         let group = self.service.group_mut();
         for key in group.state_mut().take_changed() {
@@ -344,10 +344,10 @@ impl PaymentShard {
                         .for_each(|line| self.outgoing.release(line.stock_shard, receipt.txn));
                 }
             }
-            self.orders.receipts(&order, &payments);
+            self.carts.receipts(&order, &payments);
         }
         if group.replica().applied() > 0 {
-            self.orders.fetched = None;
+            self.carts.fetched = None;
         }
     }
 
@@ -359,10 +359,8 @@ impl PaymentShard {
             Pending::Concluded(txn, decision) => self.concluded(now, txn, decision, &outcome),
             Pending::Repeat(requester, order, deadline) => {
                 if let payment::Outcome::AlreadyPaid(total_cost) = outcome {
-                    self.service.reply(
-                        requester,
-                        Outcome::Done(Answer::CheckedOut { order: order.order, total_cost }),
-                    );
+                    let answer = Answer::CheckedOut { order: order.order, total_cost };
+                    self.service.reply(requester, Outcome::Done(answer));
                 } else if outcome == payment::Outcome::NotPaid {
                     self.checkout(now, requester, order, deadline);
                 } else {
@@ -374,10 +372,10 @@ impl PaymentShard {
             }
             Pending::Fold(order) => self.fold_applied(&order, &outcome),
             Pending::Unattended => {}
-            Pending::Find(requester, order) => self.show_order(requester, &order),
+            Pending::Find(requester, order) => self.show_cart(requester, &order),
             Pending::Scan(requester, after, limit) => {
-                let page = self.orders.scan(&after, limit);
-                self.orders.hold(requester, Held::Outcome(Outcome::Done(page)));
+                let page = self.carts.scan(&after, limit);
+                self.carts.hold(requester, HeldReply::Outcome(Outcome::Done(page)));
             }
             Pending::Owner(requester, order, removed) => {
                 self.service.respond(requester, Response::Owner { order, removed })

@@ -1,8 +1,8 @@
-//! Payment records of orders that a batch has replaced leave the tables.
+//! Deletes the payment records of carts that a newer batch has replaced.
 //!
-//! Nobody finds them any more, but no later record takes their place either: an order of the next batch belongs to
-//! another user, and so does its payment record. So after each batch every replica looks through them once, a page with
-//! every checkpoint, and drops them by itself.
+//! No request reads these records any more. They are not overwritten either, since the new batch's cart belongs to another user
+//! and so has another key. So after each batch, every replica scans its records once, one page per checkpoint, and deletes the
+//! old ones.
 
 use super::PaymentShard;
 use crate::group::{Replicated, Snapshots};
@@ -16,19 +16,19 @@ use kassa_shop::payment;
 /// How far the pass through the records has come.
 #[derive(Debug, Default)]
 pub struct Overwritten {
-    /// The newest batch that a whole pass knew.
+    /// The newest batch for which a pass has finished.
     done: Incarnation,
     /// A pass under way: the batches that it knows, and its last key.
     pass: Option<(Vec<BatchRecord>, Option<Bytes>)>,
 }
 
 impl PaymentShard {
-    /// A snapshot may bring back records that were dropped here.
+    /// Restarts the pass, since a snapshot may bring back records that were deleted here.
     pub fn restart_overwritten(&mut self) {
         self.overwritten = Overwritten::default();
     }
 
-    /// Some more records to be dropped in the batch of a checkpoint, which is to be made up after this.
+    /// Scans the next page, and returns the deletions for the checkpoint that the caller is about to build.
     pub fn drop_overwritten(&mut self) -> Vec<Change> {
         // The pass would begin again at the end of the snapshot.
         if self.service.group().takes_chunks() {
@@ -36,7 +36,7 @@ impl PaymentShard {
         }
         let newest = |batches: &[BatchRecord]| batches.iter().map(|batch| batch.incarnation).max();
         let Some((batches, after)) = self.overwritten.pass.take() else {
-            // This checkpoint writes the last records of what was replaced: the pass begins with the next.
+            // This checkpoint may still write replaced records, so the pass begins with the next checkpoint.
             let batches = self.service.machine().order_batches().to_vec();
             if newest(&batches) > Some(self.overwritten.done) && !breaks::is("overwritten-kept") {
                 self.overwritten.pass = Some((batches, None));

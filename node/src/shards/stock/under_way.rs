@@ -3,12 +3,12 @@
 //! Payment repeats each message until it is answered. A copy of what is under way is dropped, since the first one's outcome answers
 //! both. This forbids: a slow stock shard logs every copy, gets slower by that, and is sent more copies.
 
-use super::{Pending, Wanted};
+use super::{StockWait, Wanted};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{PodId, ShardNo, TxnId};
 use std::collections::BTreeSet;
 
-/// Each names the pod that gets the answer. A new leader of the payment shard needs an answer of its own.
+/// A request of a payment shard. It includes the pod that gets the answer, since a new payment leader needs its own answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Work {
     Reserve(PodId, TxnId),
@@ -17,7 +17,7 @@ pub enum Work {
     Watermark(PodId, TxnId),
     /// Any deliveries of this payment shard.
     Deliver(PodId, ShardNo),
-    /// The end of a doubt, which nobody is told of.
+    /// A confirmation or release after a `Fate` message, which needs no answer.
     Fate(TxnId),
 }
 
@@ -30,12 +30,12 @@ impl UnderWay {
     }
 
     /// The command that `pending` waits for is submitted.
-    pub fn begin(&mut self, pending: &Pending) {
+    pub fn begin(&mut self, pending: &StockWait) {
         for_each_work(pending, |work| _ = self.0.insert(work));
     }
 
     /// The command is applied, withdrawn or abandoned.
-    pub fn end(&mut self, pending: &Pending) {
+    pub fn end(&mut self, pending: &StockWait) {
         for_each_work(pending, |work| _ = self.0.remove(&work));
     }
 
@@ -44,15 +44,17 @@ impl UnderWay {
     }
 }
 
-fn for_each_work(pending: &Pending, mut visit: impl FnMut(Work)) {
+fn for_each_work(pending: &StockWait, mut visit: impl FnMut(Work)) {
     match pending {
-        Pending::Reserve(Wanted { from, txn, .. }) => visit(Work::Reserve(*from, *txn)),
-        Pending::Resolve { from, txns, watermark } if txns.is_empty() => {
+        StockWait::Reserve(Wanted { from, txn, .. }) => visit(Work::Reserve(*from, *txn)),
+        StockWait::Resolve { from, txns, watermark } if txns.is_empty() => {
             visit(Work::Watermark(*from, *watermark));
         }
-        Pending::Resolve { from, txns, .. } => txns.iter().for_each(|txn| visit(Work::Resolve(*from, *txn))),
-        Pending::Deliver(from, payment) => visit(Work::Deliver(*from, *payment)),
-        Pending::Fate(txn) => visit(Work::Fate(*txn)),
-        Pending::Count(_) | Pending::Unattended => {}
+        StockWait::Resolve { from, txns, .. } => {
+            txns.iter().for_each(|txn| visit(Work::Resolve(*from, *txn)))
+        }
+        StockWait::Deliver(from, payment) => visit(Work::Deliver(*from, *payment)),
+        StockWait::Fate(txn) => visit(Work::Fate(*txn)),
+        StockWait::Count(_) | StockWait::Unattended => {}
     }
 }

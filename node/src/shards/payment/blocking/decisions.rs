@@ -1,9 +1,9 @@
-//! The blocking two-phase commit (Gray 1978; Bernstein, Hadzilacos and Goodman 1987, chapter 7): what only the
-//! pod that coordinates knows, and what a participant does that has voted yes and does not know it.
+//! The blocking two-phase commit (Gray 1978; Bernstein, Hadzilacos and Goodman 1987, chapter 7): the coordinator's decisions, and
+//! the doubts of a participant that has voted yes.
 //!
-//! Presumed abort: a coordinator forces a commit to its own disk before anybody hears of it, and says of what
-//! it has no record of that it was aborted. Nobody else may say so. Until it is back, whoever has voted yes
-//! stays in doubt, and what it has locked stays locked.
+//! The protocol presumes abort. A coordinator syncs a commit to its own disk before it tells anyone, and reports a transaction
+//! without such a record as aborted. No other pod may do that. While the coordinator is down, its participants stay in doubt and
+//! keep their locks.
 
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{PodId, TxnId};
@@ -20,35 +20,32 @@ pub enum Decision {
     Abort,
 }
 
-/// The commits that this pod has decided and that its participants may still ask for, each with whether it is
-/// on this pod's disk yet. It is on no other.
+/// The commits that this pod has decided, and that participants may still ask about. The value says whether the decision is on
+/// this pod's disk yet. No other disk has it.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Decisions {
     made: BTreeMap<TxnId, bool>,
 }
 
 impl Decisions {
-    /// Found in the log.
+    /// Restores a decision from the log.
     pub fn recover(&mut self, txn: TxnId) {
         self.made.insert(txn, true);
     }
 
-    /// All participants have voted yes: to be logged. Nothing leaves that rests on it before
-    /// [`Self::durable`].
+    /// Decides to commit. The caller logs the decision, and reveals it only after [`Self::durable`].
     pub fn make(&mut self, txn: TxnId) {
         let known = self.made.insert(txn, false);
         assert!(known.is_none(), "{txn:?} is decided once");
     }
 
-    /// It is on disk now.
+    /// Records that the decision is on disk.
     pub fn durable(&mut self, txn: TxnId) {
-        if let Some(durable) = self.made.get_mut(&txn) {
-            *durable = true;
-        }
+        self.made.entry(txn).and_modify(|is_durable| *is_durable = true);
     }
 
-    /// What to say to a participant in doubt, of a transaction that is not in flight here; nothing yet of one
-    /// whose decision is on its way to the disk.
+    /// The answer to a participant in doubt, for a transaction that is no longer in flight. `None` while the decision is being
+    /// synced.
     pub fn answer(&self, txn: TxnId) -> Option<Decision> {
         match self.made.get(&txn) {
             Some(true) => Some(Decision::Commit),
@@ -58,17 +55,17 @@ impl Decisions {
         }
     }
 
-    /// Nobody will ask for it any more.
+    /// Drops a decision that no participant will ask about any more.
     pub fn forget(&mut self, txn: TxnId) {
         self.made.remove(&txn);
     }
 
-    /// The oldest: of the lowest ballot.
+    /// The decision with the lowest ballot.
     pub fn first(&self) -> Option<TxnId> {
         self.made.keys().next().copied()
     }
 
-    /// What a log that is cut has to hold again.
+    /// All decisions. They must be logged again before the log is cut.
     pub fn iter(&self) -> impl Iterator<Item = TxnId> {
         self.made.keys().copied()
     }
@@ -90,7 +87,8 @@ impl Doubts {
         Self { open: txns.map(|txn| (txn, None)).collect() }
     }
 
-    /// Whom to ask for what: those not asked for [`ASK_AGAIN`], or all that `back` coordinated.
+    /// The transactions to ask each coordinator about: those not asked about within [`ASK_AGAIN`], and all of the reconnected pod
+    /// `back`.
     pub fn ask(&mut self, now: Time, back: Option<PodId>) -> BTreeMap<PodId, Vec<TxnId>> {
         let mut questions: BTreeMap<PodId, Vec<TxnId>> = BTreeMap::new();
         for (txn, asked) in &mut self.open {
@@ -103,7 +101,7 @@ impl Doubts {
         questions
     }
 
-    /// The word of `from`: whether it is news, and of the one pod that may give it.
+    /// Ends the doubt about `txn`, if `from` is its coordinator. Returns whether a doubt has ended.
     pub fn told(&mut self, from: PodId, txn: TxnId) -> bool {
         let may = txn.ballot.pod() == from || breaks::is("abort-presumed-by-anyone");
         may && self.open.remove(&txn).is_some()

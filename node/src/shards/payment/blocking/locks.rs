@@ -1,10 +1,11 @@
-//! Users that a checkout of the blocking commit has locked, and who waits for them: first come, first served.
+//! The users that checkouts of the blocking commit have locked, each with a queue of the commands that wait for the user.
 //!
-//! What this leader submits never meets a lock: so an outcome that somebody waits for is never "void, it is locked".
-//! The locks themselves are replicated (`modules::payment`); a leader learns of those of its predecessors when
-//! it begins, and takes its own before it submits a vote. What waits is volatile, as all that a leader has
-//! not submitted.
+//! The leader holds a command back until its user is unlocked, so a submitted command never fails on a lock. The locks themselves
+//! are replicated ([`kassa_shop::payment`]). A new leader loads them, and takes each new lock before it submits the vote. The
+//! queues exist only in the leader's memory.
 
+use super::Pending;
+use crate::group::Waiter;
 use kassa_contract::request::UserId;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::TxnId;
@@ -12,79 +13,69 @@ use kassa_protocols::time::{Span, Time};
 use kassa_shop::payment::{Charge, Command};
 use std::collections::{BTreeMap, VecDeque};
 
-/// Commands that wait at one shard at the most: past it a newcomer is sent back to be asked again. Not so a vote:
-/// there are no more of those than checkouts that clients wait for.
+/// The most commands that wait in one shard. Further commands are sent back for a retry. Votes are exempt, since the number of
+/// open checkouts bounds them.
 const WAITING_MAX: usize = 16_384;
-/// Nobody waits that long for an answer: what was not submitted by then is not submitted any more.
+/// A command that has waited this long is dropped, since its client has timed out.
 const WAIT_MAX: Span = Span::from_millis(20_000);
 
-#[derive(Debug)]
-struct Waiting<W> {
+struct Blocked {
     command: Command,
-    waiter: W,
-    /// When it was first looked over.
+    waiter: Waiter<Pending>,
+    /// When [`Locks::expired`] first saw the command.
     since: Option<Time>,
 }
 
 /// The locked users of one payment shard, at its leader.
-#[derive(Debug)]
-pub struct Locks<W> {
+#[derive(Default)]
+pub struct Locks {
     held: BTreeMap<UserId, TxnId>,
-    waiting: BTreeMap<UserId, VecDeque<Waiting<W>>>,
+    waiting: BTreeMap<UserId, VecDeque<Blocked>>,
     count: usize,
 }
 
-impl<W> Default for Locks<W> {
-    fn default() -> Self {
-        Self { held: BTreeMap::new(), waiting: BTreeMap::new(), count: 0 }
-    }
-}
-
-/// What becomes of a command.
-pub enum Turn<W> {
-    Now(Command, W),
+/// Whether a command can be submitted now, has been queued, or finds the queue full.
+pub enum Locking {
+    Now(Command, Waiter<Pending>),
     Waits,
-    Full(W),
+    Full(Waiter<Pending>),
 }
 
-impl<W: Clone> Locks<W> {
-    /// A new leader finds these users locked.
+impl Locks {
+    /// Loads the locks that earlier leaders have taken.
     pub fn lead<'a>(&mut self, locked: impl Iterator<Item = (&'a UserId, TxnId)>) {
         self.held = locked.map(|(user, txn)| (user.clone(), txn)).collect();
     }
 
-    /// A command is to be submitted: now, with the lock if it is a vote, or when its turn comes.
-    pub fn admit(&mut self, command: Command, waiter: W) -> Turn<W> {
-        let Some(user) = command.user() else { return Turn::Now(command, waiter) };
+    /// Lets a command pass if its user is free, and queues it otherwise. A vote that passes locks its user.
+    pub fn admit(&mut self, command: Command, waiter: Waiter<Pending>) -> Locking {
+        let Some(user) = command.user() else { return Locking::Now(command, waiter) };
         let taken = self.held.contains_key(user) && !breaks::is("user-not-locked");
         if !taken && !self.waiting.contains_key(user) {
-            return self.take(command, waiter);
+            self.lock_if_vote(&command);
+            return Locking::Now(command, waiter);
         }
         if self.count >= WAITING_MAX && vote_of(&command).is_none() {
-            return Turn::Full(waiter);
+            return Locking::Full(waiter);
         }
         self.count += 1;
-        let waiting = Waiting { command, waiter, since: None };
-        self.waiting.entry(waiting.command.user().expect("as above").clone()).or_default().push_back(waiting);
-        Turn::Waits
+        self.waiting.entry(user.clone()).or_default().push_back(Blocked { command, waiter, since: None });
+        Locking::Waits
     }
 
-    fn take(&mut self, command: Command, waiter: W) -> Turn<W> {
-        if let Command::Prepare(Charge { order, receipt, .. }) = &command {
+    fn lock_if_vote(&mut self, command: &Command) {
+        if let Command::Prepare(Charge { order, receipt, .. }) = command {
             self.held.insert(order.user.clone(), receipt.txn);
         }
-        Turn::Now(command, waiter)
     }
 
-    /// `txn` has no lock any more. Gives its user, if it had one.
+    /// Releases the lock of `txn`, if it has one, and returns the user.
     pub fn release(&mut self, txn: TxnId) -> Option<UserId> {
-        let user = self.held.iter().find(|(_, holder)| **holder == txn).map(|(user, _)| user.clone())?;
-        self.held.remove(&user);
-        Some(user)
+        self.held.extract_if(.., |_, holder| *holder == txn).next().map(|(user, _)| user)
     }
 
-    /// The next that waits for the user, if nobody has locked it.
-    pub fn next(&mut self, user: &UserId) -> Option<(Command, W)> {
+    /// Takes the next command that waits for the user, unless the user is locked.
+    pub fn next(&mut self, user: &UserId) -> Option<(Command, Waiter<Pending>)> {
         if self.held.contains_key(user) {
             return None;
         }
@@ -93,12 +84,10 @@ impl<W: Clone> Locks<W> {
         if waiting.is_empty() {
             self.waiting.remove(user);
         }
-        let Waiting { command, waiter, .. } = first?;
+        let Blocked { command, waiter, .. } = first?;
         self.count -= 1;
-        match self.take(command, waiter) {
-            Turn::Now(command, waiter) => Some((command, waiter)),
-            Turn::Waits | Turn::Full(_) => unreachable!("it is its turn"),
-        }
+        self.lock_if_vote(&command);
+        Some((command, waiter))
     }
 
     /// Commands that wait for their users.
@@ -106,15 +95,15 @@ impl<W: Clone> Locks<W> {
         self.count
     }
 
-    /// Takes the vote of `txn` back, if it waits yet.
+    /// Removes the vote of `txn` from its queue. Returns whether the vote was still waiting.
     pub fn withdraw(&mut self, txn: TxnId) -> bool {
         let before = self.count;
         self.retain(|waiting| vote_of(&waiting.command) != Some(txn));
         self.count < before
     }
 
-    /// What has waited in vain for too long. Votes are not among them: their checkouts end them.
-    pub fn expired(&mut self, now: Time) -> Vec<W> {
+    /// Removes the commands that have waited too long, and returns their waiters. Votes stay until their checkouts withdraw them.
+    pub fn expired(&mut self, now: Time) -> Vec<Waiter<Pending>> {
         let mut expired = Vec::new();
         self.retain(|waiting| {
             let since = *waiting.since.get_or_insert(now);
@@ -127,7 +116,7 @@ impl<W: Clone> Locks<W> {
         expired
     }
 
-    fn retain(&mut self, mut keep: impl FnMut(&mut Waiting<W>) -> bool) {
+    fn retain(&mut self, mut keep: impl FnMut(&mut Blocked) -> bool) {
         self.waiting.retain(|_, waiting| {
             waiting.retain_mut(&mut keep);
             !waiting.is_empty()
@@ -135,8 +124,8 @@ impl<W: Clone> Locks<W> {
         self.count = self.waiting.values().map(VecDeque::len).sum();
     }
 
-    /// The leader's term is over.
-    pub fn drain(&mut self) -> Vec<W> {
+    /// Drops all locks and queues when this pod stops leading, and returns the waiters.
+    pub fn drain(&mut self) -> Vec<Waiter<Pending>> {
         self.held.clear();
         self.count = 0;
         let waiting = std::mem::take(&mut self.waiting).into_values().flatten();
@@ -144,7 +133,7 @@ impl<W: Clone> Locks<W> {
     }
 }
 
-/// The transaction whose vote it is, if it is one.
+/// The command's transaction, if the command is a vote.
 fn vote_of(command: &Command) -> Option<TxnId> {
     if let Command::Prepare(Charge { receipt, .. }) = command { Some(receipt.txn) } else { None }
 }

@@ -28,31 +28,26 @@ use kassa_protocols::time::Time;
 use kassa_shop::checkout::coordinator::Coordinator;
 use kassa_shop::checkout::step::Then;
 use kassa_shop::payment::{self, Command, Prepared, prepared_key};
-use locks::{Locks, Turn};
+use locks::{Locking, Locks};
 use std::collections::BTreeMap;
 
 /// What a payment shard has for the blocking commit.
+#[derive(Default)]
 pub struct Blocking {
-    /// This pod with its disk, which knows no decision of an earlier disk.
+    /// This pod together with its disk. A new disk knows none of an earlier disk's decisions.
     me: Member,
-    /// As coordinator, now or in an earlier ballot.
+    /// The commits that this pod has decided as coordinator, in this ballot or an earlier one.
     decisions: Decisions,
-    /// As the leader of a participant.
+    /// The prepared transactions of earlier leaders, whose outcomes this leader has to ask for.
     doubts: Doubts,
-    /// The orders of the doubts.
-    orders: BTreeMap<OrderId, TxnId>,
-    locks: Locks<Waiter<Pending>>,
+    /// The cart of each transaction in doubt.
+    carts: BTreeMap<OrderId, TxnId>,
+    locks: Locks,
 }
 
 impl Blocking {
     pub fn new(me: Member) -> Self {
-        Self {
-            me,
-            decisions: Decisions::default(),
-            doubts: Doubts::default(),
-            orders: BTreeMap::new(),
-            locks: Locks::default(),
-        }
+        Self { me, ..Self::default() }
     }
 
     /// A new leader is in doubt about every yes vote of an older ballot.
@@ -60,7 +55,7 @@ impl Blocking {
         prepared.iter().for_each(|(txn, vote)| coordinator.inherit(*txn, &vote.shards));
         self.locks.lead(prepared.iter().map(|(txn, vote)| (&vote.user, *txn)));
         self.doubts = Doubts::new(prepared.keys().copied());
-        self.orders = prepared.iter().map(|(txn, vote)| (vote.order.clone(), *txn)).collect();
+        self.carts = prepared.iter().map(|(txn, vote)| (vote.order.clone(), *txn)).collect();
     }
 
     /// Takes the vote of `txn` back, if it still waits for its user's lock.
@@ -75,12 +70,12 @@ impl PaymentShard {
         let blocking = self.blocking.as_mut().filter(|_| self.service.is_leading());
         let turn = match blocking {
             Some(blocking) => blocking.locks.admit(command, waiter),
-            None => Turn::Full(waiter),
+            None => Locking::Full(waiter),
         };
         let abandoned = match turn {
-            Turn::Now(command, waiter) => self.service.submit(command, waiter),
-            Turn::Waits => None,
-            Turn::Full(waiter) => self.service.abandon(waiter),
+            Locking::Now(command, waiter) => self.service.submit(command, waiter),
+            Locking::Waits => None,
+            Locking::Full(waiter) => self.service.abandon(waiter),
         };
         abandoned.into_iter().for_each(|pending| self.abandon(pending));
     }
@@ -102,14 +97,14 @@ impl PaymentShard {
     /// This pod no longer leads. It keeps its decisions.
     pub(super) fn drop_locks(&mut self) {
         let Some(blocking) = &mut self.blocking else { return };
-        (blocking.doubts, blocking.orders) = Default::default();
+        (blocking.doubts, blocking.carts) = Default::default();
         let waiters = blocking.locks.drain();
         self.abandon_all(waiters);
     }
 
-    /// Whether a vote for the order is in doubt.
+    /// Whether a vote for the cart is in doubt.
     pub(super) fn is_in_doubt(&self, order: &OrderId) -> bool {
-        self.blocking.as_ref().is_some_and(|blocking| blocking.orders.contains_key(order))
+        self.blocking.as_ref().is_some_and(|blocking| blocking.carts.contains_key(order))
     }
 
     /// All participants have voted yes. The decision is made, and no pod hears of it before it is on this disk.
@@ -155,7 +150,7 @@ impl PaymentShard {
         if let payment::Outcome::Charged(total) = outcome {
             self.cart_charged(now, txn, *total);
         }
-        self.blocking.iter_mut().for_each(|blocking| blocking.orders.retain(|_, of| *of != txn));
+        self.blocking.iter_mut().for_each(|blocking| blocking.carts.retain(|_, of| *of != txn));
     }
 
     /// A later leader asks what became of transactions that this pod coordinated. The pod says nothing about those that it is
@@ -199,9 +194,8 @@ impl PaymentShard {
 
     /// Gives up commands that have waited too long for a lock, and repeats inquiries.
     pub(super) fn tick_blocking(&mut self, now: Time) {
-        let Some(expired) = self.blocking.as_mut().map(|blocking| blocking.locks.expired(now)) else {
-            return;
-        };
+        let Some(blocking) = &mut self.blocking else { return };
+        let expired = blocking.locks.expired(now);
         self.abandon_all(expired);
         self.inquire(now, None);
     }
@@ -236,7 +230,7 @@ impl PaymentShard {
         }
     }
 
-    /// Adds this shard's locks and doubts to `sum`. Gives how many commands wait for locks.
+    /// Adds this shard's locks and doubts to `sum`. Returns how many commands wait for locks.
     pub fn count_locks(&self, sum: &mut status::Locks) -> usize {
         let Some(blocking) = &self.blocking else { return 0 };
         sum.decisions += blocking.decisions.len() as u64;

@@ -1,4 +1,4 @@
-//! What a round gathers: log records, frames, replies. Drained by `flush` into a `Round`.
+//! Collects the log records, messages and replies of the current round, until `Node::flush` turns them into a [`Round`].
 
 use super::disk_read::DiskRead;
 use super::effects::{Effect, Effects};
@@ -15,11 +15,11 @@ type Records = Vec<(Shard, Record)>;
 
 /// Gathers the effects of one round.
 #[derive(Debug, Default)]
-pub struct Outbox {
+pub struct RoundBuffer {
     me: PodId,
     /// Peers whose outgoing link is up.
     up: BTreeSet<PodId>,
-    /// Messages to this pod itself that rest on nothing undurable: handled in the same round.
+    /// Messages to this pod itself that need no sync. They are handled in the same round.
     local: VecDeque<Message>,
     early: BTreeMap<PodId, Vec<Message>>,
     late: BTreeMap<PodId, Vec<Message>>,
@@ -33,12 +33,12 @@ pub struct Outbox {
     trace: Trace,
 }
 
-/// With room for a busy round's messages, so that they are not copied while it grows.
+/// A frame with room for a busy round's messages, so that it rarely has to grow.
 fn new_frame() -> Vec<Message> {
     Vec::with_capacity(32)
 }
 
-impl Outbox {
+impl RoundBuffer {
     pub fn new(me: PodId) -> Self {
         Self { me, ..Self::default() }
     }
@@ -59,9 +59,8 @@ impl Outbox {
     pub fn is_up(&self, peer: PodId) -> bool {
         peer == self.me || self.up.contains(&peer)
     }
-    /// Questions, answers and outcomes between services: what they say is chosen or committed already,
-    /// so they need not wait for this round's disk. Where the link is down, a pod that may reach the
-    /// other end passes it on.
+    /// Sends a message that depends only on committed state, and so need not wait for this round's sync. If the link is down, a
+    /// third pod relays the message.
     pub fn send_or_relay(&mut self, to: PodId, message: Message) {
         if to == self.me {
             self.local.push_back(message);
@@ -71,13 +70,10 @@ impl Outbox {
             self.relay(to, message);
         }
     }
-    /// Sends by way of a third pod.
+    /// Sends a message for another pod by way of a third pod.
     fn relay(&mut self, to: PodId, message: Message) {
-        let from = self.me;
-        if to == from {
-            self.local.push_back(message);
-        } else if let Some(&by) = self.up.iter().find(|&&peer| peer != to) {
-            self.send_before_sync(by, Message::Relay { to, from, message: Box::new(message) });
+        if let Some(&by) = self.up.iter().find(|&&peer| peer != to) {
+            self.send_before_sync(by, Message::Relay { to, from: self.me, message: Box::new(message) });
         }
     }
     /// Sends a repeat both directly and by a relay, since a link may lose messages while it seems to be up.
@@ -94,11 +90,11 @@ impl Outbox {
     pub fn take_local(&mut self) -> Option<Message> {
         self.local.pop_front()
     }
-    /// May leave before this round is durable.
+    /// Sends a message that may leave before this round is durable.
     pub fn send_before_sync(&mut self, to: PodId, message: Message) {
         self.early.entry(to).or_insert_with(new_frame).push(message);
     }
-    /// Leaves once this round is durable; to this pod itself: comes back then.
+    /// Sends a message once this round is durable. A message to this pod itself arrives in the next round.
     pub fn send_after_sync(&mut self, to: PodId, message: Message) {
         if to != self.me && breaks::is("sent-before-persist") {
             return self.send_before_sync(to, message);
@@ -108,21 +104,12 @@ impl Outbox {
     pub fn reply(&mut self, client: ClientId, reply: impl Into<Reply>) {
         self.replies.push((client, reply.into()));
     }
-    /// A request has come to a stage.
+    /// Records for `kassa trace` that a request has reached a stage.
     pub fn mark(&mut self, subject: u64, stage: Stage) {
         self.trace.mark(subject, stage);
     }
-    /// A log record that what leaves after this round may rest on.
-    pub fn log(&mut self, shard: Shard, record: Record) {
-        self.needs_sync = true;
-        self.records.push((shard, record));
-    }
-    /// What the checkpoint of a shard does not cover, logged again with it.
-    pub fn retain(&mut self, shard: Shard, record: Record) {
-        self.retained.push((shard, record));
-    }
-    /// What this round logged of a shard that is checkpointed now: the checkpoint covers it, and what it
-    /// does not cover is logged anew. Whatever waits for the round waits all the same.
+
+    /// Drops this round's log records of a shard, because the shard is checkpointed or cleared now. The round still syncs.
     pub fn forget_logs(&mut self, shard: Shard) {
         self.records.retain(|(logged, _)| *logged != shard);
     }
@@ -146,12 +133,15 @@ impl Outbox {
                 Effect::SendAfterSync(to, message) => self.send_after_sync(to, message),
                 Effect::Mark(subject, stage) => self.mark(subject, stage),
                 Effect::Read(read) => self.reads.push(*read),
-                Effect::Log(shard, record) => self.log(shard, record),
-                Effect::Retain(shard, record) => self.retain(shard, record),
+                Effect::Log(shard, record) => {
+                    self.needs_sync = true;
+                    self.records.push((shard, record));
+                }
+                Effect::Retain(shard, record) => self.retained.push((shard, record)),
             }
         }
     }
-    /// Everything but the commit.
+    /// Takes all effects of the round except its commit.
     pub fn drain(&mut self) -> Round {
         Round {
             early: take(&mut self.early).into_iter().collect(),

@@ -1,23 +1,22 @@
-//! An order shard on this pod: the sets of operations, their replication, and their answers.
+//! A shard of carts on this pod. Each cart is a set of operations, which [`eventual`] replicates. In stored and sent names, a
+//! cart is called `Order`.
 //!
-//! Receipts, refunds and removals are derived from what payment has committed, on every replica by itself:
-//! they are merged here, and neither logged nor sent. So a payment shard is checkpointed only together with
-//! its order shard, which is durable first; what is newer is derived again from the payment log.
+//! Every replica derives a cart's receipts, refunds and removal from what payment has committed, so these are neither logged nor
+//! sent. A payment checkpoint is therefore always written after a checkpoint of its cart shard. A restart derives anything newer
+//! from payment's log again.
 //!
-//! An answer shows an order as it is in memory, with edits that may be on no disk yet: a crash could take
-//! back what a client has seen. So every answer that rests on edits (a view, an edit's own, a refusal that
-//! judged by the lines) is made at once and *held* until all of them are durable, by a majority or, where
-//! none can be reached, here; if another pod owns the shard by then, the requester asks that one.
+//! A cart in memory may have edits that are on no disk yet, and a crash could undo what a client has seen. So an answer that
+//! depends on edits is built at once, and *held* until those edits are durable. They must be on a majority of the replicas, or on
+//! this pod if no majority can be reached. If another pod owns the shard by then, the requester asks that pod instead.
 //!
-//! A charge need not wait. Its receipt names its lines and the edits it covers, and is as durable as the
-//! payment: if a crash takes back one of the edits, the order shows it all the same, and who asked for it asks
-//! the next owner under the same key, where an edit that a receipt covers is known. So the charge stands,
-//! the edit is answered as done, and both agree. A checkout's refusal is recorded nowhere: it is held.
+//! A charge need not be held. Its receipt names the lines and the edits that it covers, and is as durable as the payment. If a
+//! crash loses one of those edits, the cart still shows it, and the next owner answers a retry of the edit as done. A checkout's
+//! refusal is recorded nowhere, so it is held.
 
 use crate::config::Setup;
 use crate::group::{Coverage, META, Requester};
 use crate::io::message::{Message, Operation, Record};
-use crate::io::{Effects, Outbox};
+use crate::io::{Effects, RoundBuffer};
 use bytes::Bytes;
 use kassa_contract::request::{Answer, OrderId, OrderView, Outcome, Refusal, UserId};
 use kassa_protocols::breaks;
@@ -39,8 +38,8 @@ use smallvec::SmallVec;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// While a replica is away its edits are unknown, and no order can be folded: one takes so many times the usual edits
-/// then. It is read and written whole.
+/// No cart can be folded while a replica is away, since that replica's edits are unknown. A cart may then grow to this many times
+/// the usual limit. A limit remains, because a cart is read and written as a whole.
 const UNFOLDED_TIMES: usize = 4;
 
 #[derive(Serialize, Deserialize)]
@@ -51,56 +50,55 @@ pub struct Meta {
     durable: eventual::Durable,
 }
 
-/// The record beside the sets.
+/// The checkpoint record of a cart shard.
 pub(super) fn meta(position: u64, replica: u32, durable: eventual::Durable) -> (Bytes, Bytes) {
     (Bytes::from_static(META), encode(&Meta { position, replica, durable }))
 }
 
-/// Which replica the tables of an order shard are of, by what lies under [`META`].
+/// The replica number in a cart shard's [`META`] record.
 pub(super) fn replica_of(stored: &[u8]) -> u32 {
     decode::<Meta>(stored).replica
 }
 
-/// An answer that waits until what it rests on is durable.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Held {
+/// An answer that is held until the edits that it depends on are durable.
+pub enum HeldReply {
     Outcome(Outcome),
-    /// To be told only after a round that shows that this pod still leads.
+    /// The refusal of an edit. It also needs a read-index round, which confirms that this pod still leads.
     Judged(Refusal),
 }
 
 /// Why an edit was not taken.
-#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum NotTaken {
     Refused(Refusal),
     /// Too many edits wait for disks, or for a replica that is away.
     Overloaded,
-    /// The order's edits have to be folded first.
+    /// The cart's edits have to be folded first.
     Unfolded,
 }
 
-/// One order shard.
+/// One cart shard.
 pub struct CartShard {
     no: ShardNo,
     edits_max: usize,
     logged_max: usize,
     pub(super) replica: eventual::Replica,
     pub(super) state: State,
-    /// Of the whole shard.
+    /// The messages and log records that the pod has not taken yet.
     pub(super) out: Effects,
-    held: BTreeMap<u64, Vec<(Requester, Held)>>,
-    /// Orders that are long enough to be folded: in which generation, and the edit that told all replicas.
+    held: BTreeMap<u64, Vec<(Requester, HeldReply)>>,
+    /// The carts that are due for a fold, each with its incarnation, its generation, and the number of the edit that announced
+    /// the fold.
     announced: BTreeMap<OrderId, (Incarnation, Generation, u64)>,
-    passed: Vec<(Requester, Held)>,
+    passed: Vec<(Requester, HeldReply)>,
     void: Vec<Requester>,
     /// The members and learners that the replica was last told of.
     surrounded: (Members, Vec<PodId>),
     pub(super) coverage: Coverage,
-    /// Only until a new replica has the payments.
+    /// The receipts that came with fetched carts. A new replica keeps them until it has the payments.
     pub(super) fetched: Option<FetchedReceipts>,
-    /// Whether it may have fetched orders that are not on the disk yet.
+    /// Whether the shard may have fetched carts that are not on the disk yet.
     has_unlogged: bool,
-    /// Whether it is to be checkpointed with this round.
+    /// Whether this round must checkpoint the shard.
     pub(super) is_due: bool,
 }
 
@@ -144,21 +142,13 @@ impl CartShard {
         }
     }
 
-    /// Takes the payment shard's newest promise: to be called before anything else of a step.
-    pub const fn follow(&mut self, promised: Ballot) {
-        self.replica.follow(promised);
-    }
-
     pub fn recover(&mut self, record: eventual::Record) {
         let mut store = CartStore { records: &mut self.state, batches: &[] };
         self.replica.recover(record, &mut store);
     }
 
-    pub(super) fn parts<'a>(
-        &'a mut self,
-        batches: &'a [BatchRecord],
-    ) -> (&'a mut eventual::Replica, CartStore<'a>) {
-        (&mut self.replica, CartStore { records: &mut self.state, batches })
+    pub(super) fn parts(&mut self) -> (&mut eventual::Replica, CartStore<'_>) {
+        (&mut self.replica, CartStore { records: &mut self.state, batches: &[] })
     }
 
     /// Runs a step of the replica, and takes its effects.
@@ -177,8 +167,8 @@ impl CartShard {
         self.replica.positions().0
     }
 
-    /// Those who decide about the payments decide about the orders: to be told before anything else of a step.
-    pub fn surround(&mut self, now: Time, members: &Members, learners: &[PodId], out: &Outbox) {
+    /// Gives the carts the same members and learners as their payment shard. Call this before any other work of a step.
+    pub fn surround(&mut self, now: Time, members: &Members, learners: &[PodId], out: &RoundBuffer) {
         if self.surrounded.0 != *members || self.surrounded.1 != learners {
             self.surrounded = (*members, learners.to_vec());
             self.step(|replica, store| replica.surround(now, members, learners, |pod| out.is_up(pod), store));
@@ -187,11 +177,10 @@ impl CartShard {
 
     pub fn load(&mut self, id: &OrderId, batch: Option<&BatchRecord>) -> Option<CartSet> {
         let batches = batch.map_or(&[][..], std::slice::from_ref);
-        let (_, mut store) = self.parts(batches);
-        store.load(id)
+        CartStore { records: &mut self.state, batches }.load(id)
     }
 
-    /// Whose order it is, removed or not; `None` if no such order was ever made here.
+    /// The user whom a cart belongs to, even if the cart is removed. `None` if this replica does not know the cart.
     pub fn owner(&mut self, id: &OrderId, batch: Option<&BatchRecord>) -> Option<UserId> {
         self.load(id, batch)?.user().cloned()
     }
@@ -200,17 +189,17 @@ impl CartShard {
         order::view(&self.load(id, batch)?, id).ok()
     }
 
-    /// One page of the orders, as they are stored.
+    /// One page of the carts, as they are stored.
     pub fn scan(&self, after: &[u8], limit: u16) -> Answer {
         Answer::Ledger(list_records(&self.state, order::CARTS, after, limit).into())
     }
 
-    /// What a checkout is to charge; `None` if there is no such order, or no more.
+    /// The lines that a checkout has to charge. `None` if the cart is unknown or removed.
     pub fn checkout_lines(&mut self, id: &OrderId, batch: Option<&BatchRecord>) -> Option<CheckoutLines> {
         order::checkout_lines(&self.load(id, batch)?, id).ok()
     }
 
-    /// Creates an order, or finds the one that this key made.
+    /// Creates a cart, or finds the one that this key made.
     ///
     /// # Errors
     /// `Overloaded`.
@@ -228,10 +217,10 @@ impl CartShard {
         self.take(now, requester, answer, &id, operation)
     }
 
-    /// Adds to an order, or takes away. `known`: payment says that this edit has been made.
+    /// Adds units to a cart, or removes some. `known` means that payment's records show this edit as made already.
     ///
     /// # Errors
-    /// A refusal by the order as it stands; `Overloaded`; `Unfolded`.
+    /// If the cart's state forbids the edit, too many edits are waiting, or the cart must be folded first.
     pub fn edit(
         &mut self,
         now: Time,
@@ -263,11 +252,11 @@ impl CartShard {
         self.take(now, requester, Answer::Order(view), id, operation)
     }
 
-    /// Whether all edits of a long order are here, and will be: only its owner takes any more.
+    /// Whether this pod has all edits of a long cart, and no other replica will take more.
     ///
     /// A fold ends the generation of the edits, and an edit that came later would be lost. So all replicas are told that
-    /// the order is long, after which none takes an edit of it without an owner; then the owner gathers what they took
-    /// before. This forbids: a pod that is cut off acknowledges an edit, the others fold the order, and the pod comes back.
+    /// the cart is long, after which none takes an edit of it without an owner; then the owner gathers what they took
+    /// before. This forbids: a pod that is cut off acknowledges an edit, the others fold the cart, and the pod comes back.
     fn may_fold(&mut self, now: Time, id: &OrderId, set: &CartSet) -> bool {
         let life = (set.incarnation, set.generation());
         let announced = self.announced.get(id).filter(|(incarnation, of, _)| (*incarnation, *of) == life);
@@ -276,9 +265,9 @@ impl CartShard {
             self.replica.has_gathered(now, seq)
         } else {
             let entity = Bytes::copy_from_slice(id.0.as_bytes());
-            let (replica, mut store) = self.parts(&[]);
+            let (replica, mut store) = self.parts();
             if let Some(seq) = replica.refresh(now, entity, &mut store) {
-                // Past so many they are announced anew.
+                // Bound the memory. A forgotten cart is simply announced again.
                 if self.announced.len() >= self.edits_max.max(4) {
                     self.announced.clear();
                 }
@@ -290,12 +279,12 @@ impl CartShard {
         may
     }
 
-    /// The order was folded.
+    /// The cart was folded.
     pub fn folded(&mut self, id: &OrderId) {
         self.announced.remove(id);
     }
 
-    /// Takes an operation, or shows a majority once more what is there of a repeated one.
+    /// Stores an operation, and holds its answer. A repeated request has no operation, and replicates the cart again instead.
     fn take(
         &mut self,
         now: Time,
@@ -305,35 +294,36 @@ impl CartShard {
         operation: Option<eventual::Item>,
     ) -> Result<(), NotTaken> {
         let entity = Bytes::copy_from_slice(id.0.as_bytes());
-        let (replica, mut store) = self.parts(&[]);
+        let (replica, mut store) = self.parts();
         let seq = match operation {
             Some(item) => replica.edit(now, entity, vec![item], &mut store),
             None => replica.refresh(now, entity, &mut store),
         };
-        if seq.is_none() {
-            return Err(NotTaken::Overloaded);
-        }
-        self.hold(requester, Held::Outcome(Outcome::Done(answer)));
+        seq.ok_or(NotTaken::Overloaded)?;
+        self.hold(requester, HeldReply::Outcome(Outcome::Done(answer)));
         Ok(())
     }
 
     /// Keeps an answer that was made just now until all edits that it may rest on are durable.
-    pub fn hold(&mut self, requester: Requester, answer: Held) {
+    pub fn hold(&mut self, requester: Requester, answer: HeldReply) {
         let ticket = self.replica.barrier();
         self.held.entry(ticket).or_default().push((requester, answer));
         self.drain();
     }
 
-    /// Writes to the order what payment has committed for it.
+    /// Writes to the cart what payment has committed for it.
     pub fn receipts(&mut self, id: &OrderId, payments: &CartPayments) {
         let entity = id.0.as_bytes();
-        let is_fetched = |life, operation: &order::Operation| matches!((operation, &self.fetched), (order::Operation::Receipt(it), Some(fetched)) if fetched.has(entity, life, it.txn));
+        let is_fetched = |life, operation: &order::Operation| {
+            let order::Operation::Receipt(receipt) = operation else { return false };
+            self.fetched.as_ref().is_some_and(|fetched| fetched.has(entity, life, receipt.txn))
+        };
         let operations: SmallVec<[_; 1]> =
             order::derived(payments).filter(|(life, _, operation)| !is_fetched(*life, operation)).collect();
         if operations.is_empty() {
             return;
         }
-        let (replica, mut store) = self.parts(&[]);
+        let (replica, mut store) = self.parts();
         let merged = store.merge_operations(entity, operations);
         replica.derived(entity, merged);
     }
@@ -344,19 +334,19 @@ impl CartShard {
     }
 
     /// Answers that may be given now.
-    pub fn take_passed(&mut self) -> Vec<(Requester, Held)> {
+    pub fn take_passed(&mut self) -> Vec<(Requester, HeldReply)> {
         std::mem::take(&mut self.passed)
     }
-    /// Requesters whose answer is that of an owner which has been replaced: they ask the next one.
+    /// Requesters whose held answers are void, because this pod is no longer the owner. They must ask the next owner.
     pub fn take_void(&mut self) -> Vec<Requester> {
         std::mem::take(&mut self.void)
     }
 
-    /// Many fetched orders go to the tables alone, in the background. A round waits for them only when somebody counts on
-    /// them: at the end of a comparison, before an answer that may show them, and always on their owner.
+    /// A large batch of fetched carts skips the log, and reaches the tables with a background checkpoint. A round waits for the
+    /// checkpoint only at the end of a comparison, before an answer that may show those carts, and always on the owner.
     ///
-    /// The last forbids: the owner fetches an order that another pod has made alone, and takes the money for it. It restarts,
-    /// and knows no such order that it could refund.
+    /// The rule for the owner forbids this: the owner fetches a cart that another pod has created alone, and charges it. After a
+    /// restart, the owner no longer knows the cart, and cannot refund it.
     fn skip_log(&mut self, fx: &mut eventual::Effects) {
         if fx.persist.len() > self.logged_max {
             let all = fx.persist.len();
@@ -388,15 +378,15 @@ impl CartShard {
         for record in fx.persist {
             self.out.log(shard, Record::Order(record));
         }
-        let message = |replicas: &eventual::Replica, pod, message| {
-            let to = replicas.member_of(pod).disk;
+        let message = |pod, message| {
+            let to = self.replica.member_of(pod).disk;
             Message::Order { shard: no, replica, to, message }
         };
         for (to, told) in fx.send_early {
-            self.out.send_before_sync(to, message(&self.replica, to, told));
+            self.out.send_before_sync(to, message(to, told));
         }
         for (to, told) in fx.send {
-            self.out.send_after_sync(to, message(&self.replica, to, told));
+            self.out.send_after_sync(to, message(to, told));
         }
         for event in fx.events {
             match event {
@@ -407,7 +397,7 @@ impl CartShard {
                     let held = self.held.remove(&ticket).into_iter().flatten();
                     self.void.extend(held.map(|(requester, _)| requester));
                 }
-                // An edit is answered as what it shows is, which is no earlier.
+                // An edit's answer waits for `Passed`, which comes no earlier than these events.
                 eventual::Event::Durable { .. } | eventual::Event::Fenced { .. } => {}
                 eventual::Event::Owning { .. } | eventual::Event::Compared => {}
             }
@@ -418,7 +408,7 @@ impl CartShard {
         Shard { module: Module::Order, no: self.no }
     }
 
-    /// The sets as of now, behind the log record at `position`.
+    /// The changes for a checkpoint of the current carts, which follows the log record at `position`.
     pub fn checkpoint(&mut self, position: u64) -> Vec<Change> {
         let mut changes = self.state.checkpoint();
         let (key, record) = meta(position, self.replica.member().disk, self.replica.durable());

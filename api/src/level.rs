@@ -4,7 +4,7 @@ use super::problem::{Code, Problem};
 use kassa_contract::level::Level;
 use kassa_protocols::breaks;
 use kassa_runtime::Handle;
-use kassa_runtime::figures::Figures;
+use kassa_runtime::metrics::PodMetrics;
 use std::sync::Arc;
 
 /// Returns the event loop's latest metrics, if the cluster has reached the `needed` level.
@@ -13,7 +13,7 @@ use std::sync::Arc;
 /// 409 if this pod's disk is not marked with that level. Once the disk is marked, the answer is 503, because another pod may
 /// already be at the level. Otherwise one pod could apply a change and die, and a slower pod would tell nginx's retry that
 /// nothing had changed.
-pub fn check_level(handle: &Handle, needed: Level) -> Result<Arc<Figures>, Problem> {
+pub fn check_level(handle: &Handle, needed: Level) -> Result<Arc<PodMetrics>, Problem> {
     let starting = || Problem::new(Code::Unavailable, "this pod is starting: try again soon");
     let (_, figures) = handle.board().newest().ok_or_else(starting)?;
     verdict(figures.status.level, figures.status.disk_level, needed).map(|()| figures)

@@ -8,7 +8,7 @@ use kassa_contract::level::Level;
 use kassa_contract::request::{Answer, Op, Outcome, Request};
 use kassa_protocols::ids::{OpId, Shard};
 use kassa_runtime::Handle;
-use kassa_runtime::figures::Figures;
+use kassa_runtime::metrics::PodMetrics;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,7 +31,7 @@ impl Pod {
 
 /// # Errors
 /// If the cluster has no ledger.
-pub fn check_ledger(handle: &Handle) -> Result<Arc<Figures>, Problem> {
+pub fn check_ledger(handle: &Handle) -> Result<Arc<PodMetrics>, Problem> {
     if handle.board().newest().is_some_and(|(_, figures)| !figures.node.may_keep_ledger) {
         return Err(Problem::new(Code::NotSupported, "a cluster with the blocking commit has no ledger"));
     }

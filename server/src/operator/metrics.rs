@@ -10,7 +10,7 @@ use kassa_contract::level::Level;
 use kassa_contract::status::ShardStatus;
 use kassa_node::counts::{Checkouts, Histogram};
 use kassa_runtime::Handle;
-use kassa_runtime::figures::Figures;
+use kassa_runtime::metrics::PodMetrics;
 use kassa_runtime::version;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, prometheus_text};
@@ -100,7 +100,7 @@ impl Sources {
         );
     }
 
-    fn work(&self, page: &mut Page<'_>, figures: &Figures, silence: Duration) {
+    fn work(&self, page: &mut Page<'_>, figures: &PodMetrics, silence: Duration) {
         let queues = [
             ("turn", self.shop.crowd().1 as u64),
             ("event_loop", self.handle.queued() as u64),
@@ -158,7 +158,7 @@ impl Sources {
     }
 }
 
-fn checkouts(page: &mut Page<'_>, figures: &Figures, answers: Histogram) {
+fn checkouts(page: &mut Page<'_>, figures: &PodMetrics, answers: Histogram) {
     let (node, counts) = (&figures.node, &figures.node.counts);
     let Checkouts { committed, out_of_stock, insufficient_credit, refused, given_up } = counts.checkouts;
     let outcomes = [
@@ -208,7 +208,7 @@ fn checkouts(page: &mut Page<'_>, figures: &Figures, answers: Histogram) {
 }
 
 /// Adds the metrics of leaders, replicas and peers.
-fn shards(page: &mut Page<'_>, figures: &Figures) {
+fn shards(page: &mut Page<'_>, figures: &PodMetrics) {
     let (node, status) = (&figures.node, &figures.status);
     // Counts this pod's shards that satisfy a predicate, by module.
     let of = |is: fn(&ShardStatus, u8) -> bool| {

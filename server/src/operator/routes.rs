@@ -19,7 +19,7 @@ use kassa_contract::request::{Op, Outcome, Request, Scale};
 use kassa_contract::status::Status;
 use kassa_protocols::ids::{OpId, PodId};
 use kassa_runtime::Handle;
-use kassa_runtime::figures::Figures;
+use kassa_runtime::metrics::PodMetrics;
 use serde::Deserialize;
 use serde_json::json;
 use std::sync::Arc;
@@ -124,7 +124,7 @@ pub(super) fn status(handle: &Handle) -> Result<Response, Problem> {
 }
 
 /// The event loop's latest metrics. Fails if the loop has not started, or hangs.
-fn figures(handle: &Handle) -> Result<Arc<Figures>, Problem> {
+fn figures(handle: &Handle) -> Result<Arc<PodMetrics>, Problem> {
     let unavailable = |why| Err(Problem::new(Code::Unavailable, why));
     match handle.board().newest() {
         None => unavailable("this pod is not running yet: /readyz says what it waits for"),

@@ -10,8 +10,8 @@ use kassa_node::counts::{Counts, Histogram};
 use kassa_protocols::ids::{DiskId, OpId, PodId, Replacement};
 use kassa_runtime::Handle;
 use kassa_runtime::clock::Clock;
-use kassa_runtime::figures::Figures;
 use kassa_runtime::handle::Event;
+use kassa_runtime::metrics::PodMetrics;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::Arc;
@@ -84,7 +84,7 @@ fn an_operator_learns_how_the_pod_is() {
     is(&pod.ask("GET", "/status"), 503, "not running yet");
     pod.handle
         .board()
-        .publish(Figures { status: Status { pod: 7, ..Status::default() }, ..Figures::default() });
+        .publish(PodMetrics { status: Status { pod: 7, ..Status::default() }, ..PodMetrics::default() });
     let told = pod.ask("GET", "/status");
     is(&told, 200, "\r\ncache-control: no-store\r\n");
     let body = told.split_once("\r\n\r\n").unwrap().1;
@@ -135,7 +135,7 @@ fn operators_are_answered_while_shops_are_shed() {
     let _waiting = [pod.handle.ask(request(), PATIENCE), pod.handle.ask(request(), PATIENCE)];
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     assert_eq!(runtime.block_on(pod.handle.ask(request(), PATIENCE)), Outcome::Overloaded);
-    pod.handle.board().publish(Figures::default());
+    pod.handle.board().publish(PodMetrics::default());
     let told = pod.ask("GET", "/status");
     is(&told, 200, "\"pod\":0");
 }
@@ -157,10 +157,10 @@ fn monitoring_is_told_in_its_format_before_the_pod_runs_and_after() {
     assert!(!told.contains("kassa_shards"), "{told}");
     let counts = Counts::default();
     let syncs = [("stock", Histogram { counts: [1; 17], sum_us: 2_500_000 })].into();
-    pod.handle.board().publish(Figures {
-        node: kassa_node::Figures { counts, shards: 24, ..kassa_node::Figures::default() },
+    pod.handle.board().publish(PodMetrics {
+        node: kassa_node::NodeMetrics { counts, shards: 24, ..kassa_node::NodeMetrics::default() },
         syncs,
-        ..Figures::default()
+        ..PodMetrics::default()
     });
     let told = pod.ask("GET", "/metrics");
     for line in [

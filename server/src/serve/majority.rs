@@ -11,7 +11,7 @@ use crate::operator::Cluster;
 use futures_util::future::join_all;
 use kassa_protocols::ids::PodId;
 use kassa_runtime::Handle;
-use kassa_runtime::figures::Figures;
+use kassa_runtime::metrics::PodMetrics;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -56,7 +56,7 @@ pub async fn depends_on_this_pod(handle: &Handle, cluster: &Cluster, stopped: St
     reason(status.pod, shards, &peers.into_iter().collect(), stopped)
 }
 
-async fn look_at(pod: PodId, up: bool, figures: &Figures, cluster: &Cluster) -> Peer {
+async fn look_at(pod: PodId, up: bool, figures: &PodMetrics, cluster: &Cluster) -> Peer {
     match (up, figures.node.told_to_stop.contains(&pod)) {
         (true, true) => Peer::Stopping,
         (false, true) => Peer::Stopped,

@@ -17,7 +17,7 @@ use kassa_net::http;
 use kassa_net::trust::Trust;
 use kassa_protocols::ids::{OpId, PodId};
 use kassa_runtime::Handle;
-use kassa_runtime::figures::Figures;
+use kassa_runtime::metrics::PodMetrics;
 use parking_lot::Mutex;
 use reqwest::{Client, StatusCode};
 use serde::Deserialize;
@@ -181,7 +181,7 @@ impl StatefulSet {
     }
 
     /// Whether the first pods, which no scale-down removes, are all stopping or down. Then no pod is left to take the data.
-    fn first_pods_stop(&self, figures: &Figures) -> bool {
+    fn first_pods_stop(&self, figures: &PodMetrics) -> bool {
         let mut first = figures.status.peers.iter().filter(|peer| peer.pod < self.least);
         first.all(|peer| !peer.up || figures.node.told_to_stop.contains(&PodId(peer.pod)))
     }

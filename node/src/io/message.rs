@@ -247,7 +247,7 @@ impl From<payment::Outcome> for Response {
             Overwritten => Self::Overwritten(None),
             Acknowledged => Self::Done,
             QueueFull(_) => Self::Outcome(Outcome::Refused(Declined::StockBehind.into())),
-            Decided(_) | Unchanged(..) | Charged(_) | AlreadyPaid(_) | NotPaid | Prepared | Aborted
+            Decided(..) | Unchanged(..) | Charged(_) | AlreadyPaid(_) | NotPaid | Prepared | Aborted
             | Cold(_) => {
                 unreachable!("no call is answered with {outcome:?}")
             }

@@ -1,6 +1,6 @@
 //! Serves requests about carts: at the leader, which is the carts' *owner*, or at any replica if no owner can be reached.
 
-use super::{PaymentShard, Pending};
+use super::{PaymentShard, PaymentWait};
 use crate::group::{Replicated, Requester, Waiter};
 use crate::io::message::{Operation, Response};
 use crate::shards::carts::{HeldReply, NotTaken};
@@ -32,7 +32,7 @@ impl PaymentShard {
         let Some(order) = self.cart_even_removed(requester, id, operation.incarnation) else { return };
         match op {
             CartOp::Find | CartOp::Edit(_) if self.is_removed(&order) => self.refuse_unknown(requester, id),
-            CartOp::Find => self.after_read_index(Pending::Find(requester, order)),
+            CartOp::Find => self.after_read_index(PaymentWait::Find(requester, order)),
             CartOp::Edit(_) if self.is_settling(id) || self.is_cut_off_owner() => {
                 self.service.ask_again(requester)
             }

@@ -3,7 +3,7 @@
 //! Messages for stock shards are gathered and sent to their leaders. A charge is submitted to the shard's own log. No answer
 //! rests on what only this pod believes: it is an applied charge, or a refusal after a read-index round that began later.
 
-use super::{PaymentShard, Pending};
+use super::{PaymentShard, PaymentWait};
 use crate::group::{Replicated, Requester};
 use crate::io::message::{Fate, Message, Response};
 use crate::io::{Attempt, Routes, Stage};
@@ -49,7 +49,7 @@ impl PaymentShard {
         }
         if self.service.look(|payments, view| payments.is_repeat(view, &order, key)) {
             let command = Command::Repeat { key, order: order.clone() };
-            return self.submit(command, Pending::Repeat(requester, order, deadline));
+            return self.submit(command, PaymentWait::Repeat(requester, order, deadline));
         }
         let checkout = Checkout { subject: Subject::Cart(order), key, requester, deadline, since: now };
         self.attempt(now, checkout, false);
@@ -134,7 +134,7 @@ impl PaymentShard {
     /// Proposes the charge or, in the blocking commit, asks for the last vote.
     fn propose(&mut self, charge: Charge) {
         self.mark(charge.receipt.txn, Stage::ChargeProposed);
-        let pending = Pending::Charge(charge.receipt.txn);
+        let pending = PaymentWait::Charge(charge.receipt.txn);
         let command = if self.blocking.is_some() { Command::Prepare } else { Command::Charge };
         self.submit(command(charge), pending);
     }
@@ -205,7 +205,7 @@ impl PaymentShard {
 
     /// A refusal that did not go through the log is sent only after a new read-index round confirms that this pod still leads.
     fn refuse_after_round(&mut self, checkout: Checkout<Requester>, refusal: Refusal) {
-        self.after_read_index(Pending::Refuse(Box::new(checkout), refusal));
+        self.after_read_index(PaymentWait::Refuse(Box::new(checkout), refusal));
     }
 
     /// Sends a refusal after its read-index round. If the cart was charged, removed or replaced meanwhile, the checkout starts
@@ -250,7 +250,7 @@ impl PaymentShard {
     pub(super) fn handle_doubt(&mut self, from: PodId, asked_by: PodId, stock: ShardNo, txns: Vec<TxnId>) {
         let me = self.service.group().replica().member().pod;
         if self.is_serving() {
-            self.after_read_index(Pending::Doubt(asked_by, stock, txns));
+            self.after_read_index(PaymentWait::Doubt(asked_by, stock, txns));
         } else if let Some(leader) =
             self.service.leader().filter(|&it| from == asked_by && it != me && it != from)
         {
@@ -338,7 +338,7 @@ impl PaymentShard {
         }
         let txns = self.outgoing.take_finished(now);
         if !txns.is_empty() {
-            self.submit(Command::Finished(txns.clone()), Pending::Finished(txns));
+            self.submit(Command::Finished(txns.clone()), PaymentWait::Finished(txns));
         }
     }
 }

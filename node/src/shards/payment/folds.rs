@@ -3,7 +3,7 @@
 //! During a fold, as during a charge, new edits of the cart are told to retry. An edit that slipped in would be acknowledged, but
 //! would be missing from the result.
 
-use super::{PaymentShard, Pending};
+use super::{PaymentShard, PaymentWait};
 use kassa_contract::money::Money;
 use kassa_contract::request::OrderId;
 use kassa_protocols::ids::Incarnation;
@@ -48,7 +48,7 @@ impl PaymentShard {
             total: lines.total.unwrap_or(Money::MAX),
             covered: lines.covered,
         });
-        self.submit(Command::Fold { order: order.clone(), receipt }, Pending::Fold(id.clone()));
+        self.submit(Command::Fold { order: order.clone(), receipt }, PaymentWait::Fold(id.clone()));
     }
 
     pub(super) fn fold_applied(&mut self, id: &OrderId, outcome: &Outcome) {

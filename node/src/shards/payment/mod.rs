@@ -41,7 +41,7 @@ use std::collections::BTreeSet;
 
 /// What waits for the outcome of a command, or for a read-index round.
 #[derive(Clone)]
-pub enum Pending {
+pub enum PaymentWait {
     /// The charge or, in the blocking commit, the vote.
     Charge(TxnId),
     /// The decision of the blocking commit.
@@ -73,7 +73,7 @@ pub struct PaymentShard {
     no: ShardNo,
     /// The number of shards of each module.
     shards: u16,
-    pub service: Service<Payments, Pending>,
+    pub service: Service<Payments, PaymentWait>,
     pub carts: CartShard,
     /// Present while this pod leads the shard.
     coordinator: Option<Coordinator<Requester>>,
@@ -93,7 +93,7 @@ pub struct PaymentShard {
 impl PaymentShard {
     pub fn new(
         no: ShardNo,
-        group: Group<Payments, Waiter<Pending>>,
+        group: Group<Payments, Waiter<PaymentWait>>,
         carts: CartShard,
         config: &Config,
     ) -> Self {
@@ -211,7 +211,7 @@ impl PaymentShard {
             CallKind::Owner { order, incarnation } => {
                 if let Some(order) = self.cart_even_removed(requester, order, *incarnation) {
                     let removed = self.is_removed(&order);
-                    self.after_read_index(Pending::Owner(requester, order, removed));
+                    self.after_read_index(PaymentWait::Owner(requester, order, removed));
                 }
             }
             CallKind::Log(batch) => self.service.log_batch(requester, batch),
@@ -224,10 +224,10 @@ impl PaymentShard {
         match Typed::of(&request.op, request.key, self.shards) {
             Typed::Purchase(_, purchase) => self.purchase(now, requester, purchase, deadline),
             Typed::Payment(_, Access::Write(command)) if command.order().is_some() => {
-                self.submit(command, Pending::Decision(requester, deadline))
+                self.submit(command, PaymentWait::Decision(requester, deadline))
             }
             Typed::Payment(_, Access::Query(payment::Query::Ledger(LedgerOp::Carts { after, limit }))) => {
-                self.after_read_index(Pending::Scan(requester, after, limit))
+                self.after_read_index(PaymentWait::Scan(requester, after, limit))
             }
             Typed::Payment(_, access) => self.serve_access(requester, access),
             Typed::CreateOrder(user) => self.create_cart(now, requester, request.key, &user),
@@ -242,11 +242,11 @@ impl PaymentShard {
         }
     }
 
-    fn submit(&mut self, command: Command, pending: Pending) {
+    fn submit(&mut self, command: Command, pending: PaymentWait) {
         self.submit_for(command, Waiter::Module(pending));
     }
 
-    fn submit_for(&mut self, command: Command, waiter: Waiter<Pending>) {
+    fn submit_for(&mut self, command: Command, waiter: Waiter<PaymentWait>) {
         if self.blocking.is_some() {
             self.submit_when_unlocked(command, waiter);
         } else if let Some(pending) = self.service.submit(command, waiter) {
@@ -254,31 +254,34 @@ impl PaymentShard {
         }
     }
 
-    fn after_read_index(&mut self, pending: Pending) {
+    fn after_read_index(&mut self, pending: PaymentWait) {
         if let Some(pending) = self.service.read(None, Waiter::Module(pending)) {
             self.abandon(pending);
         }
     }
 
     /// This pod will not learn the outcome.
-    fn abandon(&mut self, pending: Pending) {
+    fn abandon(&mut self, pending: PaymentWait) {
         match pending {
-            Pending::Repeat(requester, ..)
-            | Pending::Find(requester, _)
-            | Pending::Decision(requester, _)
-            | Pending::Owner(requester, ..)
-            | Pending::Judged(requester, _)
-            | Pending::Scan(requester, ..) => self.service.ask_again(requester),
-            Pending::Refuse(checkout, _) => self.service.ask_again(checkout.requester),
-            Pending::Fold(order) => drop(self.folding.remove(&order)),
+            PaymentWait::Repeat(requester, ..)
+            | PaymentWait::Find(requester, _)
+            | PaymentWait::Decision(requester, _)
+            | PaymentWait::Owner(requester, ..)
+            | PaymentWait::Judged(requester, _)
+            | PaymentWait::Scan(requester, ..) => self.service.ask_again(requester),
+            PaymentWait::Refuse(checkout, _) => self.service.ask_again(checkout.requester),
+            PaymentWait::Fold(order) => drop(self.folding.remove(&order)),
             // The coordinator has the requester of a charge, and is dropped as well.
-            Pending::Charge(_) | Pending::Place(_) | Pending::Concluded(..) | Pending::Finished(_) => {}
-            Pending::Doubt(..) | Pending::Unattended => {}
+            PaymentWait::Charge(_)
+            | PaymentWait::Place(_)
+            | PaymentWait::Concluded(..)
+            | PaymentWait::Finished(_) => {}
+            PaymentWait::Doubt(..) | PaymentWait::Unattended => {}
         }
     }
 
     pub fn follow_batch(&mut self, batch: &BatchRecord) {
-        self.service.follow_batch(batch, Pending::Unattended);
+        self.service.follow_batch(batch, PaymentWait::Unattended);
     }
 
     /// Handles the outputs of the group, and the answers that the cart shard has released.
@@ -289,7 +292,7 @@ impl PaymentShard {
         while let Some(output) = self.service.poll() {
             match output {
                 Output::Outcome(pending, outcome) => self.finish(now, pending, outcome),
-                Output::Withdrawn(Pending::Charge(txn) | Pending::Place(txn)) => {
+                Output::Withdrawn(PaymentWait::Charge(txn) | PaymentWait::Place(txn)) => {
                     self.charge_withdrawn(now, txn)
                 }
                 Output::Abandoned(pending) | Output::Withdrawn(pending) => self.abandon(pending),
@@ -305,8 +308,8 @@ impl PaymentShard {
                 // The other commands stay. No requester would repeat them, and a stalled log leads to no more of them.
                 Output::Stalled => self.service.withdraw(|pending| {
                     let is_overdue = |txn| self.coordinator.as_ref().is_some_and(|c| c.is_overdue(now, txn));
-                    matches!(pending, Pending::Repeat(..) | Pending::Fold(_) | Pending::Decision(..))
-                        || matches!(pending, Pending::Charge(txn) | Pending::Place(txn) if is_overdue(*txn))
+                    matches!(pending, PaymentWait::Repeat(..) | PaymentWait::Fold(_) | PaymentWait::Decision(..))
+                        || matches!(pending, PaymentWait::Charge(txn) | PaymentWait::Place(txn) if is_overdue(*txn))
                 }),
             }
         }
@@ -316,7 +319,7 @@ impl PaymentShard {
                     self.service.ask_again(requester)
                 }
                 HeldReply::Outcome(outcome) => self.service.reply(requester, outcome),
-                HeldReply::Judged(refusal) => self.after_read_index(Pending::Judged(requester, refusal)),
+                HeldReply::Judged(refusal) => self.after_read_index(PaymentWait::Judged(requester, refusal)),
             }
         }
         for requester in self.carts.take_void() {
@@ -351,13 +354,13 @@ impl PaymentShard {
         }
     }
 
-    fn finish(&mut self, now: Time, pending: Pending, outcome: payment::Outcome) {
+    fn finish(&mut self, now: Time, pending: PaymentWait, outcome: payment::Outcome) {
         match pending {
-            Pending::Charge(txn) => self.charge_applied(now, txn, outcome),
-            Pending::Place(txn) => self.place_applied(now, txn, outcome),
-            Pending::Decision(requester, deadline) => self.decision_applied(requester, deadline, outcome),
-            Pending::Concluded(txn, decision) => self.concluded(now, txn, decision, &outcome),
-            Pending::Repeat(requester, order, deadline) => {
+            PaymentWait::Charge(txn) => self.charge_applied(now, txn, outcome),
+            PaymentWait::Place(txn) => self.place_applied(now, txn, outcome),
+            PaymentWait::Decision(requester, deadline) => self.decision_applied(requester, deadline, outcome),
+            PaymentWait::Concluded(txn, decision) => self.concluded(now, txn, decision, &outcome),
+            PaymentWait::Repeat(requester, order, deadline) => {
                 if let payment::Outcome::AlreadyPaid(total_cost) = outcome {
                     let answer = Answer::CheckedOut { order: order.order, total_cost };
                     self.service.reply(requester, Outcome::Done(answer));
@@ -367,22 +370,22 @@ impl PaymentShard {
                     self.service.respond(requester, outcome.into());
                 }
             }
-            Pending::Finished(txns) => {
+            PaymentWait::Finished(txns) => {
                 self.coordinator.iter_mut().for_each(|c| txns.iter().for_each(|&txn| c.finished(txn)))
             }
-            Pending::Fold(order) => self.fold_applied(&order, &outcome),
-            Pending::Unattended => {}
-            Pending::Find(requester, order) => self.show_cart(requester, &order),
-            Pending::Scan(requester, after, limit) => {
+            PaymentWait::Fold(order) => self.fold_applied(&order, &outcome),
+            PaymentWait::Unattended => {}
+            PaymentWait::Find(requester, order) => self.show_cart(requester, &order),
+            PaymentWait::Scan(requester, after, limit) => {
                 let page = self.carts.scan(&after, limit);
                 self.carts.hold(requester, HeldReply::Outcome(Outcome::Done(page)));
             }
-            Pending::Owner(requester, order, removed) => {
+            PaymentWait::Owner(requester, order, removed) => {
                 self.service.respond(requester, Response::Owner { order, removed })
             }
-            Pending::Judged(requester, refusal) => self.refuse_edit(requester, refusal),
-            Pending::Refuse(checkout, refusal) => self.refuse_checkout(now, *checkout, refusal),
-            Pending::Doubt(from, stock, txns) => self.send_fates(from, stock, txns),
+            PaymentWait::Judged(requester, refusal) => self.refuse_edit(requester, refusal),
+            PaymentWait::Refuse(checkout, refusal) => self.refuse_checkout(now, *checkout, refusal),
+            PaymentWait::Doubt(from, stock, txns) => self.send_fates(from, stock, txns),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The orders of `/v1` at their shard's leader. A purchase runs through the coordinator, as a checkout does. Later decisions are
 //! commands, whose answers wait until the courier has delivered them to stock.
 
-use super::{PaymentShard, Pending};
+use super::{PaymentShard, PaymentWait};
 use crate::group::{Requester, Waiter};
 use crate::io::message::Message;
 use crate::io::{Routes, Stage};
@@ -41,7 +41,7 @@ impl PaymentShard {
     pub(super) fn propose_place(&mut self, now: Time, place: ReservedPurchase) {
         let time = self.cluster_time.expect("a purchase begins only once the pod has a cluster clock");
         let place = ReservedPurchase { now: time.latest(now), ..place };
-        let pending = Pending::Place(place.txn);
+        let pending = PaymentWait::Place(place.txn);
         self.mark(place.txn, Stage::ChargeProposed);
         self.submit(Command::Place(place), pending);
     }
@@ -108,7 +108,7 @@ impl PaymentShard {
             return;
         };
         answers.into_iter().for_each(|(requester, outcome)| self.service.reply(requester, outcome));
-        self.submit(Command::Delivered { shard, mark }, Pending::Unattended);
+        self.submit(Command::Delivered { shard, mark }, PaymentWait::Unattended);
     }
 
     pub(super) fn send_deliveries(&mut self, now: Time, routes: &Routes) {

@@ -4,7 +4,7 @@
 //! are replicated ([`kassa_shop::payment`]). A new leader loads them, and takes each new lock before it submits the vote. The
 //! queues exist only in the leader's memory.
 
-use super::Pending;
+use super::PaymentWait;
 use crate::group::Waiter;
 use kassa_contract::request::UserId;
 use kassa_protocols::breaks;
@@ -21,7 +21,7 @@ const WAIT_MAX: Span = Span::from_millis(20_000);
 
 struct Blocked {
     command: Command,
-    waiter: Waiter<Pending>,
+    waiter: Waiter<PaymentWait>,
     /// When [`Locks::expired`] first saw the command.
     since: Option<Time>,
 }
@@ -36,9 +36,9 @@ pub struct Locks {
 
 /// Whether a command can be submitted now, has been queued, or finds the queue full.
 pub enum Locking {
-    Now(Command, Waiter<Pending>),
+    Now(Command, Waiter<PaymentWait>),
     Waits,
-    Full(Waiter<Pending>),
+    Full(Waiter<PaymentWait>),
 }
 
 impl Locks {
@@ -48,7 +48,7 @@ impl Locks {
     }
 
     /// Lets a command pass if its user is free, and queues it otherwise. A vote that passes locks its user.
-    pub fn admit(&mut self, command: Command, waiter: Waiter<Pending>) -> Locking {
+    pub fn admit(&mut self, command: Command, waiter: Waiter<PaymentWait>) -> Locking {
         let Some(user) = command.user() else { return Locking::Now(command, waiter) };
         let taken = self.held.contains_key(user) && !breaks::is("user-not-locked");
         if !taken && !self.waiting.contains_key(user) {
@@ -75,7 +75,7 @@ impl Locks {
     }
 
     /// Takes the next command that waits for the user, unless the user is locked.
-    pub fn next(&mut self, user: &UserId) -> Option<(Command, Waiter<Pending>)> {
+    pub fn next(&mut self, user: &UserId) -> Option<(Command, Waiter<PaymentWait>)> {
         if self.held.contains_key(user) {
             return None;
         }
@@ -103,7 +103,7 @@ impl Locks {
     }
 
     /// Removes the commands that have waited too long, and returns their waiters. Votes stay until their checkouts withdraw them.
-    pub fn expired(&mut self, now: Time) -> Vec<Waiter<Pending>> {
+    pub fn expired(&mut self, now: Time) -> Vec<Waiter<PaymentWait>> {
         let mut expired = Vec::new();
         self.retain(|waiting| {
             let since = *waiting.since.get_or_insert(now);
@@ -125,7 +125,7 @@ impl Locks {
     }
 
     /// Drops all locks and queues when this pod stops leading, and returns the waiters.
-    pub fn drain(&mut self) -> Vec<Waiter<Pending>> {
+    pub fn drain(&mut self) -> Vec<Waiter<PaymentWait>> {
         self.held.clear();
         self.count = 0;
         let waiting = std::mem::take(&mut self.waiting).into_values().flatten();

@@ -16,7 +16,7 @@ mod locks;
 
 pub use decisions::Decision;
 
-use super::{PaymentShard, Pending};
+use super::{PaymentShard, PaymentWait};
 use crate::group::{Replicated, Requester, Waiter};
 use crate::io::message::{Message, Record};
 use decisions::{Decisions, Doubts};
@@ -66,7 +66,7 @@ impl Blocking {
 
 impl PaymentShard {
     /// Submits a command once its user is not locked.
-    pub(super) fn submit_when_unlocked(&mut self, command: Command, waiter: Waiter<Pending>) {
+    pub(super) fn submit_when_unlocked(&mut self, command: Command, waiter: Waiter<PaymentWait>) {
         let blocking = self.blocking.as_mut().filter(|_| self.service.is_leading());
         let turn = match blocking {
             Some(blocking) => blocking.locks.admit(command, waiter),
@@ -88,7 +88,7 @@ impl PaymentShard {
         }
     }
 
-    fn abandon_all(&mut self, waiters: Vec<Waiter<Pending>>) {
+    fn abandon_all(&mut self, waiters: Vec<Waiter<PaymentWait>>) {
         for waiter in waiters {
             self.service.abandon(waiter).into_iter().for_each(|pending| self.abandon(pending));
         }
@@ -128,10 +128,10 @@ impl PaymentShard {
     /// Tells all participants the decision at once. The payment shard learns it by its log.
     fn conclude(&mut self, now: Time, txn: TxnId, decision: Decision) {
         if decision == Decision::Abort {
-            return self.submit(Command::Abort(txn), Pending::Concluded(txn, decision));
+            return self.submit(Command::Abort(txn), PaymentWait::Concluded(txn, decision));
         }
         self.coordinate(now, |c| c.charged(now, txn));
-        self.submit(Command::Commit(txn), Pending::Concluded(txn, decision));
+        self.submit(Command::Commit(txn), PaymentWait::Concluded(txn, decision));
     }
 
     /// The decision is applied, so every later leader knows it.

@@ -21,6 +21,7 @@ use kassa_contract::ledger::{Account, AccountId, Chain, LedgerOp, LedgerTime, Po
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Fingerprint, Order, OrderName, OrderState};
 use kassa_contract::request::OrderId;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Incarnation, Module, Shard, TxnId};
 use kassa_shop::ledger::{Cart, CartEvent, Change, Entry, Move, MoveKind, Opening, Posting, Sale};
 use kassa_shop::receipt::Receipt;
@@ -238,7 +239,7 @@ impl ShardAccounts<'_> {
         let count =
             if self.shard.module == Module::Stock { &mut verdict.items } else { &mut verdict.customers };
         *count += self.accounts.len() as u64;
-        for (id, it) in self.accounts.into_iter().collect::<BTreeMap<_, _>>() {
+        for (id, it) in self.accounts.into_iter().collect_tree::<BTreeMap<_, _>>() {
             let needs_entry =
                 |chain: &Chain| chain.version > 0 && !self.settled.is_trimmed(self.shard, chain.last);
             if let Some(Chain { version, .. }) = it.scanned.map(|record| record.chain).filter(needs_entry) {
@@ -311,7 +312,7 @@ impl Orders {
 
     fn finish(self, verdict: &mut Verdict) {
         let unexplained = self.scanned.into_iter().filter(|(_, record)| !record.is_trimmed);
-        for (name, Scanned { version, .. }) in unexplained.collect::<BTreeMap<_, _>>() {
+        for (name, Scanned { version, .. }) in unexplained.collect_tree::<BTreeMap<_, _>>() {
             verdict.blame(Module::Payment, &name.customer.0, || {
                 format!("order {}: its record has version {version}, and no entry has", name.id)
             });
@@ -430,7 +431,7 @@ impl Sales {
 
     fn finish(self, verdict: &mut Verdict) {
         for (item, (_, units)) in
-            self.open.into_iter().filter(|(_, open)| *open != (0, 0)).collect::<BTreeMap<_, _>>()
+            self.open.into_iter().filter(|(_, open)| *open != (0, 0)).collect_tree::<BTreeMap<_, _>>()
         {
             verdict.blame(Module::Stock, &item, || match units {
                 0 => "its entries are of other checkouts or orders than payment has decided".to_owned(),

@@ -7,6 +7,7 @@
 use super::{Cluster, Error, Result, all_shards, heads, read, seek, shards_of};
 use kassa_contract::ledger::{Head, LedgerOp, LedgerTime, Position, Unfinished};
 use kassa_protocols::breaks;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, Shard};
 use kassa_shop::ledger::{Cause, Entry};
 use serde::{Deserialize, Serialize};
@@ -57,7 +58,7 @@ pub async fn close(cluster: &(impl Cluster + ?Sized)) -> Result<Cut> {
             head,
             unfinished,
         });
-        return Ok(Cut { time, shards: shards.into_iter().zip(closed).collect() });
+        return Ok(Cut { time, shards: shards.into_iter().zip(closed).collect_tree() });
     }
     Err(Error::Unavailable("a shard's leader has no cluster clock: it hears no other pod".to_owned()))
 }

@@ -11,6 +11,7 @@ use super::{Cluster, Entries, Error, Result, all_shards, entries, heads, seek};
 use futures_util::future::{join_all, try_join_all};
 use kassa_contract::ledger::{Head, LedgerOp, LedgerTime, Position};
 use kassa_protocols::breaks;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::Shard;
 use kassa_shop::ledger::{Body, Entry};
 use std::collections::BTreeMap;
@@ -142,7 +143,7 @@ pub async fn page(cluster: &impl Cluster, start: &Start, part: Option<Part>, lim
         .map(|it| (it.epoch.wrapping_sub(std::mem::replace(&mut before, it.epoch)).cast_signed(), it.next));
     let anchors: Vec<_> = places.iter().map(|place| place.anchor).collect();
     let cursor = Cursor::Feed { part: (part.i, part.n), shards: shards.collect() }.encode_with(&anchors);
-    let forks = places.iter().filter_map(|place| Some((place.shard, place.head.fork()?))).collect();
+    let forks = places.iter().filter_map(|place| Some((place.shard, place.head.fork()?))).collect_tree();
     let trimmed = places.iter().map(|place| place.head.trimmed).max().unwrap_or_default();
     let truncated = match start {
         Start::Beginning => trimmed.0 > 0,
@@ -234,7 +235,7 @@ async fn take(
     for (n, at, _) in left.into_iter().filter(|_| !breaks::is("cursor-passes-unreturned")) {
         (places[n].next, places[n].has_more) = (places[n].next.min(at), true);
     }
-    let last_of_shards: BTreeMap<_, _> = found.iter().map(|(n, at, entry)| (*n, (*at, entry))).collect();
+    let last_of_shards: BTreeMap<_, _> = found.iter().map(|(n, at, entry)| (*n, (*at, entry))).collect_tree();
     for (n, (at, entry)) in last_of_shards {
         places[n].anchor = Some(Anchor::new(at, entry, places[n].width));
     }

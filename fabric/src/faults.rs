@@ -3,6 +3,7 @@
 //! Data on a cut link waits, as it does when a network drops packets. If the cut outlasts the time-out, the link is reset.
 //! Otherwise the link continues where it was. A handshake needs both directions.
 
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -43,7 +44,7 @@ pub struct Faults(BTreeMap<PodId, watch::Sender<LinkFault>>);
 impl Faults {
     /// No faults yet.
     pub fn none(peers: impl IntoIterator<Item = PodId>) -> Self {
-        Self(peers.into_iter().map(|peer| (peer, watch::Sender::default())).collect())
+        Self(peers.into_iter().map(|peer| (peer, watch::Sender::default())).collect_tree())
     }
 
     /// Changes the faults of the links with `peer`. Returns `false` if there is no such peer.

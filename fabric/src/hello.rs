@@ -5,6 +5,7 @@
 
 use super::formed::{ClusterId, Formed};
 use kassa_contract::level::Level;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, PodId};
 use kassa_protocols::timeline::{Conflict, Speaker, Timelines};
 use serde::{Deserialize, Serialize};
@@ -125,7 +126,7 @@ impl Refusal {
 impl Terms {
     #[must_use]
     pub fn new(terms: Vec<(String, String)>) -> Self {
-        Self(terms.into_iter().collect())
+        Self(terms.into_iter().collect_tree())
     }
 
     /// Name and value, sorted by name.

@@ -7,6 +7,7 @@
 use super::formed::{ClusterId, Formed};
 use super::hello::Terms;
 use kassa_contract::level::Level;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, PodId, Replacement};
 use kassa_storage::failpoint;
 use serde::{Deserialize, Serialize};
@@ -180,7 +181,7 @@ impl Identity {
             pod: self.pod.0,
             disk: self.disk.to_string(),
             cluster: formed.map(|formed| formed.cluster.to_string()),
-            fixed: self.fixed.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect(),
+            fixed: self.fixed.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect_tree(),
             disks: formed.map(|formed| by_pod(&formed.disks, DiskId::to_string)),
             replaced: formed
                 .map(|formed| by_pod(&formed.replaced, |new| format!("{} {}", new.count, new.disk))),
@@ -282,7 +283,7 @@ fn checked(bytes: &[u8]) -> Result<&str, &'static str> {
 }
 
 fn by_pod<T>(map: &BTreeMap<PodId, T>, show: impl Fn(&T) -> String) -> BTreeMap<String, String> {
-    map.iter().map(|(pod, value)| (pod.0.to_string(), show(value))).collect()
+    map.iter().map(|(pod, value)| (pod.0.to_string(), show(value))).collect_tree()
 }
 
 fn of_pods<T>(

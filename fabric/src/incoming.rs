@@ -12,6 +12,7 @@ use super::log_throttle::LogThrottle;
 use super::outgoing::Outgoing;
 use super::{Common, Ended, Event, LinkNo, Shared};
 use bytes::BytesMut;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
@@ -74,7 +75,11 @@ impl Incoming {
             let (current, latest, greeted) = Default::default();
             (outgoing.peer, Peer { current, latest, greeted, outgoing })
         });
-        Self { peers: peers.collect(), strangers: LogThrottle::default(), throttle: LogThrottle::default() }
+        Self {
+            peers: peers.collect_tree(),
+            strangers: LogThrottle::default(),
+            throttle: LogThrottle::default(),
+        }
     }
 
     /// Accepts connections for ever.

@@ -40,6 +40,7 @@ use hello::{Hello, Refusal};
 use incoming::Incoming;
 use kassa_contract::level::Level;
 use kassa_contract::status::{Certificate, LinkStatus};
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, PodId, Replacement};
 use kassa_protocols::timeline::Timelines;
 use outgoing::Outgoing;
@@ -306,7 +307,7 @@ where
         common.spawn(outgoing.clone().run(shared.clone()));
         (peer, Link { outgoing, up: None })
     };
-    let peers: BTreeMap<PodId, Link> = peers.into_iter().map(link).collect();
+    let peers: BTreeMap<PodId, Link> = peers.into_iter().map(link).collect_tree();
     let incoming = Arc::new(Incoming::new(peers.values().map(|link| link.outgoing.clone())));
     common.spawn(incoming.clone().run(shared, listener));
     Links { common, peers, incoming, scratch: Vec::new(), sent: Sent::default() }
@@ -381,7 +382,7 @@ impl Links {
     pub fn waiting(&self) -> BTreeMap<PodId, (DiskId, Duration)> {
         let mut waiting = self.common.waiting.lock();
         waiting.retain(|_, it| it.heard.elapsed() < WAITS_FOR);
-        waiting.iter().map(|(&pod, it)| (pod, (it.disk, it.since.elapsed()))).collect()
+        waiting.iter().map(|(&pod, it)| (pod, (it.disk, it.since.elapsed()))).collect_tree()
     }
 
     /// The pods that were refused for good, and why, until they come with another disk.

@@ -8,6 +8,7 @@ use super::formed::Formed;
 use super::hello::{Hello, Refusal};
 use super::meeting::Meeting;
 use kassa_contract::level::Level;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::timeline::Timelines;
 use std::collections::BTreeMap;
@@ -49,7 +50,7 @@ pub struct RollCall {
 impl RollCall {
     #[must_use]
     pub fn new(hello: Hello, others: impl Iterator<Item = PodId>, stay: usize) -> Self {
-        let heard = others.map(|peer| (peer, false)).collect();
+        let heard = others.map(|peer| (peer, false)).collect_tree();
         let level = hello.terms.level();
         Self {
             hello,

@@ -25,6 +25,7 @@
 //! simulator has one rule broken on purpose.
 
 pub mod breaks;
+pub mod collect;
 pub mod effects;
 pub mod encoding;
 pub mod eventual;

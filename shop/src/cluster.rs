@@ -15,6 +15,7 @@ use bytes::Bytes;
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::level::Level;
 use kassa_contract::request::{Answer, Refusal, Scale};
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, Incarnation, Member, OpId, PodId, Shard};
 use kassa_protocols::members::Members;
 use kassa_protocols::tables::State;
@@ -270,7 +271,7 @@ impl Machine for Cluster {
             .into_iter()
             .map(|(_, stored)| decode::<LoggedBatch>(&stored))
             .map(|entry| (entry.batch.incarnation, entry))
-            .collect();
+            .collect_tree();
         self.level = view.scan(LEVEL).first().map(|(_, stored)| decode(stored)).unwrap_or_default();
         self.backup = view.scan(BACKUP).first().map(|(_, stored)| decode(stored));
         self.disks.rebuild(view);

@@ -11,6 +11,7 @@ use super::machine::{decode, encode};
 use super::plan::Plan;
 use bytes::Bytes;
 use kassa_contract::request::NotReplaced;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, PodId, Replacement};
 use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize};
@@ -45,7 +46,7 @@ impl Disks {
 
     pub fn rebuild(&mut self, view: &State) {
         let stored = view.scan(&[DISKS]).into_iter();
-        self.replaced = stored.map(|(key, stored)| (PodId(key[1]), decode(&stored))).collect();
+        self.replaced = stored.map(|(key, stored)| (PodId(key[1]), decode(&stored))).collect_tree();
     }
 
     /// Replaces the disk of `pod` with `new`. `old` is the disk that the requester believes to be current. A repeated

@@ -9,6 +9,7 @@ use super::ledger::{ColdRead, Ledger};
 use super::record::{DECODES, RECORD_VERSION, body};
 use bytes::Bytes;
 use kassa_contract::ledger::LedgerTime;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::encoding;
 use kassa_protocols::tables::{Change, State};
 use serde::{Serialize, de::DeserializeOwned};
@@ -86,7 +87,7 @@ pub fn to_pages<T: Serialize>(table: u8, list: impl IntoIterator<Item = T>) -> R
         }
         Some((Bytes::copy_from_slice(&key_in(table, &[&number.to_be_bytes()])), page.into()))
     });
-    pages.collect()
+    pages.collect_tree()
 }
 
 /// The list that [`to_pages`] stored in `table`.
@@ -116,7 +117,7 @@ impl Saved {
     /// them differently.
     pub fn load<M: Machine>(machine: &mut M, state: &State) -> Self {
         machine.rebuild(state);
-        Self(M::DEFERRED.iter().flat_map(|&table| state.scan(&[table])).collect())
+        Self(M::DEFERRED.iter().flat_map(|&table| state.scan(&[table])).collect_tree())
     }
 
     /// Writes the machine's deferred records to the state.

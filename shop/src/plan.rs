@@ -20,6 +20,7 @@ use bytes::Bytes;
 use kassa_contract::request::{NotForgotten, NotScaled, Scale};
 use kassa_contract::status::{Move, PlanStatus};
 use kassa_protocols::breaks;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Member, Module, PodId, Shard, ShardNo};
 use kassa_protocols::members::Members;
 use kassa_protocols::tables::State;
@@ -50,7 +51,7 @@ impl Holding {
     /// The holding of a shard in a new cluster.
     #[must_use]
     pub fn first(wanted: Vec<PodId>) -> Self {
-        let held = wanted.iter().map(|&pod| (pod, 0)).collect();
+        let held = wanted.iter().map(|&pod| (pod, 0)).collect_tree();
         Self { wanted, held, is_placed: true, plan: 0 }
     }
 
@@ -121,10 +122,10 @@ fn shard_of(key: &[u8]) -> Option<Shard> {
 impl Plan {
     /// Sets the pods and the placement with which the cluster formed.
     pub fn begin(&mut self, pods: &[PodId], shards: BTreeMap<Shard, Holding>) {
-        self.pods = pods.iter().copied().collect();
+        self.pods = pods.iter().copied().collect_tree();
         self.size =
             Size { pods: pods.iter().map(|pod| pod.0 + 1).max().unwrap_or_default(), ..Size::default() };
-        self.formed = shards.iter().map(|(&shard, holding)| (shard, holding.members())).collect();
+        self.formed = shards.iter().map(|(&shard, holding)| (shard, holding.members())).collect_tree();
         self.shards = shards;
     }
 
@@ -195,7 +196,7 @@ impl Plan {
 
     #[must_use]
     pub fn status(&self) -> PlanStatus {
-        let mut held: BTreeMap<u8, u16> = self.pods.iter().map(|pod| (pod.0, 0)).collect();
+        let mut held: BTreeMap<u8, u16> = self.pods.iter().map(|pod| (pod.0, 0)).collect_tree();
         let lost = self.degraded.iter().filter(|(pod, shard)| !self.shards[shard].held.contains_key(pod));
         for pod in
             self.shards.values().flat_map(|holding| holding.held.keys()).chain(lost.map(|(pod, _)| pod))
@@ -367,7 +368,7 @@ impl Plan {
     /// `replica`.
     pub fn anew(&self, replica: u32) -> impl Iterator<Item = (Bytes, Bytes)> {
         let holding = move |wanted: &Vec<PodId>| {
-            let held = wanted.iter().map(|&pod| (pod, replica)).collect();
+            let held = wanted.iter().map(|&pod| (pod, replica)).collect_tree();
             encode(&Holding { wanted: wanted.clone(), held, is_placed: true, plan: 0 })
         };
         let size = Size { replicas: replica, ..self.size };

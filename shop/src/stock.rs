@@ -46,6 +46,7 @@ use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, ItemId, Refusal, UNITS_MAX, batch_index};
 use kassa_contract::v1::Declined;
 use kassa_protocols::breaks;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Incarnation, OpId, ShardNo, TxnId};
 use kassa_protocols::tables::State;
 use reservations::{PURPOSES, RESERVATIONS, Reservations, WATERMARKS};
@@ -443,7 +444,7 @@ impl Machine for Stock {
         self.ledger = Ledger::load(view);
         self.items.0 = view.scan(&[BATCHES]).into_iter().map(|(_, stored)| decode(&stored)).collect();
         self.open = Reservations::read(view);
-        self.marks = from_pages(delivery::TABLE, view).into_iter().collect();
+        self.marks = from_pages(delivery::TABLE, view).into_iter().collect_tree();
     }
 
     fn deferred(&self) -> Records {
@@ -452,7 +453,7 @@ impl Machine for Stock {
             .into_iter()
             .chain(to_pages(delivery::TABLE, &self.marks))
             .chain(self.ledger.record())
-            .collect()
+            .collect_tree()
     }
 }
 

@@ -7,6 +7,7 @@ use super::files;
 use super::format::{File, History, Manifest};
 use super::{Error, Result, Target};
 use kassa_contract::ledger::LedgerTime;
+use kassa_protocols::collect::CollectTree;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -46,7 +47,7 @@ impl Inventory {
 
     pub async fn compare(&self, target: &impl Target, manifest: &Manifest) -> Result<Comparison> {
         let sizes = target.sizes().await?;
-        let (mut damage, mut unnamed) = (Vec::new(), sizes.keys().cloned().collect::<BTreeSet<_>>());
+        let (mut damage, mut unnamed) = (Vec::new(), sizes.keys().cloned().collect_tree::<BTreeSet<_>>());
         for (place, history) in manifest.histories.iter().enumerate() {
             let (mut named, mut problem) = (history.tail.clone(), None);
             for index in history.indexes() {
@@ -70,7 +71,7 @@ impl Inventory {
             damage.extend(problem.map(|problem| Damage { history: place, times: history.times(), problem }));
         }
         let in_use: BTreeSet<&String> =
-            manifest.histories.iter().flat_map(History::indexes).map(|index| &index.name).collect();
+            manifest.histories.iter().flat_map(History::indexes).map(|index| &index.name).collect_tree();
         self.indexes.borrow_mut().retain(|name, _| in_use.contains(name));
         Ok(Comparison { damage, unnamed, files: sizes.len() })
     }

@@ -11,6 +11,7 @@ use kassa_contract::ledger::{LedgerAnswer, LedgerOp, LedgerTime};
 use kassa_contract::orders::{Order, OrderName, OrderState};
 use kassa_contract::request::ItemId;
 use kassa_protocols::breaks;
+use kassa_protocols::collect::CollectTree;
 use kassa_shop::ledger::{Cause, Move, OrderEvent};
 use kassa_shop::payment::Payments;
 use kassa_shop::stock::Owed;
@@ -89,7 +90,7 @@ impl Hold {
 }
 
 pub fn open_names(shards: &mut Shards) -> BTreeSet<OrderName> {
-    open_holds(shards).into_iter().map(|hold| hold.name).collect()
+    open_holds(shards).into_iter().map(|hold| hold.name).collect_tree()
 }
 
 /// Oldest first.

@@ -2,6 +2,7 @@
 
 use kassa_contract::money::Money;
 use kassa_contract::request::{ItemId, Op, OrderId, Outcome, UserId};
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::OpId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -172,7 +173,7 @@ impl Shop {
         let pays =
             |record: &&Record| record.target.order == Some(order) && matches!(record.op, Op::PayOrder { .. });
         let payers = self.history.iter().filter(pays).filter_map(|record| record.target.user);
-        payers.chain([self.orders[order].user]).collect()
+        payers.chain([self.orders[order].user]).collect_tree()
     }
 
     /// The most that an order can cost.

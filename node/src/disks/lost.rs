@@ -19,6 +19,7 @@ use crate::health::Pace;
 use crate::io::RoundBuffer;
 use crate::shards::Shards;
 use kassa_contract::status::WaitingStatus;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, PodId};
 use kassa_protocols::time::{Span, Time};
 use kassa_shop::cluster::Command;
@@ -81,7 +82,7 @@ impl DiskRegistry {
         let newcomer = waiting.iter().find(|(pod, _)| is_new(**pod)).map(|(&pod, it)| (pod, it.disk));
         waiting.retain(|&pod, _| plan.holds(pod));
         let linked = plan.pods().into_iter().filter(|&pod| out.is_up(pod));
-        let connected = linked.chain(pace.linked_to_others(now)).collect();
+        let connected = linked.chain(pace.linked_to_others(now)).collect_tree();
         let facts = Facts { leads: shards.leads_cluster(), connected, disks: &shards.cluster().disks, plan };
         if let Some((pod, new)) = self.lost.judge(now, &waiting, &facts).or(newcomer) {
             let old = self.of(pod).unwrap_or(DiskId::NONE);

@@ -17,6 +17,7 @@ use crate::config::Config;
 use crate::io::RoundBuffer;
 use kassa_contract::request::{NotReplaced, Op};
 use kassa_protocols::breaks;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, PodId, Replacement, Shard};
 use kassa_protocols::tables::{Disk, State};
 use kassa_shop::cluster::Cluster;
@@ -97,7 +98,7 @@ impl DiskRegistry {
 
     /// All pods that there ever were, as far as this one knows.
     fn pods(&self, plan: &Plan) -> BTreeSet<PodId> {
-        plan.known().chain(self.replaced.keys().copied()).chain([self.me]).collect()
+        plan.known().chain(self.replaced.keys().copied()).chain([self.me]).collect_tree()
     }
 
     /// The other pods that the plan needs, and those that are still connected. The latter must yet learn that they may stop.
@@ -109,7 +110,7 @@ impl DiskRegistry {
     /// The holders of the cluster group. The lowest-numbered pods that stay are its voters. All other pods are learners, even
     /// those that have left, since that is how they learn that they may stop.
     pub fn cluster_holding(&self, plan: &Plan) -> Holding {
-        let held = self.pods(plan).into_iter().map(|pod| (pod, self.count(pod))).collect();
+        let held = self.pods(plan).into_iter().map(|pod| (pod, self.count(pod))).collect_tree();
         Holding { wanted: plan.cluster_voters(), held, is_placed: true, plan: 0 }
     }
 

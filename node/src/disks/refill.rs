@@ -8,6 +8,7 @@ use crate::io::{RoundBuffer, Routes};
 use crate::shards::Shards;
 use bytes::Bytes;
 use kassa_contract::status::{DiskStatus, Refill};
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, PodId, Replacement, Shard};
 use kassa_protocols::time::{Span, Time};
 use kassa_protocols::{eventual, paxos};
@@ -44,7 +45,7 @@ impl Refills {
     pub fn progress(&self, shards: &Shards) -> Option<Refill> {
         self.own?;
         // These shards count even if they move to another pod instead.
-        let degraded: BTreeSet<Shard> = shards.plan().degraded_by(self.me).collect();
+        let degraded: BTreeSet<Shard> = shards.plan().degraded_by(self.me).collect_tree();
         let is_whole = |shard: &Shard| {
             shards.group(*shard).filter(|_| !degraded.contains(shard)).is_some_and(|group| {
                 let replica = group.replica();
@@ -53,7 +54,7 @@ impl Refills {
                 is_certain && !group.is_learning() && replica.lacks().is_some()
             })
         };
-        let all: BTreeSet<Shard> = shards.list().into_iter().chain(degraded.iter().copied()).collect();
+        let all: BTreeSet<Shard> = shards.list().into_iter().chain(degraded.iter().copied()).collect_tree();
         let count = |module| {
             let of_module = all.iter().filter(|shard| shard.module == module);
             of_module.fold((0, 0), |(whole, all), shard| (whole + u16::from(is_whole(shard)), all + 1))

@@ -13,6 +13,7 @@
 
 use crate::io::RoundBuffer;
 use crate::io::message::{Duty, Message};
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, PodId};
 use kassa_protocols::time::{Span, Time};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -100,7 +101,7 @@ impl Peer {
 
 impl Pace {
     pub fn new(me: PodId, pods: &[PodId], beat: Span, gathered: bool, now: Time) -> Self {
-        let peers = pods.iter().filter(|&&pod| pod != me).map(|&pod| (pod, Peer::default())).collect();
+        let peers = pods.iter().filter(|&&pod| pod != me).map(|&pod| (pod, Peer::default())).collect_tree();
         Self { me, beat, gathered, next_at: now, peers, uneven_until: now, ..Self::default() }
     }
 
@@ -127,7 +128,7 @@ impl Pace {
             of(module).iter().filter(move |pod| !of(other).contains(pod)).map(move |&pod| (pod, module))
         };
         self.only_module =
-            only(Module::Payment, Module::Stock).chain(only(Module::Stock, Module::Payment)).collect();
+            only(Module::Payment, Module::Stock).chain(only(Module::Stock, Module::Payment)).collect_tree();
     }
 
     /// Pods that share no module are not compared. This forbids: carts keep the pods of payment busy while those of stock are
@@ -210,7 +211,7 @@ impl Pace {
 
     /// The other pods that are stopping, or have stopped in good order and are not back.
     pub fn told_to_stop(&self, out: &RoundBuffer) -> BTreeSet<PodId> {
-        self.said_stopping.iter().copied().filter(|&pod| self.stops(pod) || !out.is_up(pod)).collect()
+        self.said_stopping.iter().copied().filter(|&pod| self.stops(pod) || !out.is_up(pod)).collect_tree()
     }
 
     fn note_duty(&mut self, now: Time, pod: PodId, duty: Duty) {

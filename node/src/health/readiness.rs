@@ -13,6 +13,7 @@
 use crate::group::Lag;
 use crate::shards::Shards;
 use kassa_protocols::breaks;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::Shard;
 use kassa_protocols::time::{Span, Time};
 use std::collections::BTreeSet;
@@ -39,7 +40,7 @@ impl Readiness {
     /// caught up.
     pub fn fall_behind(&mut self, shards: &Shards) {
         if self.behind.is_empty() && !breaks::is("ready-while-behind") {
-            self.behind = shards.list().into_iter().collect();
+            self.behind = shards.list().into_iter().collect_tree();
         }
     }
 

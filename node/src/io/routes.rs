@@ -4,6 +4,7 @@
 //! announces itself, and a pod that is asked in vain names the leader. Without a hint it guesses. A wrong hint costs a hop.
 
 use crate::config::Config;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::placement::place_two;
 use kassa_protocols::time::{Span, Time};
@@ -50,7 +51,7 @@ impl Routes {
             (0..).map(move |no| Shard::new(module, no)).zip(holdings).collect::<Vec<_>>()
         };
         let stock = of(Module::Stock, &self.stock);
-        of(Module::Payment, &self.payment).into_iter().chain(stock).collect()
+        of(Module::Payment, &self.payment).into_iter().chain(stock).collect_tree()
     }
 
     /// Records which pods should hold a shard, and which do.

@@ -11,6 +11,7 @@ use crate::shards::lookup::{Entity, Located};
 use kassa_contract::level::Level;
 use kassa_contract::request::NotReplaced;
 use kassa_contract::status::{PeerStatus, PlanStatus, Status};
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard};
 use kassa_protocols::time::{Span, Time};
 use kassa_protocols::timeline::Timelines;
@@ -203,7 +204,7 @@ impl Node {
             oldest_reservation: now.since(participants().filter_map(|it| it.held().1).fold(now, Time::min)),
             waiting: participants().map(|it| it.waiting() as u64).sum(),
             lag,
-            round_trips: self.pace.round_trips().collect(),
+            round_trips: self.pace.round_trips().collect_tree(),
             told_to_stop: self.pace.told_to_stop(&self.out),
             may_keep_ledger: self.config.commit == Commit::Reserve,
             ledger_bytes: self.shards.ledger_bytes(),

@@ -6,6 +6,7 @@ use super::carts::{CartShard, meta};
 use crate::group::{META, Meta, Replicated};
 use bytes::Bytes;
 use kassa_contract::ledger::LedgerTime;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::eventual::{self, Sets};
 use kassa_protocols::ids::{Ballot, Member, Module, PodId, Replacement, Shard, ShardNo};
 use kassa_protocols::members::Members;
@@ -120,7 +121,7 @@ impl Shards {
         let checkpoint = new_checkpoint(group, 0, Members::of(members));
         let mut records: Vec<_> = pages(group.state()).flatten().chain([checkpoint]).collect();
         let plan = self.plan().anew(new_replica_number(replaced));
-        let new: BTreeMap<Bytes, Bytes> = Disks::anew(replaced).chain(plan).collect();
+        let new: BTreeMap<Bytes, Bytes> = Disks::anew(replaced).chain(plan).collect_tree();
         records.retain(|(key, _)| !new.contains_key(key));
         records.extend(new);
         records

@@ -25,6 +25,7 @@ use cluster::ClusterShard;
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::level::Level;
 use kassa_protocols::breaks;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, PodId, Shard, ShardNo};
 use kassa_protocols::tables::{Disk, State};
 use kassa_protocols::time::Time;
@@ -227,7 +228,7 @@ impl Shards {
 
     /// Marks all shards to be polled.
     pub fn touch_all(&mut self) {
-        self.touched = self.list().into_iter().collect();
+        self.touched = self.list().into_iter().collect_tree();
     }
 
     pub fn is_touched(&self) -> bool {

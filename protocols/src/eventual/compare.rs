@@ -9,6 +9,7 @@
 use super::types::{BUCKETS, Compare, Compared, Event, Message, Record, Sets, bucket_of};
 use super::{Owner, Replica};
 use crate::breaks;
+use crate::collect::CollectTree;
 use crate::ids::{Ballot, Member, PodId};
 use crate::members::Members;
 use crate::time::{Span, Time};
@@ -481,8 +482,8 @@ impl Replica {
 
 /// The listed entities that have another digest here. Reading a bucket in order is far cheaper than a lookup of each.
 fn differing(listed: Vec<(Bytes, u64)>, sets: &mut dyn Sets) -> VecDeque<Bytes> {
-    let buckets: BTreeSet<u8> = listed.iter().map(|(entity, _)| bucket_of(entity)).collect();
-    let own: BTreeMap<Bytes, u64> = buckets.into_iter().flat_map(|bucket| sets.list(bucket)).collect();
+    let buckets: BTreeSet<u8> = listed.iter().map(|(entity, _)| bucket_of(entity)).collect_tree();
+    let own: BTreeMap<Bytes, u64> = buckets.into_iter().flat_map(|bucket| sets.list(bucket)).collect_tree();
     let differs = |(entity, theirs): &(Bytes, u64)| own.get(entity).copied().unwrap_or_default() != *theirs;
     listed.into_iter().filter(differs).map(|(entity, _)| entity).collect()
 }

@@ -5,6 +5,7 @@
 
 use super::types::{BUCKETS, Merged};
 use crate::breaks;
+use crate::collect::CollectTree;
 use std::collections::{BTreeSet, VecDeque};
 
 /// Several times the receipts that a follower of a busy shard has not applied yet.
@@ -40,6 +41,6 @@ impl Digests {
         let current = (0..).zip(self.current).filter(|own| theirs.contains(own));
         let any_counts = breaks::is("any-earlier-digest");
         let earlier = self.earlier.iter().copied().filter(|own| any_counts || theirs.contains(own));
-        current.chain(earlier).map(|(bucket, _)| bucket).collect()
+        current.chain(earlier).map(|(bucket, _)| bucket).collect_tree()
     }
 }

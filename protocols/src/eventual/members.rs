@@ -3,6 +3,7 @@
 use super::types::Sets;
 use super::{Peer, Replica};
 use crate::breaks;
+use crate::collect::CollectTree;
 use crate::ids::{Member, PodId};
 use crate::members::{MEMBERS_MAX, Members};
 use crate::time::{Span, Time};
@@ -23,7 +24,7 @@ impl Replica {
             self.changed_at = self.seq;
         }
         let others = members.iter().map(|member| member.pod).chain(learners.iter().copied());
-        let others: BTreeSet<PodId> = others.filter(|pod| *pod != self.config.me.pod).collect();
+        let others: BTreeSet<PodId> = others.filter(|pod| *pod != self.config.me.pod).collect_tree();
         self.peers.retain(|pod, _| others.contains(pod));
         for pod in others {
             if !self.peers.contains_key(&pod) {

@@ -4,6 +4,7 @@
 use super::Units;
 use super::coordinator::Coordinator;
 use crate::stock::Txns;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{ShardNo, TxnId};
 use kassa_protocols::time::{Span, Time};
 use std::collections::{BTreeMap, BTreeSet};
@@ -71,7 +72,7 @@ impl Outgoing {
     /// A new leader tells every stock shard at once that nothing of an older ballot can be charged any more.
     pub fn lead(&mut self, now: Time, stock_shards: u16) {
         *self = Self::new(self.timing);
-        self.moved = (0..stock_shards).map(ShardNo).collect();
+        self.moved = (0..stock_shards).map(ShardNo).collect_tree();
         (self.watermark_at, self.confirm_at) = (now, Some(now));
     }
 

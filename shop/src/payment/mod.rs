@@ -57,6 +57,7 @@ use kassa_contract::money::Money;
 use kassa_contract::orders::Order;
 use kassa_contract::request::{Answer, OrderId, Refusal, UserId, batch_index};
 use kassa_contract::v1::Declined;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Incarnation, OpId, ShardNo, TxnId};
 use kassa_protocols::tables::State;
 use prepared::Votes;
@@ -475,14 +476,14 @@ impl Machine for Payments {
         let batches = view.scan(&[BATCHES]).into_iter().map(|(_, stored)| decode::<BatchRecord>(&stored));
         (self.users.0, self.cart_batches) =
             batches.partition(|batch| matches!(batch.load, Load::Users { .. }));
-        self.unfinished = from_pages(UNFINISHED, view).into_iter().collect();
+        self.unfinished = from_pages(UNFINISHED, view).into_iter().collect_tree();
         (self.outbox, self.expiries) = (Queues::load(view), Expiries::load(view));
         self.votes.rebuild(view);
     }
 
     fn deferred(&self) -> Records {
         let pages = to_pages(UNFINISHED, &self.unfinished).into_iter().chain(self.outbox.records());
-        pages.chain(self.expiries.record()).chain(self.ledger.record()).collect()
+        pages.chain(self.expiries.record()).chain(self.ledger.record()).collect_tree()
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::{Holding, Plan};
 use kassa_protocols::breaks;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -29,13 +30,13 @@ impl Plan {
         let here = &self.pods_by_module();
         let newest = self.wanted_pods().last().map_or(0, |pod| pod.0 + 1);
         let mut left = usize::from(self.size.pods - newest) + self.moving(&is_up).count();
-        let moving = self.moving(&is_up).collect();
+        let moving = self.moving(&is_up).collect_tree();
         let then = |shard: Shard, it: &Holding| {
             let other = self.redirected(here, &moving, shard, it, &is_up);
             Holding::first(other.unwrap_or_else(|| it.wanted.clone()))
         };
         let shards = self.shards.iter().map(|(&shard, it)| (shard, then(shard, it)));
-        let (shards, pods) = (shards.collect(), self.pods.clone());
+        let (shards, pods) = (shards.collect_tree(), self.pods.clone());
         let mut ahead = Self { shards, pods, size: self.size, ..Self::default() };
         while let Some((shard, wanted)) = ahead.next_move(|_| true) {
             left += 1;
@@ -53,7 +54,7 @@ impl Plan {
             let kept = |pod| if pods.contains(pod) { share } else { 0 };
             (module, held.iter().map(|(pod, held)| held.saturating_sub(kept(pod))).sum())
         };
-        self.pods_by_module().into_iter().map(surplus).filter(|(_, surplus)| *surplus > 0).collect()
+        self.pods_by_module().into_iter().map(surplus).filter(|(_, surplus)| *surplus > 0).collect_tree()
     }
 
     /// The next shard to move, and the pods that should then hold it. Only a pod that `is_up` is given a shard.
@@ -69,7 +70,7 @@ impl Plan {
             return Some(stuck);
         }
         let here = &self.pods_by_module();
-        let moving: BTreeMap<Shard, &Holding> = self.moving(&is_up).collect();
+        let moving: BTreeMap<Shard, &Holding> = self.moving(&is_up).collect_tree();
         if moving.len() >= MOVES_MAX {
             return None;
         }
@@ -93,7 +94,7 @@ impl Plan {
         if self.stuck_move(&may_take).is_some() {
             return None;
         }
-        let moving: BTreeMap<Shard, &Holding> = self.moving(is_up).collect();
+        let moving: BTreeMap<Shard, &Holding> = self.moving(is_up).collect_tree();
         let moves_max =
             |module| if late.contains(&module) { (self.pods().len() / PODS_PER_MOVE).max(1) } else { 1 };
         let mut free = self.pods_by_module();
@@ -113,7 +114,7 @@ impl Plan {
 
     /// A shard whose move may never end, and the pods that should hold the shard instead.
     fn stuck_move(&self, is_up: impl Fn(PodId) -> bool) -> Option<(Shard, Vec<PodId>)> {
-        let (here, moving) = (&self.pods_by_module(), &self.moving(&is_up).collect());
+        let (here, moving) = (&self.pods_by_module(), &self.moving(&is_up).collect_tree());
         let instead =
             |(shard, holding)| Some((shard, self.redirected(here, moving, shard, holding, &is_up)?));
         self.moving(&is_up).find_map(instead).filter(|_| !breaks::is("stuck-move-kept"))

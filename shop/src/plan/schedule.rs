@@ -4,6 +4,7 @@
 //! shards move, only while the change is behind its schedule. That spreads its moves evenly over the time that it should take.
 
 use super::Plan;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::Module;
 use kassa_protocols::time::{Span, Time};
 use std::collections::BTreeMap;
@@ -40,10 +41,10 @@ impl Schedule {
             let (began, all) = before.map_or((now, left), |it| (it.began, it.all.max(left)));
             (module, Change { began, all, left })
         });
-        self.changes = changes.collect();
+        self.changes = changes.collect_tree();
         self.pods_leave = plan.known().any(|pod| !plan.is_wanted(pod) && plan.holds(pod));
         let since = |module| (module, self.moving_since.get(&module).copied().unwrap_or(now));
-        let moving = plan.moving(|_| true).map(|(shard, _)| since(shard.module)).collect();
+        let moving = plan.moving(|_| true).map(|(shard, _)| since(shard.module)).collect_tree();
         let before = std::mem::replace(&mut self.moving_since, moving);
         // The moves of payment and stock overlap, so a pause cannot wait until both have ended.
         for (_, &since) in before.iter().filter(|(module, _)| !self.moving_since.contains_key(module)) {

@@ -3,6 +3,7 @@
 use super::{Purpose, Reserved};
 use crate::machine::{Records, from_pages, to_pages};
 use kassa_protocols::breaks;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{ShardNo, TxnId};
 use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize};
@@ -77,7 +78,7 @@ impl Reservations {
         [to_pages(RESERVATIONS, self.iter()), to_pages(WATERMARKS, watermarks), purposes]
             .into_iter()
             .flatten()
-            .collect()
+            .collect_tree()
     }
 
     fn queue(&self, shard: ShardNo) -> Option<&Queue> {

@@ -7,6 +7,7 @@ use crate::backup::format::{self, File};
 use crate::backup::{Error, Result, Target, ledgers};
 use bytes::{Buf, Bytes};
 use kassa_contract::ledger::{LedgerTime, Position};
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, Shard};
 use kassa_shop::ledger::Entry;
 use std::cmp::Reverse;
@@ -32,7 +33,10 @@ pub(super) async fn read_tail(
                 let mut newest = shards.values().filter_map(|entries| entries.last());
                 is_reached = newest.any(|(_, stored)| Entry::decode(stored).is_ok_and(|it| it.time >= time));
                 let as_part = |entries| postcard::to_allocvec(&entries).expect("entries serialize").into();
-                read.push(Ok(shards.into_iter().map(|(shard, entries)| (shard, as_part(entries))).collect()));
+                read.push(Ok(shards
+                    .into_iter()
+                    .map(|(shard, entries)| (shard, as_part(entries)))
+                    .collect_tree()));
             }
             Err(error @ Error::Damaged(..)) => read.push(Err(error)),
             Err(error) => return Err(error),

@@ -10,6 +10,7 @@ use crate::backup::reader::Merged;
 use crate::backup::{Result, Target};
 use kassa_contract::orders::OrderName;
 use kassa_contract::request::ItemId;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, Shard};
 use kassa_protocols::placement::shard_of;
 use kassa_shop::ledger::Cause;
@@ -48,7 +49,7 @@ impl<T: Target> Work<'_, T> {
             self.memory.step([])?;
         }
         let open: BTreeMap<_, _> =
-            open.into_iter().map(|((_, item), (place, owed))| (place, (item, owed))).collect();
+            open.into_iter().map(|((_, item), (place, owed))| (place, (item, owed))).collect_tree();
         let completed = open.len() as u64;
         for (item, owed) in open.into_values() {
             let Replica { machine, state, .. } =

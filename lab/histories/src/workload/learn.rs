@@ -3,6 +3,7 @@
 use super::{ADDS_PER_ORDER_MAX, Filling, Frozen, Workload};
 use crate::shop::{ItemInfo, OrderInfo};
 use kassa_contract::request::{Answer, Op, OrderView, Outcome};
+use kassa_protocols::collect::CollectTree;
 use rand::{Rng, RngExt};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -76,7 +77,7 @@ impl Workload {
         }
         let Some(user) = shop.user_named(&view.user) else { return };
         let lines = view.items.iter().filter_map(|(item, units)| Some((shop.item_named(item)?, *units)));
-        let most = lines.collect();
+        let most = lines.collect_tree();
         shop.orders.push(OrderInfo {
             id,
             user,

@@ -12,6 +12,7 @@ use kassa_contract::orders::{
 };
 use kassa_contract::request::{ItemId, Op, UserId};
 use kassa_contract::v1::{ItemRow, Recount, StockAdjustment, V1Op, WalletAdjustment};
+use kassa_protocols::collect::CollectTree;
 use rand::{Rng, RngExt};
 use smol_str::{SmolStr, format_smolstr};
 use std::collections::BTreeSet;
@@ -61,7 +62,7 @@ impl Workload {
         self.left = 0;
         self.filling.fill(None);
         let holds = self.shop.placed().filter(|(_, it)| matches!(it.terms, Terms::Hold { .. }));
-        let mut open: BTreeSet<&OrderName> = holds.map(|(_, purchase)| &purchase.name).collect();
+        let mut open: BTreeSet<&OrderName> = holds.map(|(_, purchase)| &purchase.name).collect_tree();
         for timed in effects::all(&self.shop) {
             if let Effect::EndHold(purchase, ..) = timed.effect {
                 open.remove(&purchase.name);
@@ -196,7 +197,7 @@ impl Workload {
     /// The last reads of all orders that were asked for.
     pub(super) fn order_reads(&self) -> impl Iterator<Item = Op> + use<> {
         let orders: BTreeSet<Ref> =
-            self.shop.history.iter().filter_map(Record::v1).filter_map(order_of).collect();
+            self.shop.history.iter().filter_map(Record::v1).filter_map(order_of).collect_tree();
         orders.into_iter().map(|order| V1Op::FindOrder(Locator::Ref(order)).into())
     }
 }

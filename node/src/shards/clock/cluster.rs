@@ -8,6 +8,7 @@
 
 use kassa_contract::ledger::LedgerTime;
 use kassa_protocols::breaks;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::time::{Span, Time};
 use smallvec::SmallVec;
@@ -138,7 +139,7 @@ impl ClusterClock {
     fn agree_on(&mut self, now: Time, time: ClusterTime) {
         let is_outvoted = |(_, reading): &(PodId, Reading)| !agree(reading.aged(now), time.earliest(now));
         let outvoted =
-            self.readings.iter().map(|(pod, reading)| (*pod, *reading)).filter(is_outvoted).collect();
+            self.readings.iter().map(|(pod, reading)| (*pod, *reading)).filter(is_outvoted).collect_tree();
         (self.time, self.agreement) = (Some(time), Some(Agreement { time, outvoted }));
     }
 

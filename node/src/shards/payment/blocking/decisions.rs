@@ -6,6 +6,7 @@
 //! keep their locks.
 
 use kassa_protocols::breaks;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{PodId, TxnId};
 use kassa_protocols::time::{Span, Time};
 use std::collections::BTreeMap;
@@ -84,7 +85,7 @@ pub struct Doubts {
 
 impl Doubts {
     pub fn new(txns: impl Iterator<Item = TxnId>) -> Self {
-        Self { open: txns.map(|txn| (txn, None)).collect() }
+        Self { open: txns.map(|txn| (txn, None)).collect_tree() }
     }
 
     /// The transactions to ask each coordinator about: those not asked about within [`ASK_AGAIN`], and all of the reconnected pod

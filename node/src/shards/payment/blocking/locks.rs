@@ -8,6 +8,7 @@ use super::PaymentWait;
 use crate::group::Waiter;
 use kassa_contract::request::UserId;
 use kassa_protocols::breaks;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::TxnId;
 use kassa_protocols::time::{Span, Time};
 use kassa_shop::payment::{Charge, Command};
@@ -44,7 +45,7 @@ pub enum Locking {
 impl Locks {
     /// Loads the locks that earlier leaders have taken.
     pub fn lead<'a>(&mut self, locked: impl Iterator<Item = (&'a UserId, TxnId)>) {
-        self.held = locked.map(|(user, txn)| (user.clone(), txn)).collect();
+        self.held = locked.map(|(user, txn)| (user.clone(), txn)).collect_tree();
     }
 
     /// Lets a command pass if its user is free, and queues it otherwise. A vote that passes locks its user.

@@ -23,6 +23,7 @@ use decisions::{Decisions, Doubts};
 use kassa_contract::request::OrderId;
 use kassa_contract::status;
 use kassa_protocols::breaks;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Member, PodId, TxnId};
 use kassa_protocols::time::Time;
 use kassa_shop::checkout::coordinator::Coordinator;
@@ -55,7 +56,7 @@ impl Blocking {
         prepared.iter().for_each(|(txn, vote)| coordinator.inherit(*txn, &vote.shards));
         self.locks.lead(prepared.iter().map(|(txn, vote)| (&vote.user, *txn)));
         self.doubts = Doubts::new(prepared.keys().copied());
-        self.carts = prepared.iter().map(|(txn, vote)| (vote.order.clone(), *txn)).collect();
+        self.carts = prepared.iter().map(|(txn, vote)| (vote.order.clone(), *txn)).collect_tree();
     }
 
     /// Takes the vote of `txn` back, if it still waits for its user's lock.

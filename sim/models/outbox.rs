@@ -131,8 +131,7 @@ impl Till {
 
     /// Applies a client's command, and gives its answer to the courier.
     fn decide(&mut self, order: usize, command: &payment::Command) {
-        let (payment::Outcome::Decided(it, _) | payment::Outcome::Unchanged(it, _)) = self.run(command)
-        else {
+        let (payment::Outcome::Decided(it) | payment::Outcome::Unchanged(it, _)) = self.run(command) else {
             return;
         };
         let mut courier = self.courier.clone();

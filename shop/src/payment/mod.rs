@@ -54,7 +54,7 @@ use super::machine::{Machine, Records, decode, from_pages, save, to_pages};
 use super::receipt::{CartPayment, Receipt};
 use kassa_contract::ledger::{AccountId, Balance, LedgerOp, LedgerTime};
 use kassa_contract::money::Money;
-use kassa_contract::orders::Order;
+use kassa_contract::orders::{Order, OrderState};
 use kassa_contract::request::{Answer, OrderId, Refusal, UserId, batch_index};
 use kassa_contract::v1::Declined;
 use kassa_protocols::collect::CollectTree;
@@ -93,9 +93,8 @@ pub enum Outcome {
     Acknowledged,
     /// A yes vote in the blocking commit.
     Prepared,
-    /// The command has created or changed this order of `/v1`. The amount is what the command's ledger entry counts as
-    /// sold.
-    Decided(Box<Order>, #[serde(skip)] Money),
+    /// The command has created or changed this order of `/v1`.
+    Decided(Box<Order>),
     /// An earlier command has already decided. This command either repeats that one, or conflicts with it and is
     /// declined.
     Unchanged(Box<Order>, Option<Declined>),
@@ -104,6 +103,22 @@ pub enum Outcome {
     /// The query needs a disk read, which another thread carries out.
     #[serde(skip)]
     Cold(Box<ColdRead>),
+}
+
+impl Outcome {
+    /// The amount that a decision about an order of `/v1` has sold: the total of a paid purchase or of a capture.
+    #[must_use]
+    pub fn sold(&self) -> Money {
+        let Self::Decided(order) = self else { return Money::ZERO };
+        if order.state == OrderState::Paid && order.refunds.is_empty() { order.total } else { Money::ZERO }
+    }
+
+    /// `sold` is the amount that the decision's ledger entry counts as sold.
+    fn decided(order: Order, sold: Money) -> Self {
+        let outcome = Self::Decided(Box::new(order));
+        debug_assert_eq!(outcome.sold(), sold, "the metric of sales follows the ledger");
+        outcome
+    }
 }
 
 impl From<Read> for Outcome {

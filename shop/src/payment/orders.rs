@@ -168,7 +168,7 @@ impl Payments {
         self.save_user(view, &order.name.customer, &user, Some(change));
         let record = OrderRecord { order, reserved, previous };
         save(view, &key(at), &record);
-        Outcome::Decided(Box::new(record.order), sold)
+        Outcome::decided(record.order, sold)
     }
 
     /// Applies a capture, release, expiry or refund: saves the order and its customer, and queues the deliveries to
@@ -202,7 +202,7 @@ impl Payments {
             self.outbox.push(shard, Delivery { number, confirm, cause: cause.clone(), lines });
         }
         save(view, &key(Ref::of(name)), &record);
-        Outcome::Decided(Box::new(record.order), sold)
+        Outcome::decided(record.order, sold)
     }
 
     /// A customer's orders, newest first, from the newest or from `from` on. `None` if there is no such customer.

@@ -48,7 +48,8 @@ impl PaymentShard {
 
     pub(super) fn place_applied(&mut self, now: Time, txn: TxnId, outcome: payment::Outcome) {
         self.mark(txn, Stage::ChargeApplied);
-        let outcome = if let payment::Outcome::Decided(order, sold) = outcome {
+        let sold = outcome.sold();
+        let outcome = if let payment::Outcome::Decided(order) = outcome {
             if let Some(checkout) = self.charged(now, txn) {
                 self.count_sold(sold);
                 self.service.reply(checkout.requester, Outcome::Done((*order).into()));
@@ -85,7 +86,8 @@ impl PaymentShard {
         deadline: Time,
         outcome: payment::Outcome,
     ) {
-        let (order, declined) = if let payment::Outcome::Decided(order, sold) = outcome {
+        let sold = outcome.sold();
+        let (order, declined) = if let payment::Outcome::Decided(order) = outcome {
             self.count_sold(sold);
             (order, None)
         } else if let payment::Outcome::Unchanged(order, declined) = outcome {

@@ -1,3 +1,5 @@
+mod reference;
+
 use super::*;
 use expect_test::{Expect, expect};
 use kassa_protocols::ids::PodId;

@@ -1,5 +1,7 @@
 //! A real listener, a client, and a test that plays the event loop.
 
+mod reference;
+
 use super::*;
 use crossbeam_channel::Receiver;
 use kassa_api::access::Gate;

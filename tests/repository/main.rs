@@ -5,4 +5,5 @@
 mod deploy;
 mod formats;
 mod hostile;
+mod released_paths;
 mod tidy;

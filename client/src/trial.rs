@@ -213,6 +213,8 @@ impl Trial {
 
     fn verify_command(&self) -> Command {
         let mut command = Command::new(&self.program);
+        // `kill_on_drop` does not end the child if this process is killed.
+        command.args(["run-with-parent", &std::process::id().to_string(), "--"]).arg(&self.program);
         command.args(["verify", "--partitions", "--clients=4", &format!("--orders={GROUP_ORDERS}")]);
         command.args(self.shop.iter().map(|target| format!("--url={}", target.url())));
         command.envs(self.shop.iter().find_map(Target::token).map(|token| (Token::VARIABLE, token.secret())));

@@ -1,15 +1,18 @@
 //! Writes the books of a running cluster to standard output, as CSV or as JSON lines. All rows come from one cut.
 
+mod rows;
+
 use clap::ValueEnum;
 use kassa_books::cut::Settled;
 use kassa_books::{export, shapes};
 use kassa_client::books::{Remote, failure};
-use kassa_client::csv::{self, Rows};
+use kassa_client::csv;
 use kassa_client::operate::Cluster;
 use kassa_client::progress;
 use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Exit};
 use kassa_protocols::ids::Module;
+use rows::Rows;
 use serde::Serialize;
 use std::io::{self, BufWriter, StdoutLock, Write};
 
@@ -46,8 +49,8 @@ pub fn run(cluster: &Cluster, table: Table, format: Format) -> anyhow::Result<Ex
     let (modules, header): (&[Module], _) = match table {
         Table::Items => (&[Module::Stock], csv::ITEMS),
         Table::Customers => (&[Module::Payment], csv::CUSTOMERS),
-        Table::Orders => (&[Module::Payment], csv::ORDERS),
-        Table::Entries => (&[Module::Stock, Module::Payment], csv::ENTRIES),
+        Table::Orders => (&[Module::Payment], rows::ORDERS),
+        Table::Entries => (&[Module::Stock, Module::Payment], rows::ENTRIES),
     };
     kassa_client::runtime()?.block_on(async {
         let remote = Remote::connect(cluster).await?;

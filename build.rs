@@ -6,7 +6,7 @@ use std::process::Command;
 fn main() {
     // The tests of this package mostly wait for processes, so more of them run at once than two cores would get. Cargo passes
     // the variable to these tests alone, while `.cargo/config.toml` would also crowd those of other crates, which compute.
-    println!("cargo::rustc-env=RUST_TEST_THREADS=6");
+    println!("cargo::rustc-env=RUST_TEST_THREADS=4");
     println!("cargo::rerun-if-env-changed=GIT_COMMIT");
     // Without a repository of its own, git would name the commit of one that surrounds the sources.
     if std::env::var_os("GIT_COMMIT").is_some() || !Path::new(".git").exists() {

@@ -7,7 +7,7 @@
 //! Several tests run at once in one program, so each test follows three rules:
 //! - It starts processes only through this crate. [`without_spawns`] tells why.
 //! - Its processes listen only on [`ports()`] and [`ports_of_up`].
-//! - It takes a [`heavy_turn`] if it keeps a core busy or measures time.
+//! - It takes a [`heavy_turn`] if it keeps a core busy, and a [`quiet_turn`] if it measures time.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -28,9 +28,9 @@ pub use command::{
 };
 pub use files::{files, project, read, scratch};
 pub use http::{ask, exchange, field, good, send};
-pub use machine::{HeavyTurn, find_program, has_ipv6, heavy_turn, is_long_run};
+pub use machine::{Turn, find_program, has_ipv6, heavy_turn, is_long_run, quiet_turn};
 pub use plan::Plan;
 pub use ports::{keep_ports, ports, ports_of_up};
 pub use process::{Process, kill, limit_files};
 pub use up::Up;
-pub use wait::{PATIENCE, eventually, eventually_some};
+pub use wait::{PATIENCE, eventually, eventually_some, side_by_side};

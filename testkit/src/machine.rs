@@ -42,23 +42,40 @@ pub fn is_long_run() -> bool {
     std::env::var_os("LONG").is_some()
 }
 
-static HEAVY_TESTS: Mutex<usize> = Mutex::new(0);
+static CORES_TAKEN: Mutex<usize> = Mutex::new(0);
 static TURN_ENDED: Condvar = Condvar::new();
 
-/// The next heavy test may begin when this is dropped.
+/// A test's share of the cores, until this is dropped.
 #[must_use]
-pub struct HeavyTurn(());
-
-/// Waits until fewer heavy tests run than there are cores. A test is heavy if it keeps a core busy or measures time.
-pub fn heavy_turn() -> HeavyTurn {
-    let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-    *TURN_ENDED.wait_while(HEAVY_TESTS.lock().unwrap(), |running| *running >= cores).unwrap() += 1;
-    HeavyTurn(())
+pub struct Turn {
+    cores: usize,
 }
 
-impl Drop for HeavyTurn {
+/// For a test that keeps a core busy. Waits until fewer such tests run than there are cores.
+pub fn heavy_turn() -> Turn {
+    Turn::take(1)
+}
+
+/// For a test that measures time, or that needs all cores. Waits until no heavy test runs, and lets none begin.
+pub fn quiet_turn() -> Turn {
+    Turn::take(usize::MAX)
+}
+
+impl Turn {
+    fn take(wanted: usize) -> Self {
+        // Only the first in line waits for cores, so heavy tests cannot overtake a quiet one for ever.
+        static LINE: Mutex<()> = Mutex::new(());
+        let _first = LINE.lock().unwrap();
+        let all = std::thread::available_parallelism().map_or(1, NonZero::get);
+        let cores = wanted.min(all);
+        *TURN_ENDED.wait_while(CORES_TAKEN.lock().unwrap(), |taken| *taken + cores > all).unwrap() += cores;
+        Self { cores }
+    }
+}
+
+impl Drop for Turn {
     fn drop(&mut self) {
-        *HEAVY_TESTS.lock().unwrap() -= 1;
+        *CORES_TAKEN.lock().unwrap() -= self.cores;
         TURN_ENDED.notify_one();
     }
 }

@@ -24,3 +24,12 @@ pub fn eventually_some<T, E: std::fmt::Debug>(what: &str, mut look: impl FnMut()
         std::thread::sleep(LOOK_EVERY);
     }
 }
+
+/// Checks all cases at once, for cases that mostly wait.
+pub fn side_by_side<T: Send>(cases: impl IntoIterator<Item = T>, check: impl Fn(T) + Sync) {
+    std::thread::scope(|scope| {
+        for case in cases {
+            scope.spawn(|| check(case));
+        }
+    });
+}

@@ -2,6 +2,7 @@
 //! store is refused by name, or is served just as it was; `check` says the same.
 
 use crate::image::{Image, Model, await_flush, scratch};
+use crate::stride;
 use kassa_storage::{Options, Store, check};
 use std::collections::BTreeMap;
 use std::fs::OpenOptions;
@@ -55,7 +56,7 @@ fn flip_every_byte(closed: bool) -> BTreeMap<String, Outcomes> {
     let mut outcomes: BTreeMap<String, Outcomes> = BTreeMap::new();
     for (path, bytes, _) in &image.0 {
         let counted = outcomes.entry(kind(path)).or_default();
-        for (at, old) in bytes.iter().enumerate() {
+        for (at, old) in bytes.iter().enumerate().step_by(stride()) {
             let flipped = old ^ FLIPS[at % FLIPS.len()];
             let what = format!("{} byte {at} of {}: {old:#x} to {flipped:#x}", path.display(), bytes.len());
             let file = OpenOptions::new().write(true).open(dir.join(path)).unwrap();
@@ -104,7 +105,7 @@ fn kind(path: &Path) -> String {
 fn every_byte(closed: bool) {
     let outcomes = flip_every_byte(closed);
     let bytes: usize = outcomes.values().map(|counted| counted.refused + counted.harmless).sum();
-    assert!(bytes > 4_000, "{bytes}");
+    assert!(bytes > 4_000 / stride(), "{bytes}");
     // Manifests and table files that no newer manifest names any more are left for a while.
     let left_over = |kind: &str| kind == "manifest" || kind.starts_with("table file");
     for (kind, counted) in outcomes.iter().filter(|(kind, _)| *kind != "lock") {

@@ -2,6 +2,7 @@
 //! and all that was synced; damage is refused, never served. Flipped bytes are in `every_byte`.
 
 use crate::image::{Image, LOG, Model, SHARDS, await_flush, content, open, scratch, small, write};
+use crate::stride;
 use kassa_storage::{OpenError, Options, Store, check};
 use std::fs;
 use std::path::Path;
@@ -108,7 +109,7 @@ fn a_torn_last_batch_is_cut_off_wherever_it_tore() {
         let (path, bytes) = after.journal();
         let start = before.journal().1.len();
         assert!(bytes.len() > start + 90);
-        for keep in start..=bytes.len() {
+        for keep in (start..bytes.len()).step_by(stride()).chain([bytes.len()]) {
             // The rest of the journal is not there, or was made beforehand and never written.
             for len in [keep as u64, 64 * 1024 * 1024] {
                 before.restore(&dir);

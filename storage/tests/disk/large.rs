@@ -1,6 +1,7 @@
 //! A start of a large store reads little of it: its journal is shortened, and older table files are read later.
 
 use crate::image::{Image, LOG, Model, SHARDS, scratch};
+use crate::stride;
 use kassa_storage::{Fault, OpenError, Options, ReadError, Store, check};
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt;
@@ -181,7 +182,7 @@ fn no_byte_of_a_table_file_is_used_wrongly_before_the_scrub_has_come_to_it() {
     let log = model.log.iter().map(|(n, value)| ((LOG, n.to_be_bytes().to_vec()), value.clone()));
     let all: Vec<_> = model.tables.clone().into_iter().chain(log).collect();
     let (mut refused, mut failed) = (0, 0);
-    for at in 0..fs::read(oldest_table(source.path())).unwrap().len() {
+    for at in (0..fs::read(oldest_table(source.path())).unwrap().len()).step_by(stride()) {
         image.restore(dir);
         rot(dir, at);
         let Ok((store, _faults)) = open_at_once(dir) else {
@@ -202,5 +203,8 @@ fn no_byte_of_a_table_file_is_used_wrongly_before_the_scrub_has_come_to_it() {
             scanned.into_iter().map(|(shard, (key, value))| ((shard, key.to_vec()), value.to_vec()));
         assert!(scanned.eq(all.iter().cloned()), "byte {at}");
     }
-    assert!(refused > 100 && failed > 500, "{refused} starts and {failed} scans failed");
+    assert!(
+        refused > 100 / stride() && failed > 500 / stride(),
+        "{refused} starts and {failed} scans failed"
+    );
 }

@@ -10,3 +10,8 @@ mod log;
 mod sealed;
 mod store;
 mod torn;
+
+/// A sweep over a file tries every seventh byte, and every byte with `LONG` set, as in `.ci/long`.
+fn stride() -> usize {
+    if std::env::var_os("LONG").is_some() { 1 } else { 7 }
+}

@@ -2,6 +2,7 @@
 //! opens whatever they are, with a prefix of the batches, and with all that was synced.
 
 use crate::image::{Image, Model, open, scratch, write};
+use crate::stride;
 use kassa_storage::{Store, check};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -115,7 +116,8 @@ fn what_was_not_synced_may_be_cut_at_every_byte() {
     let dir = temporary.path().join("store");
     let bytes = unsynced.after.journal().1;
     let mut kept_before = 0;
-    for kept_bytes in unsynced.before.journal().1.len()..=bytes.len() {
+    for kept_bytes in (unsynced.before.journal().1.len()..bytes.len()).step_by(stride()).chain([bytes.len()])
+    {
         let kept = unsynced.kept_of(&dir, &bytes[..kept_bytes], &format!("cut at {kept_bytes}"));
         assert!((kept_before..=kept_before + 1).contains(&kept), "cut at {kept_bytes}: {kept} are left");
         kept_before = kept;

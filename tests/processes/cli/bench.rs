@@ -6,7 +6,7 @@ use kassa_lab::bench::load::Load;
 use kassa_lab::bench::shop::Shop;
 use kassa_lab::bench::tally::Tally;
 use kassa_lab::http::Target;
-use kassa_testkit::{heavy_turn, kassa, output};
+use kassa_testkit::{kassa, output, quiet_turn};
 use std::io::{Read, Write};
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::process::Output;
@@ -84,7 +84,7 @@ async fn stalled(rate: Option<f64>, clients: u16) -> (Tally, Duration) {
 
 #[tokio::test]
 async fn an_open_loop_sees_a_stall_that_a_closed_one_hardly_does() {
-    let _turn = heavy_turn();
+    let _turn = quiet_turn();
     let (open, still) = stalled(Some(500.0), 16).await;
     let still_us = u64::try_from(still.as_micros()).unwrap();
     assert!(open.errors.is_empty(), "{:?}", open.errors);
@@ -111,7 +111,7 @@ async fn an_open_loop_sees_a_stall_that_a_closed_one_hardly_does() {
 
 #[tokio::test]
 async fn a_rate_that_cannot_be_offered_is_told() {
-    let _turn = heavy_turn();
+    let _turn = quiet_turn();
     let (server, target) = Server::start();
     server.stand_still(true);
     let load = Load { rate: Some(200.0), clients: Some(8), seconds: 1, ..Load::default() };

@@ -4,7 +4,7 @@
 use axum::Router;
 use axum::extract::State;
 use axum::http::{Method, StatusCode, Uri};
-use kassa_testkit::{heavy_turn, kassa, output, spawn};
+use kassa_testkit::{heavy_turn, kassa, output, side_by_side, spawn};
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
@@ -278,19 +278,23 @@ fn verify_finds_nothing_in_an_honest_till() {
 
 #[test]
 fn verify_finds_every_cheat() {
-    for (cheat, found) in [
-        (Cheat::ChargesTwice, [false, false, false, true]),
-        (Cheat::ForgetsStock, [false, true, false, false]),
-        (Cheat::Lies, [false, true, false, true]),
-        (Cheat::Oversells, [true, true, false, false]),
-        (Cheat::FalselySoldOut, [true, false, false, false]),
-    ] {
-        let (numbers, line, code) = verify(cheat);
-        for (number, found) in numbers.iter().zip(found) {
-            assert!(*number > 0 || !found, "{cheat:?}: {numbers:?} {line}");
-        }
-        assert_eq!(code, Some(1), "{cheat:?}: {numbers:?} {line}");
-    }
+    // `verify` waits for missing units to come back before it reports them.
+    side_by_side(
+        [
+            (Cheat::ChargesTwice, [false, false, false, true]),
+            (Cheat::ForgetsStock, [false, true, false, false]),
+            (Cheat::Lies, [false, true, false, true]),
+            (Cheat::Oversells, [true, true, false, false]),
+            (Cheat::FalselySoldOut, [true, false, false, false]),
+        ],
+        |(cheat, found)| {
+            let (numbers, line, code) = verify(cheat);
+            for (number, found) in numbers.iter().zip(found) {
+                assert!(*number > 0 || !found, "{cheat:?}: {numbers:?} {line}");
+            }
+            assert_eq!(code, Some(1), "{cheat:?}: {numbers:?} {line}");
+        },
+    );
 }
 
 #[test]
@@ -298,17 +302,20 @@ fn verify_allows_what_a_partition_does_only_when_told() {
     let passes = |cheat, more: &[&str]| {
         at_till(&[&["verify", "--orders", "600", "--seed", "7"], more].concat(), open(cheat)).status.success()
     };
-    for cheat in [Cheat::LearnsLate, Cheat::MissesEdits, Cheat::ReadsStale] {
+    side_by_side([Cheat::LearnsLate, Cheat::MissesEdits, Cheat::ReadsStale], |cheat| {
         assert_eq!([passes(cheat, &[]), passes(cheat, &["--partitions"])], [false, true], "{cheat:?}");
-    }
-    for cheat in [Cheat::ChargesTwice, Cheat::ForgetsStock, Cheat::Oversells, Cheat::FalselySoldOut] {
-        assert!(!passes(cheat, &["--partitions", "--clients", "1"]), "{cheat:?}");
-    }
+    });
+    side_by_side(
+        [Cheat::ChargesTwice, Cheat::ForgetsStock, Cheat::Oversells, Cheat::FalselySoldOut],
+        |cheat| {
+            assert!(!passes(cheat, &["--partitions", "--clients", "1"]), "{cheat:?}");
+        },
+    );
 }
 
 fn bench(cheat: Cheat, more: &[&str]) -> (serde_json::Value, Option<i32>) {
     let arguments =
-        ["bench", "--json", "--seconds", "5", "--count", "2000", "--clients", "8", "--items", "20"];
+        ["bench", "--json", "--seconds", "60", "--count", "2000", "--clients", "8", "--items", "20"];
     let output = at_till(&[&arguments, more].concat(), open(cheat));
     let error = String::from_utf8_lossy(&output.stderr).into_owned();
     (serde_json::from_slice(&output.stdout).expect(&error), output.status.code())
@@ -417,10 +424,10 @@ fn bench_tells_a_lost_answer_from_a_lost_order() {
 
 #[test]
 fn bench_fails_if_the_books_disagree() {
-    for cheat in [Cheat::ChargesTwice, Cheat::ForgetsStock] {
+    side_by_side([Cheat::ChargesTwice, Cheat::ForgetsStock], |cheat| {
         let (report, code) = bench(cheat, &[]);
         assert_eq!((code, &report["books"]["agree"]), (Some(1), &false.into()), "{cheat:?}: {report}");
-    }
+    });
 }
 
 const OPEN: [&str; 8] = ["bench", "--clients", "2", "--items", "20", "--rate", "200", "--seconds"];
@@ -470,7 +477,7 @@ fn bench_tells_what_is_slower() {
         }
         std::fs::write(file, earlier.to_string()).expect("written");
     }
-    for (old, fail, code) in [(&same, false, 0), (&fast, false, 0), (&fast, true, 1)] {
+    side_by_side([(&same, false, 0), (&fast, false, 0), (&fast, true, 1)], |(old, fail, code)| {
         let fail = if fail { &["--fail-if-slower"][..] } else { &[] };
         let output = run(&[&["--compare", old], fail].concat());
         let report: serde_json::Value = serde_json::from_slice(&output.stdout).expect("JSON");
@@ -482,5 +489,5 @@ fn bench_tells_what_is_slower() {
         assert!(old == &same || told["verdict"] == "slower", "{told}");
         assert_eq!(output.status.code(), Some(code), "{report}");
         assert_eq!(report["comparison"]["differing"], serde_json::json!([]), "{report}");
-    }
+    });
 }

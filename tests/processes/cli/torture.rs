@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Output;
 
-use kassa_testkit::{heavy_turn, kassa, output, ports_of_up};
+use kassa_testkit::{kassa, output, ports_of_up, quiet_turn};
 use serde_json::Value;
 
 fn torture(data: &Path, more: &[&str]) -> Output {
@@ -18,7 +18,7 @@ fn text(bytes: &[u8]) -> String {
 
 #[test]
 fn a_sound_cluster_bears_it() {
-    let _turn = heavy_turn();
+    let _turn = quiet_turn();
     let data = tempfile::tempdir().unwrap();
     let more = ["--minutes", "0.2", "--seed", "4", "--faults", "kill,stop,oneway", "--json"];
     let output = torture(data.path(), &more);

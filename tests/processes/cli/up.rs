@@ -6,12 +6,13 @@ use std::fs::{File, Permissions};
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};
 use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use kassa_testkit::{
-    Up, ask, eventually, expect, find_program, heavy_turn, kassa, kill, output, ports, ports_of_up, program,
-    run, scratch, spawn,
+    Up, ask, eventually, expect, find_program, heavy_turn, is_long_run, kassa, kill, output, ports,
+    ports_of_up, program, run, scratch, spawn,
 };
 use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
 
@@ -92,6 +93,8 @@ fn a_cluster_sells_and_goes_down_whole() {
             "--overwrite",
             "--seconds=1",
             "--clients=4",
+            "--items=50",
+            "--users=50",
             "--data",
             data,
         ]));
@@ -153,16 +156,26 @@ fn what_dies_is_started_again() {
     }
 }
 
+/// For a test that moves shards, which takes time for each.
+fn start_with_few_shards(data: &Path) -> Up {
+    if is_long_run() {
+        return Up::start(data, &[]);
+    }
+    let config = data.with_extension("toml");
+    std::fs::write(&config, "cluster.shards = 8").expect("written");
+    Up::start(data, &["--config", config.to_str().expect("text")])
+}
+
 /// Some shards are mostly on the pods that came.
 #[test]
 fn a_cluster_that_has_grown_starts_with_all_its_pods() {
     let _turn = heavy_turn();
     let dir = scratch();
     let data = dir.path().join("data");
-    let up = Up::start(&data, &[]);
+    let up = start_with_few_shards(&data);
     up.operate(&["scale", "5", "--wait"]);
     up.stop();
-    let up = Up::start(&data, &[]);
+    let up = start_with_few_shards(&data);
     assert!((0..5).all(|pod| up.pod_pid(pod).is_some_and(is_alive)));
 }
 
@@ -172,7 +185,7 @@ fn a_cluster_that_has_grown_is_recovered_with_all_its_pods() {
     let _turn = heavy_turn();
     let dir = scratch();
     let (data, new) = (dir.path().join("data"), dir.path().join("new"));
-    let up = Up::start(&data, &[]);
+    let up = start_with_few_shards(&data);
     let done = |up: &Up, method, path: &str| {
         let (status, body) = ask(up.shop, method, path).expect("an answer");
         assert_eq!(status, 200, "{path}: {body}");
@@ -186,7 +199,7 @@ fn a_cluster_that_has_grown_is_recovered_with_all_its_pods() {
     let recover = output(kassa().arg("recover").args(left).arg("--into").arg(&new));
     assert!(recover.status.success(), "{}", String::from_utf8_lossy(&recover.stderr));
     assert!((0..6).all(|pod| new.join(format!("pod-{pod}")).is_dir()));
-    let up = Up::start(&new, &[]);
+    let up = start_with_few_shards(&new);
     for user in 0..100 {
         assert!(done(&up, "GET", &format!("/payment/find_user/{user}")).contains(r#""credit":7"#));
     }
@@ -196,7 +209,7 @@ fn a_cluster_that_has_grown_is_recovered_with_all_its_pods() {
 fn while_customers_buy(shop: u16, more: &[&str], change: impl FnOnce()) {
     let shop = format!("http://127.0.0.1:{shop}");
     let load = ["bench", "--json", "--seconds", "600", "--count", "1000000", "--url", &shop];
-    let mut clients = spawn(kassa().args(load).args(more));
+    let mut clients = spawn(kassa().args(load).args(["--items=100", "--users=100"]).args(more));
     let mut said = BufReader::new(clients.stderr.take().expect("piped")).lines();
     assert!(said.any(|line| line.expect("text").contains("the load runs")));
     change();
@@ -225,7 +238,7 @@ fn pods_come_and_go_while_customers_buy() {
     let _turn = heavy_turn();
     let dir = scratch();
     let data = dir.path().join("data");
-    let up = Up::start(&data, &[]);
+    let up = start_with_few_shards(&data);
     while_customers_buy(up.shop, &["--clients", "8"], || {
         for pods in [6, 3] {
             up.operate(&["scale", &pods.to_string(), "--wait"]);
@@ -235,7 +248,7 @@ fn pods_come_and_go_while_customers_buy() {
         }
     });
     up.stop();
-    drop(Up::start(&data, &[]));
+    drop(start_with_few_shards(&data));
 }
 
 /// Exit code and stderr of an `up` that must refuse.

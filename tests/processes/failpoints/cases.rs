@@ -1,6 +1,7 @@
 //! Which site is come to in which way, and how often before the crash.
 
 use kassa::failpoint::OF_EACH_STORE;
+use kassa_testkit::is_long_run;
 
 /// What brings a pod to a site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,6 +96,11 @@ pub fn all_cases() -> impl Iterator<Item = Case> {
     listed.chain(of_stores)
 }
 
+/// Each site with its last passage, and in a long run with all its passages.
 pub fn cases(of: &[Way]) -> Vec<Case> {
-    all_cases().filter(|case| of.contains(&case.way)).collect()
+    let sample = |case: Case| {
+        let skipped = if is_long_run() { 0 } else { case.passages.len() - 1 };
+        Case { passages: &case.passages[skipped..], ..case }
+    };
+    all_cases().filter(|case| of.contains(&case.way)).map(sample).collect()
 }

@@ -14,7 +14,8 @@ use kassa::node::log::STORES;
 use kassa::runtime::stores::{NAMES, SHARDS_MAX};
 use kassa_storage::{Log, OpenError, Options, Store};
 use kassa_testkit::{
-    PATIENCE, Plan, Process, field, files, good, heavy_turn, kassa, scratch, told, without_spawns,
+    PATIENCE, Plan, Process, field, files, good, heavy_turn, is_long_run, kassa, scratch, told,
+    without_spawns,
 };
 
 /// Files up to this are flipped byte by byte.
@@ -129,17 +130,22 @@ fn load(plan: &Plan) -> Process {
     pod
 }
 
+/// A long run tries every place, and other runs every seventh.
+fn stride() -> usize {
+    if is_long_run() { 1 } else { 7 }
+}
+
 /// Where a file is flipped: everywhere, or at its ends, spread evenly, and at random.
 fn places(len: usize, seed: u64) -> BTreeSet<usize> {
     if len <= SMALL_BYTES {
-        return (0..len).collect();
+        return (0..len).step_by(stride()).collect();
     }
     let random = (0..RANDOM).map(|n| {
         let mixed = (seed * RANDOM + n + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
         usize::try_from(mixed.rotate_left(29) % len as u64).unwrap()
     });
     let spread = (0..SPREAD).map(|n| n * len / SPREAD);
-    spread.chain(random).chain(0..8).chain(len - 8..len).collect()
+    spread.chain(random).chain(0..8).chain(len - 8..len).step_by(stride()).collect()
 }
 
 /// Whether a file is none that the newest version of its keyspace names, and that fjall has not deleted yet.
@@ -267,7 +273,7 @@ fn rot_in_a_pod_that_has_ended_is_refused_by_name() {
                 harm.flip_all();
                 harm.remove_each();
                 harm.cut_everywhere();
-                assert!(harm.refused > 500, "{store}: {}", harm.refused);
+                assert!(harm.refused > 500 / stride(), "{store}: {}", harm.refused);
             });
         }
     });

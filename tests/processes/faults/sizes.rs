@@ -46,7 +46,7 @@ fn a_pod_that_dies_while_it_leaves_holds_up_nobody_and_can_be_given_up() {
 #[test]
 fn payment_moves_to_some_of_the_pods_and_back() {
     let dir = scratch();
-    let plan = Plan::new(dir.path(), 4, &[]);
+    let plan = Plan::new(dir.path(), 4, &["--set=cluster.shards=8"]);
     let _pods = plan.start_all();
     // It does not lead the cluster group, so it has to ask how far the moves are.
     let say = |arguments: &[&str]| told(&mut plan.operate(3, arguments));

@@ -37,8 +37,10 @@ fn sell_during(plan: &Plan, during: impl FnOnce()) -> u64 {
                 }
             });
         }
-        during();
+        // The clients must also end after a failure, or the test would hang.
+        let ended = std::panic::catch_unwind(std::panic::AssertUnwindSafe(during));
         over.store(true, Ordering::Relaxed);
+        ended.unwrap_or_else(|panic| std::panic::resume_unwind(panic));
     });
     added.into_inner()
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use kassa_testkit::{PATIENCE, Plan, heavy_turn, kassa, scratch, told};
+use kassa_testkit::{PATIENCE, Plan, kassa, quiet_turn, scratch, told};
 use rustls::pki_types::{CertificateDer, ServerName, pem::PemObject};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
@@ -67,7 +67,7 @@ fn intrude(n: u64, port: u16, config: &Arc<ClientConfig>) {
 
 #[test]
 fn broken_handshakes_cost_a_pod_nothing_that_lasts() {
-    let _turn = heavy_turn();
+    let _turn = quiet_turn();
     let strangers = std::env::var("STRANGERS").map_or(STRANGERS, |text| text.parse().unwrap());
     let dir = scratch();
     let certificates = dir.path().join("tls");

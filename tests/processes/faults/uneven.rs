@@ -3,7 +3,7 @@
 use std::process::{Child, Stdio};
 
 use kassa_testkit::{
-    Plan, Process, ask, eventually, field, good, heavy_turn, kassa, output, scratch, spawn, told,
+    Plan, Process, ask, eventually, field, good, heavy_turn, is_long_run, kassa, output, scratch, spawn, told,
 };
 use serde_json::Value;
 
@@ -19,7 +19,13 @@ fn operator_url(plan: &Plan, pod: u16) -> String {
 
 fn begin_verify(plan: &Plan, asked: u16) -> Child {
     let mut command = kassa();
-    command.args(["verify", "--url", &url(plan, asked), "--orders", "3000"]);
+    command.args([
+        "verify",
+        "--url",
+        &url(plan, asked),
+        "--orders",
+        if is_long_run() { "3000" } else { "600" },
+    ]);
     spawn(command.stdout(Stdio::piped()))
 }
 

@@ -7,8 +7,8 @@ mod s3;
 mod stops;
 
 use kassa_testkit::{
-    KILLED, Plan, Process, ask, eventually, exchange, expect, field, files, good, kassa, limit_files, run,
-    scratch,
+    KILLED, Plan, Process, ask, eventually, exchange, expect, field, files, good, heavy_turn, kassa,
+    limit_files, run, scratch,
 };
 use serde_json::{Value, json};
 use std::fs;
@@ -429,6 +429,7 @@ fn a_trim_drops_only_what_the_backup_has() {
 
 #[test]
 fn the_backups_of_every_format_are_restored() {
+    let _turn = heavy_turn();
     let recorded = files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/backups"));
     assert!(!recorded.is_empty());
     for archive in recorded {

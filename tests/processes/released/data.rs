@@ -6,7 +6,7 @@ use crate::released::{purchases, readers};
 use kassa_contract::money::Money;
 use kassa_testkit::http::Response;
 use kassa_testkit::released::{Recorded, recorded};
-use kassa_testkit::{eventually_some, expect, heavy_turn, read, scratch};
+use kassa_testkit::{eventually_some, expect, quiet_turn, read, scratch};
 use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -24,7 +24,7 @@ pub const PROSE: [&str; 3] = ["msg", "detail", "title"];
 /// `ARCHIVE=502ec2a/killed` chooses the archives whose names contain that text.
 #[test]
 fn every_directory_opens_and_gives_its_answers() {
-    let _turn = heavy_turn();
+    let _turn = quiet_turn();
     let wanted = std::env::var("ARCHIVE").unwrap_or_default();
     let mut archives = recorded(".tar.gz");
     archives.retain(|archive| archive.name.contains(&wanted));

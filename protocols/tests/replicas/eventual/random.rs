@@ -8,7 +8,9 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-const SEEDS: u64 = 300;
+const SEEDS: u64 = 100;
+/// With `LONG` set, as in `.ci/long`.
+const SEEDS_LONG: u64 = 300;
 const STEPS: usize = 1_500;
 
 fn other(rng: &mut impl Rng, pods: &[PodId], than: PodId) -> PodId {
@@ -174,6 +176,7 @@ fn heal(world: &mut World, pods: &[PodId]) {
 fn replicas_agree_once_faults_end() {
     let seeds = match std::env::var("SEED") {
         Ok(seed) => seed.parse().map(|seed| seed..seed + 1).expect("SEED is a number"),
+        Err(_) if std::env::var_os("LONG").is_some() => 0..SEEDS_LONG,
         Err(_) => 0..SEEDS,
     };
     for seed in seeds {

@@ -30,8 +30,13 @@ fn commands_take_their_released_flags() {
         Some(usage) => requires_no_more(usage).err(),
         None => help_after(line).err(),
     };
+    // Releases share most lines, and each try starts processes.
+    let mut tried = BTreeSet::new();
     assert_kept("surface/commands.txt", |text| {
-        text.lines().filter_map(|line| Some(format!("{line}: {}", problem(line)?))).collect()
+        text.lines()
+            .filter(|line| tried.insert((*line).to_owned()))
+            .filter_map(|line| Some(format!("{line}: {}", problem(line)?)))
+            .collect()
     });
 }
 
@@ -92,5 +97,9 @@ fn keys_take_their_released_values() {
         let (key, value) = line.split_once('=').unwrap();
         Some(format!("{line}: {}", takes(key, value).err()?))
     };
-    assert_kept("surface/keys.txt", |text| text.lines().filter_map(problem).collect());
+    // Releases share most lines, and each try starts processes.
+    let mut tried = BTreeSet::new();
+    assert_kept("surface/keys.txt", |text| {
+        text.lines().filter(|line| tried.insert((*line).to_owned())).filter_map(problem).collect()
+    });
 }

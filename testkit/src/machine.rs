@@ -30,7 +30,8 @@ pub fn has_ipv6() -> bool {
     found
 }
 
-fn report_skip(why: &str) {
+/// Tells the user that the current test leaves checks out.
+pub fn report_skip(why: &str) {
     let test = std::thread::current();
     let line = format!("SKIPPED all or part of {}: {why}\n", test.name().unwrap_or("a test"));
     // libtest captures `eprintln!`, but not a write to the stream.

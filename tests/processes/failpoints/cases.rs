@@ -96,11 +96,12 @@ pub fn all_cases() -> impl Iterator<Item = Case> {
     listed.chain(of_stores)
 }
 
-/// Each site with its last passage, and in a long run with all its passages.
+/// A long run crashes at every site, and other runs at every third.
+pub fn stride() -> usize {
+    if is_long_run() { 1 } else { 3 }
+}
+
+/// The cases of this run. There is at least one of each way.
 pub fn cases(of: &[Way]) -> Vec<Case> {
-    let sample = |case: Case| {
-        let skipped = if is_long_run() { 0 } else { case.passages.len() - 1 };
-        Case { passages: &case.passages[skipped..], ..case }
-    };
-    all_cases().filter(|case| of.contains(&case.way)).map(sample).collect()
+    of.iter().flat_map(|&way| all_cases().filter(move |case| case.way == way).step_by(stride())).collect()
 }

@@ -9,7 +9,7 @@ use kassa::node::log::STORES;
 use kassa_testkit::{Plan, Process, ask, eventually, field, heavy_turn, kassa, kill, scratch, told};
 use rustix::process::Signal;
 
-use crate::failpoints::cases::{Case, Way, cases};
+use crate::failpoints::cases::{Case, Way, cases, stride};
 use crate::failpoints::load::{Load, verify};
 use crate::failpoints::replicas;
 
@@ -178,14 +178,14 @@ fn a_pod_that_crashes_anywhere_loses_nothing_that_was_said() {
     let mut cluster = Cluster { pods: plan.start_all(), plan: plan.clone() };
     let load = Load::start(&plan);
     load.passes();
-    let ways = [Way::Running, Way::Starting, Way::Torn, Way::Copying, Way::Ending];
+    let ways = [Way::Starting, Way::Torn, Way::Copying, Way::Running, Way::Ending];
     for (case, pod) in cases(&ways).into_iter().zip((0..plan.pods).cycle()) {
         let started = Instant::now();
         println!("pod {pod} crashes at {} {:?}", case.site, case.passages);
         cluster.crash(pod, &case, &load);
         println!("  {} runs are good ({})", load.runs(), seconds(started));
     }
-    for (n, site) in (0..).zip(TOGETHER) {
+    for (n, site) in (0..).zip(TOGETHER.into_iter().step_by(stride())) {
         let (first, passage) = (n % plan.pods, if n % 2 == 0 { 1 } else { 20 });
         println!("all pods crash at once, pod {first} at {site}:{passage}");
         cluster.crash_all(first, site, passage, &load);

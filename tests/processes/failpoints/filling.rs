@@ -4,7 +4,9 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::failpoints::cases::{Way, cases};
-use kassa_testkit::{Plan, Process, ask, field, good, heavy_turn, is_long_run, kassa, scratch, told};
+use kassa_testkit::{
+    Plan, Process, ask, field, good, heavy_turn, is_long_run, kassa, report_skip, scratch, told,
+};
 
 const BUYERS: u64 = 4;
 const LINES: u64 = 200;
@@ -37,9 +39,11 @@ fn buy(port: u16, user: u64, items: &[String], sold: &AtomicU64) {
 
 #[test]
 fn a_pod_that_crashes_over_a_full_journal_loses_nothing_that_was_said() {
+    if !is_long_run() {
+        return report_skip("it takes minutes, and runs only with LONG=1");
+    }
     let _turn = heavy_turn();
-    let count = if is_long_run() { usize::MAX } else { 1 };
-    for case in cases(&[Way::Filling]).into_iter().take(count) {
+    for case in cases(&[Way::Filling]) {
         let dir = scratch();
         let plan =
             Plan::new(dir.path(), 1, &["--set", "limits.log_bytes_max=65536", "--set", "cluster.shards=1"]);

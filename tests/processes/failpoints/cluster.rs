@@ -189,8 +189,9 @@ fn a_pod_that_crashes_anywhere_loses_nothing_that_was_said() {
         let (first, passage) = (n % plan.pods, if n % 2 == 0 { 1 } else { 20 });
         println!("all pods crash at once, pod {first} at {site}:{passage}");
         cluster.crash_all(first, site, passage, &load);
+        // `kassa verify` gives a request up in the end, so no request may wait through one outage after the other.
+        load.passes();
     }
-    load.passes();
     println!("{} runs are good", load.end());
     cluster.end();
     replicas::are_the_same(&plan);

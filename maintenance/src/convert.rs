@@ -30,6 +30,7 @@ use kassa_fabric::formed::Formed;
 use kassa_fabric::identity::Identity;
 use kassa_node::Node;
 use kassa_node::export::first_order_checkpoint;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::tables::State;
 use kassa_runtime::failpoint;
@@ -96,7 +97,7 @@ pub fn write(sources: &Sources, workspace: &Workspace) -> anyhow::Result<Totals>
     failpoint::hit("convert.begun");
     let (config, output) = (&sources.config, workspace.output());
     let formed = Formed::new(
-        config.first_pods().into_iter().map(|pod| (pod, Level::FIRST.tag(rand::random()))).collect(),
+        config.first_pods().into_iter().map(|pod| (pod, Level::FIRST.tag(rand::random()))).collect_tree(),
     );
     let blank = blank_node(config, &formed)?;
     let pods = formed.disks.keys().map(|&pod| Ok((pod, NewPod::create(&output, pod)?)));

@@ -14,6 +14,7 @@ use kassa_books::recovery::{self, Plan, Repairs};
 use kassa_contract::fail;
 use kassa_fabric::formed::Formed;
 use kassa_fabric::identity::Identity;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard};
 use kassa_protocols::timeline::{Conflict, Speaker};
 use kassa_runtime::clock;
@@ -125,7 +126,7 @@ fn new_disks(left: &[StoppedPod]) -> BTreeMap<PodId, Replacement> {
         let count = known(pod).max().unwrap_or_default() + 1;
         (pod, Replacement { disk: DiskId(rand::random()), count })
     };
-    pods.map(new).collect()
+    pods.map(new).collect_tree()
 }
 
 /// Copies each shard to its new pods in `data`, settles the books there, and gives the pods their identities.

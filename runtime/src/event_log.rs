@@ -1,6 +1,7 @@
 //! Logs changes of the pod's leadership and readiness, and slow rounds. Each event gets one line.
 
 use kassa_contract::status::{Status, WaitingStatus};
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -68,7 +69,7 @@ impl EventLog {
 
     fn warnings(&mut self, status: &Status) -> Vec<String> {
         let counted = status.waiting.iter().filter(|waiting| waiting.refilled_in_s.is_some());
-        let now = counted.clone().map(|waiting| (waiting.pod, waiting.held_up.clone())).collect();
+        let now = counted.clone().map(|waiting| (waiting.pod, waiting.held_up.clone())).collect_tree();
         let before = std::mem::replace(&mut self.waiting, now);
         let is_new = |waiting: &&WaitingStatus| before.get(&waiting.pod) != Some(&waiting.held_up);
         let was_too_wide = std::mem::replace(&mut self.too_wide, status.plan.too_wide());
@@ -82,7 +83,7 @@ impl EventLog {
             leads.entry(shard.module.clone()).or_default().insert(shard.shard);
         }
         let none = BTreeSet::new();
-        let modules: BTreeSet<&String> = leads.keys().chain(self.leads.keys()).collect();
+        let modules: BTreeSet<&String> = leads.keys().chain(self.leads.keys()).collect_tree();
         let mut lines = Vec::new();
         for module in modules {
             let now = leads.get(module).unwrap_or(&none);

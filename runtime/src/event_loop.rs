@@ -22,6 +22,7 @@ use kassa_contract::status::{Cost, LinkStatus, RefusedStatus, Status};
 use kassa_fabric::identity::{self, Identity};
 use kassa_fabric::{Admitted, Links, hello as refusal};
 use kassa_node::{ClientId, Input, Message, Node, Replace, Reply, Round, Waiting};
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{OpId, PodId};
 use kassa_protocols::time::{Span, Time};
 use kassa_protocols::timeline::Timelines;
@@ -170,7 +171,7 @@ impl EventLoop {
                 let waiting = self.links.waiting().into_iter();
                 let waiting =
                     waiting.map(|(pod, (disk, waited))| (pod, Waiting { disk, waited: span(waited) }));
-                self.step(now, Input::Waiting(waiting.collect()));
+                self.step(now, Input::Waiting(waiting.collect_tree()));
                 self.step(now, Input::WallClock(wall()));
             }
             match self.writer.poll() {
@@ -487,7 +488,7 @@ impl EventLoop {
         let origin = Origin {
             cluster: formed.as_ref().map(|formed| formed.cluster.to_string()).unwrap_or_default(),
             shards: node.shards,
-            settings: fixed.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
+            settings: fixed.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect_tree(),
         };
         let metrics = PodMetrics { node, status, origin, links, syncs, busy: self.busy };
         self.handle.board().publish(metrics);

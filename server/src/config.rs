@@ -18,6 +18,7 @@ pub use print::{print, print_in_effect};
 use clap::{CommandFactory, Parser};
 use kassa_api::access::has_token;
 use kassa_contract::fail::{Failure, usage};
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
@@ -87,7 +88,7 @@ impl Environment {
         let command = Config::command();
         let keys = command.get_arguments().filter_map(|key| key.get_long());
         let keys = keys.chain(retired::KEYS.map(|(key, _)| key));
-        let keys: BTreeMap<String, &str> = keys.map(|key| (variable(key), key)).collect();
+        let keys: BTreeMap<String, &str> = keys.map(|key| (variable(key), key)).collect_tree();
         let is_of_service =
             |name: &str| name.ends_with("_PORT") || OF_SERVICES.iter().any(|part| name.contains(part));
         let mut environment = Self::default();
@@ -239,7 +240,7 @@ impl Config {
     /// The pods that form the cluster.
     #[must_use]
     pub fn first_pods(&self) -> BTreeSet<PodId> {
-        self.peers.keys().copied().take(self.pods).collect()
+        self.peers.keys().copied().take(self.pods).collect_tree()
     }
 
     /// Every current or possible future pod, with its fabric address.

@@ -26,6 +26,7 @@ use kassa_api::{Front, Shop, port};
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use kassa_fabric::Network;
+use kassa_protocols::collect::CollectTree;
 use kassa_runtime::Handle;
 use kassa_runtime::clock::Clock;
 use kassa_runtime::failpoint;
@@ -94,7 +95,8 @@ fn raise_open_files() {
 }
 
 async fn serve(config: Config, limits: Limits, args: &ServeArgs) -> anyhow::Result<()> {
-    let mut peers: BTreeMap<_, _> = config.addresses().map(|(pod, address)| (pod, address.clone())).collect();
+    let mut peers: BTreeMap<_, _> =
+        config.addresses().map(|(pod, address)| (pod, address.clone())).collect_tree();
     let peer_address = peers.remove(&config.pod);
     let faults = Faults::none(peers.keys().copied(), Clock::start());
     if args.faults_from_stdin {

@@ -188,10 +188,12 @@ impl Plan {
     pub fn pods_by_module(&self) -> BTreeMap<Module, Vec<PodId>> {
         let pods = self.wanted_pods();
         let count = |some: Option<u8>| some.map_or(pods.len(), |some| usize::from(some).min(pods.len()));
-        BTreeMap::from([
+        [
             (Module::Payment, pods[..count(self.size.payment)].to_vec()),
             (Module::Stock, pods[pods.len() - count(self.size.stock)..].to_vec()),
-        ])
+        ]
+        .into_iter()
+        .collect_tree()
     }
 
     #[must_use]

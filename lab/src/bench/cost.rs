@@ -3,6 +3,7 @@
 use crate::http::Target;
 use crate::page::number::{float, short};
 use crate::status;
+use kassa_protocols::collect::CollectTree;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs::{read_dir, read_to_string};
@@ -103,7 +104,7 @@ impl Reading {
         let spent = |(name, us): (&String, &u64)| {
             (name.clone(), each(us.saturating_sub(*before.cpu_us.get(name).unwrap_or(&0))))
         };
-        let cpu_us: BTreeMap<String, f64> = self.cpu_us.iter().map(spent).collect();
+        let cpu_us: BTreeMap<String, f64> = self.cpu_us.iter().map(spent).collect_tree();
         Some(Cost { cpu_us_total: cpu_us.values().sum(), cpu_us, counts })
     }
 }

@@ -10,6 +10,7 @@ use crate::page::number::{float, short};
 use crate::page::plot::Band;
 use crate::page::table::Table;
 use crate::page::{Colour, Page, Tone};
+use kassa_protocols::collect::CollectTree;
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
@@ -79,7 +80,7 @@ fn wrong(all: &[Measured]) -> impl Iterator<Item = String> {
 
 /// The loads without faults.
 fn names(all: &[Measured]) -> impl Iterator<Item = &'static str> {
-    let names: BTreeSet<&str> = all.iter().flat_map(|one| one.runs.keys().copied()).collect();
+    let names: BTreeSet<&str> = all.iter().flat_map(|one| one.runs.keys().copied()).collect_tree();
     names.into_iter().filter(|name| *name != DEATH)
 }
 

@@ -2,6 +2,7 @@
 
 use super::axis::Axis;
 use super::{Colour, escape};
+use kassa_protocols::collect::CollectTree;
 use std::collections::BTreeSet;
 use std::fmt::{self, Write};
 
@@ -77,7 +78,7 @@ impl Plot {
     pub fn legend(&self) -> String {
         let lines = self.lines.iter().map(|line| ("line", line.colour, &line.name));
         let bands: BTreeSet<_> =
-            self.bands.iter().map(|band| ("box tint", band.colour, &band.name)).collect();
+            self.bands.iter().map(|band| ("box tint", band.colour, &band.name)).collect_tree();
         let mut text = String::from("<p class=\"legend\">");
         for (kind, colour, name) in lines.chain(bands) {
             let (class, name) = (colour.class(), escape(name));

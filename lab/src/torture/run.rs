@@ -18,6 +18,7 @@ use kassa_contract::exit::say;
 use kassa_contract::request::Outcome;
 use kassa_contract::{fail, print};
 use kassa_histories::findings::Book;
+use kassa_protocols::collect::CollectTree;
 use kassa_supervisor::prepared::{Prepare, Wanted};
 use std::cell::Cell;
 use std::rc::Rc;
@@ -273,7 +274,7 @@ impl Run<'_> {
         (report.checked.scenes, report.checked.histories) =
             (self.load.scenes.get(), self.load.checked.take());
         report.good = report.complete && report.findings.is_empty();
-        report.inconsistencies = report.books().into_iter().collect();
+        report.inconsistencies = report.books().into_iter().collect_tree();
         let page = self.cluster.data.join("torture.html");
         std::fs::write(&page, timeline::page(&report))
             .with_context(|| format!("cannot write {}", page.display()))?;

@@ -10,6 +10,7 @@ use kassa_e732328::modules as old;
 use kassa_e732328::modules::batch::{BatchRecord, Load, newest_covering};
 use kassa_e732328::shard::{Orders, Replayed};
 use kassa_e732328::tables::View;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Incarnation, OpId, ShardNo};
 use kassa_protocols::placement::shard_of;
 use kassa_protocols::tables::State;
@@ -257,7 +258,7 @@ fn same_keys<M: old::machine::Machine>(old: &Replayed<M>, new: &mut State) -> Re
 }
 
 fn ids<Id: Ord + From<String>>(stored: impl Iterator<Item = Id>, from_batches: &[u64]) -> BTreeSet<Id> {
-    stored.chain(from_batches.iter().map(|index| index.to_string().into())).collect()
+    stored.chain(from_batches.iter().map(|index| index.to_string().into())).collect_tree()
 }
 
 const fn is_of_orders(batch: &BatchRecord) -> bool {

@@ -7,6 +7,7 @@ use kassa_e732328::cluster::{Part, Settings, Source, Stopped};
 use kassa_e732328::ids as old;
 use kassa_fabric::formed::Formed;
 use kassa_fabric::identity::Identity;
+use kassa_protocols::collect::CollectTree;
 use kassa_server::config::Config;
 use kassa_server::release::{self, OtherRelease};
 use std::collections::BTreeMap;
@@ -54,7 +55,7 @@ impl Sources {
                 .replaced
                 .iter()
                 .map(|(pod, new)| (old::PodId(pod.0), new.count))
-                .collect(),
+                .collect_tree(),
         };
         let stopped = Stopped::inspect(settings, members.iter().map(source).collect()).map_err(failure)?;
         let mut note = format!("Converted from cluster {} of release e732328.\n", first.formed.cluster);
@@ -113,7 +114,7 @@ fn members(dirs: &[PathBuf]) -> Result<Vec<Member<'_>>, Failure> {
 }
 
 fn settings(member: &Member<'_>) -> Result<Settings, Failure> {
-    let fixed: BTreeMap<&str, &str> = member.identity.fixed.iter().collect();
+    let fixed: BTreeMap<&str, &str> = member.identity.fixed.iter().collect_tree();
     let number = |name: &str| {
         let lacking =
             || unreadable(member.dir, &format!("the identity in {} lacks `{name}`", member.dir.display()));

@@ -8,6 +8,7 @@ use kassa_contract::request::Answer;
 use kassa_e732328::ids as old_ids;
 use kassa_e732328::modules as old;
 use kassa_e732328::shard::{Orders, Replayed};
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Ballot, Incarnation, Module, OpId, PodId, Shard, ShardNo, TxnId};
 use kassa_protocols::tables::State;
 use kassa_protocols::time::ShardTime;
@@ -117,7 +118,7 @@ fn cart(set: &old::order::OrderSet) -> Vec<(OpId, Operation)> {
         return Vec::new();
     };
     let left: BTreeMap<old_ids::OpId, u64> =
-        cart.chunks.iter().map(|chunk| (chunk.id, chunk.units)).collect();
+        cart.chunks.iter().map(|chunk| (chunk.id, chunk.units)).collect_tree();
     let left = |id: old_ids::OpId| left.get(&id).copied().unwrap_or_default();
     let edits = set.edits().map(|(id, edit)| {
         let change = match &edit.change {

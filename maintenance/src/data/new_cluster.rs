@@ -11,6 +11,7 @@ use kassa_fabric::formed::Formed;
 use kassa_fabric::identity::Identity;
 use kassa_node::Node;
 use kassa_node::export::first_order_checkpoint;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::tables::{Change, Disk, Scanned};
 use kassa_protocols::time::{ShardTime, Time};
@@ -42,7 +43,7 @@ struct Stores {
 
 fn formed(config: &Config, seed: u128) -> Formed {
     let disk = |pod: PodId| (pod, Level::LEDGER.tag(xxh3_128_with_seed(&seed.to_be_bytes(), pod.0.into())));
-    Formed::new(config.first_pods().into_iter().map(disk).collect())
+    Formed::new(config.first_pods().into_iter().map(disk).collect_tree())
 }
 
 /// A node of this cluster without data, which can say where each shard belongs.

@@ -6,6 +6,7 @@ use kassa_fabric::formed::Formed;
 use kassa_fabric::hello::Terms;
 use kassa_fabric::identity::Identity;
 use kassa_node::Node;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{PodId, Shard};
 use kassa_runtime::clock::Clock;
 use kassa_runtime::recovered::Recovered;
@@ -86,7 +87,7 @@ pub fn newest_plan(pods: &[PathBuf]) -> Option<PlanStatus> {
 /// # Errors
 /// If this build accepts no such configuration.
 pub fn config(dir: &Path, pod: PodId, fixed: &Terms, formed: &Formed) -> anyhow::Result<Config> {
-    let peers: BTreeSet<&PodId> = formed.disks.keys().chain(formed.replaced.keys()).collect();
+    let peers: BTreeSet<&PodId> = formed.disks.keys().chain(formed.replaced.keys()).collect_tree();
     let peers: Vec<String> = peers.into_iter().map(|pod| format!("{}=127.0.0.1:1", pod.0)).collect();
     let (pod, peers, data) = (pod.0.to_string(), peers.join(","), dir.display().to_string());
     let own = [("pod", &*pod), ("peers", &*peers), ("data", &*data)];

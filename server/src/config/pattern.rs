@@ -3,6 +3,7 @@
 //! The pattern has no key of its own, since a pod that goes back to release 0.1.0 would refuse that key.
 
 use super::parsers::PODS_MAX;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ pub fn further_peers(statefulset: &str, listed: &BTreeMap<PodId, String>) -> BTr
     let Some((&last, address)) = listed.last_key_value() else { return BTreeMap::new() };
     let rest = address.strip_prefix(&host(last)).filter(|rest| rest.starts_with(['.', ':']));
     let pattern = rest.filter(|rest| listed.iter().all(|(&pod, address)| *address == host(pod) + rest));
-    (last.0 + 1..PODS_MAX).map(PodId).filter_map(|pod| Some((pod, host(pod) + pattern?))).collect()
+    (last.0 + 1..PODS_MAX).map(PodId).filter_map(|pod| Some((pod, host(pod) + pattern?))).collect_tree()
 }
 
 #[cfg(test)]

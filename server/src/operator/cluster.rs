@@ -13,6 +13,7 @@ use kassa_api::trace_sampler::SampledRequest;
 use kassa_contract::level::Level;
 use kassa_node::Node;
 use kassa_node::lookup::{Entity, Located};
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{DiskId, PodId};
 use kassa_protocols::time::Time;
 use kassa_runtime::clock::wall_us;
@@ -173,7 +174,7 @@ impl Cluster {
     /// Tells `pods` to mark their disks with `level`. Returns the disks of the pods that confirmed.
     pub async fn mark(&self, pods: &[PodId], level: Level) -> BTreeMap<PodId, DiskId> {
         let mark = async |&pod| Some((pod, self.ask(pod, &Question::Mark(level)).await?));
-        join_all(pods.iter().map(mark)).await.into_iter().flatten().collect()
+        join_all(pods.iter().map(mark)).await.into_iter().flatten().collect_tree()
     }
 
     /// Tells the `marked` pods to raise the level, which the leader of the cluster group does. Gives whether all of them

@@ -5,6 +5,7 @@ use kassa_contract::ledger::LedgerTime;
 use kassa_contract::level::{Build, Level};
 use kassa_contract::status::{LinkStatus, Status};
 use kassa_node::counts::Histogram;
+use kassa_protocols::collect::CollectTree;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -132,7 +133,7 @@ pub fn last_backup(reports: &[Report]) -> Option<String> {
 pub fn silent(statuses: &[&Status]) -> BTreeSet<u8> {
     let Some(Status { peers, plan, .. }) = planner(statuses) else { return BTreeSet::new() };
     let known = peers.iter().map(|peer| peer.pod).chain(0..plan.pods).filter(|&pod| plan.is_needed(pod));
-    known.filter(|&pod| statuses.iter().all(|status| status.pod != pod)).collect()
+    known.filter(|&pod| statuses.iter().all(|status| status.pod != pod)).collect_tree()
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use super::metrics::Sources;
 use super::process;
 use super::report::{Contact, Disk, HISTORY_S, Report, Sales, Usage};
 use kassa_api::trace_sampler::is_failure;
+use kassa_protocols::collect::CollectTree;
 use kassa_runtime::clock::{span, wall_us};
 use kassa_runtime::faults::SlowDisk;
 use parking_lot::Mutex;
@@ -122,7 +123,12 @@ impl Vitals {
             status: figures.status.clone(),
             links: figures.links.clone(),
             lag: figures.node.lag.values().copied().max().unwrap_or_default(),
-            settings: self.settings.clone().into_iter().chain([("api.tokens".to_owned(), tokens)]).collect(),
+            settings: self
+                .settings
+                .clone()
+                .into_iter()
+                .chain([("api.tokens".to_owned(), tokens)])
+                .collect_tree(),
             token_problem: grants.and_then(|grants| grants.problem),
             disk: self.disk(),
             memory: Usage {
@@ -140,7 +146,7 @@ impl Vitals {
                 .lock()
                 .range(now_s.saturating_sub(seconds)..)
                 .map(|(&at, &it)| (at, it))
-                .collect(),
+                .collect_tree(),
             contact: Some(self.contact.clone()),
         })
     }

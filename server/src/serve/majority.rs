@@ -9,6 +9,7 @@
 
 use crate::operator::Cluster;
 use futures_util::future::join_all;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
 use kassa_runtime::Handle;
 use kassa_runtime::metrics::PodMetrics;
@@ -53,7 +54,7 @@ pub async fn depends_on_this_pod(handle: &Handle, cluster: &Cluster, stopped: St
     let look = async |pod, up| (pod, look_at(PodId(pod), up, &figures, cluster).await);
     let peers = join_all(status.peers.iter().map(|peer| look(peer.pod, peer.up))).await;
     let shards = status.shards.iter().map(|shard| &shard.replicas[..]);
-    reason(status.pod, shards, &peers.into_iter().collect(), stopped)
+    reason(status.pod, shards, &peers.into_iter().collect_tree(), stopped)
 }
 
 async fn look_at(pod: PodId, up: bool, figures: &PodMetrics, cluster: &Cluster) -> Peer {

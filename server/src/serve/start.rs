@@ -22,6 +22,7 @@ use kassa_fabric::hello::{Hello, Refusal};
 use kassa_fabric::identity::{self, Identity};
 use kassa_fabric::meeting::meet;
 use kassa_fabric::roll_call::{Heard, RollCall};
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::timeline::Timelines;
 use kassa_runtime::Handle;
@@ -114,7 +115,7 @@ impl Start {
     async fn form(&self, hello: &Hello, identity: &mut Identity) -> anyhow::Result<Formed> {
         let config = &self.config;
         let forming = Forming::new(hello.clone(), config.first_pods(), replace_lost_after(config))
-            .sparing(config.further_peers.keys().copied().collect());
+            .sparing(config.further_peers.keys().copied().collect_tree());
         let formed = meet(&self.fabric, forming, self.network.clone(), report(&self.handle)).await;
         identity.formed = Some(formed.clone());
         identity.persist(&config.data).map_err(identity_failure)?;

@@ -52,6 +52,13 @@ fn back_off(first: Span, most: Span, repeats: u32) -> Span {
     Span(first.0.saturating_mul(times)).min(most)
 }
 
+impl<A> Default for Courier<A> {
+    /// A courier that sends all deliveries for a stock shard in one message.
+    fn default() -> Self {
+        Self::new(usize::MAX)
+    }
+}
+
 impl<A> Courier<A> {
     #[must_use]
     pub const fn new(message_bytes: usize) -> Self {

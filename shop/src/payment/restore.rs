@@ -70,7 +70,8 @@ impl Payments {
     /// Refunds the prepayment for a cart that no longer exists, as `cancel` does. Returns whether anything was
     /// refunded.
     pub fn return_prepayment(&mut self, state: &mut State, cart: &CartRef) -> bool {
-        self.is_prepaid(state, cart) && matches!(self.cancel(state, OpId(0), cart), Ok(Outcome::Done(_)))
+        self.is_prepaid(state, cart)
+            && matches!(self.cancel(state, OpId(0), cart), Ok(Outcome::Done(_)) | Err(Outcome::Done(_)))
     }
 
     pub fn forget_cart(state: &mut State, cart: &CartRef) {

@@ -3,6 +3,7 @@
 use super::kind::{Finding, Kind};
 use crate::operator::report::planner;
 use kassa_contract::status::{Status, WaitingStatus};
+use kassa_protocols::collect::CollectTree;
 use std::collections::BTreeMap;
 
 /// A certificate that expires in fewer days causes a finding.
@@ -88,7 +89,8 @@ fn refills(statuses: &[&Status]) -> Vec<String> {
 /// Pods whose disks may not be used.
 fn refused(statuses: &[&Status]) -> Vec<String> {
     let refused = statuses.iter().flat_map(|status| &status.refused);
-    let refused: BTreeMap<u8, &str> = refused.map(|refused| (refused.pod, refused.why.as_str())).collect();
+    let refused: BTreeMap<u8, &str> =
+        refused.map(|refused| (refused.pod, refused.why.as_str())).collect_tree();
     refused.iter().map(|(pod, why)| format!("pod {pod} is refused: {why}")).collect()
 }
 

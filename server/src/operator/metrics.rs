@@ -43,7 +43,11 @@ impl Collector for Sources {
         let level_max = u32::from(build.level_max.0);
         page.value("kassa_build_level_max", "The highest cluster level that this build supports", level_max);
         let ready = u32::from(self.handle.ready().is_ok());
-        page.value("kassa_ready", "Whether this pod can answer: 1, or 0 and /readyz says why not", ready);
+        page.value(
+            "kassa_ready",
+            "1 if this pod is ready for requests. Otherwise 0, and /readyz gives the reason",
+            ready,
+        );
         self.shops(page);
         // These metrics exist only once the event loop runs.
         if let Some((published, figures)) = self.handle.board().newest() {
@@ -80,22 +84,22 @@ impl Sources {
         let of = |(route, code), count| ([label("route", route), label("code", code)].concat(), count);
         page.values(
             "kassa_http_requests_total",
-            "Requests of shops, by path and status",
+            "Requests from shops, by route and status",
             counts.requests.into_iter().map(|(asked, count)| of(asked, count)),
         );
         page.histograms(
             "kassa_http_request_duration_seconds",
-            "From a request's head to its answer",
+            "Time from receiving a request's headers to answering it",
             counts.durations.into_iter().map(|(route, took)| (label("route", route), took)),
         );
         page.values(
             "kassa_http_requests_rejected_total",
-            "Requests of shops of which nothing was done, by what was lacking",
+            "Requests that were rejected because the pod was overloaded or unavailable",
             counts.rejected.map(|(why, count)| (label("reason", why), count)),
         );
         page.value(
             "kassa_http_requests_in_progress",
-            "Requests of shops that wait for their turn or their outcome",
+            "Requests from shops that are queued or being served",
             self.shop.crowd().0,
         );
     }
@@ -108,17 +112,17 @@ impl Sources {
         ];
         page.values(
             "kassa_queue_length",
-            "Requests that wait for their turn, events for the event loop, checkouts for units",
+            "Requests waiting for their turn, events waiting for the event loop, and checkouts waiting for units",
             queues.map(|(queue, length)| (label("queue", queue), length)),
         );
         page.value(
             "kassa_event_loop_busy_seconds_total",
-            "Time in which the event loop was at work: one second a second is all it has",
+            "Time that the event loop spent working. A rate of 1 means that the loop is saturated",
             figures.busy.as_secs_f64(),
         );
         page.value(
             "kassa_event_loop_silence_seconds",
-            "Since the event loop last gave a sign: it does so several times a second, unless its disk hangs",
+            "Time since the event loop last updated its metrics. A growing value usually means a hanging disk",
             silence.as_secs_f64(),
         );
         page.histograms(
@@ -126,18 +130,22 @@ impl Sources {
             "Writes that were forced to the disk",
             figures.syncs.iter().map(|(store, took)| (label("store", store), *took)),
         );
-        page.value("kassa_log_bytes", "Log that no checkpoint covers yet", figures.node.log_bytes);
-        page.value("kassa_peer_sent_bytes_total", "Sent to other pods", figures.status.cost.sent_bytes);
+        page.value(
+            "kassa_log_bytes",
+            "Size of the write-ahead log that no checkpoint covers yet",
+            figures.node.log_bytes,
+        );
+        page.value("kassa_peer_sent_bytes_total", "Bytes sent to other pods", figures.status.cost.sent_bytes);
     }
 
     fn disk(&self, page: &mut Page<'_>) {
         page.values(
             "kassa_store_bytes",
-            "What each store takes on the disk: journals and tables",
+            "Disk space of each store, with its journals and tables",
             process::store_bytes(&self.data).into_iter().map(|(store, bytes)| (label("store", store), bytes)),
         );
         if let Some((free, size)) = process::disk_bytes(&self.data) {
-            page.value("kassa_disk_free_bytes", "Free on the disk that holds the data", free);
+            page.value("kassa_disk_free_bytes", "Free space on the disk that holds the data", free);
             page.value("kassa_disk_size_bytes", "Size of the disk that holds the data", size);
         }
     }
@@ -154,7 +162,7 @@ impl Sources {
         }
         page.value("process_open_fds", "Open file descriptors", open);
         page.value("process_max_fds", "Most file descriptors that may be open", most);
-        page.value("process_start_time_seconds", "When it started, in seconds since 1970", started);
+        page.value("process_start_time_seconds", "When the process started, in seconds since 1970", started);
     }
 }
 
@@ -174,13 +182,17 @@ fn checkouts(page: &mut Page<'_>, figures: &PodMetrics, answers: Histogram) {
         outcomes.map(|(outcome, count)| (label("outcome", outcome), count)),
     );
     let sold: f64 = counts.sold.to_string().parse().unwrap_or_default();
-    page.value("kassa_sold_total", "The amount of the checkouts that this pod has committed, rounded", sold);
-    page.value("kassa_ledger_bytes", "The ledger entries of all replicas on this pod", node.ledger_bytes);
+    page.value("kassa_sold_total", "Money taken in the checkouts that this pod has committed, rounded", sold);
+    page.value(
+        "kassa_ledger_bytes",
+        "Size of the ledger entries of all replicas on this pod",
+        node.ledger_bytes,
+    );
     if node.may_keep_ledger && figures.status.level >= Level::LEDGER {
         let reached = Duration::from_millis(figures.status.backup_ms.unwrap_or_default()).as_secs_f64();
         page.value(
             "kassa_backup_timestamp_seconds",
-            "The time that the last backup has reached, or 0",
+            "The latest time that the backup covers, or 0 if the backup is missing or damaged",
             reached,
         );
     }
@@ -192,17 +204,17 @@ fn checkouts(page: &mut Page<'_>, figures: &PodMetrics, answers: Histogram) {
     let stages = [("reserve", counts.reserve), ("charge", counts.charge), ("answer", answers)];
     page.histograms(
         "kassa_checkout_stage_duration_seconds",
-        "Setting units aside, charging, and passing the answer on",
+        "Time that checkouts take to reserve units, to charge, and to pass the answer on",
         stages.map(|(stage, took)| (label("stage", stage), took)),
     );
     page.value(
         "kassa_reservations",
-        "Checkouts for which shards that this pod leads have units set aside",
+        "Open reservations in the stock shards that this pod leads",
         node.reservations,
     );
     page.value(
         "kassa_oldest_reservation_age_seconds",
-        "For how long the oldest of them has had them",
+        "Age of the oldest open reservation in the stock shards that this pod leads",
         Duration::from_micros(node.oldest_reservation.0).as_secs_f64(),
     );
 }
@@ -227,12 +239,12 @@ fn shards(page: &mut Page<'_>, figures: &PodMetrics) {
     page.values("kassa_shards_led", "Shards that this pod leads", of(|shard, pod| shard.leader == Some(pod)));
     page.values(
         "kassa_shards_without_leader",
-        "Shards held here of which this pod knows no leader: nobody buys what they hold",
+        "Shards on this pod that have no known leader, and so cannot sell",
         of(|shard, _| shard.leader.is_none()),
     );
     page.values(
         "kassa_elections_total",
-        "How often this pod came to lead a shard",
+        "How often this pod became the leader of a shard",
         node.counts.elections().map(|(module, count)| (label("module", module), count)),
     );
     page.values(
@@ -242,11 +254,11 @@ fn shards(page: &mut Page<'_>, figures: &PodMetrics) {
     );
     page.values(
         "kassa_replica_lag_entries",
-        "What the replica here that is furthest behind its leader lacks",
+        "Log entries that this pod's slowest replica lacks",
         node.lag.iter().map(|(module, entries)| (label("module", module), *entries)),
     );
     let up = status.peers.iter().filter(|peer| peer.up).count();
-    page.value("kassa_pods_wanted", "Pods that are to hold data", u32::from(status.plan.pods));
+    page.value("kassa_pods_wanted", "The desired number of pods", u32::from(status.plan.pods));
     page.value("kassa_peers", "Other pods of the cluster", status.peers.len());
     page.value("kassa_peers_connected", "Other pods to which there is a link", up);
     page.value(
@@ -257,12 +269,12 @@ fn shards(page: &mut Page<'_>, figures: &PodMetrics) {
     if let Some(certificate) = &status.certificate {
         page.value(
             "kassa_certificate_expiry_timestamp_seconds",
-            "When the certificate of this pod's links ends, in seconds since 1970",
+            "When this pod's certificate or an intermediate CA expires, in seconds since 1970",
             certificate.expires_at_s,
         );
         page.value(
             "kassa_certificate_files_rejected",
-            "Whether there are newer certificate files that cannot be used: 1, and the log says why",
+            "1 if new certificate files cannot be used. The log gives the reason",
             u32::from(certificate.problem.is_some()),
         );
     }

@@ -1,4 +1,5 @@
-//! What a batch of items and a batch of customers have in common: their adjustments, and their outcome.
+//! The code that imports of items and of customers share: it builds adjustments, and records the outcome of a batch of
+//! rows.
 //!
 //! The import's name is the id of each row's adjustment, so the cluster applies each count and balance once, however often the
 //! command runs. An id that came from the file's content would change when somebody corrects one row, and the rerun would then
@@ -11,7 +12,8 @@ use super::rows::Row;
 use kassa_contract::text::escape;
 use serde_json::{Value, json};
 
-/// The reason is part of an adjustment's identity. If it ever changed, a rerun would be refused with `id_reused`.
+/// The reason given in every adjustment. Never change it: the cluster compares a repeated adjustment with the first,
+/// and would refuse a rerun with `id_reused`.
 const REASON: &str = "import";
 
 #[derive(Clone, Debug)]
@@ -20,7 +22,7 @@ pub struct Import {
     pub name: String,
 }
 
-/// What became of the rows of one batch.
+/// The results of sending one batch of rows.
 #[derive(Default)]
 pub struct Outcome {
     pub written: usize,

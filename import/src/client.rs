@@ -16,7 +16,7 @@ const POLICY: Policy = Policy {
     pause_min: Duration::from_millis(20),
     pause_max: Duration::from_secs(1),
 };
-/// Pods and nginx take 8 KiB, and nginx counts the whole request line.
+/// The longest URI to send. Pods and nginx accept 8 KiB, but nginx also counts the rest of the request line.
 const URI_BYTES_MAX: usize = 8000;
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
 
@@ -27,7 +27,7 @@ pub struct Client {
     writes: u64,
 }
 
-/// A row of a bulk request that had no effect.
+/// A row that the cluster has refused, with the reason.
 pub struct Refusal {
     pub id: String,
     pub code: String,
@@ -42,7 +42,7 @@ impl Refusal {
 
 /// An item or a customer, as the cluster has it.
 pub struct Account {
-    /// The price, or the balance.
+    /// An item's price, or a customer's balance.
     pub amount: String,
     pub version: u64,
 }
@@ -53,7 +53,8 @@ impl Client {
         Self { repeater: Repeater::new(targets, number, POLICY), key_prefix, writes: 0 }
     }
 
-    /// Posts rows that name their account in `id_field`. Each row that is not among the refusals is done.
+    /// Posts rows in one bulk request, and returns the refused ones. All others have succeeded. `id_field` is the JSON
+    /// field that has a row's id.
     pub async fn write(
         &mut self,
         path: &str,
@@ -77,7 +78,7 @@ impl Client {
         refused.iter().map(|row| Refusal::new(text(&row[id_field])?, &row["problem"])).collect()
     }
 
-    /// The accounts of those among at most 128 rows that exist in the list at `path`, by their ids.
+    /// Looks up the accounts of at most 128 rows at `path`. Returns the accounts that exist, by id.
     pub async fn accounts(
         &mut self,
         path: &str,
@@ -108,7 +109,7 @@ impl Client {
         Ok(accounts)
     }
 
-    /// The delta of an account's adjustment, if it has one of that id.
+    /// Fetches the delta of the account's adjustment `id`. `None` if there is no such adjustment.
     pub async fn adjustment(
         &mut self,
         path: &str,
@@ -119,7 +120,7 @@ impl Client {
         if answer.status == 404 { Ok(None) } else { text(&parse(&answer)?["delta"]).map(Some) }
     }
 
-    /// Makes one adjustment, or gives its refusal.
+    /// Sends one adjustment. Returns the refusal, or `None` on success.
     pub async fn adjust(
         &mut self,
         path: &str,
@@ -150,7 +151,8 @@ fn adjustment_path(path: &str, account: &str, id: &str) -> String {
     format!("{path}/{account}/adjustments/{id}")
 }
 
-/// Answers write money as [`Money`] displays it. A balance may have more digits than [`Money::parse`] takes.
+/// Whether an amount in the cluster's answer equals `amount`. The two are compared as text, because a balance may have
+/// more digits than [`Money::parse`] accepts.
 pub fn is_amount(answered: &str, amount: Money) -> bool {
     answered == amount.to_string()
 }

@@ -31,8 +31,8 @@ pub async fn open(import: &Import, client: &mut Client, batch: &[Row]) -> anyhow
     Ok(outcome)
 }
 
-/// Returns a message if an existing customer's balance contradicts the row. If this import opened the customer, the opening
-/// balance counts too, because the customer may have spent money since.
+/// Returns a message if an existing customer's balance contradicts the row. There is no contradiction if an earlier run
+/// of this import gave the customer the row's balance, because the customer may have spent money since.
 async fn disagreement(
     import: &Import,
     client: &mut Client,

@@ -20,12 +20,13 @@ const OTHER_FORMATS: [(&[u8], &str); 6] = [
 #[derive(Clone, Copy, Debug)]
 pub struct Decoder {
     encoding: &'static Encoding,
-    /// The file is not Unicode and names no encoding. It is taken for Windows-1252, but any other code page would decode too.
+    /// Whether Windows-1252 was assumed, because the file is not Unicode and the user named no encoding. A wrong guess
+    /// causes no decoding error.
     pub is_guess: bool,
 }
 
 impl Decoder {
-    /// A byte order mark takes precedence over the `named` encoding.
+    /// Detects the file's encoding. A byte order mark takes precedence over the encoding `named` by `--encoding`.
     pub fn detect(source: &mut (impl Read + Seek), named: Option<&'static Encoding>) -> Result<Self, Fault> {
         let mut start = Vec::new();
         source.rewind()?;
@@ -41,14 +42,14 @@ impl Decoder {
         })
     }
 
-    /// The whole file as UTF-8, without a byte order mark. Bytes that are no character become U+FFFD.
+    /// Reads the whole file as UTF-8, without a byte order mark. Invalid bytes become U+FFFD.
     pub fn decode<'a>(self, source: &'a mut (impl Read + Seek)) -> io::Result<Box<dyn Read + 'a>> {
         source.rewind()?;
         Ok(Box::new(DecodeReaderBytesBuilder::new().encoding(Some(self.encoding)).build(source)))
     }
 }
 
-/// In UTF-16, every other byte of ASCII text is zero.
+/// Detects UTF-16 without a byte order mark, by the zero in every other byte of ASCII text.
 fn unmarked_utf16(start: &[u8]) -> Option<&'static Encoding> {
     let zeros_from = |first| start.iter().skip(first).step_by(2).filter(|byte| **byte == 0).count();
     let (even, odd) = (zeros_from(0), zeros_from(1));

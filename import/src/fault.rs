@@ -1,4 +1,4 @@
-//! What is wrong with a file, and where.
+//! The errors found in a file, each with its row and column if known.
 
 use kassa_contract::text::escape;
 use std::{fmt, io};
@@ -98,7 +98,7 @@ pub fn quote(text: &str) -> String {
     }
 }
 
-/// "1 item", "2 items".
+/// Formats a count with its noun, as in "1 item" or "2 items".
 pub fn counted(count: u64, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }

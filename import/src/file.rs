@@ -18,7 +18,7 @@ pub fn read(bytes: &[u8], options: &Options) -> Result<(Kind, Vec<Row>), Faults>
     Ok((file.kind(), rows))
 }
 
-/// A file without a fault, or one whose bad rows are skipped.
+/// A file that is ready for import: it has no faults, or its bad rows will be skipped.
 pub struct Checked<'a, R> {
     source: R,
     decoder: Decoder,
@@ -31,7 +31,7 @@ pub struct Checked<'a, R> {
     pub notes: Vec<String>,
 }
 
-/// Why nothing of a file is imported.
+/// The faults for which a whole file is rejected.
 pub struct Rejection {
     pub faults: Faults,
     /// Only some rows have faults, so `--skip-bad-rows` would help.
@@ -44,7 +44,7 @@ impl From<Fault> for Rejection {
     }
 }
 
-/// What one pass over a file has found.
+/// The result of one pass over a file.
 struct Pass {
     good_rows: u64,
     bad_rows: u64,
@@ -92,7 +92,8 @@ impl<'a, R: Read + Seek> Checked<'a, R> {
         self.reading.header.kind
     }
 
-    /// Reads the file again. That fails only if the source does.
+    /// Reads the file again, and yields its good rows. The rows were checked before, so only a read error can cause a
+    /// fault.
     pub fn rows(&mut self) -> Result<impl Iterator<Item = Result<Row, Fault>>, Fault> {
         let (mut reader, has_bad_rows) = (RowReader::new(&self.reading), self.bad_rows > 0);
         let records = Records::new(self.decoder.decode(&mut self.source)?, self.reading.header.separator);

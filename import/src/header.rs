@@ -9,17 +9,17 @@ use kassa_client::csv;
 use std::io::{Read, Seek};
 
 const SEPARATORS: [u8; 4] = *b",;\t|";
-/// Titles and notes may stand above the header.
+/// How many rows are searched for the header, since titles and notes may come before it.
 const ROWS_SEARCHED: usize = 100;
 /// How many of a file's column names a message lists.
 const NAMES_SHOWN_MAX: usize = 12;
 /// Shopify's old and new name for the column that the variants of a product share.
 const HANDLE: &[&str] = &["Handle", "URL handle"];
-/// The columns of `kassa export` before `id_check`, which is the last one. The exports of 0.2.0 have only these.
+/// The columns that `kassa export` writes, except the last one, `id_check`. Exports of release 0.2.0 lack that column.
 const EXPORTED_ITEMS: &[&str] = csv::ITEMS.split_at(csv::ITEMS.len() - 1).0;
 const EXPORTED_CUSTOMERS: &[&str] = csv::CUSTOMERS.split_at(csv::CUSTOMERS.len() - 1).0;
 
-/// What a file's rows are.
+/// Whether a file lists items or customers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     Items,
@@ -34,7 +34,7 @@ impl Kind {
         }
     }
 
-    /// The id, the amount, and the count if there is one.
+    /// The fields of a row, in this order: the id, the amount of money and, for items, the stock.
     const fn fields(self) -> &'static [Field] {
         match self {
             Self::Items => &[Field::Sku, Field::Price, Field::Stock],
@@ -56,7 +56,7 @@ struct Layout {
     kind: Kind,
     /// A header is of this layout only if it has all of these columns.
     marks: &'static [&'static str],
-    /// The column of each of [`Kind::fields`].
+    /// The column name for each field, in the order of [`Kind::fields`].
     names: &'static [&'static str],
 }
 
@@ -88,7 +88,7 @@ const LAYOUTS: [Layout; 9] = {
         Layout { format: Plain, kind: Items, marks: &[], names: &["sku", "price", "stock"] },
         Layout { format: Plain, kind: Items, marks: &["on_hand"], names: &["sku", "price", "on_hand"] },
         Layout { format: Plain, kind: Customers, marks: &[], names: &["customer", "balance"] },
-        // Shopify does not require a column of SKUs.
+        // A Shopify file may have no column of SKUs, so also recognize it by its handle and its price.
         Layout {
             format: Shopify,
             kind: Items,
@@ -123,26 +123,27 @@ pub struct Header {
     pub columns: Vec<Column>,
     pub format: Format,
     pub kind: Kind,
-    /// The column of ids. If all ids are made from handles, this is the handle's column.
+    /// The column of ids. If `--ids-from-handles` makes all ids, this is the same column as `handle`.
     pub id: Column,
-    /// The price, or the balance.
+    /// The column of the items' prices or the customers' balances.
     pub amount: Option<Column>,
     pub stock: Option<Column>,
-    /// WooCommerce's column that tells parents from products.
+    /// The index of WooCommerce's "Type" column, which marks the parent products that only group others.
     pub product_type: Option<usize>,
-    /// Shopify's name for a product.
+    /// The column of Shopify's handle, a product's unique name that all its variants share.
     pub handle: Option<Column>,
     pub id_check: Option<Column>,
-    /// The version that an item had when `kassa export` wrote its count.
+    /// The column with the version that each item had when `kassa export` wrote the file.
     pub version: Option<Column>,
-    /// The header is exactly as `kassa export` of 0.2.0 wrote it, so each id is as the cluster has it, also with spaces around it.
+    /// Whether the header is exactly as `kassa export` of release 0.2.0 wrote it. If so, ids are taken verbatim,
+    /// including any spaces around them.
     pub is_untouched_export: bool,
     /// The file has columns that are not read.
     has_others: bool,
 }
 
 impl Header {
-    /// The header is the first row that has the most known columns, under any separator.
+    /// Finds the header: tries each separator on the first rows, and picks the row with the most known column names.
     pub fn find(source: &mut (impl Read + Seek), decoder: Decoder, options: &Options) -> Result<Self, Fault> {
         let mut best: Option<Candidate> = None;
         for separator in SEPARATORS {
@@ -171,7 +172,8 @@ impl Header {
         self.columns.iter().filter(move |column| !read.contains(&Some(column.index))).cloned()
     }
 
-    /// Removes the apostrophe by which an export keeps a spreadsheet from taking text for a formula or a number.
+    /// Removes the leading apostrophe that an export adds so that spreadsheets do not read text as a formula or a
+    /// number.
     pub fn unescape<'c>(&self, cell: &'c str) -> &'c str {
         let is_formula = |rest: &&str| rest.starts_with(['=', '+', '-', '@']);
         let is_number = |rest: &&str| rest.starts_with(|c: char| c.is_ascii_digit());
@@ -184,7 +186,7 @@ impl Header {
         }
     }
 
-    /// Says how the file is read, so that a column that was overlooked does not go unnoticed.
+    /// Tells the user which column each field is read from, so that the user notices if a column was missed.
     pub fn describe(&self) -> String {
         let origin = match self.format {
             Format::Plain => "",
@@ -267,8 +269,8 @@ impl<'a> Candidate<'a> {
         let columns: Vec<Column> = self.record.cells.iter().enumerate().map(name).collect();
         let handle = find_column(&columns, HANDLE).filter(|_| kind == Kind::Items);
         let (id, amount, stock) = self.field_columns(handle.as_ref())?;
-        // Somebody may have deleted or renamed columns of an export. But a table of their own may have an "ID check" or a "version"
-        // that means something else.
+        // Look for these two columns in any format, since an edited kassa export may no longer be recognized as one.
+        // But match them strictly, since "ID check" or "version" may mean something else in a user's own table.
         let id_check = find_column(&columns, &[csv::ID_CHECK])
             .filter(|column| format == Format::Kassa || column.name.eq_ignore_ascii_case(csv::ID_CHECK));
         let version = find_column(&columns, &["version"]).filter(|_| id_check.is_some() || has(&"on_hand"));
@@ -316,7 +318,8 @@ impl<'a> Candidate<'a> {
         let (amount, stock) = (column(1)?, column(2)?);
         if self.layout.kind == Kind::Items && amount.is_none() {
             let Some(stock) = &stock else { return Err(missing(1)) };
-            // A file with a "unit price" is more likely a list of prices than a stocktake.
+            // No price column was recognized. If a column has a name like "unit price", the user probably wants prices
+            // too, so do not silently import only the counts.
             if self.options.column(Field::Stock).is_none()
                 && self.keys.iter().any(|key| key.contains("price"))
             {
@@ -327,7 +330,7 @@ impl<'a> Candidate<'a> {
         Ok((id, amount, stock))
     }
 
-    /// A column that `--column` names must exist.
+    /// Finds the column called `name`. Fails if there are several, or if there is none although `--column` named it.
     fn column(&self, field: Field, name: &str) -> Result<Option<Column>, Fault> {
         match self.indexes(name)[..] {
             [index] => Ok(Some(Column { index, name: trim(self.record.cell(index)).to_owned() })),

@@ -1,4 +1,4 @@
-//! Reads the id of each row, and makes sure that it is the id that the file means.
+//! Reads the id of each row, and refuses ids that are duplicates or look damaged.
 
 use super::fault::{Fault, quote};
 use super::header::{Column, Format, Header};
@@ -11,15 +11,15 @@ use kassa_contract::v1::check_id;
 use std::collections::HashMap;
 use xxhash_rust::xxh3::xxh3_128;
 
-/// Shopify's option for a product that has no variants.
+/// The option value that Shopify writes for a product without variants.
 const NO_OPTION: &str = "Default Title";
-/// How many lost zeros are tried when a message suggests the original id.
+/// Spreadsheets drop an id's leading zeros. Up to this many are put back, to find the original id for an error message.
 const LEADING_ZEROS_MAX: usize = 20;
 
-/// Bytes, unlike a `u128`, need no padding in a map.
+/// A 128-bit hash of an id. It is a byte array, because the alignment of a `u128` would add padding to each map entry.
 type IdHash = [u8; 16];
 
-/// For each id that is in several rows, the second of these rows.
+/// The duplicate ids of a file, each with the number of the row in which it occurs for the second time.
 #[derive(Default)]
 pub struct Repeats(HashMap<IdHash, u64>);
 
@@ -30,7 +30,7 @@ pub struct IdReader<'a> {
     option_columns: Vec<Column>,
     first_rows: HashMap<IdHash, u64>,
     pub repeats: Repeats,
-    /// The repeats that an earlier pass over the file has found.
+    /// The duplicate ids that an earlier pass over the file has found.
     known_repeats: Option<&'a Repeats>,
 }
 
@@ -85,7 +85,8 @@ impl<'a> IdReader<'a> {
         !is_handle && !id.is_empty(record)
     }
 
-    /// Returns the reading of the cell that matches the checksum in `id_check`. Such an id needs no plausibility checks.
+    /// Reads an id that has a checksum in the `id_check` column. Tries the cell with and without escapes and spaces,
+    /// and returns the form that matches the checksum. Such an id needs no plausibility checks.
     fn read_checked(&self, record: &Record, check: &str) -> Result<String, Fault> {
         let cell = record.cell(self.header.id.index);
         let is_right = |id: &str| csv::id_check(id).eq_ignore_ascii_case(check) && check_id(id).is_ok();
@@ -127,7 +128,7 @@ impl<'a> IdReader<'a> {
         Ok(id)
     }
 
-    /// Joins the handle and the values of the options, as in `mug:Blue:XL`.
+    /// Makes an id from Shopify's handle and the variant's option values, as in `mug:Blue:XL`.
     fn make_from_handle(&self, record: &Record, handle: &Column) -> Result<String, Fault> {
         if handle.is_empty(record) {
             let text = "the item has no handle to make its id from; fill it in, or delete the row";
@@ -159,7 +160,8 @@ impl<'a> IdReader<'a> {
         }
     }
 
-    /// Once the repeats are known, the first row of such an id is a fault too, since nothing tells which row is right.
+    /// Refuses an id that is also in another row. If an earlier pass has found the duplicates, the id's first row is
+    /// refused too, since nothing tells which row is right.
     fn check_unique(&mut self, id: &str, row: u64) -> Result<(), String> {
         let hash = xxh3_128(id.as_bytes()).to_le_bytes();
         let first = *self.first_rows.entry(hash).or_insert(row);
@@ -172,7 +174,8 @@ impl<'a> IdReader<'a> {
         other.map_or(Ok(()), |other| Err(format!("is also in row {other}; keep one of the rows")))
     }
 
-    /// Shopify allows a variant without a SKU, and the same SKU on several variants.
+    /// Suggests `--ids-from-handles` for a Shopify file, since Shopify allows missing and duplicate SKUs. Empty for
+    /// other files.
     fn handle_advice(&self, rows: HandleIds) -> String {
         if self.header.format == Format::Shopify && self.header.handle.is_some() {
             format!(", or make ids from handle and options with --ids-from-handles {rows}")

@@ -1,9 +1,12 @@
 //! Writes the prices and the counts of items.
 //!
-//! The count in a row of `kassa export` was true at the row's version. At a later version it would undo the sales in between. So
-//! the write carries the version as `if_version`, and the item's shard compares and counts in one step. The condition is on the
-//! row and not on its adjustment, where it would be part of the adjustment's identity: a rerun with `--force-counts`, or of an
-//! import that 0.2.0 began, would then be refused with `id_reused`.
+//! A row of `kassa export` has an item's count and version. If the item has changed since, setting that count would
+//! undo the sales in between. So the write carries the version as `if_version`, and the item's shard checks the version
+//! and sets the count in one step.
+//!
+//! `if_version` goes into the row, not into the row's adjustment, because a repeated adjustment must be identical to
+//! the first. Otherwise the cluster would answer `id_reused` to a rerun with `--force-counts`, or to the rerun of an
+//! import that release 0.2.0 began.
 
 use super::batch::{Import, Outcome};
 use super::client::{Account, Client, Refusal};
@@ -54,7 +57,8 @@ pub async fn write(import: &Import, client: &mut Client, batch: &[Row]) -> anyho
 fn guarded_body(import: &Import, row: &Row, item: Option<&Account>) -> Option<Value> {
     let (price, if_version) = match (row.amount, item) {
         (Some(price), Some(_)) => (price.to_string(), row.version),
-        // The row's version is that of another cluster. The item must still be new when it is counted.
+        // The item does not exist here, so any version in the row comes from another cluster. Require version 0
+        // instead, so that the write fails if somebody creates the item meanwhile.
         (Some(price), None) => (price.to_string(), row.version.map(|_| 0)),
         // The route needs a price, so send the current one. The version keeps that price from overwriting a newer one.
         (None, Some(item)) => (item.amount.clone(), row.version.or(Some(item.version))),
@@ -64,7 +68,8 @@ fn guarded_body(import: &Import, row: &Row, item: Option<&Account>) -> Option<Va
     Some(import.with_adjustment(body, "count", row.stock.map(Value::from)))
 }
 
-/// Writes rows whose items had another version than expected. Returns the rows whose counts are left out, and the refusals of others.
+/// Retries the rows that were refused with `version_mismatch`, leaving out counts that are out of date. Returns the
+/// rows whose counts were left out, and the refusals of the retry.
 async fn write_changed<'r>(
     import: &Import,
     client: &mut Client,
@@ -72,7 +77,8 @@ async fn write_changed<'r>(
 ) -> anyhow::Result<(Vec<&'r Row>, Vec<Refusal>)> {
     let (mut stale, mut refusals, mut bodies) = (Vec::new(), Vec::new(), Vec::new());
     for &row in rows {
-        // A count that this import has made before is sent again. That has no effect, but shows whether the count is the same.
+        // An exported count is out of date, unless an earlier run of this import has already set the count. In that
+        // case, send the count again: the cluster changes nothing, but refuses a count that differs from the first.
         let is_stale =
             row.version.is_some() && client.adjustment(PATH, &row.id, &import.name).await?.is_none();
         stale.extend(is_stale.then_some(row));

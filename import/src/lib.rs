@@ -1,7 +1,8 @@
 //! `kassa import`: items or customers from a CSV file into a running cluster.
 //!
-//! The file is read twice: once to check all of it, and once to send it. Only a hash of each id stays in memory. If bad rows are to
-//! be skipped, a pass in between lists them, since some faults show only at the end of the file.
+//! The file is read twice: once to check all of it, and once to send it. Only a hash of each id stays in memory. With
+//! `--skip-bad-rows`, an extra pass between the two lists the bad rows, since some faults are known only after the
+//! whole file is read.
 //!
 //! # Layout
 //! `source` opens the file, `encoding` turns its bytes into text, and `records` splits the text into cells. `header` finds the
@@ -79,12 +80,12 @@ pub struct ImportArgs {
     data: Option<PathBuf>,
 }
 
-/// The name of an import is the id of its adjustments.
+/// Checks that an import's name is a valid id, because the name becomes the id of each adjustment.
 fn parse_name(name: &str) -> Result<String, String> {
     check_id(name).map(|()| name.to_owned()).map_err(|why| format!("it {why}"))
 }
 
-/// Ends with [`Exit::Wrong`] if the file has a fault, or if a row or its count was not imported.
+/// Runs `kassa import`. Returns [`Exit::Wrong`] if the file has a fault, or if a row or its count was not imported.
 ///
 /// # Errors
 /// If the file cannot be opened, or the cluster does not take the rows.

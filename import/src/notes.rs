@@ -6,7 +6,7 @@ use super::shop::Caveat;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-/// How many ranges of rows one line lists. The line's count includes all rows.
+/// The most ranges of row numbers that one message lists. The total in the message still counts all rows.
 const RANGES_SHOWN_MAX: usize = 50;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::Display)]
@@ -52,7 +52,8 @@ impl Notes {
         self.caveats.entry((caveat, column)).or_default().push(row);
     }
 
-    /// A note names its first row. A caveat lists its rows, since somebody may have to decide about each of them.
+    /// Formats one line for each note and each caveat. A note's line names only its first row. A caveat's line lists
+    /// its rows, since the user may have to review each of them.
     pub fn lines(&self, options: &Options) -> Vec<String> {
         let notes = self.notes.iter().map(|(note, rows)| {
             format!("{} {note}; the first is row {}", counted(rows.count, "row"), rows.ranges[0].start())
@@ -78,7 +79,7 @@ struct RowList {
 }
 
 impl RowList {
-    /// Rows arrive in ascending order.
+    /// Adds a row number. Rows must be added in ascending order.
     fn push(&mut self, row: u64) {
         self.count += 1;
         if let Some(last) = self.ranges.last_mut().filter(|last| last.end() + 1 == row) {
@@ -90,7 +91,7 @@ impl RowList {
         }
     }
 
-    /// Such as "row 2", or "rows 2, 5-7".
+    /// Formats the row numbers, as in "row 2" or "rows 2, 5-7".
     fn list(&self) -> String {
         let show = |range: &RangeInclusive<u64>| match (range.start(), range.end()) {
             (first, last) if first == last => first.to_string(),

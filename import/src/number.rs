@@ -1,7 +1,8 @@
 //! Numbers as people and spreadsheets write them: `1234.5`, `1.234,50 €`, `$1,234.50`, `1 234,5` or `1.2345E+03`.
 //!
-//! Each number is read with a decimal point and with a decimal comma. Most have one valid reading. One with two, such as `1.234`,
-//! is never guessed, since the readings differ by a factor of 1,000.
+//! Each number is parsed twice: with a decimal point and with a decimal comma. Most numbers have only one valid
+//! reading. The two readings of a number such as `1.234` differ by a factor of 1,000, so it is refused unless
+//! `--decimal` or the rest of the file settles the matter.
 
 use clap::ValueEnum;
 use kassa_contract::money::{Money, MoneyError};
@@ -46,17 +47,19 @@ pub enum Unit {
 pub struct Number {
     pub magnitude: Money,
     pub is_negative: bool,
-    /// The decimal mark that was assumed, and the message to show unless the whole file [confirms](Notation::confirms) that mark.
+    /// For an ambiguous number, the decimal mark that was assumed, and an error message. The message is shown unless
+    /// the whole file [confirms](Notation::confirms) that mark.
     pub assumption: Option<(Mark, String)>,
 }
 
-/// How one file writes its numbers, as far as it has been read.
+/// The decimal marks and the currency that a file has used so far.
 #[derive(Debug)]
 pub struct Notation {
     chosen: Option<Mark>,
-    /// The program that wrote the file uses a decimal point, though a spreadsheet may have saved the file since.
+    /// Whether kassa, Shopify or WooCommerce wrote the file. They use a decimal point, but a spreadsheet may have
+    /// changed that since.
     is_export: bool,
-    /// For each mark, whether some number was valid only with it.
+    /// For each decimal mark, whether the file has a number that is valid only with that mark.
     seen: [bool; 2],
     currency: Option<char>,
 }
@@ -120,8 +123,9 @@ impl Notation {
         Ok((value, None))
     }
 
-    /// Chooses between the two readings of an ambiguous number. A count takes the only whole reading, and an amount in an export
-    /// takes the decimal point.
+    /// Chooses between the two readings of an ambiguous number. A count takes the reading that is a whole number, if
+    /// only one is. In an export, a point in an amount of money is taken as the decimal mark. Any other case is an
+    /// error.
     fn assume(
         &self,
         point: Money,

@@ -61,7 +61,7 @@ pub enum Field {
 }
 
 impl Options {
-    /// The name that `--column` gives for a field. The last one counts.
+    /// The column name that `--column` gives for a field. If the field is given several times, the last name wins.
     pub(super) fn column(&self, field: Field) -> Option<&str> {
         self.columns.iter().rfind(|(named, _)| *named == field).map(|(_, name)| name.as_str())
     }

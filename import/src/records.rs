@@ -7,9 +7,9 @@ use super::fault::Fault;
 use std::io::{BufReader, Bytes, Read};
 use std::iter::Peekable;
 
-/// Leaves room for a product description with embedded images.
+/// The size limit of a row, which leaves room for a product description with embedded images.
 const ROW_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// The width of an Excel sheet.
+/// The most cells in a row, which is the width of an Excel sheet.
 const CELLS_MAX: usize = 16_384;
 const OPEN_QUOTE: &str = "a cell begins with a quote that is not closed; close the quote or remove it";
 
@@ -21,7 +21,8 @@ pub struct Record {
 }
 
 impl Record {
-    /// Spreadsheets may leave out the empty cells at the end of a row.
+    /// The cell at `index`, or "" if the row is shorter. Spreadsheets may leave out the empty cells at the end of a
+    /// row.
     pub fn cell(&self, index: usize) -> &str {
         self.cells.get(index).map_or("", String::as_str)
     }
@@ -47,11 +48,11 @@ pub struct Records<'a> {
 
 #[derive(Clone, Copy)]
 enum State {
-    /// Only spaces so far, so a quote may still open the cell.
+    /// The cell has had only spaces so far, so an opening quote may still follow.
     Start,
     Unquoted,
     Quoted,
-    /// After the closing quote of a cell of this length.
+    /// The closing quote has been read. The number is the length of the quoted text in bytes.
     Closed(usize),
 }
 
@@ -105,7 +106,8 @@ impl<'a> Records<'a> {
                     cell.push(byte);
                     state = State::Unquoted;
                 }
-                // The quote that seemed to close this cell opens one of a later row.
+                // Text follows the closing quote of a cell with line breaks. Most likely this cell was never closed,
+                // and that quote opens a cell in a later row.
                 (State::Closed(_), Some(_)) if cell.contains(&b'\n') || cell.contains(&b'\r') => {
                     return Err(Fault::in_row(self.row, OPEN_QUOTE));
                 }

@@ -14,13 +14,13 @@ use kassa_contract::money::Money;
 /// An item or a customer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Row {
-    /// As a spreadsheet numbers rows.
+    /// The row's number as a spreadsheet shows it, counted from 1.
     pub number: u64,
     pub id: String,
-    /// The price, or the balance. An item has a price or a stock, or both.
+    /// An item's price, or a customer's balance. `None` if the file gives none.
     pub amount: Option<Money>,
     pub stock: Option<u64>,
-    /// The item's version when `kassa export` wrote the stock. An item that has another version is not counted.
+    /// The item's version when `kassa export` wrote the row. If the item has changed since, `stock` is not imported.
     pub version: Option<u64>,
 }
 
@@ -42,9 +42,10 @@ pub struct Reading<'a> {
     pub hindsight: Option<Hindsight>,
 }
 
-/// The result of a pass, beside its rows and their faults.
+/// The results of a pass over the file that are complete only after its last row.
 pub struct Findings {
-    /// The faults that are known only at the end of the file. A pass with [`Hindsight`] reports them with their rows instead.
+    /// The faults that are known only at the end of the file. Empty in a later pass, which has [`Hindsight`] and so
+    /// reports each fault when it reads the row.
     pub late_faults: Faults,
     pub notes: Notes,
     pub hindsight: Hindsight,
@@ -58,7 +59,8 @@ pub struct RowReader<'a> {
     caveats: CaveatFinder,
     sale: Option<SaleColumns>,
     notation: Notation,
-    /// For each decimal mark, the faults that arise unless the whole file confirms the mark.
+    /// For each decimal mark, the faults of the ambiguous numbers that were read with that mark. These faults are
+    /// dropped if the whole file turns out to use the mark.
     assumptions: [Faults; 2],
     /// The faults of rows that end in surplus empty cells. These faults are dropped if every row ends that way.
     surplus: Faults,
@@ -101,13 +103,13 @@ impl<'a> RowReader<'a> {
         }
     }
 
-    /// Returns no row for a record that is skipped.
+    /// Reads one record as an item or a customer. Returns `None` if the record is skipped.
     pub fn read(&mut self, record: &Record) -> Result<Option<Row>, Vec<Fault>> {
         if record.row <= self.header.row || record.is_empty_from(0) {
             return Ok(None);
         }
         self.check_width(record).map_err(|fault| vec![fault])?;
-        // Even a skipped row may carry a caveat for the variants below it.
+        // Look for caveats before skipping the row: a skipped parent product may pass a caveat on to its variants.
         let mut remarks = Remarks { notes: Vec::new(), caveats: self.caveats.find(record) };
         if let Some(reason) = self.reason_to_skip(record) {
             self.notes.add(reason, record.row);
@@ -164,7 +166,8 @@ impl<'a> RowReader<'a> {
         }
     }
 
-    /// A separator within a value, as in `MUG,7,25`, moves the later values into wrong columns.
+    /// Checks for more cells than the header has. An unquoted separator within a value, as in `MUG,7,25` for a price of
+    /// 7,25, would shift the later values into the wrong columns.
     fn check_width(&mut self, record: &Record) -> Result<(), Fault> {
         let (cells, width) = (record.cells.len(), self.header.columns.len());
         if cells <= width {
@@ -203,7 +206,7 @@ impl<'a> RowReader<'a> {
                 Some(Note::Image)
             }
             Format::WooCommerce if product_type.is_some_and(is_parent) => Some(Note::Parent),
-            // WooCommerce does not sell these either.
+            // Skip a product without a price, since WooCommerce does not sell it either.
             Format::WooCommerce if amount.as_ref().is_some_and(|price| price.is_empty(record)) => {
                 Some(Note::Unpriced)
             }
@@ -223,7 +226,8 @@ impl<'a> RowReader<'a> {
         }
     }
 
-    /// As in WooCommerce, a sale price applies if it is below the regular price and the sale is running.
+    /// Returns the price to import. With `--sale-prices`, the sale price replaces the `regular` one if it is lower and
+    /// the sale is running, as in WooCommerce.
     fn apply_sale(
         &mut self,
         record: &Record,
@@ -247,7 +251,8 @@ impl<'a> RowReader<'a> {
         Ok(price)
     }
 
-    /// Keeps only those caveats about the stock that make a difference to this row.
+    /// Reads the row's stock, and applies `--stock-status`. Drops the caveats that make no difference to the row, such
+    /// as "out of stock" with a count of 0.
     fn read_stock(&mut self, record: &Record, remarks: &mut Remarks) -> Result<Option<u64>, Fault> {
         let column = self.header.stock.as_ref();
         if column.is_none_or(|column| column.is_empty(record)) {
@@ -277,7 +282,7 @@ impl<'a> RowReader<'a> {
         remarks: &mut Remarks,
     ) -> Result<Option<u64>, Fault> {
         let format = self.header.format;
-        // WooCommerce writes this for a variation that shares its parent's stock.
+        // WooCommerce writes "parent" instead of a count for a variation that shares its parent's stock.
         if format == Format::WooCommerce && trim(record.cell(column.index)).eq_ignore_ascii_case("parent") {
             return Ok(None);
         }

@@ -12,24 +12,26 @@ use kassa_contract::fail;
 use kassa_contract::v1::ROWS_MAX;
 use tokio::task::JoinSet;
 
-/// Enough to keep the pods busy while each request waits for its sync.
+/// The number of concurrent requests, which is enough to keep the pods busy while each request waits for a disk sync.
 const REQUESTS_IN_FLIGHT: usize = 8;
 
 #[derive(Debug, Default)]
 pub struct Tally {
-    /// Items that are as the file says, by this run or an earlier one, and customers that this run opened.
+    /// The number of items that now match the file, even if an earlier run wrote them, or of customers that this run
+    /// created.
     written: u64,
-    /// Those of the written accounts that did not exist before this run.
+    /// How many of the `written` accounts did not exist before this run.
     new: u64,
-    /// Customers that needed nothing.
+    /// The number of customers that already existed and agree with the file.
     existing: u64,
-    /// Items that have changed since the export. They took the row's price, but not its count.
+    /// The number of items whose counts were not imported, because the items have changed since the export. Their
+    /// prices were imported.
     counts_left_out: u64,
     refused: u64,
 }
 
 impl Tally {
-    /// `bad_rows` were skipped, and never sent.
+    /// The import's final message. `bad_rows` is the number of rows that were skipped and never sent.
     pub fn summary(&self, kind: Kind, bad_rows: u64) -> String {
         let part = |count: u64, noun, fate| (count > 0).then(|| format!("{} {fate}", counted(count, noun)));
         let mut parts = vec![format!("imported {} ({} new)", counted(self.written, kind.noun()), self.new)];
@@ -59,7 +61,7 @@ impl Tally {
 }
 
 impl Import {
-    /// Names each row that is not imported, and goes on.
+    /// Sends all rows to the cluster. A refused row is reported to the user, and does not stop the import.
     pub async fn send(
         &self,
         targets: &[Target],

@@ -1,7 +1,8 @@
 //! The columns of Shopify and WooCommerce that change what a row's price or count means.
 //!
-//! kassa has one price and one count for an item, and sells an item only while it has units. Where a shop's export says more than
-//! that, the row gets a [`Caveat`]. A caveat is always reported, and changes the row only if its flag is given.
+//! kassa has one price and one count for an item, and sells an item only while it has units. If a row says more than
+//! that, such as a sale price, the row gets a [`Caveat`]. A caveat is always reported to the user. It changes the
+//! imported values only if the matching flag, such as `--sale-prices`, is given.
 
 use super::fault::Fault;
 use super::header::{Column, Format, Header, Kind, key};
@@ -15,7 +16,7 @@ use std::collections::HashSet;
 pub enum Caveat {
     /// The row has a sale price. With `--sale-prices`, that is the row's price.
     Sale,
-    /// With `--sale-prices`, the row has a sale price that does not apply today.
+    /// The row's sale price is not lower, or does not apply today. This is checked only with `--sale-prices`.
     SaleNotRunning,
     MarketPrice,
     GiftCard,
@@ -27,7 +28,7 @@ pub enum Caveat {
 }
 
 impl Caveat {
-    /// What the column says, and what the import does about it.
+    /// Returns two parts of the user's message: the meaning of the column, and how the import handles it.
     pub const fn explain(self, options: &Options) -> (&'static str, &'static str) {
         const fn by_flag(is_given: bool, with: &'static str, without: &'static str) -> &'static str {
             if is_given { with } else { without }
@@ -85,7 +86,7 @@ impl Caveat {
 /// A column that gives its rows a caveat.
 struct Rule {
     format: Format,
-    /// Shopify has renamed its columns, and both names are in use.
+    /// The names that the column may have. Shopify has renamed its columns, and both old and new names are in use.
     names: &'static [&'static str],
     caveat: Caveat,
     /// Whether a cell, trimmed and in lower case, calls for the caveat.
@@ -124,7 +125,7 @@ const RULES: [Rule; 10] = {
     ]
 };
 
-/// A spreadsheet may write a truth value in its own language, and a number with decimals.
+/// Whether a cell means true. A spreadsheet may have translated the word, or turned 1 into `1.00`.
 fn is_yes(cell: &str) -> bool {
     matches!(cell, "true" | "yes" | "wahr" | "vrai" | "verdadero" | "vero") || whole_number(cell) == Some(1)
 }
@@ -137,10 +138,12 @@ fn whole_number(cell: &str) -> Option<u64> {
     Money::parse(&cell.replace(',', ".")).ok()?.to_whole()
 }
 
-/// Finds the caveats of a file's rows, which it must see in their order.
+/// Finds the caveats of a file's rows. Rows must be passed in file order, since variants inherit caveats from their
+/// product's row.
 pub struct CaveatFinder {
     watched: Vec<Watched>,
-    /// The columns by which the variants of a product refer to it: Shopify's handle, or WooCommerce's SKU and ID.
+    /// The columns that identify a product: Shopify's handle, or WooCommerce's SKU and ID. A variant's `parent` cell
+    /// refers to one of them.
     product_names: [Option<Column>; 2],
     /// The column that names the product of a variant.
     parent: Option<Column>,
@@ -198,7 +201,7 @@ impl CaveatFinder {
     }
 }
 
-/// WooCommerce's columns of a sale. A table of somebody's own may have them too.
+/// WooCommerce's columns for a sale price and its dates. They are recognized in files of any format.
 pub struct SaleColumns {
     pub price: Column,
     starts: Option<Column>,
@@ -215,7 +218,7 @@ impl SaleColumns {
         })
     }
 
-    /// A sale includes its first day and its last day.
+    /// Whether the row's sale price applies `today`. The sale's first and last days are included.
     pub fn is_running(&self, record: &Record, today: Date) -> Result<bool, Fault> {
         let day =
             |column: &Option<Column>| column.as_ref().map_or(Ok(None), |column| read_day(record, column));
@@ -224,7 +227,8 @@ impl SaleColumns {
     }
 }
 
-/// WooCommerce writes `2026-03-01 0:00:00`. Other forms, such as `01/03/2026`, have two readings.
+/// Reads a date in WooCommerce's form, `2026-03-01 0:00:00`. Forms such as `01/03/2026` are refused, since day and
+/// month could be confused.
 fn read_day(record: &Record, column: &Column) -> Result<Option<Date>, Fault> {
     let day = trim(record.cell(column.index)).split([' ', 'T']).next().filter(|day| !day.is_empty());
     day.map(str::parse).transpose().map_err(|_| column.fault(record, "is not a date such as 2026-03-01"))

@@ -1,4 +1,4 @@
-//! A file that gives the same bytes each time that it is read, so that what is sent is what was checked.
+//! The input file. Reading fails if the file has changed since it was opened, so only rows that were checked are sent.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
@@ -11,7 +11,7 @@ pub struct Source {
 }
 
 impl Source {
-    /// A pipe can be read only once, so it is copied to a temporary file.
+    /// Opens the file. An import reads its input several times, so a pipe is first copied to a temporary file.
     pub fn open(path: &Path) -> io::Result<Self> {
         let mut file = File::open(path)?;
         if !file.metadata()?.is_file() {

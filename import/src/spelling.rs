@@ -8,7 +8,8 @@ const TOTALS: [&str; 9] =
     ["total", "totals", "subtotal", "grand total", "sum", "summe", "gesamt", "totaal", "totale"];
 const SPREADSHEET_ERRORS: [&str; 7] = ["#N/A", "#REF!", "#VALUE!", "#NAME?", "#DIV/0!", "#NUM!", "#NULL!"];
 
-/// Undoes what programs do to an id: `="007"` keeps leading zeros in Excel, and macOS writes accents as characters of their own.
+/// Undoes two changes that programs make to an id. Unwraps `="007"`, which keeps leading zeros in Excel, and joins
+/// letters with the accents that macOS writes as separate characters.
 pub fn restore(cell: &str) -> String {
     let cell = cell.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"')).unwrap_or(cell);
     let mut id = String::with_capacity(cell.len());
@@ -51,15 +52,16 @@ pub fn hidden_character(id: &str) -> Option<&'static str> {
     })
 }
 
-/// Such as `4.00638E+12`.
+/// Whether the id is in scientific notation, such as `4.00638E+12`, which is how spreadsheets shorten long numbers.
 fn is_rounded_number(id: &str) -> bool {
     id.split_once("E+").is_some_and(|(mantissa, exponent)| {
         mantissa.replace(',', ".").parse::<f64>().is_ok() && exponent.parse::<u8>().is_ok()
     })
 }
 
-/// Whether an id that was decoded as Windows-1252 reads like Western text. Other scripts give long runs of accented letters, other
-/// code pages give rare signs, and UTF-8 gives pairs such as `Ã©`.
+/// Whether an id that was decoded as Windows-1252 looks like Western text, so that the encoding is probably right. A
+/// wrong encoding shows as long runs of accented letters (other scripts), as rare signs (other code pages), or as pairs
+/// such as `Ã©` (UTF-8).
 pub fn is_western(id: &str) -> bool {
     let is_usual = |c| matches!(c, ' '..='ÿ') || "€–—’™œŒšŠ".contains(c);
     id.is_ascii()

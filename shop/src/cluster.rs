@@ -23,8 +23,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 
-/// The most batches of one kind that are in force at a time. A batch stays in force while all newer ones are smaller,
-/// and each read of an entity searches them all.
+/// The most batches of one kind that are in force at a time. A batch stays in force until a newer one of at least its
+/// size overwrites it. The number is limited because each read of an entity searches all these batches.
 const BATCHES_MAX: usize = 1_024;
 const COUNTER: &[u8] = b"n";
 const LEVEL: &[u8] = b"l";
@@ -71,15 +71,17 @@ pub enum Command {
         key: OpId,
         pod: PodId,
     },
-    /// A replica that was to leave under this `plan` reports that the shard no longer needs it.
+    /// A leaving replica reports that the shard no longer needs it. `plan` is the version of the shard's plan on which
+    /// the report is based.
     Left {
         shard: Shard,
         member: Member,
         plan: u32,
     },
-    /// Every pod supports this level, and has marked its disk with it. From level 2 on.
+    /// Raises the cluster level, once every pod supports the level and has marked its disk with it. This command exists
+    /// from level 2 on.
     Level(Level),
-    /// A backup has everything up to this time. Only monitoring reads it.
+    /// Records that a backup has all data up to this time. Only monitoring reads the time.
     BackedUp(LedgerTime),
 }
 
@@ -108,7 +110,7 @@ pub struct LoggedBatch {
     loaded: bool,
 }
 
-// The name of release 0.2.0.
+// Release 0.2.0 exported the type under this name.
 #[doc(hidden)]
 pub use LoggedBatch as Entry;
 
@@ -142,7 +144,7 @@ impl Cluster {
         self.save(view, LoggedBatch { batch, loaded });
     }
 
-    /// The next batch gets a higher number than `last`.
+    /// Sets the batch counter, so that the next batch gets the incarnation after `last`.
     pub fn count_from(view: &mut State, last: Incarnation) {
         view.set(Bytes::from_static(COUNTER), encode(&last.0));
     }

@@ -64,8 +64,8 @@ pub trait View {
     /// Reads a record's stored value without caching it.
     fn peek(&mut self, key: &[u8]) -> Option<Bytes>;
 
-    /// Up to `count_max` records under `prefix` with keys above `after`, in key order. The page also ends with the record
-    /// that reaches [`PAGE_BYTES_MAX`].
+    /// Lists up to `count_max` records under `prefix` with keys above `after`, in key order. The page ends early once
+    /// its size reaches [`PAGE_BYTES_MAX`].
     fn list(&self, prefix: &[u8], after: &[u8], count_max: usize) -> Listed;
 }
 

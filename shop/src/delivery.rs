@@ -18,7 +18,7 @@ use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 
-/// The table of payment's queues, and of stock's marks.
+/// The table in which a payment shard saves its queues, and a stock shard the numbers of its last applied deliveries.
 pub const TABLE: u8 = b'd';
 /// A queue of this size is full. The limit bounds the backlog for a stock shard that is down.
 const QUEUE_BYTES: usize = 64 << 10;

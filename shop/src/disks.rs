@@ -20,7 +20,7 @@ use std::collections::BTreeMap;
 /// The table of replaced disks in the cluster group's records.
 const DISKS: u8 = b'd';
 
-/// One pod's newest disk, if it is not its first.
+/// A pod's current disk, which has replaced a lost one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NewDisk {
     pub replacement: Replacement,
@@ -53,7 +53,8 @@ impl Disks {
     /// request succeeds and changes nothing.
     ///
     /// # Errors
-    /// If the pod has another disk by now, or if too few of the other replicas are whole.
+    /// If the pod's current disk is not `old`, or if a group in which the pod votes has no majority of other pods with
+    /// complete data.
     pub fn replace(
         &mut self,
         view: &mut State,
@@ -93,7 +94,8 @@ impl Disks {
         }
     }
 
-    /// Marks the disks of pods that have left as whole. Such a pod needs no refill, and may stop without reporting.
+    /// Ends the refill of each replaced disk whose pod has left the cluster. Such a pod needs no data, and may stop
+    /// without ever reporting that its disk is whole.
     pub fn end_refills(&mut self, view: &mut State, plan: &Plan) {
         for (pod, disk) in self.replaced.clone() {
             if !disk.whole && !plan.is_wanted(pod) && !plan.holds(pod) {
@@ -102,7 +104,7 @@ impl Disks {
         }
     }
 
-    /// The records of a cluster in which each of these disks is whole.
+    /// Encodes a record for each replaced disk, and marks the disk as completely refilled.
     pub fn anew(replaced: &BTreeMap<PodId, Replacement>) -> impl Iterator<Item = (Bytes, Bytes)> {
         replaced.iter().map(|(&pod, &replacement)| (key(pod), encode(&NewDisk { replacement, whole: true })))
     }
@@ -126,7 +128,7 @@ mod tests {
         act(&mut state)
     }
 
-    /// A plan of shards that these pods hold.
+    /// A plan with one shard for each set of pods.
     fn plan(sets: &[&[u8]]) -> Plan {
         let mut plan = Plan::default();
         let holding = |set: &&[u8]| Holding::first(set.iter().map(|&pod| PodId(pod)).collect());
@@ -146,7 +148,7 @@ mod tests {
             assert_eq!(first, Replacement { disk: DiskId(20), count: 1 });
             assert_eq!(disks.replace(view, &plan, P2, DiskId(12), DiskId(20)), Ok(first), "asked again");
             assert_eq!(disks.replace(view, &plan, P2, DiskId(12), DiskId(21)), Err(NotReplaced::Raced(P2)));
-            // That one is lost too: while it is refilled it counts for nothing, so another may follow.
+            // The new disk is lost too. It may be replaced before its refill ends, since no majority relies on it.
             let second = disks.replace(view, &plan, P2, DiskId(20), DiskId(22));
             assert_eq!(second, Ok(Replacement { disk: DiskId(22), count: 2 }));
             // The first request comes once more, late.
@@ -173,7 +175,7 @@ mod tests {
         });
     }
 
-    /// Else each waits for the other, if the successor has lost its disk as well.
+    /// If the move's destination has lost its disk too, the two pods would otherwise wait for each other.
     #[test]
     fn a_refill_does_not_wait_for_a_successor_that_is_away() {
         with_view(|view| {
@@ -202,7 +204,7 @@ mod tests {
             );
             disks.whole(view, P2, DiskId(20));
             assert!(disks.replace(view, &plan, P1, DiskId(11), DiskId(30)).is_ok());
-            // These two share only the set of five, of which three are whole.
+            // Pods 1 and 3 share only the shard with five replicas, whose other three replicas are a majority.
             assert!(disks.replace(view, &plan, PodId(3), DiskId(13), DiskId(40)).is_ok());
         });
     }
@@ -212,7 +214,7 @@ mod tests {
             let (mut disks, mut plan) = (Disks::default(), plan(&[&[0, 1, 2]]));
             let shard = Shard::new(Module::Stock, 0);
             plan.place(view, shard, [0, 1, 3].map(PodId).into());
-            // The disk of the pod that was to leave is lost, and it does not get the shard again.
+            // Pod 2 loses its disk while the shard moves away from it, so pod 2 gets no new replica.
             disks.replace(view, &plan, P2, DiskId(12), DiskId(20)).expect("lost");
             plan.lost(view, P2);
             disks.whole(view, P2, DiskId(20));

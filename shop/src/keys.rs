@@ -43,7 +43,7 @@ fn record_key(bucket: u64, op: OpId) -> Key {
 /// tombstones.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Expiry {
-    /// Invariant: all stored keys are greater.
+    /// The position up to which keys are deleted. Every stored key sorts after it.
     deleted_to: Vec<u8>,
 }
 
@@ -53,7 +53,7 @@ impl Expiry {
     /// new keys.
     const EXTRA: usize = 4_096;
 
-    /// Adds some deletions to the `changes` of a checkpoint that is not stored yet.
+    /// Adds deletions of expired keys to a checkpoint's `changes`, before the checkpoint is stored.
     pub fn delete_expired(&mut self, state: &State, time: ShardTime, changes: &mut Vec<Change>) {
         let written = changes.len();
         let kept_from = key_in(TABLE, &[&bucket(time).saturating_sub(1).to_be_bytes()]);
@@ -116,7 +116,7 @@ mod tests {
     use std::ops::Range;
     use std::sync::Arc;
 
-    /// Keeps a marker for each deleted key, and counts those that scans read.
+    /// A fake disk that keeps a tombstone for each deleted key, and counts the tombstones that scans read.
     #[derive(Default)]
     struct Files {
         records: Mutex<BTreeMap<Bytes, Option<Bytes>>>,
@@ -142,7 +142,8 @@ mod tests {
     }
 
     impl Replica {
-        /// Stores keys of `bucket` while the current one is `now`. Returns how many keys are stored then.
+        /// Stores the keys `ops` in `bucket`, and takes a checkpoint at the start of bucket `now`. Returns the number
+        /// of keys left on the disk.
         fn checkpoint(&mut self, now: u64, bucket: u64, ops: Range<u128>) -> usize {
             let mut state = State::new(Shard::CLUSTER, None, self.files.clone());
             ops.for_each(|op| state.set(record_key(bucket, OpId(op)), b"answer"));

@@ -18,8 +18,8 @@ use std::fmt::Debug;
 
 /// One module's rules. They are pure: a result depends only on the arguments and the records.
 ///
-/// [`Machine::rebuild`] reconstructs the machine from the records. Unsaved [`Machine::deferred`] records are lost by
-/// that.
+/// [`Machine::rebuild`] reconstructs the machine from the stored records, and so discards any in-memory state
+/// ([`Machine::deferred`]) that has not been saved.
 pub trait Machine: Default {
     /// A write. Commands are logged, and every replica applies them.
     type Command: Clone + Debug + Serialize + DeserializeOwned;
@@ -42,8 +42,8 @@ pub trait Machine: Default {
     /// The machine's next timer: a time on the cluster clock, and the command that the leader is to propose then. `now`
     /// is put into that command.
     ///
-    /// The other clocks are unsuitable. Shard time advances by at most a second per log entry, and ledger time may be
-    /// stuck in the future.
+    /// Timers use the cluster clock because shard time advances by at most a second per log entry, and the ledger's
+    /// time may be stuck in the future.
     fn next_deadline(&self, _now: LedgerTime) -> Option<(LedgerTime, Self::Command)> {
         None
     }
@@ -71,7 +71,7 @@ pub trait Machine: Default {
 /// Values by key.
 pub type Records = BTreeMap<Bytes, Bytes>;
 
-/// A page ends with the element that reaches this size.
+/// Elements are added to a page until it has at least this many bytes.
 const PAGE_BYTES: usize = 256;
 
 /// Encodes a list as numbered pages in `table`, so that each checkpoint overwrites the same few keys.
@@ -93,7 +93,7 @@ pub fn to_pages<T: Serialize>(table: u8, list: impl IntoIterator<Item = T>) -> R
 /// The list that [`to_pages`] stored in `table`.
 ///
 /// # Panics
-/// As [`decode`].
+/// If a page has an unknown version or does not decode.
 #[must_use]
 pub fn from_pages<T: DeserializeOwned>(table: u8, view: &State) -> Vec<T> {
     let mut list = Vec::new();
@@ -113,8 +113,8 @@ pub fn from_pages<T: DeserializeOwned>(table: u8, view: &State) -> Vec<T> {
 pub struct Saved(Records);
 
 impl Saved {
-    /// Rebuilds the machine from the state. The pages are remembered as stored, since another release may have split
-    /// them differently.
+    /// Rebuilds the machine from the state, and remembers its deferred records exactly as they are stored. Encoding
+    /// them again could give other keys, since another release may have split lists into pages differently.
     pub fn load<M: Machine>(machine: &mut M, state: &State) -> Self {
         machine.rebuild(state);
         Self(M::DEFERRED.iter().flat_map(|&table| state.scan(&[table])).collect_tree())
@@ -141,16 +141,19 @@ impl Saved {
 pub enum Effect {
     Nothing,
     Changes,
-    /// The command begins a transaction. A later command may end that, and change the answer, without naming the record.
+    /// The command begins a transaction on the queried record. The later command that ends the transaction may change
+    /// the answer too, although it does not name the record.
     Begins,
 }
 
 /// A module whose records are spread over shards: items or users.
 pub trait Sharded: Machine {
-    /// For quorum reads: what `command` may do to the answer of `query`, on top of what this replica has applied.
+    /// How the unapplied `command` may affect the answer to `query`, given this replica's current state. Quorum reads
+    /// use this to decide which commands to wait for.
     fn effect(&self, command: &Self::Command, query: &Self::Query) -> Effect;
 
-    /// The command that logs the batch, unless this shard's log has the batch or one that wholly covers it.
+    /// The command that logs the batch. `None` if this shard already has the batch, or a newer one that overwrites all
+    /// of it.
     fn load_command(&self, batch: &BatchRecord) -> Option<Self::Command>;
 
     /// The command that advances the ledger's time. The first one begins the ledger.

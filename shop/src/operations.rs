@@ -38,7 +38,7 @@ pub enum Access<M: Machine> {
     Lookup(M::Query),
 }
 
-// The name of release 0.2.0.
+// Release 0.2.0 exported the type under this name.
 #[doc(hidden)]
 pub use CartOp as OrderOp;
 
@@ -55,7 +55,7 @@ pub enum CartOp {
 
 #[derive(Clone, Debug)]
 pub enum Edit {
-    /// The router reads the item's price first.
+    /// Adds units of an item. The router first reads the item's price from stock.
     Add(ItemId, u64),
     Remove(ItemId, u64),
 }
@@ -68,7 +68,8 @@ pub enum PayerOp {
 }
 
 impl Typed {
-    /// `key` is the request's idempotency key, and `shards` the number of shards of each module.
+    /// Routes an operation. `key` is the request's idempotency key, and `shards` is the number of shards of each
+    /// module.
     #[must_use]
     pub fn of(op: &Op, key: OpId, shards: u16) -> Self {
         use Access::{Lookup, Write};
@@ -162,7 +163,7 @@ impl Typed {
         }
     }
 
-    /// The query whose answer has the price that this operation needs.
+    /// The read of the item's price, if this operation adds an item to a cart.
     #[must_use]
     pub fn price_query(&self) -> Option<Op> {
         let Self::Order(_, CartOp::Edit(Edit::Add(item, _))) = self else { return None };

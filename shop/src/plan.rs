@@ -48,7 +48,7 @@ pub struct Holding {
 }
 
 impl Holding {
-    /// The holding of a shard in a new cluster.
+    /// The placement of a shard in a new cluster, in which the wanted pods hold the shard from the start.
     #[must_use]
     pub fn first(wanted: Vec<PodId>) -> Self {
         let held = wanted.iter().map(|&pod| (pod, 0)).collect_tree();
@@ -74,7 +74,7 @@ impl Holding {
     }
 }
 
-/// How many pods hold data, and the number of the newest replica.
+/// The number of pods that hold data. `replicas` is the counter from which each new replica gets its number.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Size {
     pods: u8,
@@ -93,7 +93,7 @@ pub struct Plan {
     /// Each shard's members when the cluster formed.
     formed: BTreeMap<Shard, Members>,
     size: Size,
-    /// Shards that lost a member when this pod lost its disk, and that still lack a member.
+    /// Pairs of a pod that lost its disk and a shard that still lacks a member because of that loss.
     degraded: BTreeSet<(PodId, Shard)>,
     /// Rises with every change, so that readers can detect changes.
     pub version: u64,
@@ -167,7 +167,7 @@ impl Plan {
         self.shards.values().any(|holding| holding.held.contains_key(&pod))
             || self.degraded_by(pod).next().is_some()
     }
-    /// The shards that lack a member since the pod lost its disk.
+    /// The shards that still lack a member because the pod lost its disk.
     pub fn degraded_by(&self, pod: PodId) -> impl Iterator<Item = Shard> {
         self.degraded.iter().filter(move |(by, _)| *by == pod).map(|(_, shard)| *shard)
     }
@@ -232,9 +232,9 @@ impl Plan {
         self.formed.get(&shard).copied().unwrap_or_default()
     }
 
-    /// Checks that each group in which `pod` votes has a majority without it, of pods for which `count` is true.
-    /// Returns `None` if so. Otherwise returns the pods that do not count in the first group that fails. An empty list
-    /// means that the group is too small to do without `pod`.
+    /// Checks that every replication group in which `pod` votes has a majority without `pod`. Only pods for which
+    /// `count` returns true count towards a majority. Returns `None` if all groups pass. Otherwise returns the
+    /// uncounted pods of the first group that fails. That list is empty if the group is simply too small.
     ///
     /// The destination of a moving shard never counts, since it may not have the data yet.
     pub fn lacks(&self, pod: PodId, count: impl Fn(PodId) -> bool) -> Option<Vec<PodId>> {
@@ -282,7 +282,7 @@ impl Plan {
         Ok(())
     }
 
-    /// These pods should hold a shard from now on.
+    /// Sets the pods that should hold a shard. Each of them that has no replica yet gets a new replica number.
     pub fn place(&mut self, view: &mut State, shard: Shard, wanted: Vec<PodId>) {
         let Some(mut holding) = self.shards.get(&shard).cloned() else { return };
         for &pod in &wanted {
@@ -334,8 +334,9 @@ impl Plan {
         Ok(count)
     }
 
-    /// Removes a replica which reports that the other replicas have all its data. The report is ignored while the shard
-    /// moves, or if the plan has changed, since the replica may then be a member without knowing it.
+    /// Removes a leaving replica, which has reported that the other replicas have all its data. The report is ignored
+    /// while the shard moves, or if `plan` is not the current version of the shard's plan. In both cases the replica
+    /// may be a voting member without knowing it.
     pub fn left(&mut self, view: &mut State, shard: Shard, member: Member, plan: u32) {
         let Some(mut holding) = self.shards.get(&shard).cloned() else { return };
         let Member { pod, disk } = member;

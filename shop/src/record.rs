@@ -62,7 +62,7 @@ pub fn save_as<T: Serialize>(version: u8, view: &mut State, key: &[u8], record: 
     with_encoded(version, record, |value| view.set(key, value));
 }
 
-/// A record as stored: its version, then postcard.
+/// Encodes a record for storage: a version byte, followed by the postcard encoding.
 ///
 /// # Panics
 /// Never: postcard serializes every type used here into a growing buffer.
@@ -108,7 +108,7 @@ pub fn decode<T: DeserializeOwned>(stored: &[u8]) -> T {
 /// The elements of a list that [`encode`] made, one at a time.
 ///
 /// # Panics
-/// As [`decode`].
+/// If the list has an unknown version or does not decode.
 pub fn decode_each<T: DeserializeOwned>(stored: &[u8]) -> impl Iterator<Item = T> {
     let mut rest = postcard::Deserializer::from_bytes(body(stored));
     let count = usize::deserialize(&mut rest).expect(DECODES);

@@ -19,12 +19,14 @@ pub struct Shape {
 
 pub trait Restorable: Sharded {
     const MODULE: Module;
-    /// The tables that a scan copies, in this order. The first has the batches. Open transactions and short-lived keys are left out.
+    /// The tables that a backup copies, in this order. The table of batches comes first. Open transactions and the
+    /// table of idempotency keys are not copied.
     const SCANNED: &[u8];
 
     fn with_ledger(ledger: Ledger) -> Self;
 
-    /// The shard in which a scanned record belongs. Not for batches, which every shard stores.
+    /// The shard in which a backed-up record belongs. Do not call this for a batch, since every shard stores all
+    /// batches.
     fn home(key: &[u8], shards: u16) -> ShardNo;
 
     /// Stores a scanned record other than a batch. Returns the highest ballot round of any transaction in the record.
@@ -33,12 +35,13 @@ pub trait Restorable: Sharded {
     /// Stores a batch without appending a ledger entry.
     fn import_batch(&mut self, state: &mut State, batch: &BatchRecord);
 
-    /// Appends an entry of a backup, and applies its after-images. `is_scanned` says that the entry is older than the scan.
+    /// Appends a backed-up entry to the ledger, and updates the records that the entry changed. `is_scanned` says that
+    /// the entry is older than the backup's copy of the tables, which therefore has the change already.
     fn replay(&mut self, state: &mut State, entry: Entry, is_scanned: bool, shape: Shape);
 
     /// Carries out `op` outside of a pod.
     ///
     /// # Errors
-    /// The read that is left to do, if the answer is only on the disk.
+    /// If the answer needs ledger pages from the disk. The caller then runs the returned read.
     fn answer_offline(&mut self, state: &mut State, op: LedgerOp) -> Result<LedgerAnswer, Box<ColdRead>>;
 }

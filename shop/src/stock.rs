@@ -29,7 +29,7 @@ pub use queries::Query;
 pub use reservations::Reservation;
 pub use restore::Owed;
 
-// The paths of release 0.2.0.
+// Release 0.2.0 exported these items from this module.
 #[doc(hidden)]
 pub use crate::batch::{BATCHES, batch_key};
 
@@ -96,8 +96,8 @@ impl Item {
         self.available + self.reserved + self.held
     }
 
-    /// How many units can be added. Held units take up room too. Otherwise releasing them after an addition could
-    /// exceed [`UNITS_MAX`] on every replica.
+    /// How many units can be added before the item reaches [`UNITS_MAX`]. Held units count towards that limit, because
+    /// a release makes them available again and cannot be refused.
     fn room(&self) -> u64 {
         UNITS_MAX - self.on_hand() + if breaks::is("held-units-take-no-room") { self.held } else { 0 }
     }
@@ -163,8 +163,8 @@ pub fn item_key(item: &ItemId) -> Key {
     key_in(ITEMS, &[item.0.as_bytes()])
 }
 
-/// Chooses between an item's `own` record and the newest `batch` that covers its id. A newer batch wins, unless the
-/// item is kept.
+/// Chooses between an item's `own` record and the newest `batch` that covers its id. A newer batch wins, unless `/v1`
+/// has used the item (`kept`).
 #[must_use]
 pub fn load(own: Option<Item>, batch: Option<&BatchRecord>) -> Option<Item> {
     match (own, batch) {
@@ -180,7 +180,7 @@ pub fn load(own: Option<Item>, batch: Option<&BatchRecord>) -> Option<Item> {
 }
 
 impl Stock {
-    /// The item as this shard knows it: its own record unless a newer batch covers the id.
+    /// The item's current state. It comes from the stored record, unless a newer batch has overwritten the item.
     pub fn item(&self, view: &mut impl View, item: &ItemId) -> Option<Item> {
         self.items.current(&item.0, view.read(&item_key(item), |stored| decode_account(stored).0))
     }
@@ -189,7 +189,7 @@ impl Stock {
         self.item(view, id).ok_or_else(|| Refusal::ItemNotFound(id.clone()))
     }
 
-    /// Whether the batch, or one that wholly covers it, is in this shard's own log.
+    /// Whether this shard has logged the batch, or a newer one that overwrites all of it.
     #[must_use]
     pub fn has_batch(&self, batch: &BatchRecord) -> bool {
         self.items.0.iter().any(|known| known.stands_for(batch))
@@ -296,7 +296,8 @@ impl Stock {
                 item.available -= units;
                 item.reserved += units;
                 item.kept |= is_order;
-                // This deliberate break hits one transaction in a thousand, and the same ones on every replica.
+                // Tests can switch on this deliberate bug. It loses a unit in one transaction of a thousand, chosen by
+                // hash so that all replicas agree.
                 let hits = || xxh3_64(&txn_key(RESERVATIONS, txn)).is_multiple_of(1_000);
                 if breaks::is("lost-unit") && item.available > 0 && hits() {
                     item.available -= 1;
@@ -310,8 +311,8 @@ impl Stock {
         Ok(self.grant(view, reserved, is_order))
     }
 
-    /// The answer to a successful reservation. A cart's checkout gets the items' incarnations. A purchase gets their
-    /// prices instead, since no batch can overwrite its items.
+    /// The answer to a successful reservation. A cart's checkout gets the items' incarnations, and a purchase gets
+    /// their prices. A purchase needs no incarnations, since no batch can overwrite its items.
     fn grant(&self, view: &mut State, lines: Reserved, is_order: bool) -> Outcome {
         if !is_order {
             return Outcome::Granted(lines);
@@ -321,7 +322,8 @@ impl Stock {
         )
     }
 
-    /// Takes the units of a reservation out of `reserved`. If it is `confirmed`, they are sold or held. Else they are on sale again.
+    /// Takes a reservation's units out of `reserved`. With `confirmed`, the units are sold or held. Otherwise they are
+    /// available again.
     fn resolve(
         &mut self,
         view: &mut State,

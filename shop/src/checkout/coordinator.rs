@@ -62,7 +62,7 @@ struct Txn<R> {
     /// The client's request, until it is answered or handed to a new attempt. `None` if an earlier leader began the
     /// transaction.
     checkout: Option<Checkout<R>>,
-    /// When its client stops waiting; none if an earlier leader began the transaction.
+    /// The time at which the client stops waiting. `None` if an earlier leader began the transaction.
     deadline: Option<Time>,
 }
 
@@ -87,8 +87,8 @@ pub struct Coordinator<R> {
 }
 
 impl<R> Coordinator<R> {
-    /// Creates the coordinator of a leader whose `Lead(ballot)` is applied. The returned steps confirm the charges that
-    /// earlier leaders left unfinished.
+    /// Creates the coordinator of a new leader, which has applied the first log entry of its `ballot`. The returned
+    /// steps confirm the charges that earlier leaders left unfinished.
     #[must_use]
     pub fn new(
         now: Time,
@@ -254,7 +254,8 @@ impl<R> Coordinator<R> {
         steps
     }
 
-    /// A cart is read again before it is charged. A purchase cannot change, so it is placed at once.
+    /// The next step once every stock shard has reserved its units. A cart may have changed meanwhile, so it is read
+    /// again before it is charged. A purchase cannot change, so it is placed at once.
     fn all_granted(&mut self, now: Time, id: TxnId) -> Option<Step<R>> {
         let txn = self.txns.get_mut(&id)?;
         let checkout = txn.checkout.as_mut()?;
@@ -275,8 +276,7 @@ impl<R> Coordinator<R> {
         Some(Step::Place { place, reserved_in })
     }
 
-    /// A stock shard has answered a `Reserve`. Answers to attempts that are over are ignored: their
-    /// releases are under way.
+    /// Handles a stock shard's answer to a `Reserve`. The answer is ignored if the transaction is no longer reserving.
     pub fn voted(&mut self, now: Time, shard: ShardNo, id: TxnId, vote: Vote) -> Vec<Step<R>> {
         let Some(txn) = self.txns.get_mut(&id) else { return Vec::new() };
         let Phase::Reserving { in_turn, .. } = txn.phase else { return Vec::new() };
@@ -384,12 +384,12 @@ impl<R> Coordinator<R> {
         })
     }
 
-    /// A stock shard has acknowledged a release or a confirmation. From now on that shard's watermark may pass the
-    /// transaction, and no other shard's.
+    /// Handles a stock shard's acknowledgement of a release or a confirmation. From now on, that shard's watermark may
+    /// pass the transaction. The watermarks of the other shards wait for their own acknowledgements.
     ///
-    /// If the other watermarks passed too, a shard whose confirmation was lost would put sold units on sale again. The
-    /// acknowledging shard is safe: a new leader's repeated confirmation does nothing there, and the watermark fences a
-    /// late `Reserve`.
+    /// A shard releases all unconfirmed reservations below its watermark. So if every watermark passed now, a shard
+    /// whose confirmation was lost would put sold units on sale again. The acknowledging shard is safe: it ignores a
+    /// repeated confirmation, and refuses a late `Reserve` below its watermark.
     pub fn acknowledged(&mut self, now: Time, shard: ShardNo, id: TxnId) -> Option<Step<R>> {
         let txn = self.txns.get_mut(&id)?;
         match txn.phase {
@@ -447,7 +447,7 @@ impl<R> Coordinator<R> {
         Some(checkout)
     }
 
-    /// `Finished(id)` is applied: no later leader will confirm the charge again.
+    /// Forgets a transaction once its `Finished` command is applied. No later leader will confirm the charge again.
     pub fn finished(&mut self, id: TxnId) {
         self.forget(id);
     }
@@ -471,8 +471,8 @@ impl<R> Coordinator<R> {
             .collect()
     }
 
-    /// Resends the unanswered messages to the stock shard `to`, or to every shard. After a new leader or a new link,
-    /// `all` resends them at once. Otherwise only those older than [`RESEND_AFTER`] are resent.
+    /// Resends the unanswered messages to the stock shard `to`, or to every shard if `to` is `None`. Only messages
+    /// older than [`RESEND_AFTER`] are resent, unless `all` is set, as after a change of leader or a reconnect.
     pub fn resend(&mut self, now: Time, to: Option<ShardNo>, all: bool) -> Vec<Step<R>> {
         let mut steps = Vec::new();
         for (&id, txn) in &mut self.txns {
@@ -483,7 +483,8 @@ impl<R> Coordinator<R> {
                     continue;
                 }
                 steps.push(match txn.phase {
-                    // A queued request keeps its place when it is resent, and a new leader may not have it at all.
+                    // Resend even a request that waits in the stock shard's queue, since a new stock leader may not
+                    // have it. A leader that has the request keeps its place in the queue.
                     Phase::Reserving { in_turn, .. } => reserve(now, id, leg, in_turn),
                     Phase::Releasing(_) => Step::Release { shard, txn: id },
                     Phase::Confirming => Step::Confirm { shard, txn: id },

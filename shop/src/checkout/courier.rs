@@ -16,13 +16,14 @@ use kassa_protocols::ids::ShardNo;
 use kassa_protocols::time::{Span, Time};
 use std::collections::BTreeMap;
 
-/// The longest wait for a silent stock shard. A new leader or a new link ends the wait at once.
+/// The longest wait before an unanswered message is resent. A new stock leader or a reconnect causes a resend at once.
 const RESEND_AFTER_MAX: Span = Span::from_millis(2_400);
 
-/// Sends a payment shard's deliveries to stock. `A` is an answer to a client that is held back until they arrive.
+/// Sends a payment shard's deliveries to stock. `A` is the type of the clients' answers, which are held back until
+/// stock has acknowledged the deliveries.
 #[derive(Clone, Debug, Hash)]
 pub struct Courier<A> {
-    /// A message ends with the delivery that reaches this size.
+    /// Deliveries are added to a message until it has at least this many bytes.
     message_bytes: usize,
     /// The number of the last delivery that each stock shard has acknowledged.
     marks: BTreeMap<ShardNo, DeliveryNo>,
@@ -109,7 +110,7 @@ impl<A> Courier<A> {
         }
     }
 
-    /// This pod leads no longer. Forgets all that was sent, and gives the answers that waited.
+    /// Forgets all sent messages when the pod loses leadership. Returns the answers that were held back.
     pub fn reset(&mut self) -> Vec<A> {
         let Self { waiting, .. } = std::mem::replace(self, Self::new(self.message_bytes));
         waiting.into_iter().map(|waiting| waiting.answer).collect()
@@ -136,8 +137,8 @@ impl<A> Courier<A> {
             return None;
         }
         self.marks.insert(shard, mark);
-        // Send again even if this acknowledges an earlier message, since stock drops a message that arrives while it
-        // handles another.
+        // Make the next message due at once, even if the acknowledgement is for an older message than the one in
+        // flight. Stock may have dropped the one in flight, since it handles only one message at a time.
         self.sent.remove(&shard);
         let is_done = |waiting: &mut Waiting<A>| {
             waiting.deliveries.retain(|(to, number)| *to != shard || *number > mark);

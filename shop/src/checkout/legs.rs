@@ -78,7 +78,7 @@ impl DerefMut for Legs {
     }
 }
 
-/// For each stock shard the transactions whose outcome it has not acknowledged, lowest first.
+/// For each stock shard, the transactions whose outcome the shard has not acknowledged, sorted by id.
 #[derive(Clone, Debug, Hash)]
 pub struct Open(Vec<VecDeque<TxnId>>);
 

@@ -9,7 +9,7 @@ use kassa_protocols::ids::{ShardNo, TxnId};
 use kassa_protocols::time::{Span, Time};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The number of finished charges at which they are logged without waiting for the timer.
+/// Once this many finished charges are waiting, they are logged without waiting for the timer.
 const FINISH_BATCH_MAX: usize = 1_024;
 /// How often to check for unanswered messages.
 const RESEND_EVERY: Span = Span::from_millis(100);
@@ -20,8 +20,8 @@ pub(super) const SERVES_WITHIN: Span = Span::from_millis(10);
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Timing {
     /// The interval at which confirmations are sent. All shards of a pod send at the same moments, so that a stock
-    /// shard logs their confirmations in one write. `None` sends at once, for the blocking commit, in which others wait
-    /// for locks.
+    /// shard logs their confirmations in one write. `None` sends at once. The blocking commit needs that, because its
+    /// items stay locked until they are confirmed.
     pub confirm_after: Option<Span>,
     pub finish_after: Span,
     pub watermark_every: Span,
@@ -59,7 +59,7 @@ pub struct Outgoing {
     acknowledged: BTreeMap<ShardNo, TxnId>,
     watermark_at: Time,
     resend_at: Time,
-    /// Stock shards whose new leader did not serve yet.
+    /// Stock shards whose new leader has replied that it is not ready for requests yet.
     not_serving: BTreeSet<ShardNo>,
 }
 
@@ -69,7 +69,8 @@ impl Outgoing {
         Self { timing, ..Self::default() }
     }
 
-    /// A new leader tells every stock shard at once that nothing of an older ballot can be charged any more.
+    /// Resets the state for a new leader, and makes a watermark due for every stock shard. The watermarks let stock
+    /// release the reservations that earlier leaders never charged.
     pub fn lead(&mut self, now: Time, stock_shards: u16) {
         *self = Self::new(self.timing);
         self.moved = (0..stock_shards).map(ShardNo).collect_tree();
@@ -92,7 +93,7 @@ impl Outgoing {
         self.finish_at.get_or_insert(now.next_beat(self.timing.finish_after));
     }
 
-    /// The stock shard's watermark may have moved.
+    /// Notes that the stock shard's watermark may have advanced, so that the shard is sent the new one.
     pub fn moved(&mut self, shard: ShardNo) {
         self.moved.insert(shard);
     }

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 pub const DOUBT_WANTED: Span = Span::from_millis(200);
 /// The age at which stock asks payment about any other unconfirmed reservation.
 pub const DOUBT: Span = Span::from_millis(2_000);
-/// How long a question waits for its answer before it is asked again.
+/// How long stock waits for payment's answer about a reservation before asking again.
 pub const ASK_AGAIN: Span = Span::from_millis(300);
 /// The most requests that wait at one shard. Further requests are answered with `Busy`.
 pub const QUEUE_MAX: usize = 16_384;
@@ -25,9 +25,9 @@ pub const QUEUE_MAX: usize = 16_384;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Cover {
     Now,
-    /// Only if other reservations are released.
+    /// The item has enough units only if other reservations are released.
     Later,
-    /// Not even if every checkout in flight aborts.
+    /// The item has too few units even if all its reservations are released.
     Never,
 }
 
@@ -71,7 +71,7 @@ impl Participant {
         true
     }
 
-    /// Removes a queued reserve: it was released, or answered.
+    /// Removes a request from the queue, after it was answered or its transaction was released.
     pub fn remove(&mut self, txn: TxnId) -> Option<Waiting> {
         let at = self.queue.iter().position(|waiting| waiting.txn == txn)?;
         self.queue.remove(at)
@@ -106,7 +106,8 @@ impl Participant {
         turns
     }
 
-    /// A reserve that was tried is still busy: it keeps its place. Nothing happens if it was removed meanwhile.
+    /// Notes that a queued request was tried, and its units are still unavailable. The request keeps its place, and may
+    /// be tried again. Does nothing if the request has left the queue.
     pub fn still_busy(&mut self, txn: TxnId) {
         if let Some(waiting) = self.queue.iter_mut().find(|waiting| waiting.txn == txn) {
             waiting.trying = false;

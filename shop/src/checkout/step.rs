@@ -92,7 +92,8 @@ pub enum Step<R> {
         place: ReservedPurchase,
         reserved_in: Span,
     },
-    /// All units are released. Send the refusal to the client, if it still applies after a read-index round.
+    /// All units are released. Confirm that this pod still leads (a read-index round), and then send the refusal to the
+    /// client if it still applies.
     Refuse {
         checkout: Checkout<R>,
         refusal: Refusal,

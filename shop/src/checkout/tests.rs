@@ -1,5 +1,5 @@
-//! The coordinator in random order, against books of its own: who is asked, what is decided, and what the watermark
-//! of each stock shard says of what may still be charged.
+//! Drives the coordinator with random events, and compares its steps with a model. No stock shard's watermark may pass
+//! a transaction that can still be charged, or whose outcome the shard has not acknowledged.
 
 use super::Vote;
 use super::coordinator::Coordinator;
@@ -22,7 +22,7 @@ fn ballot(round: u64) -> Ballot {
     Ballot::new(round, PodId(0))
 }
 
-/// An item of that shard.
+/// Returns an item id that hashes to `shard`.
 fn item(shard: ShardNo) -> ItemId {
     let mut names = (0..).map(|n| format!("item-{n}"));
     names
@@ -39,14 +39,14 @@ fn lines(shards: &BTreeSet<ShardNo>) -> CheckoutLines {
     CheckoutLines { user: "user".into(), incarnation, generation, covered, lines, total, paid }
 }
 
-/// What is known of one transaction.
+/// The model's state of one transaction.
 #[derive(Debug, Default)]
 struct Known {
     shards: BTreeSet<ShardNo>,
-    /// Asked to reserve, and no answer to it yet.
+    /// The shards that were asked to reserve, and have not granted yet.
     asked: BTreeSet<ShardNo>,
     granted: BTreeSet<ShardNo>,
-    /// Asked to give back or to confirm, and not acknowledged yet.
+    /// The shards that were asked to release or to confirm, and have not acknowledged yet.
     owed: BTreeSet<ShardNo>,
     stage: Stage,
 }
@@ -69,7 +69,7 @@ struct World {
 }
 
 impl World {
-    /// With one charge that the last leader left unfinished.
+    /// Starts a coordinator with one charge that the previous leader left unfinished.
     fn new() -> Self {
         let old = TxnId { shard: PAYMENT, ballot: ballot(1), n: 5 };
         let shards = vec![ShardNo(0), ShardNo(1)];
@@ -83,7 +83,7 @@ impl World {
     }
 
     fn begin(&mut self, shards: BTreeSet<ShardNo>, in_turn: bool) {
-        // Of an order each, since one has one checkout at a time.
+        // Use a new cart each time, since a cart has only one checkout at a time.
         let id = format!("order-{}", self.txns.len());
         let order = CartRef { user: "user".into(), order: id.as_str().into(), incarnation: Incarnation(0) };
         let id = order.order.clone();
@@ -137,7 +137,7 @@ impl World {
                 Step::Charge { .. } => unreachable!("taken above"),
                 Step::Place { .. } => unreachable!("only carts are checked out"),
                 Step::Watermark(_) => unreachable!("no deadline passes here"),
-                // One that is contended begins anew while it is being given back.
+                // After a `Busy` vote, the new attempt begins without waiting for the release of the old one.
                 Step::Begin { in_turn: true, .. } => {}
                 Step::Begin { checkout, .. }
                 | Step::Refuse { checkout, .. }
@@ -161,7 +161,8 @@ impl World {
         self.txns.get_mut(&txn).expect("it was begun")
     }
 
-    /// Nothing that may still be charged, or whose units a stock shard may still hold, is below a watermark.
+    /// Asserts that no shard's watermark has passed a transaction that is undecided, or that the shard has yet to
+    /// release or confirm.
     fn check(&self) {
         for (&txn, known) in &self.txns {
             let open = |shard: &&ShardNo| match known.stage {
@@ -180,7 +181,8 @@ impl World {
         }
     }
 
-    /// Does something to the `nth` transaction that it can be done to.
+    /// Gives the `nth` transaction its next event, such as a vote or an acknowledgement from `shard`. `vote` selects
+    /// the kind of vote or decision.
     fn poke(&mut self, nth: usize, shard: ShardNo, vote: u8) {
         let Some((&txn, known)) = self.txns.iter().nth(nth % self.txns.len()) else { return };
         let steps = match known.stage {

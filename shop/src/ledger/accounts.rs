@@ -9,10 +9,12 @@ use kassa_protocols::tables::State;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// The version of an account's record that has its [`Chain`] and its [`AccountRecord::Added`] at the end.
+/// The format version in which an account's record is followed by its [`Chain`] and its [`AccountRecord::Added`]
+/// fields.
 const CHAINED: u8 = 2;
 
-/// An item or a user. Its own encoding is that of version 1, and skips the fields that were added since.
+/// The record of an item or a user. Serializing the record gives format version 1. The fields that were added later are
+/// stored separately, as `Added`.
 pub trait AccountRecord: Serialize + DeserializeOwned {
     type Added: Serialize + DeserializeOwned;
 
@@ -31,7 +33,7 @@ pub trait Accounts {
     /// Batches do not overwrite *kept* accounts, which are those that `/v1` has used.
     fn current(&self, id: &AccountId, own: Option<Self::Record>) -> Option<Self::Record>;
 
-    /// The balance, and the units that are reserved.
+    /// Returns the account's balance and its reserved units. A wallet has no reserved units.
     fn balance(record: &Self::Record) -> (Balance, u64);
 
     fn find(&self, view: &mut impl View, id: &AccountId) -> Option<Account> {
@@ -48,7 +50,7 @@ pub trait Accounts {
 /// Reads an account's record of either version.
 ///
 /// # Panics
-/// As [`decode`].
+/// If the record has an unknown version or does not decode.
 #[must_use]
 pub fn decode_account<T: AccountRecord>(stored: &[u8]) -> (T, Chain) {
     match stored.split_first() {
@@ -66,11 +68,11 @@ pub(super) fn save_account<T: AccountRecord>(state: &mut State, key: &[u8], reco
 
 impl Ledger {
     /// Saves an account's new record, and appends an entry if there is a `change`. Reserving units makes no entry.
-    /// Returns the account's chain.
+    /// Returns the account's chain, which has its version and the position of its newest entry.
     ///
-    /// Accounts are opened lazily: if the ledger does not explain the account's previous balance, an `Opened` entry
-    /// comes first. The version and the chain survive a batch. If a batch reset the version, a client that mirrors the
-    /// account would ignore all later events as stale.
+    /// Accounts are opened lazily: if the account's entries do not explain its previous balance, an `Opened` entry
+    /// comes first. The chain continues even after a batch has overwritten the account. If the version restarted, a
+    /// client that mirrors the account would ignore later events as stale.
     pub fn post<A: Accounts>(
         &mut self,
         state: &mut State,

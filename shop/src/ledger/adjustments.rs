@@ -55,7 +55,8 @@ pub fn adjusted_before(
 }
 
 impl Ledger {
-    /// Like [`Self::post`], and also stores the adjustment under its id.
+    /// Saves the account's new record, appends the adjustment to the ledger, and stores the result under the
+    /// adjustment's id.
     pub fn adjust<A: Accounts>(
         &mut self,
         state: &mut State,

@@ -24,8 +24,8 @@ pub struct Entry {
 pub enum Body {
     Posting(Posting),
     Batch(BatchRecord),
-    /// A cart was removed, or its edits were folded. The cart's user need not exist, so the entry belongs to no
-    /// account.
+    /// A cart was removed, or its edits were compacted into lines. The cart's user need not exist, so the entry belongs
+    /// to no account.
     Cart(UserId, Cart),
     /// A batch had replaced the item since its units were reserved, so the sale changed nothing.
     VoidedSale(ItemId, Sale),
@@ -33,7 +33,8 @@ pub enum Body {
     Fork(Fork),
 }
 
-/// Marks where a ledger has left its former history. That history may have had later entries, which this one lacks.
+/// Marks the point from which a ledger continued after a restore or a recovery. Any entries that the original ledger
+/// had after this point are lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fork {
     /// The ledger's epoch from here on.
@@ -54,7 +55,7 @@ pub enum ForkReason {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Posting {
     pub account: AccountId,
-    /// One more than that of the account's `previous` entry. The first is 1.
+    /// The account's version after this change. The account's first entry has version 1, and each entry adds 1.
     pub version: u64,
     pub previous: Option<Position>,
     /// The balance after the change.
@@ -81,7 +82,8 @@ pub enum Change {
     /// An order's first entry.
     Placed(Box<Order>),
     Decided(Box<Decision>),
-    /// Stock has moved `units` for an order, and could not move `left` more.
+    /// Stock has sold, held, released or restocked `units` for an order. `left` counts the requested units that stock
+    /// could not move.
     Moved {
         cause: Move,
         units: u64,

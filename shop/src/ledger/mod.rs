@@ -32,7 +32,7 @@ use kassa_protocols::{breaks, encoding};
 
 /// The table of full pages, by number.
 pub const PAGES: u8 = b'l';
-/// The table of one record: the head and the open page.
+/// The table whose only record has the ledger's head and its open page, to which new entries are appended.
 pub const HEAD: u8 = b'h';
 /// A page is closed once it reaches this size, or once all its slots are used.
 const PAGE_BYTES: usize = 4 << 10;
@@ -91,7 +91,7 @@ impl Ledger {
         self.head.began.0 > 0
     }
 
-    /// Applies a `Clock`. The ledger's time never falls.
+    /// Advances the ledger's time, which never goes back. The first call begins the ledger.
     pub fn advance(&mut self, time: LedgerTime) {
         if !self.has_begun() {
             (self.head.began, self.head.epoch) = (time, time.0);
@@ -126,13 +126,13 @@ impl Ledger {
         Some(position)
     }
 
-    /// Appends the entry that tells readers of a restore or a recovery. The ledger has its new epoch already, and the cluster is
-    /// at [`Level::FORKS`](kassa_contract::level::Level::FORKS) or above.
+    /// Appends the entry that tells readers of a restore or a recovery. Call this only after the ledger has got its new
+    /// epoch, and only if the cluster is at [`Level::FORKS`](kassa_contract::level::Level::FORKS) or above.
     pub fn mark(&mut self, state: &mut State, reason: ForkReason) {
         self.append(state, Body::Fork(Fork { epoch: self.head.epoch, reason }));
     }
 
-    /// Applies a `Trim`: deletes the oldest full pages whose entries are all before that time.
+    /// Deletes the oldest full pages whose entries are all older than `before`, up to a limit for each call.
     pub fn trim(&mut self, state: &mut State, before: LedgerTime) {
         let before = before.min(self.head.time);
         if before <= self.head.began {
@@ -150,7 +150,7 @@ impl Ledger {
         }
     }
 
-    /// The open page, in the form of a stored one.
+    /// Encodes the open page in the same format as a stored full page.
     fn open_page(&self) -> Bytes {
         [&[RECORD_VERSION], &self.open[..]].concat().into()
     }

@@ -29,7 +29,8 @@ pub enum OrderEvent {
     Refunded(Refund),
 }
 
-/// Why stock moves the units of an order: the decision that gave the order this version.
+/// The cause of a change to an order's units in stock. `order` and `version` identify the decision of payment that
+/// asked for the change.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Move {
     pub order: OrderName,
@@ -52,7 +53,7 @@ pub enum MoveKind {
 }
 
 impl MoveKind {
-    /// The change per moved unit in the item's units on hand, and in its held units.
+    /// How each moved unit changes the item, as the pair (change of units on hand, change of held units).
     #[must_use]
     pub const fn signs(&self) -> (i128, i128) {
         match self {

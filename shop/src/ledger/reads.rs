@@ -1,8 +1,8 @@
 //! Answers to [`LedgerOp`]s.
 //!
-//! The event loop reads only pages that are in memory. If a read begins at another page, it becomes a [`ColdRead`], which another
-//! thread carries out. That needs no lock and no snapshot, since a full page never changes. A trim may delete it, and
-//! the reader then asks again.
+//! The event loop reads only pages that are in memory. A read that begins at a page on the disk becomes a [`ColdRead`],
+//! which another thread carries out. That thread needs no lock and no snapshot, since a full page never changes. If a
+//! trim deletes the page meanwhile, the reader asks again.
 
 use super::accounts::{Accounts, decode_account};
 use super::{Entry, Ledger, page_key};
@@ -43,7 +43,8 @@ pub struct ColdRead {
 }
 
 impl ColdRead {
-    /// If the shard has left this pod meanwhile, the answer has no entries, and the reader asks again.
+    /// Reads the pages from `disk`. If the shard has left this pod meanwhile, the answer has no entries, and the reader
+    /// asks again.
     #[must_use]
     pub fn run(&self, shard: Shard, disk: &dyn Disk) -> LedgerAnswer {
         read_pages(&self.op, self.head, |page| disk.get(shard, &page_key(page)))
@@ -109,8 +110,8 @@ pub fn list_records(view: &impl View, table: u8, after: &[u8], limit: u16) -> Le
     LedgerAnswer::Records { records, next }
 }
 
-/// Reads entries until the limit, or until `load` lacks a page. A forward read skips trimmed entries, and an account's
-/// history ends at them.
+/// Reads entries until a limit is reached, or until `load` returns no page. A forward read skips trimmed entries. An
+/// account's history is read backwards, and stops where the trimmed entries begin.
 fn read_pages(op: &LedgerOp, head: Head, mut load: impl FnMut(u64) -> Option<Bytes>) -> LedgerAnswer {
     let (from, limit, is_forward) = match *op {
         LedgerOp::Entries { from, limit } => (from.max(head.floor), limit, true),

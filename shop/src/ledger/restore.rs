@@ -1,6 +1,8 @@
-//! The ledger as a redo log. A restored shard gets the records of a scan, and then all its entries again.
+//! Uses the ledger as a redo log. A restore first imports the backup's copy of the tables (the scan), and then replays
+//! the backup's ledger entries.
 //!
-//! The entries get new positions, so each account's chain is linked anew. Versions and times stay.
+//! The entries get new positions, so each entry's link to its account's previous entry is rebuilt. Versions and times
+//! do not change.
 
 use super::accounts::save_account;
 use super::adjustments::save_adjusted;
@@ -10,7 +12,7 @@ use kassa_contract::ledger::{Chain, Head, LedgerTime};
 use kassa_contract::v1::Adjusted;
 use kassa_protocols::tables::State;
 
-/// Stores a scanned account, after passing its record through `restored`.
+/// Stores an account from a backup, after passing its record through `restored`.
 pub fn import_account<T: AccountRecord>(
     state: &mut State,
     key: &[u8],

@@ -1,15 +1,15 @@
 //! Remembers which receipts a new replica has already received with its carts.
 //!
 //! A new replica copies the carts first and the payments next, and then merges each payment's receipt into its cart.
-//! Nearly all carts have their receipt already. Looking each cart up would cost about a fifth of a move's processor
-//! time.
+//! Nearly all carts have their receipt already. Looking each cart up would cost about a fifth of the processor time
+//! that moving a shard takes.
 
 use super::{CartSet, receipt_id};
 use kassa_protocols::eventual::{entity_seed, item_digest};
 use kassa_protocols::ids::{Incarnation, TxnId};
 use std::collections::HashSet;
 
-/// The most receipts to remember, which take about 1 MiB. The carts of further receipts are looked up.
+/// The most receipts to remember, which take about 1 MiB. For any other receipt, the replica has to look the cart up.
 const RECEIPTS_MAX: usize = 100_000;
 
 /// The digests of the receipts that arrived with carts.

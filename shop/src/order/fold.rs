@@ -44,7 +44,7 @@ pub struct CheckoutLines {
     pub user: UserId,
     pub incarnation: Incarnation,
     pub generation: Generation,
-    /// The sorted ids of the edits behind these lines. The receipt will list them.
+    /// The sorted ids of the edits that produced these lines. The receipt will list the ids.
     pub covered: Vec<OpId>,
     /// The lines, in the order in which they were added. An item that was added at two prices has two lines. The
     /// receipt keeps this order, so that removals after a refund still take the newest units first.
@@ -128,7 +128,7 @@ fn take<'a>(chunks: &mut [Chunk<'a>], removals: Vec<(u32, OpId, &ItemId, u64)>) 
     }
 }
 
-/// The lines that the open generation starts from, or those that were charged.
+/// The cart's lines before its open edits: those of the newest receipt, or else those that a batch gave the cart.
 fn base<'a>(set: &'a CartSet) -> Vec<Chunk<'a>> {
     if let Some(receipt) = set.receipt() {
         let chunk = |(&ReceiptLine { ref item, units, price, .. }, position): (&'a ReceiptLine, u32)| {

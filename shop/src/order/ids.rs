@@ -59,7 +59,7 @@ pub fn refund_id(txn: TxnId) -> OpId {
     txn_hash(txn, 0, REFUND_SEED)
 }
 
-/// The id of a receipt's line, when the next generation starts from that line.
+/// The id of a receipt's line. After a refund, the line is in the cart again under this id.
 #[must_use]
 pub fn line_id(txn: TxnId, line: u32) -> OpId {
     txn_hash(txn, line, LINE_SEED)

@@ -56,7 +56,7 @@ pub use ids::{CLOSE_ID, line_id, mint_cart_id, mint_id, parse_cart_id, receipt_i
 pub use set::{CartSet, Line};
 pub use store::{CARTS, CartStore, decode_body, derived, item_of};
 
-// The names of release 0.2.0.
+// Release 0.2.0 exported these items under these names.
 #[doc(hidden)]
 pub use {
     CARTS as ORDERS, CartSet as OrderSet, CartState as OrderState, CartStore as OrderStore,
@@ -110,8 +110,9 @@ pub enum EditKind {
     Removed {
         item: ItemId,
         units: u64,
-        /// The units are taken from additions below this position, newest first. The additions are not named, since
-        /// another replica may have accepted the same removals in a different order.
+        /// The units are taken from additions below this position, newest first. A removal does not list the ids of
+        /// those additions, because another replica may have accepted the same removals in a different order, and so
+        /// have chosen other additions.
         before: u32,
     },
 }

@@ -25,7 +25,7 @@ pub struct CartSet {
     receipt: Option<Receipt>,
     /// The newest charge that was refunded.
     refunded: Option<TxnId>,
-    /// The edits of generations that the receipt does not close, sorted by id.
+    /// The edits of all generations after the newest receipt, sorted by id.
     open: Vec<(OpId, Edit)>,
     /// The cart's initial contents, if a batch created the cart. They are never stored.
     #[serde(skip)]
@@ -88,8 +88,8 @@ impl CartSet {
         let open = self.standing().is_none();
         self.open.iter().filter(move |(_, edit)| open && edit.generation == generation)
     }
-    /// Whether the edit is open, or is covered by the newest receipt. Only payment remembers the edits of older
-    /// receipts.
+    /// Whether the set has the edit, either among its open edits or listed in its newest receipt. Only payment
+    /// remembers the edits of older receipts.
     #[must_use]
     pub fn knows(&self, id: OpId) -> bool {
         self.find_open(id).is_ok() || self.receipt.as_ref().is_some_and(|receipt| receipt.covers(id))
@@ -142,7 +142,7 @@ impl CartSet {
         if self.receipt.as_ref().is_some_and(|known| known.txn >= receipt.txn) {
             return false;
         }
-        // The receipt's generation names an earlier charge, which must have been refunded.
+        // A generation is named after the refunded charge that it follows, so the receipt implies that refund.
         self.refunded = self.refunded.max(receipt.generation);
         let closed = Some(receipt.txn);
         self.open.retain(|(_, edit)| edit.generation >= closed);
@@ -209,7 +209,7 @@ impl CartSet {
     /// record is decoded.
     ///
     /// # Panics
-    /// As [`CartSet::record_digest`].
+    /// If the record has an unknown version or does not decode.
     #[must_use]
     pub fn record_receipt(record: &[u8]) -> Option<(Incarnation, TxnId)> {
         let (life, _created, _closed, txn): (_, Option<(OpId, UserId)>, bool, Option<_>) = decode_set(record);
@@ -219,7 +219,7 @@ impl CartSet {
     /// Decodes a stored set.
     ///
     /// # Panics
-    /// As [`CartSet::record_digest`].
+    /// If the record has an unknown version or does not decode.
     #[must_use]
     pub fn from_record(record: &[u8]) -> Self {
         decode_set(record)
@@ -233,8 +233,9 @@ fn decode_set<T: DeserializeOwned>(record: &[u8]) -> T {
 
 /// Ranks two versions of one edit, which two replicas accepted on different copies of the cart. The higher rank wins.
 ///
-/// The later generation ranks higher. Within a generation, the earlier addition or the later removal does, so that each
-/// removal still finds the units that it took. The smaller encoding breaks a tie.
+/// The version of the later generation wins. Within a generation, an addition wins with the lower position and a
+/// removal with the higher one, so that each removal still comes after the units that it took. The smaller encoding
+/// breaks a tie.
 fn rank(edit: &Edit) -> impl Ord + use<> {
     let place = match edit.change {
         EditKind::Added { position, .. } => u32::MAX - position,

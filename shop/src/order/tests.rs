@@ -1,17 +1,18 @@
-//! Tables of the order's meaning, and the laws of merging. Each of these was broken on purpose and noticed:
+//! Tests of carts: examples of their contents, and property tests of merging. Each bug below was introduced on purpose,
+//! and a test caught it:
 //!
-//! | broken on purpose | noticed by |
+//! | bug | caught by |
 //! |---|---|
-//! | an edit of a closed generation comes back after the refund | table; laws |
-//! | the key of a charged edit is not known | table |
-//! | of two with one id the first to arrive stays | laws |
-//! | an older receipt replaces a newer one | table; laws |
-//! | the refund of an older charge opens the order | table |
-//! | the next generation starts empty | table |
-//! | oldest units leave first; order of id instead of adding | table |
-//! | receipt lines merged over prices | table |
-//! | a paid order takes edits; totals overflow | table |
-//! | operations of an older life merged | table |
+//! | an edit of a closed generation comes back after the refund | examples; properties |
+//! | a charged edit is not recognized when it is repeated | examples |
+//! | the first to arrive wins among two edits with the same id | properties |
+//! | an older receipt replaces a newer one | examples; properties |
+//! | the refund of an older charge reopens the cart | examples |
+//! | the next generation starts empty | examples |
+//! | the oldest units are removed first; additions are sorted by id, not by position | examples |
+//! | receipt lines with different prices are merged | examples |
+//! | a paid cart accepts edits; totals overflow | examples |
+//! | operations of an older incarnation are merged | examples |
 
 use super::*;
 use crate::batch::{BatchRecord, Load};
@@ -41,7 +42,7 @@ fn created() -> CartSet {
     set
 }
 
-/// Runs a command as a node does, and checks that what it showed is what its operation makes.
+/// Merges an edit's operation as a node does, and checks that the resulting cart is the one that the edit returned.
 fn run(
     set: &mut CartSet,
     key: OpId,
@@ -69,7 +70,7 @@ fn lines(view: &OrderView) -> String {
 fn shows(set: &CartSet) -> String {
     view(set, &order()).map_or_else(|refusal| format!("{refusal:?}"), |view| lines(&view))
 }
-/// What payment commits when the order is charged as it stands.
+/// The receipt that payment would commit if transaction `n` charged the cart now.
 fn receipt(set: &CartSet, n: u64) -> Receipt {
     let charge = checkout_lines(set, &order()).expect("an order");
     let line = |line: crate::order::Line| ReceiptLine {
@@ -206,7 +207,7 @@ fn a_refunded_order_is_open_again_with_the_lines_it_had() {
 fn what_a_receipt_does_not_list_has_no_effect_until_it_is_repeated() {
     let set = &mut created();
     add(set, 1, "a", 1, 5).unwrap();
-    // Taken at another replica, cut off, before the charge.
+    // A partitioned replica accepts this edit before the charge, and the edit arrives only afterwards.
     let late = add_item(set, &order(), op(2), &item("b"), 1, Money::whole(9)).unwrap().0.expect("new");
     charge(set, 1);
     set.merge(op(2), late.clone());
@@ -223,7 +224,7 @@ fn what_a_receipt_does_not_list_has_no_effect_until_it_is_repeated() {
 fn a_record_of_an_older_version_is_read() {
     let set = &mut created();
     add(set, 1, "a", 1, 5).unwrap();
-    // Behind it are the ids of old edits, and since when they are known.
+    // The older format has further fields after the set: the ids of old edits, and a timestamp.
     let mut record = set.to_record(7).to_vec();
     record.extend(postcard::to_stdvec(&(vec![op(5)], vec![op(6), op(7)], 1_000_u64)).unwrap());
     assert_eq!((CartSet::record_digest(&record), &CartSet::from_record(&record)), (7, &*set));
@@ -279,7 +280,7 @@ fn a_batch_order_is_what_its_batch_says_until_it_is_changed() {
     assert_eq!(store.items(b"5"), std::slice::from_ref(&body), "what the batch says is not sent");
     assert_eq!(store.list(kassa_protocols::eventual::bucket_of(b"5")), [(Bytes::from("5"), merged.after)]);
 
-    // A newer batch covers order 1: what stood under it is gone, and comes back by no late operation.
+    // A newer batch has overwritten cart 1, so late operations of the older incarnation have no effect.
     let older = Item { id: op(2), body: item_of(Incarnation(4), op(2), &Operation::Closed).body };
     store.merge(b"1", std::slice::from_ref(&older));
     assert_eq!(store.load(&one).map(|set| (set.incarnation, set.is_closed())), Some((Incarnation(9), false)));
@@ -289,7 +290,7 @@ fn a_batch_order_is_what_its_batch_says_until_it_is_changed() {
     assert_eq!(store.items(b"1").len(), 1);
 }
 
-/// An owner that is cut off takes two removals, and the next one takes them in the other order.
+/// A partitioned leader accepts two removals, and its successor accepts the same two in the opposite order.
 #[test]
 fn removals_that_two_owners_took_are_both_there() {
     let mut cart = created();
@@ -308,12 +309,13 @@ fn removals_that_two_owners_took_are_both_there() {
         cart.merge(id, operation);
     }
     assert_eq!(shows(&cart), "1y for 10");
-    // What is added from now on is not taken by what was removed before.
+    // The earlier removals do not affect units that are added from now on.
     add(&mut cart, 6, "x", 1, 10).expect("added");
     assert_eq!(shows(&cart), "1y 1x for 20");
 }
 
-/// An owner that is cut off takes a removal from what was there. The next one takes it from what was added since.
+/// Two leaders accept the same removal. The partitioned one removes the original unit, and its successor removes a unit
+/// that was added later.
 #[test]
 fn a_removal_that_two_owners_took_still_finds_its_units() {
     let mut cart = created();
@@ -329,7 +331,7 @@ fn a_removal_that_two_owners_took_still_finds_its_units() {
     assert_eq!(shows(&cart), " for 0");
 }
 
-/// Operations as several replicas, some of them cut off, may have made them.
+/// Generates operations that several replicas could have accepted, also during a partition.
 fn any_operation() -> impl Strategy<Value = (OpId, Operation)> {
     let generation = prop_oneof![Just(None), (1_u64..4).prop_map(|n| Some(txn(n)))];
     let name = (0_u8..3).prop_map(|n| item(&n.to_string()));
@@ -352,7 +354,7 @@ fn any_operation() -> impl Strategy<Value = (OpId, Operation)> {
     ]
 }
 
-/// The one receipt of that number: payment commits no other.
+/// The receipt of transaction `n`. It depends only on `n`, since payment commits one receipt for each transaction.
 fn fixed_receipt(n: u64) -> Receipt {
     Receipt {
         txn: txn(n),

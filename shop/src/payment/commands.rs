@@ -66,7 +66,7 @@ pub enum Command {
         order: CartRef,
         receipt: Box<Receipt>,
     },
-    /// Advances the ledger's time. From level 2 on, like the variants after it.
+    /// Advances the ledger's time. This variant and all below it are logged only from cluster level 2 on.
     Clock(LedgerTime),
     Put {
         user: UserId,
@@ -87,7 +87,7 @@ pub enum Command {
         order: Locator,
         refund: Box<RefundRequest>,
     },
-    /// Ends the holds that are due at this time of the leader's cluster clock.
+    /// Expires the holds that are due at this time, which the leader has read from its cluster clock.
     Expire(LedgerTime),
     /// The stock shard has applied the deliveries up to `mark`.
     Delivered {
@@ -107,7 +107,7 @@ impl Command {
             Self::AddFunds { user, .. } | Self::Pay { user, .. } => Some(user),
             Self::Put { user, .. } | Self::Adjust { user, .. } => Some(user),
             Self::Place(place) => Some(&place.purchase.name.customer),
-            // These commands change no wallet, or find the user through an order: see `Self::order`.
+            // These commands name no user. Only a refund changes a wallet, and it finds the user through its order.
             Self::Capture { .. }
             | Self::Release(_)
             | Self::Refund { .. }

@@ -23,11 +23,12 @@ pub const EXPIRIES: u8 = b'x';
 /// The most index keys that one `Expire` deletes.
 const EXPIRED_MAX: usize = 256;
 
-/// The first key of the expiry index. Scans start here, to skip the tombstones that deleted keys leave in the store.
+/// Tracks the earliest hold in the expiry index. Scans start at that hold, to skip the tombstones that deleted keys
+/// leave in the store.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Expiries {
     first: Option<(u64, Ref)>,
-    /// The first hold could not expire, because the queue of this stock shard was full.
+    /// The stock shard whose full outbox queue has kept the earliest hold from expiring, if any.
     waits_for: Option<ShardNo>,
 }
 
@@ -131,8 +132,8 @@ impl Payments {
         self.decide(view, record, &user, event)
     }
 
-    /// Expires the holds that are due, and deletes their index keys. A captured or released order also keeps its key
-    /// until then.
+    /// Expires the holds that are due, and deletes their index keys. A capture or a release leaves the hold's key in
+    /// the index, so those keys are deleted here too, once they are due.
     pub(super) fn expire(&mut self, view: &mut State, now: LedgerTime) -> Outcome {
         let mut holds = self.expiries.list(view).into_iter().peekable();
         self.expiries.waits_for = None;

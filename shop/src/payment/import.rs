@@ -1,4 +1,5 @@
-//! Stores the users and payments of a converted cluster, as the commands that made them would have.
+//! Stores the users and payments that `kassa convert` has read, in the same form as the original commands would store
+//! them.
 
 use super::Payments;
 use super::records::{CartPayments, CartRef, KeyEntry, User, user_key};
@@ -32,7 +33,7 @@ impl Payments {
         let mut record =
             CartPayments { incarnation: order.incarnation, closed, has_more_keys, ..CartPayments::default() };
         for payment in payments.into_iter().filter(|_| !closed) {
-            // A new payment implies that no earlier prepayment was still valid.
+            // Drop earlier prepayments: this payment could only be made if none of them was still valid.
             record.drop_unused();
             if payment.receipt.is_some() {
                 record.supersede(view);

@@ -38,7 +38,7 @@ pub use records::{
     CartPayments, CartRef, KeyAnswer, KeyEntry, User, cart_of_key, cart_payments, is_overwritten,
 };
 
-// The names of release 0.2.0.
+// Release 0.2.0 exported these items under these names.
 #[doc(hidden)]
 pub use {
     crate::batch::BATCHES, crate::receipt::CartPayment as Payment, CARTS as ORDERS,
@@ -113,7 +113,8 @@ impl Outcome {
         if order.state == OrderState::Paid && order.refunds.is_empty() { order.total } else { Money::ZERO }
     }
 
-    /// `sold` is the amount that the decision's ledger entry counts as sold.
+    /// Makes a `Decided` outcome. Debug builds check that its sold amount equals `sold`, the amount in the ledger
+    /// entry.
     fn decided(order: Order, sold: Money) -> Self {
         let outcome = Self::Decided(Box::new(order));
         debug_assert_eq!(outcome.sold(), sold, "the metric of sales follows the ledger");
@@ -179,7 +180,7 @@ impl Accounts for Users {
 }
 
 impl Payments {
-    /// The user as this shard knows it: its own record unless a newer batch covers the id.
+    /// The user's current state. It comes from the stored record, unless a newer batch has overwritten the user.
     pub fn user(&self, view: &mut impl View, user: &UserId) -> Option<User> {
         self.users.current(&user.0, view.read(&user_key(user), |stored| decode_account(stored).0))
     }
@@ -231,7 +232,7 @@ impl Payments {
         &self.outbox
     }
 
-    /// Whether the batch, or one that wholly covers it, is in this shard's own log.
+    /// Whether this shard has logged the batch, or a newer one that overwrites all of it.
     #[must_use]
     pub fn has_batch(&self, batch: &BatchRecord) -> bool {
         self.users.0.iter().chain(&self.cart_batches).any(|known| known.stands_for(batch))
@@ -375,7 +376,8 @@ impl Payments {
         Ok(removed)
     }
 
-    /// Replaces a cart's edits with the resulting lines, unless their generation is already closed.
+    /// Replaces a cart's edits with the resulting lines, which `receipt` has. Aborts if the cart was charged, folded,
+    /// removed or overwritten since those lines were read.
     fn fold(&mut self, view: &mut State, order: &CartRef, receipt: &Receipt) -> Outcome {
         let Ok(mut payments) = self.order(view, order) else { return Outcome::Aborted };
         if payments.closed || payments.charge().is_some() || payments.generation() != receipt.generation {

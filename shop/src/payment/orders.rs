@@ -23,8 +23,8 @@ use std::sync::Arc;
 
 /// The table of orders, by ref.
 pub(super) const ORDERS: u8 = b's';
-/// The most orders in one page of a customer's list. Each is a random read on the event loop. A scan of all orders
-/// reads sequentially, so its pages are larger.
+/// The most orders in one page of a customer's list. The limit is low because each order is a random read on the event
+/// loop. A scan of all orders reads sequentially, and so has the higher limit `SCANNED_MAX`.
 const CHAINED_MAX: usize = 32;
 const SCANNED_MAX: u16 = 1_024;
 
@@ -46,7 +46,8 @@ pub struct ReservedPurchase {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrderRecord {
     pub order: Order,
-    /// The transaction that reserved its units, and how many stock shards there are. A tombstone has neither.
+    /// The transaction that reserved the order's units, and the number of stock shards in the cluster. `None` for a
+    /// tombstone, which is an order that was released before its purchase arrived.
     pub reserved: Option<(TxnId, u16)>,
     /// The customer's order before this one.
     pub previous: Option<Ref>,
@@ -205,7 +206,8 @@ impl Payments {
         Outcome::decided(record.order, sold)
     }
 
-    /// A customer's orders, newest first, from the newest or from `from` on. `None` if there is no such customer.
+    /// Lists a customer's orders, newest first, starting at `from` if that is given. `None` if there is no such
+    /// customer.
     pub(super) fn orders_of(
         &self,
         view: &mut impl View,

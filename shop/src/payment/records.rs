@@ -68,7 +68,8 @@ pub struct KeyEntry {
 /// shard's table of keys.
 const KEYS_MAX: usize = 8;
 
-/// A placeholder to store under an edit's key. A repeated edit is answered with the current cart instead.
+/// The placeholder answer that is stored under an edit's idempotency key. Clients never see it, since a repeated edit
+/// is answered with the current cart.
 const EDITED: Answer = Answer::PaymentStatus(false);
 
 /// One user's payments for one cart: the newest charge (refunded or not), an unused prepayment, or both.
@@ -86,7 +87,8 @@ pub struct CartPayments {
 }
 
 impl CartPayments {
-    /// The payment that is in force: neither refunded, nor voided by a batch of users.
+    /// The payment that is in force, if any. Refunded payments do not count, nor do prepayments by another incarnation
+    /// than `user`.
     pub(super) fn standing(&mut self, user: Incarnation) -> Option<&mut CartPayment> {
         self.payments
             .iter_mut()
@@ -105,8 +107,9 @@ impl CartPayments {
     pub fn charge(&self) -> Option<&Receipt> {
         self.payments.iter().rev().filter(|p| !p.refunded).find_map(|p| p.receipt.as_ref())
     }
-    /// Whether an edit that arrived at shard time `stamp` may join `generation`. It may not if the cart could have been
-    /// paid at any time since, because an earlier attempt of the edit could then have been refused.
+    /// Whether an edit that arrived at shard time `stamp` may be added to `generation`. The cart must have been unpaid
+    /// ever since `stamp`. Otherwise an earlier attempt of the edit may have been refused, and that refusal must stay
+    /// true.
     #[must_use]
     pub fn may_edit(&self, generation: Option<TxnId>, stamp: ShardTime, now: ShardTime) -> bool {
         let unpaid_since =
@@ -179,8 +182,9 @@ impl Cart {
 }
 
 impl KeyAnswer {
-    /// The full answer, and the incarnation under which to store it. A `Credit` uses the newer of the cart's and the
-    /// user's incarnations, so that a batch over either invalidates it. The other answers depend only on the cart.
+    /// Returns the incarnation under which to store the answer, and the full answer. A `Credit` uses the newer of the
+    /// cart's and the user's incarnations, so that it becomes invalid when a batch overwrites either one. The other
+    /// answers use the cart's incarnation.
     fn of(self, order: &CartRef, user_incarnation: Incarnation) -> (Incarnation, Answer) {
         match self {
             Self::CheckedOut(total_cost) => {

@@ -62,8 +62,8 @@ impl Payments {
             || payments.has_more_keys && keys::find(view, key, order.incarnation).is_some()
     }
 
-    /// Answers a checkout of a paid cart. Any number of clients may send one, so their keys go into the shard's table
-    /// and not into the cart's record.
+    /// Answers a checkout of a cart that is already paid. Any number of clients may send such a checkout, so their
+    /// idempotency keys go into the shard's table, where they do not enlarge the cart's record.
     pub(super) fn repeat_paid(
         view: &mut State,
         key: OpId,

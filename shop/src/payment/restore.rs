@@ -42,7 +42,7 @@ impl Payments {
     /// Lets an open hold expire before it is due, for a forced recovery.
     ///
     /// # Panics
-    /// Unless the order is held, and the outbox has room.
+    /// If the order is not held, or the outbox is full.
     pub fn expire_offline(&mut self, state: &mut State, name: &OrderName) {
         let record = orders::find(state, Ref::of(name)).filter(|it| it.order.state == OrderState::Held);
         let user = self.kept_user(state, &name.customer);
@@ -87,11 +87,12 @@ impl Payments {
         save(state, &orders::key(at), &OrderRecord { order, reserved, previous });
     }
 
-    /// Applies a ledger entry to its order, unless the scan already has that version of the order or a later one.
+    /// Applies a ledger entry to its order, unless the restored record already has that version of the order or a later
+    /// one.
     fn replay_order(&mut self, state: &mut State, Posting { account, change, .. }: &Posting, shape: Shape) {
         if let Change::Placed(order) = change {
-            // Customers are scanned before orders. So if the scan lacks this order, the customer's record still points
-            // to the previous order.
+            // A backup copies customers before orders. So if the copy lacks this order, the customer's `newest_order`
+            // is still the order before it.
             if orders::find(state, Ref::of(&order.name)).is_none() {
                 let previous = self.user(state, &order.name.customer).and_then(|user| user.newest_order);
                 self.import_order_record(state, Order::clone(order), previous, shape);

@@ -1,4 +1,4 @@
-//! Which charges count: what a coordinator proposed is judged again when it is applied.
+//! Tests of a cart's charges. A charge that a coordinator has proposed is checked again when it is applied.
 
 use super::*;
 use crate::receipt::ReceiptLine;
@@ -7,7 +7,7 @@ use kassa_protocols::tables::State;
 use kassa_protocols::time::ShardTime;
 use std::sync::Arc;
 
-/// A shard with one user, who has 10.
+/// A payment shard with one user, who has a credit of 10.
 struct Shop {
     payments: Payments,
     state: State,
@@ -50,7 +50,7 @@ fn already_paid() -> Outcome {
     Outcome::AlreadyPaid(Money::whole(4))
 }
 
-/// Charges 4 for one unit, under that key and transaction.
+/// The command that charges 4 for one unit, with the given idempotency key and transaction.
 fn charge(key: u128, txn: TxnId, generation: Option<TxnId>) -> Command {
     let line = ReceiptLine {
         item: "i".into(),
@@ -164,14 +164,14 @@ fn a_paid_order_does_not_grow_with_those_who_ask_to_check_it_out() {
         assert_eq!(shop.run(&Command::Repeat { key: OpId(key), order: order() }), already_paid());
     }
     assert_eq!(size(&mut shop), before);
-    // And each of those keys is found even after the cancel, by a repeat and by a charge.
+    // Even after a cancel, both `Repeat` and `Charge` still find the answers under those idempotency keys.
     shop.run(&Command::Cancel { key: OpId(8), order: order() });
     assert_eq!(shop.run(&Command::Repeat { key: OpId(150), order: order() }), already_paid());
     assert_eq!(shop.run(&charge(150, txn(1, 2), Some(txn(1, 1)))), already_paid());
     assert_eq!(shop.run(&Command::Repeat { key: OpId(999), order: order() }), Outcome::NotPaid);
 }
 
-/// The vote on what [`charge`] charges.
+/// The `Prepare` command for the same charge that [`charge`] makes.
 fn prepare(key: u128, txn: TxnId) -> Command {
     let Command::Charge(charge) = charge(key, txn, None) else { unreachable!() };
     Command::Prepare(charge)
@@ -183,7 +183,7 @@ fn a_vote_changes_nothing_and_its_commit_is_the_charge() {
     assert_eq!(voted.run(&prepare(2, txn(1, 1))), Outcome::Prepared);
     assert_eq!(voted.credit(), Money::whole(10), "nothing is debited before it is decided");
     assert_eq!(voted.payments.prepared()[&txn(1, 1)].shards, [ShardNo(2)]);
-    // Whoever leads when it is decided.
+    // The commit names only the transaction, so any later leader can propose it.
     let outcome = voted.run(&Command::Commit(txn(1, 1)));
     assert_eq!(outcome, charged.run(&charge(2, txn(1, 1), None)));
     assert_eq!(voted.credit(), charged.credit());
@@ -238,7 +238,7 @@ fn what_was_promised_before_a_batch_is_charged_as_if_before_it() {
     shop.run(&load(1, Load::Users { n: 10, credit: Money::whole(20) }));
     let Command::Prepare(charge) = prepare(2, txn(1, 1)) else { unreachable!() };
     let vote = Command::Prepare(Charge { order: order.clone(), ..charge });
-    // The user is reset: the order stays charged, and the new credit is whole.
+    // A batch overwrites the user between vote and commit. The cart is charged, but the new credit is not debited.
     assert_eq!(shop.run(&vote), Outcome::Prepared);
     shop.run(&load(3, Load::Users { n: 10, credit: Money::whole(30) }));
     assert_eq!(shop.run(&Command::Commit(txn(1, 1))), Outcome::Charged(Money::whole(4)));
@@ -263,7 +263,8 @@ fn of_many_charges_the_record_keeps_the_newest() {
         sizes.push(size(&mut shop));
     }
     assert!(sizes[48] < sizes[8] + 16, "{sizes:?}");
-    // Each of those keys is found, the oldest among the shard's.
+    // Every idempotency key is still found, although the older ones have moved from the cart's record to the shard's
+    // table.
     for n in 1..50_u64 {
         let key = u128::from(n) * 10;
         assert_eq!(shop.run(&Command::Repeat { key: OpId(key), order: order() }), already_paid(), "{n}");
@@ -286,7 +287,7 @@ fn a_folded_order_goes_on_from_its_lines_and_nobody_is_charged() {
     assert_eq!(shop.run(&fold(1, None)), Outcome::Acknowledged);
     assert_eq!(shop.run(&fold(2, None)), Outcome::Aborted, "its edits are of an earlier generation");
     assert_eq!(shop.credit(), Money::whole(6));
-    // What was paid before is used by the checkout, which builds on the fold.
+    // A charge must name the generation that the fold began. It then uses the prepayment, and debits nothing more.
     assert_eq!(shop.run(&charge(3, txn(1, 3), None)), Outcome::Aborted);
     let charged = shop.run(&charge(3, txn(1, 4), Some(txn(1, 1))));
     assert_eq!(charged, Outcome::Charged(Money::whole(4)));

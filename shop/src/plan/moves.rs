@@ -77,12 +77,12 @@ impl Plan {
         here.iter().find_map(|(&module, pods)| Loads::new(self, &moving, module, pods).next(&is_up))
     }
 
-    /// Like [`Self::next_move`], but only for a module that has no move in progress, or that is `late` and has few.
-    /// `may_take` says which pods may receive a shard. Returns `None` while a move is stuck, so that the pause occurs
-    /// after which [`Self::next_move`] is called.
+    /// The next move that may start while other moves are in progress. A module moves one shard at a time, or several
+    /// if it is listed in `late` as behind schedule. `may_take` says which pods may receive a shard. Returns `None`
+    /// while a move is stuck, so that the caller falls back on [`Self::next_move`], which redirects that move.
     ///
-    /// If leaders are `gathered` on the lowest pod, and that pod is to hold all shards, it receives them first. The
-    /// remaining copies then go to followers, which no customer waits for.
+    /// `gathered` means that the lowest-numbered pod leads the shards that it holds. If that pod is to hold all shards,
+    /// it receives its copies first. The remaining copies then go to followers, which no customer waits for.
     #[must_use]
     pub fn next_paced_move(
         &self,
@@ -120,8 +120,9 @@ impl Plan {
         self.moving(&is_up).find_map(instead).filter(|_| !breaks::is("stuck-move-kept"))
     }
 
-    /// New wanted pods for a shard whose move waits for a pod that should no longer hold it. That pod is either the
-    /// move's destination, or down. A pod that still has a replica of the shard is the preferred substitute.
+    /// Returns new wanted pods for a shard whose move is stuck, or `None` if the move can go on or no substitute is up.
+    /// A move is stuck if it waits for a pod that may no longer hold the shard, and that pod is the destination or is
+    /// down. The preferred substitute is a pod that still has a replica of the shard.
     fn redirected(
         &self,
         here: &BTreeMap<Module, Vec<PodId>>,
@@ -132,7 +133,8 @@ impl Plan {
     ) -> Option<Vec<PodId>> {
         let pods = here.get(&shard.module)?;
         let newest = holding.held.iter().max_by_key(|(_, replica)| **replica).map(|(&pod, _)| pod);
-        // A shard that has lost a member does not wait for an absent successor, whose own disk may have to be replaced.
+        // If the shard has lost a replica with another pod's disk, also replace a destination that is down. The
+        // destination may need a new disk itself, and each pod would then wait for the other.
         let is_urgent =
             |pod| !self.degraded.contains(&(pod, shard)) && self.degraded.iter().any(|it| it.1 == shard);
         let is_gone = |pod: PodId| {
@@ -194,7 +196,7 @@ impl<'a> Loads<'a> {
         self.led.get(&pod).copied().unwrap_or_default()
     }
 
-    /// The free pod with the fewest shards, among those that are not in `wanted`.
+    /// The pod with the fewest shards, among those that pass `is_free` and are not in `wanted`.
     fn emptiest(&self, wanted: &[PodId], is_free: impl Fn(PodId) -> bool) -> Option<PodId> {
         let others = self.pods.iter().copied().filter(|pod| !wanted.contains(pod) && is_free(*pod));
         others.min_by_key(|&pod| (if breaks::is("lowest-pod-takes") { 0 } else { self.held(pod) }, pod))
@@ -233,9 +235,9 @@ impl<'a> Loads<'a> {
         moves.min().map(|(_, shard, wanted)| (shard, wanted)).or_else(|| self.spread_leaders())
     }
 
-    /// The next change of preferred leader towards an even spread. A breadth-first search finds a chain of handovers
-    /// from a busy pod to a pod that leads the fewest shards. The search starts from all such pods, since some may be
-    /// unreachable.
+    /// The next change of a shard's preferred leader that helps to spread leaders evenly. A breadth-first search finds
+    /// a chain of handovers from a busy pod to a pod that leads the fewest shards. It starts from all the least busy
+    /// pods at once, since some of them may have no chain to a busy pod.
     fn spread_leaders(&self) -> Option<(Shard, Vec<PodId>)> {
         let least = self.pods.iter().map(|&pod| self.led(pod)).min()?;
         let mut reached: Vec<PodId> =

@@ -25,7 +25,7 @@ pub struct Schedule {
     pods_leave: bool,
 }
 
-/// The moves of one module.
+/// The progress of one module's moves: `left` out of `all` have yet to start.
 #[derive(Clone, Copy, Debug)]
 struct Change {
     began: Time,
@@ -46,7 +46,8 @@ impl Schedule {
         let since = |module| (module, self.moving_since.get(&module).copied().unwrap_or(now));
         let moving = plan.moving(|_| true).map(|(shard, _)| since(shard.module)).collect_tree();
         let before = std::mem::replace(&mut self.moving_since, moving);
-        // The moves of payment and stock overlap, so a pause cannot wait until both have ended.
+        // Start a pause whenever one module stops moving. The moves of payment and stock overlap, so the two may never
+        // be idle at the same time.
         for (_, &since) in before.iter().filter(|(module, _)| !self.moving_since.contains_key(module)) {
             let pause = Span(PAUSE_TIMES * now.since(since + QUICK).0);
             self.pause_until = self.pause_until.max(now + pause);
@@ -79,7 +80,7 @@ mod tests {
 
     const AIM: Span = Span::from_millis(36_000);
 
-    /// A plan for 36 moves, which have a second each.
+    /// A plan that needs 36 moves, so that `AIM` allows one second for each.
     fn from_three_pods_to_six() -> Plan {
         let pods = |count| (0..count).map(PodId).collect::<Vec<_>>();
         let shards = (0..24).map(|no| (Shard::new(Module::Payment, no), Holding::first(pods(3))));
@@ -101,7 +102,7 @@ mod tests {
         let (mut plan, mut schedule) = (from_three_pods_to_six(), Schedule::default());
         schedule.follow(at(0), &plan);
         advance(&mut plan, 9);
-        // Stock moves all the time.
+        // Keep a stock shard moving throughout, which must not prevent the pauses after payment's moves.
         let stock = Holding::first((0..3).map(PodId).collect());
         plan.shards.insert(Shard::new(Module::Stock, 0), Holding { is_placed: false, ..stock });
         let mut pause_ends = |from, to| {

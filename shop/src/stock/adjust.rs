@@ -59,8 +59,8 @@ impl Stock {
         if version == wanted { Ok(()) } else { Err(Declined::VersionMismatch(version).into()) }
     }
 
-    /// Checks an adjustment. A count is refused while units are reserved. Otherwise a count could set 10 units after a
-    /// sale was answered, and the sale's late `Confirm` would leave 9.
+    /// Checks an adjustment. A count, which sets the units on hand, is refused while units are reserved. Otherwise the
+    /// warehouse could count 10 units after a sale was answered, and the sale's late `Confirm` would leave 9.
     fn check(
         &self,
         view: &mut State,

@@ -12,14 +12,13 @@ use kassa_protocols::ids::{OpId, ShardNo, TxnId};
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
-/// Items of one stock shard, and how many units of each. Like the two lists below it usually has one element, which takes
-/// no allocation.
+/// Items of one stock shard, each with a number of units. The list usually has one element, which needs no allocation.
 pub type Units = SmallVec<[(ItemId, u64); 1]>;
 /// The units that a stock shard has reserved for a transaction.
 pub type Reserved = SmallVec<[ReservedLine; 1]>;
 /// The price of each reserved item, in the order of the reservation's lines.
 pub type Prices = SmallVec<[Money; 1]>;
-/// Transactions of one payment shard in one stock shard.
+/// The transactions that one payment shard confirms or releases at one stock shard.
 pub type Txns = SmallVec<[TxnId; 1]>;
 
 /// The cart or order for which units are reserved. The ledger entries of the sale name it.
@@ -30,7 +29,8 @@ pub enum Purpose {
     Order(Box<Move>),
 }
 
-/// A command to one stock shard. Every message of a payment shard carries its watermark.
+/// A command to one stock shard. A `watermark` is the transaction id below which the sending payment shard's
+/// reservations can be dropped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Command {
     Create {
@@ -72,7 +72,7 @@ pub enum Command {
         lines: Units,
         watermark: TxnId,
     },
-    /// Advances the ledger's time. From level 2 on, like the variants after it.
+    /// Advances the ledger's time. This variant and all below it are logged only from cluster level 2 on.
     Clock(LedgerTime),
     /// A `Reserve` that names its cart or order.
     ReserveFor {

@@ -16,7 +16,8 @@ impl Stock {
         self.marks.get(&payment).copied().unwrap_or_default()
     }
 
-    /// Applies the deliveries above the mark of their payment shard, and raises the mark.
+    /// Applies the payment shard's new deliveries. Those up to its mark, the number of the last applied delivery, are
+    /// duplicates and are skipped.
     ///
     /// A delivery first confirms its order's transaction. Otherwise a capture that overtakes the `Confirm` would find
     /// no held units, and the units would then stay held for ever.
@@ -36,7 +37,8 @@ impl Stock {
         Outcome::Delivered(mark)
     }
 
-    /// Moves as many of the units as the item has, or has room for. Only a forced recovery leaves too few.
+    /// Sells, holds, releases or restocks `asked` units of an item. Moves fewer if a restock would exceed the limit of
+    /// stock, or if the item has too few units, which happens only after a forced recovery.
     pub(super) fn move_units(&mut self, view: &mut State, id: &ItemId, asked: u64, cause: &Move) {
         let Some(mut item) = self.item(view, id) else { return };
         let units = asked.min(match cause.kind {

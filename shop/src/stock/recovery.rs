@@ -7,7 +7,7 @@ use kassa_protocols::ids::TxnId;
 use kassa_protocols::tables::State;
 
 impl Stock {
-    /// A `Confirm` that raises no watermark.
+    /// Confirms a reservation as the `Confirm` command does, but leaves the watermark unchanged.
     pub fn confirm_offline(&mut self, state: &mut State, txn: TxnId) {
         self.confirm(state, &[txn]);
     }
@@ -34,8 +34,8 @@ impl Stock {
         item.held
     }
 
-    /// Shifts units between held and available, so that [`Self::complete`] finds the units of a sale. Returns how many
-    /// of the sold units are not on hand at all.
+    /// Prepares an item for [`Self::complete`] by shifting units between held and available: a capture needs held
+    /// units, and other sales need available ones. Returns how many of the sold units are not on hand at all.
     pub fn find_units_for(&mut self, state: &mut State, id: &ItemId, owed: &Owed) -> u64 {
         let item = self.item(state, id);
         let (on_hand, held) = item.as_ref().map_or((0, 0), |item| (item.available + item.held, item.held));

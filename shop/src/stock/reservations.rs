@@ -156,7 +156,7 @@ impl Reservations {
     }
 }
 
-/// Leaves out empty queues, so that equal contents look equal.
+/// Leaves out empty queues, so that the same reservations and watermarks always print the same text.
 impl fmt::Debug for Reservations {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_list().entries(self.iter()).entries(self.watermarks()).finish()

@@ -58,12 +58,12 @@ impl Owed {
 }
 
 impl Stock {
-    /// Does what a `Confirm` or a delivery would have done.
+    /// Applies a change that payment had decided, in place of the `Confirm` or the delivery that never reached stock.
     pub fn complete(&mut self, state: &mut State, id: &ItemId, owed: Owed) {
         match owed {
             Owed::Move(cause, units) => {
-                // The order's reservation marked the item as kept, but this copy of stock may be older than the
-                // reservation.
+                // Protect the item from batches. The order's reservation had set `kept`, but the restored record may be
+                // older than the reservation.
                 if let Some(item) = self.item(state, id).filter(|item| !item.kept) {
                     self.save(state, id, &Item { kept: true, ..item }, None);
                 }
@@ -71,7 +71,8 @@ impl Stock {
             }
             Owed::Sale(life, sale) => match self.item(state, id).filter(|item| item.incarnation == life) {
                 Some(item) => {
-                    // Only a forced recovery leaves too few units, and the audit then names the item.
+                    // Sell no more than is available. Units can be missing only after a forced recovery, and the audit
+                    // then reports the item.
                     let sale = Sale { units: sale.units.min(item.available), ..sale };
                     let item = Item { available: item.available - sale.units, ..item };
                     self.save(state, id, &item, Some(Change::Sold(sale)));

@@ -1,6 +1,6 @@
-//! A stock shard's transitions against books of their own, in random order, with a second machine that is
-//! made anew from the records before every command: what is not stored is not remembered, so that any
-//! replica that takes over judges as the last coordinator did.
+//! Applies random commands to a stock shard, and compares the results with a model. A second machine is rebuilt from
+//! its stored records before every command, and must give the same outcomes. So a replica that takes over decides as
+//! its predecessor would have.
 
 use super::*;
 use crate::machine::Saved;
@@ -76,20 +76,20 @@ fn any_command() -> impl Strategy<Value = Command> {
     ]
 }
 
-/// What became of a transaction, by the books.
+/// The state of a transaction in the model.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Fate {
     Held(Reserved),
     Sold(Reserved),
-    /// Dropped because of the watermark: nothing is granted under this id ever again.
+    /// The watermark has passed the transaction, so it must never be granted units again.
     Passed,
 }
 
-/// What there has to be of each item, and what became of each transaction.
+/// The model: the expected units of each item, and the state of each transaction.
 #[derive(Default)]
 struct Books {
     batch: Incarnation,
-    /// By item: its incarnation and what can still be sold of it, reserved units included.
+    /// For each item, its incarnation and its unsold units, including reserved ones.
     units: BTreeMap<ItemId, (Incarnation, u64)>,
     txns: BTreeMap<TxnId, Fate>,
 }
@@ -212,7 +212,7 @@ proptest! {
     }
 }
 
-/// Two units in stock, and one of them reserved by `txn(0, 1, 1)`.
+/// A replica with two units in stock, one of which `txn(0, 1, 1)` has reserved.
 fn with_one_reserved() -> Replica {
     let mut replica = Replica::new();
     let item = || ItemId::from(ITEMS[0]);

@@ -1,4 +1,4 @@
-//! Changes of size, played to their end.
+//! Tests that change the number of pods, and simulate the resulting moves of shards.
 
 use super::*;
 use kassa_contract::request::{NotScaled, Scale};
@@ -21,7 +21,7 @@ fn finish(plan: &mut Plan, view: &mut State, shard: Shard) {
     }
 }
 
-/// Has the plan changed and plays all moves until none is left. Gives how many replicas came to another pod.
+/// Scales the plan, and carries out all resulting moves. Returns the number of replicas that moved to another pod.
 fn settle(plan: &mut Plan, view: &mut State, to: impl Into<Scale>) -> usize {
     plan.scale(view, to).expect("enough for three copies");
     let mut moved = 0;
@@ -34,7 +34,7 @@ fn settle(plan: &mut Plan, view: &mut State, to: impl Into<Scale>) -> usize {
     moved
 }
 
-/// Whether these pods hold and lead as many shards of the module, and others none.
+/// Whether the module's replicas and leaders are spread evenly over the pods `here`, and no other pod has a replica.
 fn is_even(plan: &Plan, module: Module, here: &[PodId]) -> bool {
     let moving = BTreeMap::new();
     let of_module = Loads::new(plan, &moving, module, here);

@@ -22,7 +22,7 @@ pub enum Protocol {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::EnumString)]
 #[strum(serialize_all = "lowercase")]
 pub enum Commit {
-    /// By reservations, with the decision in the payment shard's log.
+    /// Stock reserves the units, and an entry in the payment shard's log decides the checkout.
     Reserve,
     /// The textbook's two-phase commit, for comparison: it locks, and waits for its coordinator.
     Blocking,
@@ -31,14 +31,14 @@ pub enum Commit {
 #[derive(Clone, Debug)]
 pub struct Config {
     pub me: PodId,
-    /// The pods that formed the cluster. The cluster group says who has come since.
+    /// The pods that formed the cluster. Pods that joined later are recorded in the cluster group.
     pub pods: Vec<PodId>,
     /// The number of pods with a configured address. The cluster cannot grow beyond it.
     pub pods_max: u8,
     /// The disks that the cluster formed with.
     pub disks: BTreeMap<PodId, DiskId>,
-    /// If this pod's disk replaced a lost one: all replacements up to and including that one. Pods learn all other replacements
-    /// from the cluster group.
+    /// The disk replacements that this pod was told of when its disk replaced a lost one, including that replacement itself. The
+    /// pod learns all other replacements from the cluster group.
     pub replaced: BTreeMap<PodId, Replacement>,
     pub shards: u16,
     pub replicas: usize,
@@ -51,7 +51,8 @@ pub struct Config {
     /// Replicas that must accept a write where a module is on [`Protocol::Quorum`].
     pub write_quorum: usize,
     pub commit: Commit,
-    /// Whether the lowest pod that is fit leads all shards that it holds. Else leaders are spread as the plan says.
+    /// Whether leaders are gathered on one pod: the lowest-numbered healthy pod then leads all shards that it holds. Otherwise
+    /// leaders are spread over the pods.
     pub gathered: bool,
     pub timing: Timing,
     pub limits: Limits,
@@ -59,7 +60,7 @@ pub struct Config {
     pub seed: u64,
 }
 
-/// What each of a pod's shards begins with.
+/// The arguments that the constructor of every shard needs.
 #[derive(Clone, Copy)]
 pub struct Setup<'a> {
     pub config: &'a Config,
@@ -72,16 +73,16 @@ pub struct Setup<'a> {
 pub struct Timing {
     pub heartbeat: Span,
     pub election: Span,
-    /// How long a shard is idle before it goes quiet, and a pod before it rests.
+    /// How long a shard must be idle before it stops its heartbeats, and a pod before it slows its pings.
     pub quiet_after: Span,
     /// How long a call waits for its response before it is sent again.
     pub ask_again: Span,
-    /// How long a majority of replicas is waited for before a read is asked of the leader.
+    /// How long a quorum read waits for the replicas before it asks the leader instead.
     pub read_patience: Span,
     /// How long a cart's operation waits for a leader before any replica takes it.
     pub anywhere_after: Span,
-    /// For how long after a write arrives its calls may get a new stamp. This time plus the time in the HTTP queue must be
-    /// shorter than the proxy's time-out.
+    /// For how long after a write arrives its calls may get a new stamp, which the leader needs to admit them. This time plus the
+    /// time in the HTTP queue must be shorter than the proxy's time-out, after which the proxy asks another pod.
     pub stamp_within: Span,
     /// The age of a request at which the proxy may have timed out and asked another pod.
     pub given_up_after: Span,
@@ -89,7 +90,7 @@ pub struct Timing {
     pub confirm_after: Span,
     /// How often the finished charges are logged.
     pub finish_after: Span,
-    /// How often a changed watermark is sent to a stock shard that hears nothing else.
+    /// How often a changed watermark is sent by itself, when no other message carries it to the stock shard.
     pub watermark_every: Span,
     /// How long an empty pod waits before it is refilled without `kassa replace`. `None` turns automatic refills off.
     pub replace_lost_after: Option<Span>,
@@ -108,23 +109,25 @@ pub struct Limits {
     pub records_bytes_max: usize,
     /// A payment shard sends its confirmations early once it has collected this many.
     pub confirm_batch_max: usize,
-    /// A message of the outbox ends with the delivery that reaches this size.
+    /// The approximate size of a `Deliver` message. Deliveries are added to the message until it reaches this size.
     pub delivery_message_bytes: usize,
-    /// More holds expire once the outboxes of the shards that this pod leads have come down to this size.
+    /// The expiry of holds pauses while the outboxes of the shards that this pod leads are larger than this in total.
     pub expiry_backlog_bytes: usize,
-    /// Chosen entries of a busy shard that its followers have not heard of: see [`paxos::Timing::untold_max`].
+    /// A busy leader tells a follower about chosen entries in batches of this size: see [`paxos::Timing::untold_max`].
     pub untold_max: u64,
     /// When a cart has this many edits, its owner folds them into lines.
     pub order_edits_max: usize,
     /// The bytes of its log that a shard keeps in memory for lagging replicas. A replica that lags further gets a snapshot.
     pub history_bytes_max: usize,
-    /// Edits of a cart shard that are remembered for a replica that is away.
+    /// The most edits that a cart shard keeps in memory, to send them later to a replica that is unreachable.
     pub journal_entries_max: usize,
-    /// How many carts a replica fetches at a time when all replicas of its pod are fetching.
+    /// How many carts a replica fetches with one request at least. Requests get this small when all cart shards of the pod are
+    /// fetching at once.
     pub orders_asked_min: usize,
     /// Up to this many carts that are fetched together are logged. A larger batch is written only to the tables.
     pub orders_logged_max: usize,
-    /// A cart shard with this many non-empty buckets probes for differences before it lists its carts.
+    /// A cart shard counts as large if this many of its hash buckets hold carts. To compare itself with a peer, a large shard
+    /// probes for differences before it lists its carts.
     pub orders_large_buckets: usize,
     /// The memory limit for the incoming snapshots of all shards. A snapshot that exceeds it is abandoned.
     pub copies_bytes_max: usize,
@@ -137,7 +140,8 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// What a record counts towards `log_bytes_max`. On the disk even the smallest one takes a sector.
+    /// The size with which a record counts towards `log_bytes_max`. Small records are rounded up, since each takes a whole sector
+    /// on the disk.
     #[must_use]
     pub fn log_bytes_of(&self, record: &[u8]) -> usize {
         const RECORDS_MAX: usize = 16_384;
@@ -152,10 +156,10 @@ impl Default for Timing {
             election: Span::from_millis(250),
             quiet_after: Span::from_millis(500),
             ask_again: Span::from_millis(500),
-            // Several round trips and fsyncs. A healthy replica answers sooner.
+            // This covers several round trips and fsyncs, so a healthy replica answers in time.
             read_patience: Span::from_millis(20),
             anywhere_after: Span::from_millis(1_500),
-            // nginx gives a pod up after 2 s, of which a request may wait 0.6 s for its turn.
+            // nginx times out after 2 s, and a request may spend 0.6 s of that in the HTTP queue.
             stamp_within: Span::from_millis(1_300),
             given_up_after: Span::from_millis(1_900),
             confirm_after: Span::from_millis(25),
@@ -172,16 +176,17 @@ impl Default for Limits {
             requests_max: 8_192,
             log_bytes_max: 8 << 20,
             dirty_max: 6_144,
-            // Several times what all shards take with `dirty_max` records of the usual size.
+            // This is several times the memory that all shards use when each holds `dirty_max` records of the usual size.
             records_bytes_max: 384 << 20,
             confirm_batch_max: 512,
-            // Some hundred usual deliveries. One such message for each pair of 24 shards fits into the queue of a link.
+            // This holds a few hundred typical deliveries. A link's queue has room for 24 × 24 such messages, one from each
+            // payment shard to each stock shard.
             delivery_message_bytes: 8 << 10,
-            // Stock applies so much within some tens of milliseconds, which is how long a purchase may wait behind it.
+            // A purchase may have to wait behind this backlog, which stock applies within tens of milliseconds.
             expiry_backlog_bytes: 128 << 10,
             untold_max: 32,
             order_edits_max: order::EDITS_MAX,
-            // Some 100,000 checkouts of 24 shards, so that a pod which restarts needs no copy.
+            // With 24 shards, this holds about 100,000 checkouts. So a restarted pod catches up without a snapshot.
             history_bytes_max: 2 * paxos::HISTORY_BYTES_MAX,
             journal_entries_max: eventual::JOURNAL_ENTRIES_MAX,
             orders_asked_min: eventual::ASKED_MIN,
@@ -192,7 +197,7 @@ impl Default for Limits {
             // and is far below the limit of a link's queue.
             copy_part_bytes: 256 << 10,
             copy_window: 8,
-            // With the time in which pods start, that is less than a minute.
+            // A resize then takes less than a minute, including the time to start the new pods.
             resize_aim: Span::from_millis(52_000),
         }
     }

@@ -14,7 +14,8 @@
 //! After each step, the loop calls [`Node::take_replaced`], and drops all further frames of the replaced disks.
 //!
 //! # Layout
-//! Each folder has a type that owns its state, and gets the others as arguments. A folder imports only those above it here.
+//! Each folder has a type that owns its state, and gets the other folders' types as arguments. A folder imports only the folders
+//! above it in this table.
 //!
 //! | folder | type | job |
 //! |---|---|---|
@@ -76,27 +77,27 @@ pub enum Input {
     Frame { from: PodId, messages: Vec<Message> },
     /// The outgoing link to a peer came up or went down; on down, what was queued on it is lost.
     Link { peer: PodId, up: bool },
-    /// The empty pods that wait to join. The runtime gives this input often, even when there are none.
+    /// The pods with an empty disk that wait to join. The runtime gives this input often, even when no pod waits.
     Waiting(BTreeMap<PodId, Waiting>),
-    /// The process is to end soon: see [`Node::has_handed_over`].
+    /// The process will stop soon, so the pod must hand over its leaderships. [`Node::has_handed_over`] says when that is done.
     HandOver,
     /// An operator drains this pod (`true`), so that it hands over its leaderships, or ends the drain (`false`).
     Drain(bool),
     /// An operator has marked these disks with `level`, and wants the cluster raised to it.
     Raise { level: Level, marked: BTreeMap<PodId, DiskId> },
-    /// The tables of the commit at this position, which were written in the background, are on the disk.
+    /// The commit at this log position wrote its table changes in the background, and they are now durable.
     Written(u64),
     /// A reading of the pod's wall clock. To be given before the first round, and then several times a second.
     WallClock(LedgerTime),
-    /// What [`DiskRead::run`] has found.
+    /// A [`DiskRead`] has finished. The node sends its `response` to the pod `to`, which asked for the read.
     Read { to: PodId, response: Box<Message> },
 }
 
 /// Changes of records, by store.
 pub type Tables = Vec<(Module, Vec<(Shard, Change)>)>;
 
-/// The change that deletes all records of its shard. No record has this key. It is the only change of that shard in its commit,
-/// and reads may see it only once it is on the disk.
+/// A special change that deletes all records of its shard. Its key is empty, which no real key is. A commit that clears a shard
+/// has no other change for that shard. Reads may see the deletion only once it is durable.
 pub const CLEAR: Change = (Bytes::new(), None);
 
 /// What a round has to make durable, in this order.
@@ -113,7 +114,7 @@ pub struct Commit {
     /// If set, the round does not wait for the tables. Reads see the changes at once, and [`Input::Written`] says when they are
     /// durable.
     pub in_background: bool,
-    /// Log records below this position are covered by tables that are on the disk already.
+    /// The log records below this position may be deleted, because durable checkpoints cover them.
     pub cut_below: Option<u64>,
 }
 
@@ -121,7 +122,8 @@ pub struct Commit {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reply {
     pub outcome: Outcome,
-    /// The outcome shows a cart as some replica has it. The cart's owner may know of later edits, or of a payment.
+    /// Whether the cart in the outcome may come from a replica other than the cart's owner. The owner may know of later edits, or
+    /// of a payment.
     pub is_stale: bool,
 }
 

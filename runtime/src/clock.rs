@@ -13,7 +13,7 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 #[derive(Clone, Debug)]
 pub struct Clock(Arc<RwLock<Skew>>);
 
-/// Since `real`, when the clock showed `shown`, it has run at `percent` of the right rate.
+/// The clock showed `shown` at the instant `real`, and has run at `percent` of the true rate since.
 #[derive(Clone, Copy, Debug)]
 struct Skew {
     real: Instant,
@@ -34,7 +34,7 @@ impl Clock {
         Self(Arc::new(RwLock::new(skew)))
     }
 
-    /// Microseconds since the clock was started, plus one: zero is before every reading.
+    /// Microseconds since the clock was started, plus one, so that `Time(0)` is earlier than every reading.
     #[must_use]
     pub fn now(&self) -> Time {
         let micros = self.0.read().shown_at(Instant::now()).as_micros();

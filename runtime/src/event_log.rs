@@ -9,7 +9,7 @@ use tracing::{info, warn};
 
 /// Clients notice a round that takes this long.
 const LONG_ROUND: Duration = Duration::from_millis(250);
-/// After a long round, only one that takes twice as long is logged within this time.
+/// For this time after a warning about a long round, another round is logged only if it takes at least twice as long.
 const LONG_ROUNDS_APART: Duration = Duration::from_secs(10);
 
 /// How long the parts of a round took.
@@ -29,7 +29,7 @@ pub struct EventLog {
     waiting: BTreeMap<u8, Option<String>>,
     not_ready: Option<Vec<String>>,
     too_wide: Option<String>,
-    /// When the last long round in the log began, and how long it took.
+    /// The start and the duration of the last round that caused a warning.
     long_round: Option<(Instant, Duration)>,
 }
 
@@ -101,7 +101,8 @@ impl EventLog {
         lines
     }
 
-    /// Whether readiness differs from the last time; logs when the pod becomes ready or ceases to be.
+    /// Returns whether the reasons for not being ready have changed since the last call. Logs when the pod becomes ready or
+    /// unready.
     pub fn readiness_changed(&mut self, status: &Status) -> bool {
         if self.not_ready.as_ref() == Some(&status.not_ready) {
             return false;

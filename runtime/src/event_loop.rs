@@ -41,12 +41,14 @@ use tracing::info;
 const INPUTS_MAX: usize = 4_096;
 /// How often the loop publishes the pod's readiness and metrics.
 const PUBLISH_EVERY: Span = Span::from_millis(50);
-/// How often a resting pod publishes them. The loop does not wake for this, since heartbeats wake it far more often.
+/// How often an idle pod publishes its readiness and metrics. This needs no timer, since the pod's beats wake the loop far more
+/// often.
 const PUBLISH_AT_REST_EVERY: Span = Span::from_millis(450);
 /// After a round without inputs, the loop sleeps at least this long, even if the node's next timer is due. Otherwise the loop
 /// could spin.
 const SLEEP_MIN: Span = Span(200);
-/// How long a peer's reported failure is shown at least. The link to the failed process is down by then.
+/// The shortest time for which a peer's reported failure is shown. By then the failed process is gone, so a peer that answers
+/// must have restarted.
 const FAILURE_KEPT_MIN: Duration = Duration::from_secs(3);
 
 /// Says how often this process has allocated memory. The program sets it if its allocator counts.
@@ -135,7 +137,7 @@ struct EventLoop {
     handle: Handle,
     inbox: Receiver<Event>,
     clients: FxHashMap<ClientId, oneshot::Sender<Reply>>,
-    /// Needs no bound of its own, since the node limits the number of open requests.
+    /// Carries replies to `deliver_replies`. The channel can be unbounded, since the node limits the number of open requests.
     replies: mpsc::UnboundedSender<(Instant, Replies)>,
     /// The frames that the node sent to itself in the last round.
     own_frames: VecDeque<Vec<Message>>,
@@ -213,8 +215,8 @@ impl EventLoop {
             if idle {
                 until = until.max(self.clock.now() + SLEEP_MIN);
             }
-            // `recv_deadline` would yield before it sleeps. A thread that yields on a busy machine loses its time slice,
-            // and no event wakes it.
+            // Use `Select`, because `recv_deadline` yields the processor before it sleeps. On a busy machine, a thread that
+            // yields loses its time slice, and a new event cannot wake it early.
             let mut select = Select::new();
             select.recv(&self.inbox);
             if let Ok(ready) = select.select_deadline(self.clock.instant(until)) {
@@ -315,12 +317,14 @@ impl EventLoop {
                 if up {
                     hit("link.up");
                 } else {
-                    // If the peer reconnects, the handshake checks that its disk still has everything that it has acknowledged.
+                    // Give the links the latest disk histories. If the peer reconnects, the handshake uses them to check that its
+                    // disk has lost nothing that it acknowledged.
                     self.links.remember(self.node.timelines().clone());
                 }
                 Some(Input::Link { peer, up })
             }
-            // Stop at once: peers would mistake further messages for those of the valid disk.
+            // The cluster has refused this pod. Stop at once, or peers could mistake its messages for those of the pod's valid
+            // disk.
             Admitted::Refused(ended) => self.end(&ended.why, ended.known),
         }
     }
@@ -473,7 +477,7 @@ impl EventLoop {
             self.handle.readiness().publish(status.not_ready.clone());
         }
         let (node, syncs) = (self.node.figures(now), self.writer.syncs.clone());
-        // A pod that answers well after its failure has been started again, and its disk works.
+        // Forget an old failure once the peer answers pings again, since the peer has then restarted with a working disk.
         self.failures
             .retain(|peer, (at, _)| at.elapsed() < FAILURE_KEPT_MIN || !node.round_trips.contains_key(peer));
         let link = |peer| LinkStatus {

@@ -4,12 +4,12 @@
 
 pub use kassa_storage::failpoint::{ENABLED, hit, hit_in};
 
-/// The sites that the tables of each module have.
+/// The crash sites that exist once per store. Their full names start with the store's, as in `stock.before-checkpoint`.
 pub const OF_EACH_STORE: [&str; 2] = ["before-checkpoint", "after-checkpoint"];
 
 /// The other sites of a running pod, in the order in which the pod passes them.
 pub const SITES: [&str; 36] = [
-    // A start: the identity is drawn, or read; stores are made, or opened; the cluster forms; logs are read.
+    // At a start, the pod creates or reads its identity, opens its stores, forms the cluster, and replays its log.
     "identity.before",
     "identity.written",
     "identity.renamed",
@@ -25,7 +25,7 @@ pub const SITES: [&str; 36] = [
     "start.formed",
     "start.recovered",
     "link.up",
-    // A round: early frames, replies, the commit, late frames.
+    // In a round, the pod sends early frames and replies, writes the commit, and sends late frames.
     "early.before",
     "early.between",
     "early.after",
@@ -38,16 +38,16 @@ pub const SITES: [&str; 36] = [
     "late.before",
     "late.between",
     "late.after",
-    // Outside of the rounds.
+    // These sites lie outside the event loop's rounds.
     "answer.before",
     "answer.after",
     "journal.before-noted",
     "journal.after-noted",
-    // An upgrade. Between the first two sites, each pod passes those of the identity.
+    // During an upgrade. Between the first two sites, each pod marks its disk, and so passes the `identity.*` sites again.
     "upgrade.surveyed",
     "upgrade.marked",
     "upgrade.raised",
-    // An orderly end.
+    // During an orderly stop.
     "close.before",
     "close.after",
 ];
@@ -72,7 +72,7 @@ pub const OF_BACKUP: [&str; 4] =
 /// The site of `kassa restore --pod`, after each part of the pod has been moved into its directory.
 pub const OF_RESTORE: &str = "restore.moved";
 
-/// The site that the environment names, if no such site exists.
+/// The crash site requested in the environment, if its name is unknown. `None` if the name is valid, or no site is requested.
 #[must_use]
 pub fn unknown() -> Option<&'static str> {
     let of_a_store = |site: &str| {

@@ -17,7 +17,7 @@ pub struct Faults {
     pub clock: Clock,
 }
 
-/// How much longer every commit that syncs takes.
+/// A delay in milliseconds that is added to every synced write.
 #[derive(Clone, Debug, Default)]
 pub struct SlowDisk(Arc<AtomicU64>);
 

@@ -1,7 +1,7 @@
 //! How the rest of the process reaches the event loop: through one bounded inbox. The loop publishes its readiness here too.
 //!
-//! No sender waits for room in the inbox. If the inbox is full, a client's request is rejected without effect. A link is reset
-//! instead, and the peer resends what was lost.
+//! No sender waits for room in the inbox. If the inbox is full, a client's request is rejected without effect. A peer's frame is
+//! dropped and its link is reset, so that the peer resends what was lost.
 
 use super::clock::{Clock, span};
 use super::metrics::Board;
@@ -50,7 +50,8 @@ pub enum Event {
         level: Level,
         reply: oneshot::Sender<DiskId>,
     },
-    /// These disks are marked with `level`. The reply is the cluster's level, as far as the pod knows.
+    /// Asks to raise the cluster to `level`, with which the `marked` disks are marked. The reply is the level that the pod knows
+    /// now.
     Raise {
         level: Level,
         marked: BTreeMap<PodId, DiskId>,
@@ -81,7 +82,8 @@ impl fmt::Debug for Inspection {
 /// Sends requests to the event loop from any task. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Handle {
-    /// An unbounded channel, whose length `offer` limits. A bounded channel is a ring, which in time touches all of its memory.
+    /// The channel is unbounded, and `offer` limits its length. A bounded channel is a ring buffer, and would in time keep its
+    /// whole capacity in resident memory.
     inbox: Sender<Event>,
     capacity: usize,
     /// Clients that have disconnected. They bypass the inbox, so that none is missed when the inbox is full. The list is never
@@ -215,8 +217,8 @@ impl Handle {
 
     /// Starts the pod's links, which deliver to this inbox: see [`kassa_fabric::start`].
     ///
-    /// The links' tasks and the decoding of messages are generic. This function has them compiled in this optimized crate, and not
-    /// in the caller's.
+    /// The links' tasks and the decoding of messages are generic, so they are compiled in the crate that starts them. This
+    /// wrapper puts them in this crate, which is optimized more than the caller's.
     #[inline(never)]
     pub fn start_links(&self, port: TcpListener, hello: Hello, peers: Network, faults: Arc<Faults>) -> Links {
         let handle = self.clone();
@@ -245,7 +247,7 @@ impl Handle {
     pub async fn hand_over(&self) {
         self.readiness.stop();
         let (done, handed_over) = oneshot::channel();
-        // An error of either means that there is no loop any more, and so nothing to hand over.
+        // If either call fails, the loop has ended, and there is nothing to hand over.
         let _ = self.inbox.send(Event::HandOver { done });
         let _ = handed_over.await;
     }

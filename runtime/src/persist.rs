@@ -144,8 +144,8 @@ fn write_pending(tables: &Tables, disk: &SlowDisk) -> Written {
         let changes =
             changes.iter().map(|(shard, (key, value))| (number(*shard), &key[..], value.as_deref()));
         tables.of(*module).commit(changes, true)?;
-        // Clear only after the store's position has advanced. A copy of the store that lacks the shard is then refused if it is
-        // combined with an older log.
+        // Delete shards only after the write above has advanced the store's log position. If a copy of this store is later
+        // combined with an older log that still needs those shards, the start then detects the mismatch.
         if !cleared.is_empty() {
             tables.of(*module).clear(&cleared.iter().map(|(shard, _)| number(*shard)).collect::<Vec<_>>())?;
         }

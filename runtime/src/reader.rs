@@ -8,7 +8,8 @@ use std::io;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-/// The most reads in the queue. Further reads are dropped, and their callers retry. One poll of the feed reads each shard once.
+/// The most reads in the queue. Further reads are dropped, and their callers retry. This leaves room for several polls of the
+/// ledger feed, each of which makes one read per shard.
 const QUEUED_MAX: usize = 256;
 
 pub struct Reader {

@@ -38,7 +38,8 @@ impl Recovered {
         let me = config.me;
         let tables: Arc<dyn Disk> = stores.tables.clone();
         let mut node = Node::new(config, &tables, clock.now());
-        // A log that was copied at another moment than the tables may lack what they need.
+        // Check first that log and tables match. If they were copied at different times, the log may lack records that the replay
+        // needs.
         if let Some((position, newest)) = stores.records.last() {
             let is_whole = node.goes_with(*position, newest);
             if !is_whole.map_err(|error| RecoverError::Log(error.to_string()))? {
@@ -55,13 +56,13 @@ impl Recovered {
         Ok(Self { node, me, stores })
     }
 
-    /// The disks that were replaced, as far as this pod knows; and whether its own was.
+    /// The disk replacements that this pod knows of, and whether its own disk has been replaced.
     #[must_use]
     pub fn replaced(&self) -> (BTreeMap<PodId, Replacement>, bool) {
         (self.node.replaced_disks().clone(), self.node.is_replaced())
     }
 
-    /// For a command that only looks at what the stores hold.
+    /// Returns the node without starting an event loop, for commands that only read a stopped pod's data.
     #[must_use]
     pub fn into_node(self) -> Node {
         self.node

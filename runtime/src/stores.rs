@@ -56,7 +56,7 @@ impl OpenFiles {
     /// Files reserved for journals, links, the operators' port, and connections that are being turned away.
     const OTHERS: usize = 256;
 
-    /// Divides the current limit.
+    /// Reads the process's current limit on open files, and divides it between stores and connections.
     #[must_use]
     pub fn now() -> Self {
         Self::of(getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX))

@@ -1,16 +1,15 @@
 //! Replaces lost disks automatically, without `kassa replace`.
 //!
-//! An empty pod waits until the cluster has agreed that its disk takes the place of the known one. Where
-//! `replace_lost_after` is set, the pod that leads the cluster group asks for that once the empty pod has waited
-//! for so long. Until then a person can stop the empty pod and give it its disk back: it may have been started
-//! with the wrong directory. Hence the rules, each of which only ever delays:
+//! A pod that starts with an empty disk waits until the cluster agrees to replace the pod's old disk. If `replace_lost_after` is
+//! set, the leader of the cluster group proposes the replacement after that time. The delay lets an operator step in, since the
+//! pod may just have been started with the wrong directory. These rules can delay the replacement further:
 //!
-//! - The pod must have waited all the time, and the known disk must have been connected with nobody.
-//! - A leader decides only when it has led for two seconds: it may have been cut off before, and has now heard whom
-//!   the others are connected with.
-//! - A majority of every shard must be connected and complete without the pod. Were it not, the known disk could
-//!   be the one that brings the shard back.
-//! - One disk at a time: the next waits until the one before is whole.
+//! - The empty pod must have waited without a break, and no pod may have been connected to the old disk meanwhile.
+//! - The leader must have led for two seconds. It may have been cut off before, and needs that time to hear which pods its peers
+//!   are connected to.
+//! - Every shard must have a majority of connected, complete replicas without the pod. Otherwise the old disk may be needed to
+//!   bring the shard back.
+//! - Disks are replaced one at a time. The next replacement waits until the previous disk has been refilled.
 //!
 //! Time only decides when a replacement is proposed. The cluster group's log decides the result, as for `kassa replace`.
 
@@ -27,7 +26,7 @@ use kassa_shop::disks::Disks;
 use kassa_shop::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// An empty pod that waits, as the links of this pod show it.
+/// A pod with an empty disk that has contacted this pod, and waits to join the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Waiting {
     pub disk: DiskId,
@@ -55,7 +54,7 @@ pub struct LostDisks {
     /// How long an empty pod has to wait. `None` if automatic refills are off.
     after: Option<Span>,
     leads_since: Option<Time>,
-    /// When each pod was last connected with the disk that the cluster knows.
+    /// When each pod was last seen running on its registered disk, as opposed to an empty one.
     connected_at: BTreeMap<PodId, Time>,
     waiting: Vec<WaitingStatus>,
 }
@@ -65,7 +64,8 @@ impl DiskRegistry {
         self.lost.waiting.clone()
     }
 
-    /// Takes note of the empty pods that wait. If this pod leads the cluster group, it lets one of them in when it is time.
+    /// Records which pods with an empty disk wait to join. If this pod leads the cluster group and one of them is due, proposes
+    /// to accept that pod's disk.
     pub fn handle_waiting(
         &mut self,
         now: Time,
@@ -74,7 +74,7 @@ impl DiskRegistry {
         pace: &Pace,
         out: &RoundBuffer,
     ) {
-        // A pod that was just let in is still reported for a while.
+        // Skip pods whose disk was just accepted: the runtime still reports them as waiting for a while.
         waiting.retain(|&pod, it| self.of(pod) != Some(it.disk));
         let plan = shards.plan();
         // A pod that holds no shards has no data to lose, so it joins without waiting.
@@ -157,7 +157,7 @@ mod tests {
 
     const SECOND: Span = Span::from_millis(1_000);
 
-    /// What the leader of five pods sees, second by second.
+    /// Simulates the cluster group's leader in a cluster of five pods, one second at a time.
     struct Watch {
         lost: LostDisks,
         now: Time,
@@ -209,7 +209,7 @@ mod tests {
             self.lost.judge(self.now, &self.waiting, &facts).map(|(pod, _)| pod)
         }
 
-        /// How many seconds go by until somebody is refilled, and who it is.
+        /// Advances time until a refill is due. Returns the seconds that have passed, and the pod to refill.
         fn refills(&mut self) -> Option<(u64, u8)> {
             (1..200).find_map(|seconds| Some((seconds, self.next()?.0)))
         }
@@ -292,11 +292,11 @@ mod tests {
         assert_eq!(watch.refills(), None);
         watch.says(&expect![[r#"pod 3 waits with an empty disk, and the cluster knows another disk of it: it cannot be refilled yet, because no majority is left without it while pod 4 is away
 pod 4 waits with an empty disk, and the cluster knows another disk of it: it cannot be refilled yet, because no majority is left without it while pod 3 is away"#]]);
-        // The known disk of one of them was found.
+        // Pod 4 comes back with its old disk.
         watch.waiting.remove(&PodId(4));
         watch.connected.insert(PodId(4));
         assert_eq!(watch.refills(), Some((1, 3)));
-        // Of two replicas none can be lost.
+        // With only two replicas, the remaining one is no majority, so the lost disk is not replaced.
         watch.plan = plan(vec![vec![PodId(0), PodId(3)]]);
         assert_eq!(watch.refills(), None);
         watch.says(&expect![[r#"pod 3 waits with an empty disk, and the cluster knows another disk of it: it cannot be refilled yet, because there are too few replicas for a majority without it"#]]);

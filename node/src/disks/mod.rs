@@ -4,9 +4,9 @@
 //! the lost disk had acknowledged, and the runtime cuts the links to that disk before the next input. The leaders of the affected
 //! shards then remove the lost disk from their members, and add the new one (`placement`).
 //!
-//! A round that applies a replacement checkpoints the cluster group, so that nothing which rests on the replacement leaves before
-//! it is durable. A pod that learns that its own disk was replaced takes part in nothing any more, since its votes would count
-//! for another disk.
+//! A round that applies a replacement also checkpoints the cluster group, so the replacement is durable before any message that
+//! depends on it is sent. A pod that learns that its own disk was replaced stops taking part, since peers would count its votes
+//! as those of the new disk.
 
 mod lost;
 mod refill;
@@ -41,7 +41,7 @@ pub struct DiskRegistry {
     me: PodId,
     /// The disks that the cluster formed with.
     first: BTreeMap<PodId, DiskId>,
-    /// The replacement by which this pod's disk joined, unless it is the pod's first.
+    /// The replacement by which this pod's disk joined the cluster. `None` if the cluster formed with this disk.
     joined_as: Option<Replacement>,
     replaced: Replaced,
     /// Replacements that the runtime has not taken yet.
@@ -76,7 +76,7 @@ impl DiskRegistry {
         self.replaced.get(&pod).map_or(0, |known| known.count)
     }
 
-    /// The disk that the cluster knows of `pod`.
+    /// The disk that is currently registered for `pod`.
     pub fn of(&self, pod: PodId) -> Option<DiskId> {
         self.replaced.get(&pod).map(|known| known.disk).or_else(|| self.first.get(&pod).copied())
     }
@@ -86,7 +86,7 @@ impl DiskRegistry {
         self.count(self.me) > self.joined_as.map_or(0, |own| own.count)
     }
 
-    /// Takes note of what the cluster group has `agreed` on. Returns the pods that have a new disk.
+    /// Records the replacements that the cluster group has `agreed` on. Returns the pods that have a new disk.
     pub fn follow(&mut self, agreed: &Disks) -> Vec<PodId> {
         let agreed = agreed.replaced().iter().map(|(&pod, agreed)| (pod, agreed.replacement));
         let untaken: Vec<_> =
@@ -96,7 +96,7 @@ impl DiskRegistry {
         untaken.into_iter().map(|(pod, _)| pod).collect()
     }
 
-    /// All pods that there ever were, as far as this one knows.
+    /// All current and former pods that this pod knows of.
     fn pods(&self, plan: &Plan) -> BTreeSet<PodId> {
         plan.known().chain(self.replaced.keys().copied()).chain([self.me]).collect_tree()
     }
@@ -107,8 +107,8 @@ impl DiskRegistry {
         self.pods(plan).into_iter().filter(|&pod| pod != self.me && is_here(pod)).collect()
     }
 
-    /// The holders of the cluster group. The lowest-numbered pods that stay are its voters. All other pods are learners, even
-    /// those that have left, since that is how they learn that they may stop.
+    /// The pods that hold the cluster group. Its voters are the lowest-numbered pods that stay in the cluster. All other pods are
+    /// learners. That includes removed pods, which learn from the group's log that they may stop.
     pub fn cluster_holding(&self, plan: &Plan) -> Holding {
         let held = self.pods(plan).into_iter().map(|pod| (pod, self.count(pod))).collect_tree();
         Holding { wanted: plan.cluster_voters(), held, is_placed: true, plan: 0 }
@@ -122,7 +122,7 @@ impl DiskRegistry {
         holding.held.get(&self.me).copied().filter(|_| is_own)
     }
 
-    /// See [`crate::Node::replace`].
+    /// Decides how to serve an operator's request to replace the disk of `pod` with the empty disk that is `waiting`.
     pub fn replace(
         &self,
         pod: PodId,

@@ -21,7 +21,7 @@ const REPORT_EVERY: Span = Span::from_millis(200);
 #[derive(Default)]
 pub struct Refills {
     me: PodId,
-    /// The replacement by which this pod's disk joined, unless it is the pod's first.
+    /// The replacement by which this pod's disk joined the cluster. `None` if the cluster formed with this disk.
     own: Option<Replacement>,
     /// Records, log entries and edits of carts that have come to refill this pod, and their bytes.
     records: u64,
@@ -36,7 +36,7 @@ impl Refills {
         Self { me: disks.me, own: disks.joined_as, report_at: now, ..Self::default() }
     }
 
-    /// Whether the cluster group has yet to note that this pod is whole.
+    /// Whether this pod has a replacement disk, and the cluster group has not yet recorded that its refill is complete.
     pub fn is_refilling(&self, shards: &Shards) -> bool {
         self.own.is_some() && shards.cluster().disks.replaced().get(&self.me).is_none_or(|disk| !disk.whole)
     }
@@ -44,12 +44,12 @@ impl Refills {
     /// The progress of this pod's refill, if its disk has replaced a lost one.
     pub fn progress(&self, shards: &Shards) -> Option<Refill> {
         self.own?;
-        // These shards count even if they move to another pod instead.
+        // The shards that lost a replica with the old disk count as incomplete, even if another pod gets the new replica.
         let degraded: BTreeSet<Shard> = shards.plan().degraded_by(self.me).collect_tree();
         let is_whole = |shard: &Shard| {
             shards.group(*shard).filter(|_| !degraded.contains(shard)).is_some_and(|group| {
                 let replica = group.replica();
-                // An entry that makes the replica a member may never be chosen.
+                // Count a membership only once it is applied, since an entry that is merely accepted may never be chosen.
                 let is_certain = !replica.is_member() || replica.durable().members.contains(replica.member());
                 is_certain && !group.is_learning() && replica.lacks().is_some()
             })
@@ -63,7 +63,7 @@ impl Refills {
         Some(Refill { order: payment, stock, payment, cluster, records: self.records, bytes: self.bytes })
     }
 
-    /// Counts what a message brings to a pod that is being refilled.
+    /// Adds the records and bytes in a message to the progress of this pod's refill.
     #[expect(clippy::wildcard_enum_match_arm, reason = "the other messages bring no data")]
     pub fn count(&mut self, message: &Message, shards: &Shards) {
         let change = |(key, value): &(Bytes, Option<Bytes>)| key.len() + value.as_ref().map_or(0, Bytes::len);
@@ -97,7 +97,7 @@ impl Refills {
         if self.is_refilling(shards) { self.report_at } else { Time::NEVER }
     }
 
-    /// Reports this pod's progress, and in the end that it is whole.
+    /// Reports the refill's progress to all peers. Once the refill is complete, tells the cluster group so.
     pub fn tick(
         &mut self,
         now: Time,

@@ -7,9 +7,9 @@
 //! or has another ballot. A stale call is sent back, and its pod stamps it again only if the client is still connected. A call
 //! that is older than the oldest stored idempotency key may have taken effect already, so its outcome is unknown.
 //!
-//! A proxy makes several attempts of one request, and may have given up the one that arrives last. So while this leader
-//! remembers the refusal, it gives the same answer to all attempts of that request, however they are stamped. Edits of a
-//! cart are judged anew: another replica may have taken one meanwhile.
+//! A proxy may send several attempts of one request, and an attempt that has timed out may arrive last. So while the leader
+//! remembers a refusal, it repeats the refusal to all attempts of that request, whatever their stamps. The exception is an edit
+//! of a cart. It is judged again, since another replica may have accepted it meanwhile.
 
 use crate::io::message::{CallId, Stamp};
 use kassa_contract::request::{Refusal, Request, RequestId};
@@ -32,7 +32,7 @@ pub struct Admission {
     refusals: u64,
     refused: HashMap<OpId, Refused>,
     order: VecDeque<OpId>,
-    /// Attempts stamped before this count may have been refused and forgotten.
+    /// The number of the newest refusal that is no longer remembered. An attempt with an older stamp is stale.
     forgotten: u64,
     /// Attempts admitted and not answered yet.
     pending: HashMap<OpId, ((PodId, CallId), RequestId)>,
@@ -50,7 +50,7 @@ struct Refused {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     Admitted,
-    /// This very attempt is under way: its answer will come.
+    /// The same call is already in progress and will be answered, so this copy is ignored.
     Repeated,
     /// Another attempt with this key is in progress, so the caller must retry. Of two concurrent attempts, one could be refused
     /// and the other succeed.
@@ -107,19 +107,19 @@ impl Admission {
         self.pending.len()
     }
 
-    /// The attempt under `key` is answered, or sent elsewhere.
+    /// Ends the pending attempt with this `key`, because it was answered or redirected.
     pub fn answered(&mut self, key: OpId) {
         self.pending.remove(&key);
     }
 
-    /// Makes all earlier stamps stale. A batch voids the idempotency keys of the records that it replaces, so a delayed copy of
-    /// an applied request would otherwise take effect a second time.
+    /// Makes all earlier stamps stale, before a batch of test data is loaded. The batch voids the idempotency keys of the records
+    /// that it replaces, so a delayed copy of an applied request could otherwise take effect twice.
     pub const fn fence(&mut self) {
         self.refusals += 1;
         self.forgotten = self.refusals;
     }
 
-    /// The attempt under `key` is refused.
+    /// Ends the pending attempt with this `key`, and remembers that it was refused.
     pub fn refuse(&mut self, key: OpId, refusal: &Refusal) {
         self.refusals += 1;
         let refused = self.refused.entry(key).or_insert_with(|| {

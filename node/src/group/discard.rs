@@ -37,7 +37,8 @@ impl<M: Machine, T> Group<M, T> {
         matches!(self.chunks, Chunks::Discarding { .. })
     }
 
-    /// Deletes the next page of records, and says whether none is left. If some are, later rounds go on.
+    /// Deletes the next page of an interrupted snapshot's records. Returns `true` once none are left. Until then, each round
+    /// deletes another page.
     pub(super) fn discard_chunks(&mut self) -> bool {
         let after = match &self.chunks {
             Chunks::None => return true,
@@ -69,8 +70,8 @@ impl<M: Machine, T> Group<M, T> {
     /// Whether the message must be ignored, because it brings entries while chunks are being deleted. The arrival of the log's
     /// first entry starts that deletion.
     ///
-    /// A replica that had accepted the first entry before the snapshot began may learn in other ways that it is chosen. Then the
-    /// chunks are deleted in one step.
+    /// This check misses a replica that accepted the first entry before the snapshot began. When such a replica applies that
+    /// entry, it deletes all chunks at once.
     pub(super) fn must_discard_before(&mut self, message: &Message) -> bool {
         let (Message::Accept { index, .. } | Message::Chosen { from: index, .. }) = message else {
             return false;

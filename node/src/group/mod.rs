@@ -37,7 +37,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use tail::Tail;
 
-/// A log has stalled if its leader could propose nothing for so long. Senders have repeated their commands by then.
+/// A log counts as stalled if its leader cannot propose for this long. By then, senders have repeated their commands.
 const STALLED_AFTER: Span = Span::from_millis(1_000);
 
 /// The key of a shard's [`Meta`] record.
@@ -54,7 +54,7 @@ pub struct Meta {
     pub expiry: Expiry,
 }
 
-/// What a group tells its service. `T` is who waits for an outcome.
+/// An event that a group reports to its service. `T` identifies the waiter of a command or a read.
 pub enum Output<M: Machine, T> {
     Outcome(T, M::Outcome),
     /// This pod has lost leadership, and will not learn the outcome.
@@ -62,7 +62,7 @@ pub enum Output<M: Machine, T> {
     /// The command was taken back before it was proposed, and will never be applied.
     Withdrawn(T),
     Emitted(M::Event),
-    /// This pod may serve under this ballot.
+    /// This pod has become the leader under this ballot, and may serve requests.
     Leading(Ballot),
     /// This pod has lost leadership. All waiters were abandoned before.
     Deposed,
@@ -70,13 +70,13 @@ pub enum Output<M: Machine, T> {
     Stalled,
 }
 
-/// Who waits for a read-index round, and the query to answer then, if there is one.
+/// A read that waits for a read-index round: its query, if it has one, and its waiter.
 type Reading<M, T> = (Option<<M as Machine>::Query>, T);
 
 /// A replicated shard of module `M`.
 pub struct Group<M: Machine, T> {
     shard: Shard,
-    /// Who should hold the shard, and who does.
+    /// The pods that should hold the shard, and the pods that hold it now.
     holding: Holding,
     replica: Box<Replica>,
     state: State,
@@ -85,7 +85,7 @@ pub struct Group<M: Machine, T> {
     expiry: Expiry,
     /// Commands for the next entry.
     queued: Vec<(M::Command, T)>,
-    /// Since when commands have waited and none could be proposed, or when that was last reported.
+    /// Since when the leader has been unable to propose the queued commands. Each `Output::Stalled` restarts this timer.
     blocked_since: Option<Time>,
     /// For each proposed command, in order: the index of its entry, and who waits for it.
     proposed: VecDeque<(u64, T)>,
@@ -130,9 +130,10 @@ impl<M: Machine, T> Group<M, T> {
         let timing = paxos::Timing {
             heartbeat: config.timing.heartbeat,
             election_timeout: config.timing.election,
-            // nginx prefers a pod as soon as it answers. Until the leaders follow, each request takes a detour.
+            // Hand gathered leaderships back quickly. nginx returns to its preferred pod as soon as that pod answers, and each
+            // request takes an extra hop until that pod leads again.
             handover: if config.gathered { config.timing.election } else { usual.handover },
-            // Pods repeat their reports to the cluster group until they hear that these are chosen.
+            // The cluster group announces chosen entries at once, since pods repeat their reports until they hear of them.
             untold_max: if shard == Shard::CLUSTER { 0 } else { config.limits.untold_max },
             paces_catch_up: config.gathered,
             quiet_after: config.timing.quiet_after,
@@ -149,7 +150,7 @@ impl<M: Machine, T> Group<M, T> {
             history_bytes_max: config.limits.history_bytes_max,
         };
         let state = State::new(shard, M::WATCHED, Arc::clone(tables));
-        // Where nothing was applied, there is at most the beginning of a snapshot, which is inconsistent.
+        // A replica that has applied nothing may hold a partial snapshot, which must not be loaded.
         let is_whole = durable.applied > 0 || breaks::is("half-copy-read");
         // The caller has already rebuilt the cluster group's machine, since its plan says who holds the group.
         let must_rebuild = is_whole && shard != Shard::CLUSTER;
@@ -183,10 +184,10 @@ impl<M: Machine, T> Group<M, T> {
         &self.machine
     }
 
-    /// Takes back the commands of these waiters, as far as they are not proposed yet. They will never be applied.
+    /// Removes the queued commands whose waiters match `is_withdrawn`. These commands will never be applied.
     ///
-    /// A proposed command is never taken back. This forbids: a coordinator releases the units of a charge that a follower has
-    /// accepted, and the charge is chosen later.
+    /// A command that is already proposed stays, since it may still be chosen. If a proposed charge were withdrawn, its
+    /// coordinator would release units that the customer may yet pay for.
     fn withdraw(&mut self, mut is_withdrawn: impl FnMut(&T) -> bool) {
         let withdrawn: Vec<_> = self.queued.extract_if(.., |(_, waiter)| is_withdrawn(waiter)).collect();
         for (_, waiter) in withdrawn.into_iter().rev() {
@@ -323,8 +324,8 @@ impl<M: Machine, T> Replicated for Group<M, T> {
         if let paxos::Message::CatchUp { ballot, .. } = message
             && self.holding.wanted.contains(&from)
         {
-            // A learner ignores a leader below its promised ballot without sending a rejection, and so would never become a
-            // member.
+            // Check the ballot that the peer has promised. A learner silently ignores a leader with a lower ballot, and would
+            // never become a member unless the leader raises its ballot.
             self.handle_promise(now, from, ballot);
         }
         if !self.must_discard_before(&message) {

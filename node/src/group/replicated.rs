@@ -16,10 +16,10 @@ const LAG_MAX: u64 = 64;
 /// A group of any module.
 pub trait Replicated: Snapshots {
     fn shard(&self) -> Shard;
-    /// Who should hold the shard, and who does.
+    /// The pods that should hold the shard, and the pods that hold it now.
     fn holding(&self) -> &Holding;
     fn replica(&self) -> &Replica;
-    /// Call [`Self::drain`] after a step that has effects.
+    /// The Paxos replica. After changing it, call [`Self::drain`] to collect its effects.
     fn replica_mut(&mut self) -> &mut Replica;
     fn state(&self) -> &State;
     fn state_mut(&mut self) -> &mut State;
@@ -30,7 +30,7 @@ pub trait Replicated: Snapshots {
     /// The peers that need a snapshot, since the last call.
     fn take_snapshots_wanted(&mut self) -> Vec<PodId>;
 
-    /// Takes note of who should hold the shard, and who does.
+    /// Records which pods should hold the shard, and which hold it now.
     fn hold(&mut self, now: Time, holding: Holding);
     /// Takes the replica's effects, and applies what is chosen.
     fn drain(&mut self);
@@ -61,7 +61,8 @@ pub trait Replicated: Snapshots {
         }
     }
 
-    /// The next step towards the members that the plan wants, if this pod leads. A newcomer must have caught up, and pass `is_ready`.
+    /// The next membership on the way to the planned one, if this pod leads and a change is possible. A pod is added only if it
+    /// has caught up and passes `is_ready`.
     fn next_members(&self, now: Time, is_ready: &dyn Fn(Member) -> bool) -> Option<Members> {
         let replica = Some(self.replica()).filter(|replica| replica.is_leading())?;
         let keeps_up = |member: Member| replica.keeps_up(now, member.pod) || breaks::is("joins-behind");
@@ -83,7 +84,7 @@ pub trait Replicated: Snapshots {
             && !replica.is_member()
     }
 
-    /// What the replica lacks, unless it has caught up.
+    /// What the replica still lacks. `None` if it has caught up.
     fn lag(&self) -> Option<Lag> {
         match self.replica().lacks() {
             _ if self.is_learning() => Some(Lag::Records),
@@ -93,7 +94,7 @@ pub trait Replicated: Snapshots {
     }
 }
 
-/// A group's records as a whole: see [`super::snapshot`].
+/// Operations on all of a group's records at once, for checkpoints and snapshots.
 pub trait Snapshots {
     /// Writes the changes that the machine has kept only in memory to the shard's records.
     fn save_deferred(&mut self);
@@ -101,11 +102,12 @@ pub trait Snapshots {
     /// All records in key order, deferred ones included.
     fn records(&self) -> Vec<(Bytes, Bytes)>;
 
-    /// Whether nothing was ever applied here. Then no reader relies on the records, and chunks are written as they come.
+    /// Whether a snapshot's chunks can be written as they arrive. That is safe while the replica has applied nothing, since
+    /// nothing reads its records yet.
     fn takes_chunks(&self) -> bool;
 
-    /// Writes a chunk of a snapshot. The `first` one discards what is left of an earlier snapshot. `false` if that takes more
-    /// rounds, so that the snapshot has to begin again later.
+    /// Writes a chunk of a snapshot. The `first` chunk starts by deleting the remains of an earlier snapshot. Returns `false` if
+    /// that deletion needs more rounds. The snapshot must then be sent again later.
     fn take_chunk(&mut self, first: bool, records: Vec<Change>) -> bool;
 
     /// Installs a whole snapshot, and says whether it was ahead of this replica. The caller then checkpoints at once, which writes
@@ -151,7 +153,7 @@ impl Coverage {
         Self { covered, oldest_needed: None }
     }
 
-    /// The shard has a log record at this position.
+    /// Notes that the shard has a log record at `position`, which must be kept until the shard's next checkpoint.
     pub fn need(&mut self, position: u64) {
         self.oldest_needed.get_or_insert(position);
     }

@@ -20,9 +20,9 @@ use kassa_shop::batch::BatchRecord;
 use kassa_shop::machine::{Machine, Sharded};
 use kassa_shop::operations::Access;
 
-/// How long a leader sleeps before a deadline at the most, since the cluster clock may jump.
+/// While a leader waits for a deadline, it reads the cluster clock at least this often, since that clock may jump.
 const CLOCK_READ_EVERY_MS: u64 = 1_000;
-/// How long a leader sleeps at the most while the command of a deadline waits for its turn.
+/// How soon a leader checks again when a deadline has passed, but its shard must wait for other shards to meet theirs.
 const TURN_AWAITED: Span = Span::from_millis(100);
 
 /// A pod's call that waits for its response.
@@ -60,7 +60,7 @@ pub struct Service<M: Machine, W> {
     admission: Admission,
     /// When the machine's deadline is checked next. [`Time::NEVER`] while the deadline's command is in progress.
     deadline_at: Option<Time>,
-    /// The newest batch that this leader has submitted without a call.
+    /// The newest batch of test data that this leader has submitted on its own, in `follow_batch`.
     batch_followed: Incarnation,
     /// The latest ledger time that this leader has proposed.
     clock_proposed: LedgerTime,
@@ -110,7 +110,8 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
         self.admission.pending()
     }
 
-    /// Begins to serve a request. A query needs nothing more. The command of a write comes back, to be submitted.
+    /// Begins to serve a request. A query is queued, and answered later. For a write, returns the command and its waiter, which
+    /// the caller must submit.
     pub fn accept(&mut self, requester: Requester, access: Access<M>) -> Option<(M::Command, Waiter<W>)> {
         match access {
             Access::Write(command) => return Some((command, Waiter::Requester(requester))),
@@ -138,7 +139,8 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
         None
     }
 
-    /// Submits a command. If this pod does not lead, the waiter is abandoned at once: see [`Self::abandon`].
+    /// Queues a command for the next log entry. If this pod does not lead, a requester is told to ask again, and a module's
+    /// waiter is returned to the caller.
     pub fn submit(&mut self, command: M::Command, waiter: Waiter<W>) -> Option<W> {
         if !self.is_leading() {
             return self.abandon(waiter);
@@ -156,7 +158,8 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
         None
     }
 
-    /// This pod will not learn the outcome. A requester is told to ask again, and a waiter of the module is given back.
+    /// Gives up on a waiter whose outcome this pod will not learn. A requester is told to ask again. A module's waiter is
+    /// returned to the caller.
     pub fn abandon(&mut self, waiter: Waiter<W>) -> Option<W> {
         match waiter {
             Waiter::Requester(requester) | Waiter::Known(requester, _) => self.ask_again(requester),
@@ -194,7 +197,7 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
 
     /// Tells the requester to repeat its call at the leader, which may be this pod.
     pub fn ask_again(&mut self, requester: Requester) {
-        // All pods follow the cluster group, so its leader need not name itself.
+        // Every pod has a replica of the cluster group and learns its leader from that, so the leader does not name itself.
         let leader = self.leader().filter(|_| self.group.shard != Shard::CLUSTER || !self.is_leading());
         self.respond(requester, Response::AskAgain(leader));
     }
@@ -239,7 +242,7 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
         None
     }
 
-    /// Whether the command of the machine's deadline is submitted, and not applied yet.
+    /// Whether a command that was submitted for a deadline, such as the expiry of holds, is still waiting to be applied.
     pub fn is_meeting_deadline(&self) -> bool {
         self.deadline_at == Some(Time::NEVER)
     }
@@ -251,8 +254,8 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
         (due <= time).then_some(due)
     }
 
-    /// Submits the command of the machine's deadline, once the cluster clock's `time` has reached the deadline and this shard
-    /// `has_turn`.
+    /// Submits the command that is due at the machine's next deadline, once the cluster clock's `time` has reached it. The caller
+    /// can postpone the command by passing `false` for `has_turn`.
     pub fn tick(&mut self, now: Time, time: Option<LedgerTime>, has_turn: bool) {
         if self.is_meeting_deadline() {
             return;
@@ -278,8 +281,8 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
 impl<M: Sharded<Outcome: Into<Response>>, W> Service<M, W> {
     /// Ends a round. If the leader proposes commands, it first advances the ledger's time to `time`. An idle shard logs nothing.
     ///
-    /// A ledger begins with that command, and never by the cluster's level. This forbids: replicas learn the level at different
-    /// places of the log, and number their entries differently.
+    /// The first such clock command also starts the shard's ledger. A rise of the cluster level must not start it: replicas learn
+    /// the level at different log positions, and would number their ledger entries differently.
     pub fn flush(&mut self, now: Time, time: LedgerTime) {
         if breaks::is("ledger-begins-by-level") && !self.machine().ledger().has_begun() {
             self.group.machine.execute(&M::clock_command(time.min(LedgerTime(1))), &mut self.group.state);
@@ -317,7 +320,7 @@ impl<M: Sharded<Outcome: Into<Response>>, W> Service<M, W> {
         Some(Shown { by: self.group.replica.member(), state, outcome })
     }
 
-    /// Responds once this shard's log has the batch.
+    /// Logs a batch of test data, unless this shard has it already, and then responds.
     pub fn log_batch(&mut self, requester: Requester, batch: &BatchRecord) {
         if let Some(command) = self.machine().load_command(batch) {
             self.admission.fence();
@@ -327,7 +330,8 @@ impl<M: Sharded<Outcome: Into<Response>>, W> Service<M, W> {
         }
     }
 
-    /// Logs a batch that the cluster group holds, in case the pod that began to spread it has died.
+    /// Logs a batch of test data that the cluster group is still loading. The pod that took the request normally asks each shard
+    /// to do so, but that pod may have died.
     pub fn follow_batch(&mut self, batch: &BatchRecord, waiter: W) {
         let is_news = self.is_leading() && self.batch_followed < batch.incarnation;
         if let Some(command) = is_news.then(|| self.machine().load_command(batch)).flatten() {
@@ -337,7 +341,7 @@ impl<M: Sharded<Outcome: Into<Response>>, W> Service<M, W> {
         }
     }
 
-    /// The command of [`Self::follow_batch`] may have been withdrawn, so the next call submits it again.
+    /// Makes [`Self::follow_batch`] submit its batch again. Call this when its command may have been withdrawn.
     pub const fn forget_followed_batch(&mut self) {
         self.batch_followed = Incarnation(0);
     }

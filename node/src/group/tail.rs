@@ -47,7 +47,7 @@ impl<M: Sharded, T> Group<M, T> {
         self.tail.entries.iter().flatten()
     }
 
-    /// How far this replica is, and the last entry of its tail that may change the answer to `query`.
+    /// This replica's log position for a quorum read, with the last unapplied entry that may change the answer to `query`.
     pub(super) fn read_state(&mut self, query: &M::Query) -> ReadState {
         self.tail.follow(&self.replica);
         let (mut last, mut has_begun) = (None, false);

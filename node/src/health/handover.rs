@@ -1,4 +1,4 @@
-//! A pod that cannot keep up, is drained or is to stop gives away the shards that it leads.
+//! Moves leaderships away from a pod that is slow, drained or stopping.
 
 use super::pace::Pace;
 use crate::io::RoundBuffer;
@@ -7,8 +7,9 @@ use kassa_protocols::ids::PodId;
 
 /// Tells each replica who is to lead its shard.
 ///
-/// The preferred leader is the shard's first fit pod, or the lowest-numbered one if leaders are gathered. It takes over once it
-/// has been healthy for a while. A leader that is less fit than other replicas, or should not hold the shard, hands over at once.
+/// The preferred leader is the first healthy pod in the shard's plan, or the lowest-numbered one if leaders are gathered on one
+/// pod. It takes over once it has been healthy for a while. A leader hands over at once if another replica is healthier, or if
+/// the plan moves the shard off its pod.
 pub fn prefer_leaders(pace: &Pace, shards: &mut Shards) {
     for group in shards.groups_mut() {
         let wanted = &group.holding().wanted;
@@ -22,7 +23,7 @@ pub fn prefer_leaders(pace: &Pace, shards: &mut Shards) {
     }
 }
 
-/// Whether each shard has another leader than this pod, or no pod that could take over.
+/// Whether the handover is finished: each shard is led by another pod, or has no pod that could take over.
 pub fn is_done(pace: &Pace, shards: &Shards, out: &RoundBuffer) -> bool {
     shards.groups().all(|group| {
         group.replica().leader().is_some_and(|leader| leader != group.replica().member().pod)

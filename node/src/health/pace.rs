@@ -20,7 +20,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The most peers pinged on one beat. Without this limit, the pods of a large cluster would do little else.
 const PINGED_MAX: usize = 8;
-/// The beat of a pod that rests. A longer one would count as a pause of its process: see `router::pauses`.
+/// The interval between the beats of an idle pod. It must stay below the gap that `router::pauses` treats as a pause of the
+/// process.
 const REST_BEAT: Span = Span::from_millis(80);
 /// How often a resting pod pings each peer. This is a multiple of [`REST_BEAT`].
 const REST_PING_EVERY: Span = Span::from_millis(960);
@@ -32,12 +33,13 @@ const ANSWERS: usize = 6;
 const FRESH: Span = Span::from_millis(1_000);
 /// In a large cluster, measurements last longer: for this many cycles of pinging all peers.
 const FRESH_TURNS: u64 = 3;
-/// A pod with a shorter wait never lags. On a busy machine, a normal round with its fsync takes this long.
+/// A pod with a latency below this never counts as lagging. On a busy machine, a normal round with its fsync takes this long.
 const WAIT_MIN: Span = Span::from_millis(8);
-/// A pod lags if its wait is more than this many times that of the other pods.
+/// A pod lags if its latency is more than this many times the median of the other pods.
 const LAGS_TIMES: u64 = 4;
-/// A lagging pod recovers below this factor. The factor must not be much lower than [`LAGS_TIMES`], since pods measure with their
-/// own clocks. If one clock runs at half speed, all other pods look twice as fast.
+/// A lagging pod recovers once its latency is below this many times the median of the other pods. The factor must stay close to
+/// [`LAGS_TIMES`], or a healthy pod might never recover: a pod whose clock runs at half speed measures all others as twice as
+/// fast as they are.
 const WELL_TIMES: u64 = 3;
 /// An extra factor on [`LAGS_TIMES`] when the load is uneven by design: while shards move to new pods, and for the pod on which
 /// leaders are gathered.
@@ -62,13 +64,13 @@ pub struct Pace {
     next_at: Time,
     peers: BTreeMap<PodId, Peer>,
     lagging: BTreeSet<PodId>,
-    /// The duty that each pod has announced, including this pod.
+    /// Whether each pod, including this one, has announced that it is in full service, drained or stopping.
     duties: BTreeMap<PodId, Duty>,
     /// The peers whose last ping said that they are stopping. Unlike a duty, this is kept when the link goes down.
     said_stopping: BTreeSet<PodId>,
     /// Whether a duty has changed since the last beat.
     new_duty: bool,
-    /// Pods whose measured speed disagrees with their mark as lagging, and since when.
+    /// The pods that are about to enter or leave `lagging`, each with the time since which its latency has called for that.
     changing: BTreeMap<PodId, Time>,
     /// Until this time, the load counts as uneven because shards have moved.
     uneven_until: Time,
@@ -78,8 +80,8 @@ pub struct Pace {
 
 #[derive(Debug, Default)]
 struct Peer {
-    /// When the unanswered ping was first sent. The ping is repeated at `again_at`, since its answer may be lost unnoticed on the
-    /// peer's link.
+    /// When the unanswered ping was first sent. The ping is repeated at `again_at`, because the answer travels on the peer's own
+    /// connection, which may break without this pod noticing.
     asked: Option<Time>,
     /// When the latest ping was sent.
     asked_at: Time,
@@ -105,7 +107,7 @@ impl Pace {
         Self { me, beat, gathered, next_at: now, peers, uneven_until: now, ..Self::default() }
     }
 
-    /// Whether the lowest pod that is fit leads all shards that it holds.
+    /// Whether leaders are gathered: the lowest-numbered healthy pod then leads all shards that it holds.
     pub const fn is_gathered(&self) -> bool {
         self.gathered
     }
@@ -131,8 +133,8 @@ impl Pace {
             only(Module::Payment, Module::Stock).chain(only(Module::Stock, Module::Payment)).collect_tree();
     }
 
-    /// Pods that share no module are not compared. This forbids: carts keep the pods of payment busy while those of stock are
-    /// idle, and so the pods of payment refuse their clients.
+    /// Whether the latencies of two pods may be compared, which requires that they share a module. Otherwise busy payment pods
+    /// would seem to lag behind idle stock pods, and would turn their clients away.
     fn are_comparable(&self, one: PodId, other: PodId) -> bool {
         let modules = self.only_module.get(&one).zip(self.only_module.get(&other));
         one != other && modules.is_none_or(|(ones, others)| ones == others)
@@ -147,7 +149,8 @@ impl Pace {
         self.next_at = now;
     }
 
-    /// Whether no pod is silent, lags or seems about to, no duty has just changed, and this pod is not to stop.
+    /// Whether the pods' health is stable. That means that all peers answer, no pod lags or is about to, no duty has just
+    /// changed, and this pod is not stopping.
     pub fn is_settled(&self) -> bool {
         let all_answer = self.peers.values().all(|peer| !peer.is_silent);
         all_answer
@@ -157,7 +160,7 @@ impl Pace {
             && !self.is_stopping()
     }
 
-    /// Marks the pods whose answers take half a beat longer than usual. Returns those that were not marked yet.
+    /// Marks a peer as silent if its answer to a ping is half a beat later than usual. Returns the newly marked peers.
     pub fn find_silent(&mut self, now: Time) -> Vec<PodId> {
         let mut silent = Vec::new();
         for (&pod, peer) in self.peers.iter_mut().filter(|(_, peer)| !peer.is_silent) {
@@ -246,7 +249,7 @@ impl Pace {
         if !self.gathered {
             return replicas.iter().copied().min_by_key(|&pod| self.unfitness(pod)).into_iter().collect();
         }
-        // More than one, since the best may be down.
+        // List all pods that rank at least as well as this one, since the best may be down.
         let rank = |pod: &PodId| (self.unfitness(*pod), *pod);
         let mut better: Vec<PodId> =
             replicas.iter().copied().filter(|pod| rank(pod) <= rank(&self.me)).collect();
@@ -353,7 +356,7 @@ impl Pace {
                     (wait.0 < (WELL_TIMES * others.0).max(WAIT_MIN.0), WELL_AFTER)
                 }
                 (Some(wait), Some(others)) => (wait.0 > (lags_times * others.0).max(WAIT_MIN.0), lags_after),
-                // Without a comparison the pod does not lag, since it may be the only one left.
+                // A pod that cannot be compared with others does not count as lagging, since it may be the only one left.
                 (None, _) | (_, None) => (lags, Span(0)),
             };
             if !contrary {
@@ -376,7 +379,7 @@ impl Pace {
         told.filter(move |(at, _)| now.since(*at) < fresh).flat_map(|(_, waits)| waits.iter().copied())
     }
 
-    /// Pods that some other pod has a link to, as it said lately.
+    /// The pods that at least one peer is connected to, according to the peers' recent pings.
     pub fn linked_to_others(&self, now: Time) -> impl Iterator<Item = PodId> {
         self.told(now).map(|(pod, _)| pod)
     }
@@ -414,7 +417,7 @@ mod tests {
     const FAST: Span = Span::from_millis(1);
     const SLOW: Span = Span::from_millis(100);
 
-    /// Lets pod 0 of `pods` go through the beats of `span`, in which the wait of `o` for `x` is as given.
+    /// Runs pod 0 of a cluster of `pods` pods for `span`. `wait(o, x)` is the latency that pod `o` measures for pod `x`.
     fn beats(pace: &mut Pace, pods: u8, now: &mut Time, span: Span, wait: impl Fn(u8, u8) -> Option<Span>) {
         let end = *now + span;
         while *now < end {

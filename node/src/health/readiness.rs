@@ -4,8 +4,8 @@
 //! readiness never stops a second replica of a shard while the first is behind. The pod then stays ready until it stops or needs
 //! a snapshot.
 //!
-//! A shard that loses its leader makes no pod unready: all pods would be affected alike, and a load balancer would have none
-//! left. A slow disk does not either. Such a pod refuses clients itself (`pace`), and nginx asks another pod.
+//! A pod stays ready when a shard loses its leader. That affects all pods alike, so a load balancer would have no pod left. A pod
+//! with a slow disk also stays ready. It turns clients away itself (`pace`), and nginx asks another pod.
 //!
 //! While a pod applies what it has missed, its rounds take several times as long. So it refuses clients then, and takes
 //! no leadership that is offered. It also refuses clients until it has heard what it has missed.
@@ -18,7 +18,8 @@ use kassa_protocols::ids::Shard;
 use kassa_protocols::time::{Span, Time};
 use std::collections::BTreeSet;
 
-/// A pod that starts hears within this time how much it has missed. If it does not, it may be cut off, and serves what it can.
+/// How long a starting pod turns clients away while it waits to hear how far behind it is. After this time the pod may be cut off
+/// from the leaders, so it serves what it can.
 const HEARS_WITHIN: Span = Span::from_millis(500);
 
 #[derive(Default)]
@@ -36,8 +37,7 @@ impl Readiness {
         self.started = now;
     }
 
-    /// This pod has just started, or was away for longer than the logs of others reach. Each replica has to show that it has
-    /// caught up.
+    /// Marks all shards as behind, until each has caught up. Called when the pod starts, and when it receives a snapshot.
     pub fn fall_behind(&mut self, shards: &Shards) {
         if self.behind.is_empty() && !breaks::is("ready-while-behind") {
             self.behind = shards.list().into_iter().collect_tree();
@@ -55,7 +55,8 @@ impl Readiness {
         self.has_caught_up |= self.behind.is_empty();
     }
 
-    /// What the shards that are behind lack. The cluster group is left out: a new pod learns it, and serves meanwhile.
+    /// The lag of each shard that is behind. The cluster group is left out, since a new pod can serve clients while it catches up
+    /// on that group.
     fn lags(&self, shards: &Shards) -> impl Iterator<Item = Lag> {
         self.behind.iter().filter(|shard| **shard != Shard::CLUSTER).filter_map(|shard| shards.lag(*shard))
     }

@@ -1,4 +1,4 @@
-//! Liveness for all shards together, so that idle shards can be quiet (`kassa_protocols::paxos`) and an idle pod can rest.
+//! Checks the peers' liveness once for all shards. Idle shards can then go *quiet*, that is, stop their own heartbeats.
 //!
 //! A pod's shards may be quiet while the cluster is *calm*: every pod answers its pings, and no shard moves. A pod *rests* once
 //! all its shards are quiet and no client asks. It then pings its peers once a second instead of on every beat, and most of its
@@ -21,12 +21,13 @@ use kassa_protocols::time::{Span, Time};
 const SLEEP_MAX: Span = Span::from_millis(1_000);
 
 pub struct Rest {
-    /// See [`crate::config::Timing::quiet_after`].
+    /// How long the pod must have had no clients before it rests.
     quiet_after: Span,
     /// When a client last waited here.
     asked_at: Time,
     is_resting: bool,
-    /// While the pod rests, and has heard nothing but pings: when its shards next have something to do.
+    /// Rounds skip the shards until this time. It is set only while the pod rests, and any input that may concern a shard clears
+    /// it.
     asleep_until: Option<Time>,
 }
 
@@ -48,13 +49,13 @@ impl Rest {
         self.asleep_until.is_some_and(|until| now < until)
     }
 
-    /// Ends a round that has looked at the shards. `next_wakeup` is when they have something to do.
+    /// Lets a resting pod skip its shards until `next_wakeup`, when their next timer is due. Called at the end of a round.
     pub fn fall_asleep(&mut self, now: Time, shards: &Shards, next_wakeup: impl FnOnce() -> Time) {
         let may_sleep = self.is_resting && shards.are_quiet();
         self.asleep_until = may_sleep.then(|| next_wakeup().min(now + SLEEP_MAX));
     }
 
-    /// The next round has to look at the shards, unless the input is one that an idle pod gets all the time.
+    /// Makes the pod run its shards again, unless the input is routine for an idle pod, such as a ping or a clock reading.
     pub fn note_input(&mut self, now: Time, input: &Input, pace: &mut Pace) {
         let is_ping =
             |message| matches!(message, &(Message::Ping { .. } | Message::Pong(_) | Message::Clock { .. }));
@@ -76,7 +77,7 @@ impl Rest {
         self.end(now, pace);
     }
 
-    /// Ends the rest at once, because a resting pod's next beat would react too late.
+    /// Ends the pod's rest. The next beat becomes due at once, since a resting pod's beats are too far apart to wait for.
     const fn end(&mut self, now: Time, pace: &mut Pace) {
         self.asleep_until = None;
         if std::mem::replace(&mut self.is_resting, false) {

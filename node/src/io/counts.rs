@@ -115,7 +115,7 @@ impl Counts {
         self.elections.iter_mut().zip(elections).for_each(|(sum, count)| *sum += count);
     }
 
-    /// A checkout has ended without a charge.
+    /// Counts a checkout that has ended without a charge.
     pub fn not_charged(&mut self, outcome: &Outcome) {
         let checkouts = &mut self.checkouts;
         let count = match outcome {
@@ -130,7 +130,7 @@ impl Counts {
         *count += 1;
     }
 
-    /// This pod has come to lead a shard of `module`.
+    /// Counts an election that this pod has won in a shard of `module`.
     pub fn elected(&mut self, module: Module) {
         if let Some(at) = MODULES.iter().position(|known| *known == module) {
             self.elections[at] += 1;

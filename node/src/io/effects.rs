@@ -1,4 +1,4 @@
-//! What a shard has to send and to log, in order, until the pod takes it: see [`super::round_buffer`].
+//! Buffers the messages and log records of one shard, in order, until the pod moves them to its [`super::round_buffer`].
 
 use super::counts::Counts;
 use super::disk_read::DiskRead;
@@ -26,7 +26,7 @@ pub(super) enum Effect {
     Read(Box<DiskRead>),
 }
 
-/// The ways of sending are explained at [`super::RoundBuffer`].
+/// Each sending method queues a call of the [`super::RoundBuffer`] method of the same name.
 impl Effects {
     pub fn send_or_relay(&mut self, to: PodId, message: Message) {
         self.gathered.push(Effect::SendOrRelay(to, message));
@@ -40,7 +40,7 @@ impl Effects {
     pub fn send_after_sync(&mut self, to: PodId, message: Message) {
         self.gathered.push(Effect::SendAfterSync(to, message));
     }
-    /// Logs a record, which is synced before the late messages of the round leave.
+    /// Logs a record. It is synced before this round's `send_after_sync` messages leave.
     pub fn log(&mut self, shard: Shard, record: Record) {
         self.gathered.push(Effect::Log(shard, record));
     }

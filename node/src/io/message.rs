@@ -22,8 +22,8 @@ use serde::{Deserialize, Serialize};
 /// Everything that pods say to each other.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
-    /// A Paxos message. `replica` is the number of the sender's replica. The receiver ignores the message if it knows another
-    /// replica on that pod.
+    /// A Paxos message. `replica` is the number of the sender's replica, which tells it from earlier replicas on the same pod.
+    /// The receiver ignores the message if it expects another number.
     Paxos { shard: Shard, replica: u32, message: paxos::Message },
     /// A message of cart replication. `replica` and `to` are the numbers of the sender's and the receiver's replicas. A message
     /// from or to an earlier replica is ignored.
@@ -62,7 +62,7 @@ pub enum Message {
     Ping { sent: Time, waits: Vec<(PodId, Span)>, duty: Duty },
     /// The answer to `Ping`, with the ping's `sent`.
     Pong(Time),
-    /// Any pod → any pod, first on a link: what the sender knows of all disks.
+    /// Any pod → any pod, when a link comes up: the history of each disk as the sender knows it, to detect a rolled-back disk.
     Timelines(Box<Timelines>),
     /// Any pod → any pod: the log position that the sender has synced. It goes with the messages that depend on that position.
     Synced { run: u32, position: u64 },
@@ -74,18 +74,18 @@ pub enum Message {
     Inquire { payment: ShardNo, txns: Vec<TxnId> },
     /// The answer to `Inquire`: whether each transaction was committed. Undecided ones are left out.
     Outcomes { payment: ShardNo, told: Vec<(TxnId, bool)> },
-    /// Between the operators' ports of two pods, in a frame of its own. The node never gets it.
+    /// A message from one pod's HTTP server for operators to another's. It has a frame of its own, and never reaches the node.
     Operator(Bytes),
     /// The failure that makes the sender stop. Like `Operator`, this never reaches the node.
     Failed(String),
     /// A leader → the pods without a replica of its shard: the sender now leads this shard.
     Leads(Shard),
-    /// Any pod → any pod, first in each frame: the sender's wall clock, and the latest ledger time that it knows. From level 2 on,
-    /// like the variants after it.
+    /// Any pod → any pod, first in each frame: the sender's wall clock, and the latest ledger time that it knows. This variant
+    /// and all later ones are sent only from cluster level 2 on.
     Clock { wall: Option<LedgerTime>, latest: LedgerTime },
     /// A `Reserve` that names its cart or order.
     ReserveFor { shard: ShardNo, txn: TxnId, lines: Units, wait: bool, watermark: TxnId, purpose: Purpose },
-    /// Leader of a payment shard → leader of a stock shard: what the outbox has for it, oldest first.
+    /// Leader of a payment shard → leader of a stock shard: the outbox's deliveries for that stock shard, oldest first.
     Deliver { shard: ShardNo, payment: ShardNo, deliveries: Vec<Delivery> },
     /// The answer to `Deliver`: all deliveries up to `mark` are applied.
     Delivered { shard: ShardNo, payment: ShardNo, mark: DeliveryNo },
@@ -167,7 +167,7 @@ pub struct Call {
     pub stamp: Stamp,
     /// How much longer the client will wait.
     pub remaining_ms: u32,
-    /// The id of its request: see [`super::trace`].
+    /// The id of the client's request, for `kassa trace`.
     pub trace: u64,
     pub kind: CallKind,
 }
@@ -185,7 +185,8 @@ pub struct Operation {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CallKind {
     Op(Operation),
-    /// `pay`, `cancel` or `status` at the user's shard, after `Owner` has found the cart in another shard.
+    /// A `pay`, `cancel` or `status` request whose cart lies in another shard than its user. It goes to the user's shard, with
+    /// the cart that an `Owner` call has looked up.
     OfOrder {
         request: Request,
         order: CartRef,
@@ -200,7 +201,8 @@ pub enum CallKind {
     Anywhere(Operation),
     /// Asks the cluster group to log this command.
     Cluster(cluster::Command),
-    /// Asks the cluster group for the newest batch of carts that covers this index, after a read-index round.
+    /// Asks the cluster group for the newest batch of test data that contains the cart with this index. The answer follows a
+    /// read-index round.
     OrderBatch(u64),
     /// Asks a shard to log this batch, unless it has done so already.
     Log(BatchRecord),

@@ -25,10 +25,11 @@ pub struct RoundBuffer {
     late: BTreeMap<PodId, Vec<Message>>,
     replies: Vec<(ClientId, Reply)>,
     reads: Vec<DiskRead>,
-    /// Log records of this round, and those that its checkpoints retain.
+    /// The new log records of this round. `retained` has older records that are logged again, because this round's checkpoints do
+    /// not cover them.
     records: Records,
     retained: Records,
-    /// Whether a message may rest on the records, so that they need a sync.
+    /// Whether this round's log records must be synced, because a message may depend on them.
     needs_sync: bool,
     trace: Trace,
 }
@@ -45,7 +46,7 @@ impl RoundBuffer {
     pub const fn trace(&self) -> &Trace {
         &self.trace
     }
-    /// Later marks of the trace get this time.
+    /// Sets the time that the following trace marks get.
     pub const fn set_time(&mut self, now: Time) {
         self.trace.now = now;
     }
@@ -83,7 +84,7 @@ impl RoundBuffer {
         }
         self.send_or_relay(to, message);
     }
-    /// Whether `send_or_relay` would find a way.
+    /// Whether a message can be sent to the pod, either directly or by way of another connected pod.
     pub fn can_reach(&self, to: PodId) -> bool {
         self.is_up(to) || self.up.iter().any(|&peer| peer != to)
     }
@@ -113,11 +114,12 @@ impl RoundBuffer {
     pub fn forget_logs(&mut self, shard: Shard) {
         self.records.retain(|(logged, _)| *logged != shard);
     }
-    /// The records of this round, those that its checkpoints retain, and whether they need a sync.
+    /// Takes this round's new log records, the older ones that are logged again, and whether the log needs a sync.
     pub fn take_logged(&mut self) -> (Records, Records, bool) {
         (take(&mut self.records), take(&mut self.retained), take(&mut self.needs_sync))
     }
-    /// Takes what a shard has gathered. All shards are asked several times a round, and most have nothing.
+    /// Moves a shard's effects into this round. The check for none is inlined, since it runs several times a round for each
+    /// shard.
     #[inline]
     pub fn take(&mut self, effects: &mut Effects) {
         if !effects.gathered.is_empty() {

@@ -1,7 +1,8 @@
 //! Who leads which shard, as far as this pod knows.
 //!
-//! A pod that holds a replica of a shard knows the leader from its protocol. For other shards it keeps hints: a new leader
-//! announces itself, and a pod that is asked in vain names the leader. Without a hint it guesses. A wrong hint costs a hop.
+//! A pod that holds a replica of a shard learns the leader from Paxos. For other shards the pod keeps hints. A hint comes from a
+//! new leader's announcement, or from a pod that redirects a call. Without a hint the pod guesses. A wrong hint costs one extra
+//! hop.
 
 use crate::config::Config;
 use kassa_protocols::collect::CollectTree;
@@ -12,7 +13,7 @@ use kassa_shop::plan::Holding;
 use rustc_hash::FxHashMap;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How long one replica is guessed to lead before the next one is.
+/// While a shard's leader is unknown, each replica is tried for this long before the next one.
 const GUESS_TURN: Span = Span::from_millis(250);
 /// How long a hint is followed while the link to its pod is down. A relay may still reach the pod, but a dead pod would never
 /// correct the hint.
@@ -27,7 +28,7 @@ pub struct Routes {
     leaders: FxHashMap<Shard, PodId>,
     /// The leaders that other pods have named, and when each hint first came.
     hints: BTreeMap<Shard, (PodId, Time)>,
-    /// Shards whose members change. A new replica here may not hear their leader.
+    /// Shards whose membership is changing. This pod's replica of such a shard may be new, and not hear from the leader yet.
     moving: BTreeSet<Shard>,
     /// Shards whose leader changed since the last call of `take_changed`.
     changed: Vec<Shard>,
@@ -112,13 +113,14 @@ impl Routes {
         }
     }
 
-    /// The pod `by` does not serve the shard, and may name the `leader`. If it names itself, it is not ready yet.
+    /// Updates the hint after the pod `by` has answered that it does not serve the shard. `leader` is the pod that it suggests. A
+    /// pod that suggests itself is elected, but not ready yet.
     pub fn redirect(&mut self, now: Time, shard: Shard, by: PodId, leader: Option<PodId>) {
-        // This pod has heard of another leader since it asked.
+        // Ignore a late redirect: this pod has learned of another leader since it asked.
         if self.leader(shard).is_some_and(|known| known != by) {
             return;
         }
-        // Pods that the shard has left may name each other in a circle.
+        // Follow the redirect only if one of the two pods holds the shard. Former holders may name each other in a circle.
         let replicas = self.replicas(shard);
         match leader.filter(|leader| replicas.contains(leader) || replicas.contains(&by)) {
             leader if leader == self.leader(shard) => {}
@@ -168,7 +170,7 @@ mod tests {
     const SHARD: Shard = Shard::new(Module::Payment, 0);
     const NOW: Time = Time(0);
 
-    /// Pod 0, for a shard on pods 1 to 3.
+    /// The routes of pod 0, with one shard that lies on pods 1 to 3.
     fn routes() -> Routes {
         let payment = vec![[1, 2, 3].map(PodId).to_vec()];
         Routes { me: PodId(0), payment, ..Routes::default() }

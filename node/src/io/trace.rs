@@ -16,7 +16,7 @@ pub const BYTES_MAX: usize = MARKS_MAX * size_of::<Mark>();
 pub struct Mark {
     /// When the round began.
     pub at: Time,
-    /// The id of a request, or of one of its [`Attempt`]s: stock knows only those.
+    /// The id of a request, or of one of its [`Attempt`]s. Stock shards use the attempt's id, since they never see the request's.
     pub subject: u64,
     pub stage: Stage,
 }

@@ -1,5 +1,5 @@
 //! Brings replicas to the pods that should hold them. `reconciler` follows the cluster's plan, and `transfers` sends snapshots to
-//! replicas that the log no longer reaches.
+//! replicas that are too far behind to catch up from the log.
 
 mod reconciler;
 mod transfers;

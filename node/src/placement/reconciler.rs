@@ -19,7 +19,8 @@ use kassa_protocols::time::{Span, Time};
 use kassa_shop::cluster::Command;
 use kassa_shop::plan::{Holding, Plan, Schedule};
 
-/// How often members are compared with the plan, at rest and while any shard moves. A move is a dozen steps on several pods.
+/// How often the shards' members are compared with the plan. `EVERY_MOVING` applies while a shard moves, and is shorter because a
+/// move takes a dozen steps.
 const EVERY: Span = Span::from_millis(50);
 const EVERY_MOVING: Span = Span::from_millis(10);
 /// How long the leader waits before it plans again, if its last step had no effect.
@@ -29,7 +30,7 @@ const MOVE_ALONE: Span = Span::from_millis(4_000);
 
 #[derive(Default)]
 pub struct Reconciler {
-    /// See [`crate::config::Limits::resize_aim`].
+    /// The target duration of a resize of the cluster.
     resize_aim: Span,
     next_at: Time,
     schedule: Schedule,
@@ -78,12 +79,13 @@ impl Reconciler {
         pod.shards.take_effects(pod.out);
     }
 
-    /// The leader of the cluster group moves few shards at a time, so that customers notice little.
+    /// The command that starts the next move of a shard, if this pod leads the cluster group and a move is due. Only a few shards
+    /// move at a time, so that customers notice little.
     fn plan_move(&mut self, now: Time, shards: &Shards, pace: &Pace, out: &RoundBuffer) -> Option<Command> {
         let (plan, (version, at)) = (shards.plan(), self.planned);
         let is_up = |pod| out.is_up(pod);
         let has_waited = now.since(at) >= if plan.is_moving(is_up) { MOVE_ALONE } else { PLAN_AGAIN };
-        // The plan does not show a step that is not applied yet, and its shard would be placed twice.
+        // Wait until the previous command is applied. The plan does not show it before, so the same shard would be moved twice.
         let must_wait = shards.is_changing_cluster() || version == plan.version && !has_waited;
         if !shards.leads_cluster() || must_wait || self.schedule.pauses(now, self.resize_aim) {
             return None;
@@ -146,7 +148,8 @@ impl Replicas<'_> {
         }
     }
 
-    /// Tells the replicas here of a new plan, and drops those that it no longer has. Returns their shards.
+    /// Passes a new plan to this pod's replicas, and drops the replicas that the plan no longer lists. Returns the dropped
+    /// shards.
     pub fn follow_plan(&mut self, now: Time) -> Vec<Shard> {
         let mut dropped = Vec::new();
         for (shard, holding, own) in self.copy_of_plan() {
@@ -156,7 +159,7 @@ impl Replicas<'_> {
                 self.shards.hold(now, shard, holding);
                 continue;
             }
-            // A restart has to know which shards are here before it reads the log.
+            // Checkpoint the plan now: after a restart, the pod must know which shards it holds before it replays its log.
             if !breaks::is("plan-not-written") {
                 self.wal.checkpoint_now(Shard::CLUSTER);
             }
@@ -172,7 +175,8 @@ impl Replicas<'_> {
         dropped
     }
 
-    /// Begins the replicas that should be here and are not, once nothing is left of earlier ones.
+    /// Creates the replicas that the plan assigns to this pod and that are missing. Each waits until the records of an earlier
+    /// replica of its shard are deleted.
     fn begin_missing(&mut self, now: Time) {
         let is_free = |shard| {
             self.shards.group(shard).is_none() && !with_carts(shard).any(|it| self.wal.is_clearing(it))

@@ -5,15 +5,17 @@
 //! So a pod sends a peer one snapshot at a time, and the other shards wait in a queue. A few chunks are under way, and each
 //! acknowledgement lets the next one go. The records are read only then.
 //!
-//! A snapshot still shows one committed state, that of its end (see the walks of `kassa_protocols::tables`). Records are read in key
-//! order while the shard goes on. Once all are read, those that changed behind the reader are taken at one moment, with the position
-//! of that moment, and follow as the last chunks. The receiver goes on from there by the log, which the sender keeps for it. A
-//! snapshot of the beginning would take the shard's size in memory, and a log that spans the whole transfer.
+//! A snapshot shows the committed state at the *end* of the read. The sender reads the records in key order while the shard keeps
+//! changing (a *walk* of `kassa_protocols::tables`). Then, in one step, it takes the current log position and all records that
+//! have changed since they were read. These form the last chunks. The receiver catches up from that position by the log, which
+//! the sender keeps for it. Sending the state at the *start* would need a copy of the shard in memory, and a log that spans the
+//! whole transfer.
 //!
 //! # When a transfer is interrupted
-//! Both sides end it: if a link goes down ([`Sending::forget`], [`Receiving::link`]), a chunk lacks its predecessor, the receiver has gone on by the log, or
-//! the receiver is silent ([`Sending::tick`]). It also ends if the difference takes too much memory, or if the shard
-//! leaves the sender or changes faster than it is read. What had arrived counts for nothing, and the receiver's replica asks for a new snapshot.
+//! A transfer is abandoned if a link goes down ([`Sending::forget`], [`Receiving::link`]), a chunk is missing, the receiver has
+//! applied log entries meanwhile, or the receiver is silent ([`Sending::tick`]). It is also abandoned if it takes too much of the
+//! receiver's memory, or if the shard leaves the sender or changes faster than it is read. A transfer is never resumed: the
+//! receiver discards the chunks, and asks for a new snapshot.
 //!
 //! A replica that has a state keeps it until the last chunk, and then installs the difference as one batch. A replica that never
 //! applied anything writes each chunk as it comes, so that a shard may be larger than memory. It deletes such chunks before the next

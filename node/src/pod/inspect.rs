@@ -23,23 +23,23 @@ pub struct NodeMetrics {
     pub counts: Counts,
     /// The number of shards of each module in the whole cluster.
     pub shards: u16,
-    /// How many checkouts have reserved units in the shards that this pod leads. The age of the oldest reservation counts only
-    /// the time in which this pod has led.
+    /// How many checkouts have reserved units in the shards that this pod leads.
     pub reservations: u64,
+    /// The age of the oldest of those reservations. Only the time in which this pod has led the shard counts.
     pub oldest_reservation: Span,
     /// Checkouts that wait for units that others have set aside.
     pub waiting: u64,
     /// For each module, the most entries that a replica on this pod is known to lack.
     pub lag: BTreeMap<Module, u64>,
-    /// How long the log is that no checkpoint covers yet.
+    /// The size of the log records that no checkpoint covers yet.
     pub log_bytes: u64,
-    /// Whether this cluster can keep a ledger, at a level that has one.
+    /// Whether the cluster's commit protocol supports a ledger. The blocking commit does not.
     pub may_keep_ledger: bool,
     /// The size of the ledgers of all replicas here.
     pub ledger_bytes: u64,
     /// How far ledger time is ahead of the cluster clock.
     pub ledger_lead: Span,
-    /// Whether this pod leads shards although it hears no majority of clocks that agree.
+    /// Whether this pod leads shards although it knows of no majority of pods whose wall clocks agree.
     pub lacks_agreed_time: bool,
     /// How long each other pod takes to answer.
     pub round_trips: BTreeMap<PodId, Span>,
@@ -50,8 +50,8 @@ pub struct NodeMetrics {
 impl Node {
     /// The highest level whose formats this pod may use.
     ///
-    /// Code that proposes, sends or stores something of a level asks this first. Applying a command never does, since replicas
-    /// learn the level at different moments.
+    /// Check this before proposing, sending or storing anything that needs a certain level. Never check it while applying a
+    /// command: replicas learn the level at different moments, and would diverge.
     #[must_use]
     pub fn level(&self) -> Level {
         self.shards.level()
@@ -82,19 +82,19 @@ impl Node {
         self.disks.replace(pod, waiting, self.shards.cluster(), &self.out)
     }
 
-    /// What this pod knows of all disks, its own among them.
+    /// The history of each pod's disk, including this pod's, as far as this pod knows it.
     #[must_use]
     pub const fn timelines(&self) -> &Timelines {
         self.rollback.known()
     }
 
-    /// The pod whose disk has two histories, if this pod has found one. This pod must then stop.
+    /// The pod whose disk has two diverging histories, as after a copy or a rollback. If this pod has found one, it must stop.
     #[must_use]
     pub const fn forked(&self) -> Option<PodId> {
         self.rollback.forked()
     }
 
-    /// Whether the stores of this pod are of one moment. They are not if they were copied one by one while the pod ran.
+    /// Whether this pod's log and tables match each other. They may not if they were copied one by one while the pod ran.
     #[must_use]
     pub const fn is_of_one_moment(&self) -> bool {
         self.rollback.is_of_one_moment()
@@ -114,7 +114,7 @@ impl Node {
             || self.readiness.applies_backlog(&self.shards)
     }
 
-    /// Whether all shards here are quiet, and no client asks.
+    /// Whether the pod is idle: its shards have stopped their heartbeats, and it has had no recent requests.
     #[must_use]
     pub const fn is_resting(&self) -> bool {
         self.rest.is_resting()
@@ -131,8 +131,8 @@ impl Node {
         Some(self.shards.locate(entity, shard, self.router.routes()))
     }
 
-    /// The digests of this pod's replicas, to be compared with other pods. Call it only between two rounds: during one, the disk may
-    /// lack what has left memory.
+    /// The digests of this pod's replicas, to be compared with other pods. Call this only between rounds. During a round, a
+    /// checkpoint may have taken records out of memory that are not on the disk yet.
     #[must_use]
     pub fn held(&self) -> Vec<Held> {
         self.shards.held()

@@ -134,7 +134,7 @@ impl Node {
         self.disks.take_replaced()
     }
 
-    /// Notes the time, and says whether this pod still takes part.
+    /// Records the current time. Returns `false` if this pod's disk was replaced, in which case the pod must do nothing.
     fn wake(&mut self, now: Time) -> bool {
         self.router.runs(now);
         self.out.set_time(now);
@@ -152,9 +152,9 @@ impl Node {
 
     /// Proposes `level`, if this pod leads the cluster group and the disk of every pod is among the `marked` ones.
     ///
-    /// This forbids: the operator finds p0, p1 and p2 ready. Before they are marked, p3 joins with an old build. p3 stores
-    /// the new level's entry, and stops at every attempt to apply it. A pod that comes after this check cannot have an old
-    /// build, since marked pods shake hands with none.
+    /// The check catches a pod with an old build that joined while the operator was marking the others. That pod would store the
+    /// new level's entry, and crash whenever it tried to apply it. No old build can join after the check, since pods with a
+    /// marked disk refuse its handshake.
     fn raise_level(&mut self, level: Level, marked: &BTreeMap<PodId, DiskId>) {
         let is_marked = |pod| marked.get(&pod).copied() == self.disks.of(pod);
         let are_all_marked = self.peers().into_iter().chain([self.config.me]).all(is_marked);
@@ -240,13 +240,15 @@ impl Node {
                 out.send_after_sync(from, Pong(sent));
             }
             Pong(sent) => self.pace.handle_pong(now, from, sent),
-            // Without a link, that pod could never clear the suspicion. A missing link keeps the shards awake anyway.
+            // Ignore a report about a pod that is not connected, since no ping could clear the suspicion. The missing link
+            // already keeps the shards from going quiet.
             Silent(pod) if !out.is_up(pod) => {}
             Silent(pod) => self.pace.handle_silent(now, pod),
             Timelines(theirs) => {
                 self.rollback.compare(from, &theirs);
                 self.rollback.learn(&theirs, |pod| self.disks.of(pod));
-                // This message is the first on its link. What the peer answered before the link was up is lost.
+                // `Timelines` shows that the peer has just connected to this pod. Responses that it sent before may be lost, so
+                // repeat the calls.
                 self.route(now, |router, pod| router.repeat_calls_to(pod, from));
             }
             Synced { run, position } => self.rollback.handle_synced(from, run, position),
@@ -288,7 +290,7 @@ impl Node {
         }
     }
 
-    /// Lets the shards that were touched act on their outcomes, and follows the leaders that have changed.
+    /// Polls each shard that may have new outputs. Then redirects calls and checkouts to any leaders that have changed.
     fn settle(&mut self, now: Time) {
         while let Some(shard) = self.shards.poll(now, self.router.routes(), &mut self.out) {
             let Some(group) = self.shards.group_mut(shard) else { continue };

@@ -14,7 +14,7 @@ use kassa_protocols::timeline::Timelines;
 use std::sync::Arc;
 
 impl Node {
-    /// A pod as its checkpoints left it. Feed back its log with [`Self::recover`], then call [`Self::recovered`].
+    /// Loads a pod from its checkpoints. Replay its log with [`Self::recover`], then call [`Self::recovered`].
     #[must_use]
     pub fn new(config: Config, tables: &Arc<dyn Disk>, now: Time) -> Self {
         let (me, router, disks) = (config.me, Router::new(&config, now), DiskRegistry::new(&config, tables));
@@ -42,7 +42,7 @@ impl Node {
         node
     }
 
-    /// Whether the tables are of the same moment as a log that ends with this record.
+    /// Whether the tables match a log that ends with this record. They may not if log and tables were copied at different times.
     ///
     /// # Errors
     /// If the record is of another version or does not decode.
@@ -65,10 +65,10 @@ impl Node {
         self.settle_all(now);
     }
 
-    /// Begins a new run, once the peers have accepted this disk. `heard` has their disk histories. Call this once, before the
-    /// first round.
+    /// Records this start of the pod in its disk's history, and merges the disk histories `heard` from the peers. Call this once,
+    /// after the peers have accepted this disk and before the first round.
     pub fn take_part(&mut self, now: Time, heard: &Timelines) {
-        // A pod may be paused before its first round.
+        // Start watching for pauses of the process now, since one may come even before the first round.
         if !breaks::is("standstill-before-first-round") {
             self.router.runs(now);
         }
@@ -77,7 +77,8 @@ impl Node {
         self.rollback.begin_run(self.config.seed);
     }
 
-    /// For a forced recovery: all that this pod has accepted counts as decided, since no pod is left that could say more.
+    /// Treats every entry that this pod has accepted as chosen. This is for a forced recovery, when no majority is left to
+    /// decide.
     pub fn force(&mut self, now: Time) {
         self.shards.groups_mut().for_each(|group| group.step(&Replica::force));
         self.settle_all(now);

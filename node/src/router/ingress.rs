@@ -31,15 +31,15 @@ const REDIRECTS_MAX: u32 = 3;
 /// What a request is waiting for.
 #[derive(PartialEq, Eq)]
 enum Phase {
-    /// The batch that created the cart with this index. This pod does not know the batch, and asks the cluster group.
+    /// The cluster group has to name the batch of test data that created the cart with this index.
     FindBatch(u64),
-    /// The item's price, to add it to a cart.
+    /// Stock has to give the price of the item that the request adds to a cart.
     Price,
-    /// The user whom the cart belongs to, in order to pay for the cart.
+    /// The cart's shard has to look up the cart, because the paying user lives in another shard.
     Owner,
-    /// The operation itself.
+    /// The leader has to carry out the operation itself.
     Main,
-    /// The batch record from the cluster group.
+    /// The cluster group has to log a new batch of test data.
     LogBatch,
     /// All shards of the module have to log the batch. `left` of them have not done so yet.
     Spread { batch: BatchRecord, left: usize },
@@ -51,10 +51,11 @@ enum Phase {
 struct OpenRequest {
     request: Request,
     typed: Typed,
-    /// Until when the request's calls may be stamped. After that, the proxy may have asked another pod without telling this one.
-    /// A write that was refused there must not succeed here.
+    /// Until when the request's calls may get a new stamp, without which no leader admits a write. Later, the proxy may have
+    /// timed out and asked another pod. A write that was refused there must not succeed here.
     stamped_until: Time,
-    /// From this time on, only the cart's owner may take the edit, since another pod may have refused a retry of it.
+    /// When the proxy may have timed out and retried at another pod. From then on, an edit of a cart may go only to the cart's
+    /// owner, since no other replica knows whether the retry was refused.
     given_up: Time,
     deadline: Time,
     phase: Phase,
@@ -62,7 +63,8 @@ struct OpenRequest {
     incarnation: Incarnation,
     /// Whether a call was sent that may still take effect.
     sent_on: bool,
-    /// Whether any replica was allowed to answer. A response does not say whether it is the owner's.
+    /// Whether replicas other than the cart's owner were allowed to answer. If so, a cart in the reply is marked as stale, since
+    /// a response does not say whether it came from the owner.
     is_relaxed: bool,
 }
 
@@ -74,7 +76,7 @@ pub(super) struct OpenCall {
     sent: Option<(PodId, Time)>,
     since: Time,
     attempts: u32,
-    /// Whether a quorum of replicas may answer the call, and the answers so far.
+    /// Whether a quorum of replicas may answer the call instead of the leader.
     pub(super) is_lookup: bool,
     pub(super) gathering: Option<QuorumRead>,
 }
@@ -162,8 +164,8 @@ impl Ingress {
         self.advance(now, client, map)
     }
 
-    /// Forgets the request of a client that has disconnected. A batch is carried on, since only this pod takes its remaining
-    /// steps.
+    /// Forgets the request of a client that has disconnected. A request that loads a batch of test data continues, since no other
+    /// pod would finish it.
     pub fn gone(&mut self, client: ClientId) {
         if self.clients.get(&client).is_some_and(|pending| !pending.request.op.is_load()) {
             self.clients.remove(&client);
@@ -230,7 +232,7 @@ impl Ingress {
         }
     }
 
-    /// A call as it is sent, with the time that its client still waits. `None` if the client has gone.
+    /// The call to send, with the time left until its client's deadline filled in. `None` if the client has gone.
     pub fn call(&mut self, now: Time, id: CallId) -> Option<Call> {
         let asked = self.asked.get_mut(&id)?;
         let pending = self.clients.get(&asked.client)?;
@@ -247,7 +249,7 @@ impl Ingress {
         self.asked.get(&id).map_or((0, Span(0)), |asked| (asked.attempts, now.since(asked.since)))
     }
 
-    /// The call was sent to the pod `to`, which may be this pod, `me`.
+    /// Records that the call was sent to the pod `to`. `me` is this pod.
     pub fn sent(&mut self, now: Time, id: CallId, to: PodId, me: PodId) {
         let Some(asked) = self.asked.get_mut(&id) else { return };
         asked.sent = Some((to, now));
@@ -256,11 +258,12 @@ impl Ingress {
         let op = &pending.request.op;
         let only_reads =
             op.is_read() || matches!(pending.phase, Phase::FindBatch(_) | Phase::Price | Phase::Owner);
-        // This pod sees whether its own replica takes an edit, and then calls `edited`.
+        // A write may take effect once it is sent. A cart edit sent to this pod itself counts only when the local replica accepts
+        // it, which `edited` reports.
         pending.sent_on |= !(only_reads || op.is_edit() && to == me);
     }
 
-    /// This pod's own replica has taken the edit of a call.
+    /// Records that the local replica has accepted the call's cart edit. A time-out must then report an unknown outcome.
     pub fn edited(&mut self, id: CallId) {
         if let Some(pending) = self.asked.get(&id).and_then(|asked| self.clients.get_mut(&asked.client)) {
             pending.sent_on = true;
@@ -284,8 +287,8 @@ impl Ingress {
         anywhere
     }
 
-    /// The calls to send now: those that are unsent, unanswered for `patience`, or `lost` judging by their shard and last
-    /// receiver.
+    /// The calls to send now: those that are unsent, have had no answer for `patience`, or for which `lost` returns `true`.
+    /// `lost` gets the call's shard, and the pod to which the call was last sent.
     pub fn due(&self, now: Time, patience: Span, lost: &dyn Fn(Shard, Option<PodId>) -> bool) -> Vec<CallId> {
         let is_due = |asked: &OpenCall| {
             let late = asked.sent.is_none_or(|(_, at)| now.since(at) >= patience);
@@ -366,7 +369,7 @@ impl Ingress {
                 asked.sent = None;
                 return Vec::new();
             }
-            // Another replica may have taken the edit meanwhile, on its own copy.
+            // Retry instead of passing the refusal on, since another replica may have accepted an earlier copy of the edit.
             Response::Outcome(Outcome::Refused(_)) if matches!(&asked.call.kind, CallKind::Anywhere(operation) if !operation.request.op.is_read()) =>
             {
                 asked.sent = None;

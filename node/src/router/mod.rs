@@ -22,10 +22,11 @@ use kassa_shop::cluster::Command;
 use kassa_shop::operations::Typed;
 use rustc_hash::FxHashMap;
 
-/// How long a shard's last stamp is used for calls. Idempotency keys are kept far longer, so only a call that was long on its way
-/// has a stamp from before the oldest key.
+/// How long the last stamp from a shard is reused for new calls. A leader cannot judge a call whose stamp is older than its
+/// oldest idempotency key, so this time is far shorter than the life of a key.
 const STAMP_KEPT: Span = Span::from_millis(60_000);
-/// How many times longer a cart's operation waits for a leader that can be reached.
+/// A cart operation waits `anywhere_after` for the leader before any replica may serve it. If the leader is connected, that wait
+/// is multiplied by this factor.
 const PATIENCE_WITH_THE_SLOW: u64 = 3;
 /// How often waiting requests are checked.
 const CHECK_EVERY: Span = Span::from_millis(20);
@@ -39,7 +40,7 @@ pub struct Router {
     /// The last stamp of each shard, and when it came.
     stamps: FxHashMap<Shard, (Stamp, Time)>,
     check_at: Time,
-    /// Reads that a quorum has settled.
+    /// How many reads a quorum of replicas has answered, without a call to the leader.
     reads_settled: u64,
 }
 
@@ -83,7 +84,7 @@ impl Router {
     pub fn handle_gone(&mut self, client: ClientId) {
         self.ingress.gone(client);
     }
-    /// This pod's own replica has taken the edit of a call.
+    /// Records that the local replica has accepted the call's cart edit. A time-out must then report an unknown outcome.
     pub fn edited(&mut self, id: CallId) {
         self.ingress.edited(id);
     }
@@ -202,7 +203,8 @@ impl Router {
         if self.reads_by_quorum(now, id, shard, pod.out) {
             return;
         }
-        // Without a recent stamp, the call comes back as stale and brings one.
+        // If there is no recent stamp, send the default one. The leader answers a write with `Stale` then, and includes a fresh
+        // stamp.
         let last =
             || self.stamps.get(&shard).filter(|(_, at)| now.since(*at) < STAMP_KEPT).map(|(stamp, _)| *stamp);
         self.ingress.stamp(now, id, pod.shards.stamp(shard).or_else(last).unwrap_or_default());
@@ -215,7 +217,8 @@ impl Router {
         if waited.0 >= patience * timing.anywhere_after.0 && self.ingress.relax(now, id) {
             to = if is_here() { Some(me) } else { guess() };
         }
-        // A local replica will soon learn the next leader. If there is one, guess only after a while.
+        // If the leader is unknown, guess one. A pod with its own replica waits a while first, since that replica will soon learn
+        // the leader.
         let to = to.or_else(|| guess().filter(|_| !is_here() || waited >= timing.ask_again));
         let Some(to) = to.filter(|to| pod.out.can_reach(*to)) else { return };
         let Some(call) = self.ingress.call(now, id) else { return };

@@ -36,8 +36,8 @@ impl Pauses {
 
     /// The earliest time at which a request that arrives now may have been sent.
     ///
-    /// The two longest pauses count, since the request may have missed the round between them. Counting all pauses would be too
-    /// strict: on a disk with slow syncs, every round is one.
+    /// This subtracts the two longest recent pauses, since a request may have waited through two in a row. Subtracting all pauses
+    /// would be too strict: on a disk with slow syncs, every round counts as a pause.
     pub fn sent(&self, now: Time) -> Time {
         let (mut longest, mut second) = (0, 0);
         for (_, stop) in &self.stops {

@@ -15,7 +15,7 @@ use kassa_protocols::time::Time;
 use std::collections::BTreeMap;
 
 impl Router {
-    /// Whether the call is a read that waits for the replicas. Asks them if it is time.
+    /// Starts or continues a quorum read for the call, if possible. Returns `false` if the call must go to the leader instead.
     pub(super) fn reads_by_quorum(
         &mut self,
         now: Time,

@@ -38,8 +38,8 @@ use smallvec::SmallVec;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// No cart can be folded while a replica is away, since that replica's edits are unknown. A cart may then grow to this many times
-/// the usual limit. A limit remains, because a cart is read and written as a whole.
+/// A cart may exceed the usual limit on edits by this factor while a replica is unreachable. That replica's edits are unknown, so
+/// the cart's edits cannot be folded into lines. Some limit must remain, because a cart is read and written as a whole.
 const UNFOLDED_TIMES: usize = 4;
 
 #[derive(Serialize, Deserialize)]
@@ -72,7 +72,7 @@ pub enum NotTaken {
     Refused(Refusal),
     /// Too many edits wait for disks, or for a replica that is away.
     Overloaded,
-    /// The cart's edits have to be folded first.
+    /// The cart has too many edits. Its owner must first fold them, that is, replace them with the resulting lines.
     Unfolded,
 }
 
@@ -94,7 +94,8 @@ pub struct CartShard {
     /// The members and learners that the replica was last told of.
     surrounded: (Members, Vec<PodId>),
     pub(super) coverage: Coverage,
-    /// The receipts that came with fetched carts. A new replica keeps them until it has the payments.
+    /// The receipts that arrived inside carts fetched from peers. A new replica remembers them until it has payment's records, so
+    /// that it does not write the same receipts again.
     pub(super) fetched: Option<FetchedReceipts>,
     /// Whether the shard may have fetched carts that are not on the disk yet.
     has_unlogged: bool,
@@ -199,10 +200,10 @@ impl CartShard {
         order::checkout_lines(&self.load(id, batch)?, id).ok()
     }
 
-    /// Creates a cart, or finds the one that this key made.
+    /// Creates a cart. A retry with the same idempotency key finds the existing cart.
     ///
     /// # Errors
-    /// `Overloaded`.
+    /// `NotTaken::Overloaded`, if too many edits are waiting to be replicated.
     pub fn create(
         &mut self,
         now: Time,
@@ -252,11 +253,12 @@ impl CartShard {
         self.take(now, requester, Answer::Order(view), id, operation)
     }
 
-    /// Whether this pod has all edits of a long cart, and no other replica will take more.
+    /// Whether a cart with too many edits can be folded now: this pod has all of its edits, and no other replica will accept
+    /// more.
     ///
-    /// A fold ends the generation of the edits, and an edit that came later would be lost. So all replicas are told that
-    /// the cart is long, after which none takes an edit of it without an owner; then the owner gathers what they took
-    /// before. This forbids: a pod that is cut off acknowledges an edit, the others fold the cart, and the pod comes back.
+    /// An edit that reached the owner after the fold would be lost, although a replica that was cut off may have acknowledged it.
+    /// So the owner first sends the whole cart to all replicas. They then see that the cart is at its limit, and accept no more
+    /// edits by themselves. Then the owner collects the edits that they accepted before.
     fn may_fold(&mut self, now: Time, id: &OrderId, set: &CartSet) -> bool {
         let life = (set.incarnation, set.generation());
         let announced = self.announced.get(id).filter(|(incarnation, of, _)| (*incarnation, *of) == life);
@@ -279,7 +281,7 @@ impl CartShard {
         may
     }
 
-    /// The cart was folded.
+    /// Forgets the announcement of a cart's fold, once the fold is applied.
     pub fn folded(&mut self, id: &OrderId) {
         self.announced.remove(id);
     }
@@ -304,7 +306,7 @@ impl CartShard {
         Ok(())
     }
 
-    /// Keeps an answer that was made just now until all edits that it may rest on are durable.
+    /// Holds an answer back until all edits so far are durable, since the answer may depend on them.
     pub fn hold(&mut self, requester: Requester, answer: HeldReply) {
         let ticket = self.replica.barrier();
         self.held.entry(ticket).or_default().push((requester, answer));
@@ -333,7 +335,7 @@ impl CartShard {
         self.held.values().map(Vec::len).sum()
     }
 
-    /// Answers that may be given now.
+    /// Takes the held answers whose edits have become durable, and which may now be sent.
     pub fn take_passed(&mut self) -> Vec<(Requester, HeldReply)> {
         std::mem::take(&mut self.passed)
     }
@@ -342,11 +344,12 @@ impl CartShard {
         std::mem::take(&mut self.void)
     }
 
-    /// A large batch of fetched carts skips the log, and reaches the tables with a background checkpoint. A round waits for the
-    /// checkpoint only at the end of a comparison, before an answer that may show those carts, and always on the owner.
+    /// Keeps a large batch of fetched carts out of the log. The carts reach the disk with a later checkpoint instead. That
+    /// checkpoint is due at once if a comparison with a peer ends, if a message tells a peer what is stored here, or if this pod
+    /// owns the carts.
     ///
-    /// The rule for the owner forbids this: the owner fetches a cart that another pod has created alone, and charges it. After a
-    /// restart, the owner no longer knows the cart, and cannot refund it.
+    /// The owner cannot wait, because it may charge a fetched cart. If a restart then lost the cart, the owner could not refund
+    /// the charge.
     fn skip_log(&mut self, fx: &mut eventual::Effects) {
         if fx.persist.len() > self.logged_max {
             let all = fx.persist.len();

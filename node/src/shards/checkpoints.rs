@@ -1,4 +1,4 @@
-//! What the pod's log needs of the shards: their checkpoints, and their records read back at a start. `wal` says when.
+//! Builds the shards' checkpoints, and replays their log records at a start. The `wal` module decides when.
 
 use super::Shards;
 use crate::group::Coverage;
@@ -9,7 +9,7 @@ use kassa_protocols::tables::{Change, State};
 use kassa_protocols::time::Time;
 
 impl Shards {
-    /// All shards here, those of carts too, with what their checkpoints cover and their records.
+    /// Each shard on this pod, including cart shards, with the part of the log that its checkpoint covers and with its records.
     pub fn coverage(&self) -> impl Iterator<Item = (Shard, Coverage, &State)> {
         let carts = self.payment.values().map(|it| (it.carts.shard(), it.carts.coverage, &it.carts.state));
         carts.chain(self.groups().map(|group| (group.shard(), group.coverage(), group.state())))
@@ -27,7 +27,7 @@ impl Shards {
         self.payment.values().filter(|payment| payment.carts.is_due).map(|payment| payment.carts.shard())
     }
 
-    /// The changes that bring the shard's tables up to date, behind the log record at `position`.
+    /// The table changes for a checkpoint of the shard. They are written after the log record at `position`.
     pub fn checkpoint(&mut self, shard: Shard, position: u64, out: &mut RoundBuffer) -> Vec<Change> {
         if shard.module == Module::Order {
             return self.payment.get_mut(shard.no).map_or_else(Vec::new, |it| it.carts.checkpoint(position));
@@ -54,7 +54,7 @@ impl Shards {
         Some(())
     }
 
-    /// The log is read, and the replicas take part from here on.
+    /// Tells all replicas that the log has been replayed, so that they start taking part.
     pub fn recovered(&mut self, now: Time) {
         self.payment.values_mut().for_each(|payment| payment.carts.step(|replica, _| replica.recovered()));
         self.groups_mut().for_each(|group| group.step(&|replica| replica.recovered(now)));

@@ -4,8 +4,8 @@
 //! peer has named. Each frame begins with the pod's wall clock and that latest time. So an effect is never stamped before its cause,
 //! whichever messages lay between them.
 //!
-//! That also begins a stock shard's ledger before it confirms a charge that has an entry. This forbids: stock confirms without an
-//! entry, and a restore sells the units again.
+//! The time in each frame also starts a stock shard's ledger before the shard confirms a charge that is in payment's ledger.
+//! Otherwise stock would record no entry for the sale, and after a restore the units would be sold again.
 
 mod cluster;
 
@@ -24,7 +24,7 @@ pub struct Clock {
     me: PodId,
     cluster: ClusterClock,
     latest: LedgerTime,
-    /// The version of the plan whose pods the cluster clock knows.
+    /// The version of the plan from which the cluster clock last got its list of pods.
     plan_version: Option<u64>,
 }
 
@@ -55,18 +55,18 @@ impl Clock {
         self.cluster.tick(now, self.has_ledger().then_some(self.latest), commits_alone);
     }
 
-    /// `None` until this pod has heard another one, or has given up waiting for that.
+    /// The cluster clock's time. `None` until this pod has heard a peer's clock, or has stopped waiting for one.
     pub const fn cluster_time(&self) -> Option<ClusterTime> {
         self.cluster.time()
     }
 
-    /// The time for the entries that are proposed now. Zero if there is none.
+    /// The timestamp for ledger entries that are proposed now. Zero if this pod knows no time yet.
     pub fn stamp(&self, now: Time) -> LedgerTime {
         let latest = if breaks::is("cause-stamped-later") { LedgerTime(0) } else { self.latest };
         self.cluster_time().map(|time| time.earliest(now)).unwrap_or_default().max(latest)
     }
 
-    /// Puts this pod's times in front of each frame for another pod.
+    /// Puts a `Clock` message at the start of each frame for another pod.
     pub fn tell(&self, now: Time, round: &mut Round) {
         let (wall, latest) = (self.cluster.own_wall(now), self.latest);
         let frames = round.early.iter_mut().chain(&mut round.late);

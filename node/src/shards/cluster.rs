@@ -1,4 +1,5 @@
-//! The cluster group on this pod. Batches are logged here first, and the leaders of all shards follow.
+//! This pod's replica of the cluster group. A batch of test data is logged in this group first, and then in the shards that it
+//! fills.
 
 use crate::group::{Output, Requester, Service, Waiter};
 use crate::io::message::{Call, CallKind, Operation, Response};
@@ -9,9 +10,9 @@ use kassa_shop::operations::Typed;
 
 /// What waits for the outcome of a command, or for a read-index round.
 pub enum ClusterWait {
-    /// A call for the newest batch of carts that covers this index.
+    /// A call that asks for the newest batch of test data that contains the cart with this index.
     OrderBatch(Requester, u64),
-    /// The pod submits its command again later if it had no effect.
+    /// Nothing waits for the outcome. If the command has no effect, the pod submits it again later.
     Unattended,
 }
 

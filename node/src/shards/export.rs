@@ -1,5 +1,6 @@
-//! The records with which the disks of a new cluster begin. `kassa recover` takes them from the newest replicas that are left of a
-//! cluster that has lost its majority. `kassa convert` takes them from the data of e732328, and `kassa restore` from a backup.
+//! Builds the initial records for the disks of a new cluster. `kassa recover` takes them from the newest surviving replicas of a
+//! cluster that has lost its majority. `kassa convert` takes them from data of release e732328, and `kassa restore` from a
+//! backup.
 
 use super::Shards;
 use super::carts::{CartShard, meta};
@@ -25,7 +26,7 @@ use std::iter;
 pub const POSITION: u64 = 1;
 /// Each recovery gets its own range of replica numbers, of this many bits. No cluster uses up its range.
 const REPLICAS_BITS: u32 = 20;
-/// An exported page ends at so many records or bytes. Each page costs a sync of the new disks.
+/// The most records, and the most bytes, in an exported page. Pages are large because each costs a sync of the new disks.
 const PAGE_RECORDS_MAX: usize = 1 << 16;
 const PAGE_BYTES_MAX: usize = 4 << 20;
 
@@ -35,7 +36,7 @@ impl Shards {
         self.payment.get_mut(no).map(|payment| payment.carts.sets()).unwrap_or_default()
     }
 
-    /// Takes in the edits that another pod holds: carts are the union of all that is known.
+    /// Merges another pod's edits of carts into this pod's. Each cart becomes the union of both sets of edits.
     pub fn merge_orders(&mut self, no: ShardNo, sets: Vec<(Bytes, Bytes)>) {
         let Some(payment) = self.payment.get_mut(no) else { return };
         for (entity, set) in sets {
@@ -63,7 +64,8 @@ impl Shards {
     pub fn newest(&self, shard: Shard) -> Option<(Ballot, u64)> {
         let module = if shard.module == Module::Order { Module::Payment } else { shard.module };
         let replica = self.group(Shard { module, ..shard }).map(Replicated::replica);
-        // Pods beyond the first five only learn the cluster group. Its snapshots are installed whole.
+        // A learner of the cluster group also counts once it has applied anything, since that group never stores a partial
+        // snapshot.
         let is_whole = |it: &&Replica| it.is_member() || shard == Shard::CLUSTER && it.applied() > 0;
         replica.filter(is_whole).map(Replica::newest)
     }
@@ -90,7 +92,7 @@ impl Shards {
         }
     }
 
-    /// All of [`Self::export_pages`] at once, with a new ledger epoch that begins at `now`. Release 0.2.0 has this method.
+    /// Collects all of [`Self::export_pages`], and starts a new ledger epoch at `now`. Kept for compatibility with release 0.2.0.
     #[doc(hidden)]
     #[must_use]
     pub fn export(
@@ -135,7 +137,7 @@ impl Shards {
         let members =
             if shard == Shard::CLUSTER { Members::first(&plan.cluster_voters()) } else { plan.formed(shard) };
         let ballot = Ballot { round, ..Ballot::ZERO };
-        // With nothing applied, a later replica would be sent the log from its first entry, and no snapshot.
+        // Start at `applied: 1`, so that a replica added later gets a snapshot. The log alone lacks the initial data.
         let durable =
             paxos::Durable { promised: ballot, accepted: ballot, applied: 1, time, lead: ballot, members };
         let meta = Meta { position: POSITION, replica: 0, durable, expiry: Expiry::default() };

@@ -82,19 +82,19 @@ impl Shards {
         Span(ahead_ms.unwrap_or_default().saturating_mul(1_000))
     }
 
-    /// Whether this pod leads shards although it hears no majority of clocks that agree.
+    /// Whether this pod leads shards although it knows of no majority of pods whose wall clocks agree.
     pub fn lacks_agreed_time(&self) -> bool {
         self.clock.cluster_time().is_some_and(|time| !time.is_agreed) && self.led().next().is_some()
     }
 
-    /// What all shards have counted.
+    /// The sum of the counters of all shards.
     pub fn counts(&self) -> Counts {
         let mut sum = Counts::default();
         self.groups().for_each(|group| sum.add(group.counts()));
         sum
     }
 
-    /// See [`crate::Node::backlog`].
+    /// The name and size of each collection in which the shards keep work that waits for other pods.
     pub fn backlog(&self) -> Vec<(&'static str, usize)> {
         let stock = |size: fn(&StockShard) -> usize| self.stock.values().map(size).sum::<usize>();
         let payment = |size: fn(&PaymentShard) -> usize| self.payment.values().map(size).sum::<usize>();
@@ -123,7 +123,7 @@ impl Shards {
         ]
     }
 
-    /// See [`crate::Node::held`].
+    /// The digest of each replica on this pod, for comparison with other pods.
     pub fn held(&self) -> Vec<Held> {
         let stock = self.stock.values().map(|stock| held(stock.service.group(), |_, _| false));
         let payment = self.payment.values().map(|PaymentShard { service, .. }| {
@@ -137,11 +137,11 @@ impl Shards {
 
 fn held(group: &dyn Replicated, is_void: impl Fn(&[u8], &[u8]) -> bool) -> Held {
     let (position, mut digest) = (group.replica().applied(), 0_u64);
-    // Before the first entry there is at most the beginning of a snapshot.
+    // A replica that has applied nothing counts as empty, since its records can only be a partial snapshot.
     let records = if position == 0 { Vec::new() } else { group.records() };
     for (key, value) in records {
-        // Skip what may differ between replicas: the checkpoint record, and the keys and void records that each drops in its own
-        // time.
+        // Skip the records that may differ between replicas: the checkpoint record, idempotency keys, and overwritten test data.
+        // Each replica deletes the last two at its own pace.
         if key != META && key.first() != Some(&keys::TABLE) && !is_void(&key, &value) {
             digest = digest.wrapping_add(xxh3_64_with_seed(&value, xxh3_64(&key)));
         }

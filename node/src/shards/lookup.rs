@@ -1,7 +1,7 @@
 //! What an operator is told of one cart, user or item: where it is, and what happened to it.
 //!
-//! A cart is the set of its operations, so it has its own history. Users and items have only a state. Their history is what
-//! the end of the shard's log, which a replica keeps in memory, says of them. The log has commands, not their outcomes.
+//! A cart is stored as the set of its operations, which gives its history. Users and items store only their current state, so
+//! their history comes from the recent log entries that a replica keeps in memory. These show commands, but not outcomes.
 
 use super::Shards;
 use crate::io::Routes;
@@ -67,7 +67,7 @@ impl Shards {
     }
 }
 
-/// What `describe` says of the latest commands.
+/// Describes the most recent commands in the replica's log, oldest first. Skips those for which `describe` returns `None`.
 fn latest<C: DeserializeOwned>(replica: &Replica, describe: impl FnMut(C) -> Option<String>) -> Vec<String> {
     let mut bytes = 0;
     let latest = replica.history().take_while(|entry| {

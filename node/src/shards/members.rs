@@ -1,4 +1,4 @@
-//! Replicas begin and end on this pod, and leaders change the members of their shards. `placement` says when.
+//! Creates and removes this pod's replicas, and changes the members of the shards that it leads. `placement` decides when.
 
 use super::carts::{self, CartShard};
 use super::cluster::ClusterShard;
@@ -18,18 +18,18 @@ use kassa_shop::plan::{Holding, Plan};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The most new replicas that remember which receipts they have fetched. A move creates one replica at a time, but a new disk
-/// creates all at once.
+/// The most new replicas that remember the receipts in their fetched carts, to avoid writing them twice. This bounds the memory
+/// on a new disk, which creates all of its replicas at once.
 const REMEMBERING_MAX: usize = 2;
 
 impl Shards {
-    /// Begins with the cluster group alone, as its checkpoint left it. `holding` says who holds that group under a plan.
+    /// Loads only the cluster group, from its checkpoint. `holding` computes from a plan which pods hold that group.
     pub fn new(setup: Setup<'_>, routes: &Routes, holding: impl FnOnce(&Plan) -> Holding) -> Self {
         let Config { pods, payment_pods, stock_pods, .. } = setup.config;
         let mut machine = Cluster::default();
         machine.plan.begin(&Vec::from_iter(BTreeSet::from_iter(pods.iter().copied())), routes.holdings());
         machine.plan.spread(*payment_pods, *stock_pods);
-        // These are the first members. The log, which may be read from its beginning, has the changes since.
+        // Take the founding members before the stored plan is loaded. A replay of the log from its start must begin with them.
         let formed = Members::first(&machine.plan.cluster_voters());
         machine.rebuild(&State::new(Shard::CLUSTER, None, Arc::clone(setup.tables)));
         let group =
@@ -95,7 +95,7 @@ impl Shards {
         }
     }
 
-    /// Takes note of who should hold the shard, and who does.
+    /// Records which pods should hold the shard, and which hold it now.
     pub fn hold(&mut self, now: Time, shard: Shard, holding: Holding) {
         if let Some(carts) = self.payment_of(shard).map(PaymentShard::carts_under_ballot) {
             holding.held.iter().for_each(|(&pod, &replica)| carts.replica.replaced(now, pod, replica));

@@ -19,7 +19,7 @@ impl Shards {
         }
     }
 
-    /// Serves a call. Says whether this pod's replica of the carts has taken an edit for it.
+    /// Serves a call. Returns whether the call made this pod's replica accept an edit of a cart.
     pub fn handle_call(
         &mut self,
         now: Time,
@@ -70,7 +70,7 @@ impl Shards {
     ) {
         if let Message::NotCoordinator { shard, payment, leader } = message {
             routes.redirect(now, Shard { module: Module::Stock, no: shard }, from, leader);
-            // If the message names another pod, the coordinator follows at once, as after an election.
+            // Schedule a retry only if no other leader is named. A new leader makes the coordinator resend at once anyway.
             if let Some(payment) =
                 self.payment.get_mut(payment).filter(|_| leader.is_none_or(|it| it == from))
             {

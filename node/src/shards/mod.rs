@@ -58,7 +58,7 @@ impl Shards {
     pub const fn cluster(&self) -> &Cluster {
         self.cluster.service.machine()
     }
-    /// See [`crate::Node::level`].
+    /// The cluster level as far as this pod knows, which is the highest level whose formats it may use.
     pub fn level(&self) -> Level {
         let heard = if self.clock.has_ledger() { Level::LEDGER } else { Level::FIRST };
         self.founding_level.max(self.cluster().level).max(heard)
@@ -113,7 +113,7 @@ impl Shards {
         self.stock.get_mut(shard.no).filter(|_| shard.module == Module::Stock)
     }
 
-    /// This pod's replica of a shard. A cart shard has none: it goes with its payments.
+    /// This pod's Paxos group of a shard. `None` if the shard is not here, or is a cart shard, which does not use Paxos.
     pub fn group(&self, shard: Shard) -> Option<&dyn Replicated> {
         Some(match shard.module {
             Module::Cluster => self.cluster.service.group(),
@@ -152,7 +152,7 @@ impl Shards {
         self.groups().map(Replicated::state).chain(self.payment.values().map(|payment| &payment.carts.state))
     }
 
-    /// What the replica here lacks, unless it has caught up.
+    /// What this pod's replica still lacks. `None` if it has caught up.
     pub fn lag(&self, shard: Shard) -> Option<Lag> {
         // A learner does not count as lagging while the replica that it will replace is still there.
         let is_missed = |it: &&dyn Replicated| !it.is_learning() || it.holding().spare().next().is_none();
@@ -160,7 +160,7 @@ impl Shards {
         self.group(shard).filter(is_missed)?.lag().or(carts.map(|_| Lag::Carts))
     }
 
-    /// Whether the shard is of payment, and this pod could not serve its carts at once.
+    /// Whether `shard` is a payment shard whose carts this pod is still catching up on.
     pub fn lacks_orders(&self, shard: Shard) -> bool {
         self.carts_of(shard).is_some_and(|carts| !carts.has_caught_up() || carts.fetches())
     }
@@ -198,7 +198,7 @@ impl Shards {
         }
     }
 
-    /// A stock shard has a new leader, or the link to its leader is new. Coordinators repeat what it has not answered.
+    /// Makes all coordinators resend their unanswered messages to a stock shard, whose leader has changed or reconnected.
     pub fn stock_leader_changed(&mut self, now: Time, stock: ShardNo, out: &mut RoundBuffer) {
         for (no, payment) in self.payment.iter_mut() {
             payment.stock_leader_changed(now, stock);
@@ -207,7 +207,8 @@ impl Shards {
         }
     }
 
-    /// If this pod leads the shard, it tells those `peers` that may have no replica. They might wait for a dead pod otherwise.
+    /// If this pod leads the shard, announces that to the `peers` that may have no replica. They see no elections, and might
+    /// otherwise keep calling a dead leader.
     pub fn announce(&self, shard: Shard, peers: &[PodId], out: &mut RoundBuffer) {
         let Some(group) = self.group(shard).filter(|_| shard != Shard::CLUSTER) else { return };
         if group.replica().leader() != Some(self.config.me) || breaks::is("leader-not-announced") {
@@ -220,7 +221,7 @@ impl Shards {
         }
     }
 
-    /// Takes the effects of a shard that has had a step, and has it polled.
+    /// Collects a shard's effects after it has handled an input, and marks the shard to be polled.
     pub fn touch(&mut self, shard: Shard, out: &mut RoundBuffer) {
         self.touched.insert(shard);
         self.take_effects_of(shard, out);
@@ -249,7 +250,8 @@ impl Shards {
         }
     }
 
-    /// Lets the next shard that was touched act on its outcomes, and gives that shard. It may have left this pod.
+    /// Lets the next shard in `touched` handle its outputs, and returns that shard. The returned shard may no longer be on this
+    /// pod.
     pub fn poll(&mut self, now: Time, routes: &Routes, out: &mut RoundBuffer) -> Option<Shard> {
         let shard = self.touched.pop_first()?;
         if shard == Shard::CLUSTER {

@@ -26,7 +26,7 @@ use under_way::{UnderWay, Work};
 const DOUBT_EVERY: Span = Span::from_millis(100);
 /// The most transactions in one `Doubt` message.
 const DOUBT_BATCH_MAX: usize = 256;
-/// How long a count waits for the reservations of its item to end. It is less than nginx waits for a pod.
+/// How long a stocktaking request waits for the reservations of its item to end. This is shorter than nginx's time-out.
 const COUNT_WAIT: Span = Span::from_millis(1_000);
 
 /// A stocktaking request, which sets an item's units to a counted number.
@@ -54,12 +54,12 @@ pub enum StockWait {
         txns: Txns,
         watermark: TxnId,
     },
-    /// The pod of the leader that has sent the deliveries, and its shard.
+    /// Deliveries from a payment shard. The fields are the pod that sent them, and that shard's number.
     Deliver(PodId, ShardNo),
     Count(Box<Count>),
     /// A confirmation or release that a `Fate` message has caused. If the command is lost, the leader asks payment again.
     Fate(TxnId),
-    /// A batch. If it has no effect, it is submitted again.
+    /// Nothing waits for the outcome. The command loads a batch of test data, and is submitted again if it is withdrawn.
     Unattended,
 }
 
@@ -70,7 +70,7 @@ pub struct StockShard {
     /// The checkouts that wait for units, and those that have reserved some.
     participant: Participant,
     under_way: UnderWay,
-    /// Counts that wait until their items have no reservations.
+    /// Stocktaking requests that wait until their items have no reservations.
     counts: Vec<Count>,
     doubts_at: Time,
     /// Whether a reservation locks its items, as in the blocking commit.
@@ -131,7 +131,8 @@ impl StockShard {
         }
     }
 
-    /// Submits the counts again whose items have no reservation now. One that has waited long enough is submitted a last time.
+    /// Resubmits the waiting stocktaking requests whose items no longer have reservations. A request whose wait has run out is
+    /// submitted one last time, and its client gets whatever outcome results.
     pub fn serve_counts(&mut self, now: Time) {
         for count in std::mem::take(&mut self.counts) {
             let item =
@@ -164,7 +165,7 @@ impl StockShard {
         }
     }
 
-    /// Does nothing unless this pod leads.
+    /// Submits a command, and records it as in progress. Does nothing unless this pod leads.
     fn submit(&mut self, command: Command, pending: StockWait) {
         if self.service.is_leading() {
             self.under_way.begin(&pending);
@@ -192,7 +193,8 @@ impl StockShard {
         if self.under_way.has(Work::Reserve(from, txn)) {
             return;
         }
-        // Checkouts that wait for one of these items come first, unless this one can never be covered.
+        // Do not overtake checkouts that already wait for one of these items. The exception is a checkout that wants more units
+        // than exist, which goes ahead to be refused.
         if self.participant.is_wanted(&wanted.lines) && !self.service.machine().is_held(txn) {
             let is_hopeless = self.service.look(|stock, view| {
                 let mut covers =
@@ -250,8 +252,8 @@ impl StockShard {
         }
     }
 
-    /// Logs the deliveries that are not applied yet, unless others from that payment shard are in progress. The acknowledgement
-    /// of those makes payment send the rest.
+    /// Logs the deliveries that are not applied yet. If earlier deliveries from that payment shard are still in progress, the
+    /// message is dropped. Payment sends the rest again once the earlier ones are acknowledged.
     fn handle_deliver(&mut self, from: PodId, payment: ShardNo, mut deliveries: Vec<Delivery>) {
         if !self.service.is_leading() {
             return self.redirect(from, payment);
@@ -266,7 +268,8 @@ impl StockShard {
         }
     }
 
-    /// A payment shard's leader says what became of doubtful transactions. If this pod no longer leads, the next leader asks again.
+    /// Confirms or releases the reservations that this shard has asked payment about. If this pod no longer leads, the next
+    /// leader asks again.
     fn handle_fates(&mut self, fates: Vec<(TxnId, Fate)>) {
         for (txn, fate) in fates {
             let (txns, watermark) = ([txn].into(), no_watermark(txn));
@@ -309,7 +312,7 @@ impl StockShard {
         }
     }
 
-    /// Asks the payment shards about reservations that have been held for long. `time` is of the cluster clock.
+    /// Asks the payment shards about reservations that have been held for long. `time` is the cluster clock's time.
     pub fn tick(&mut self, now: Time, time: Option<LedgerTime>, routes: &Routes) {
         self.service.tick(now, time, true);
         if now < self.doubts_at || !self.service.is_leading() {
@@ -330,7 +333,8 @@ impl StockShard {
             let message =
                 Message::Doubt { payment, stock: self.no, txns: txns.to_vec(), asked_by: routes.me() };
             let (replicas, out) = (routes.replicas(shard), self.service.out());
-            // A pod that the shard has left would drop the question.
+            // If the known leader no longer holds the shard, it would drop the question. Ask all replicas then, as when no leader
+            // is known.
             match routes.leader(shard).filter(|leader| replicas.contains(leader)) {
                 Some(leader) => out.resend(leader, message),
                 None => replicas.into_iter().for_each(|replica| out.send_or_relay(replica, message.clone())),
@@ -370,7 +374,8 @@ impl StockShard {
                     }
                     self.counts.drain(..).for_each(|count| self.service.ask_again(count.requester));
                 }
-                // Coordinators repeat their commands after a while. They are not told, since they would repeat all at once.
+                // Withdraw everything, since coordinators repeat their messages after a time-out. They are not notified, or they
+                // would all retry at once.
                 Output::Stalled => self.service.withdraw(|_| true),
                 Output::Withdrawn(StockWait::Reserve(Wanted { txn, .. })) => self.participant.still_busy(txn),
                 Output::Withdrawn(StockWait::Unattended) => self.service.forget_followed_batch(),
@@ -424,7 +429,7 @@ impl StockShard {
     }
 }
 
-/// A watermark of the transaction's payment shard that is below all transactions.
+/// A watermark that has no effect, because it is below all transactions of the payment shard of `txn`.
 const fn no_watermark(txn: TxnId) -> TxnId {
     TxnId { ballot: Ballot::ZERO, n: 0, ..txn }
 }

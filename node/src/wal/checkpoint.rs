@@ -1,8 +1,8 @@
-//! What a round makes durable: its log record, the checkpoints that are due, and what may be cut.
+//! Builds a round's commit: its log record, the checkpoints that are due, and the old log records to delete.
 //!
-//! Log first, tables later: a record that changes a thousand times between two checkpoints of its shard is
-//! written to the tables once. Once the log is long enough, one shard is checkpointed in a round, the one that
-//! needs the oldest log record; so the work is spread. Such a checkpoint is written in the background.
+//! Changes go to the log first, and to the tables only at a checkpoint. So a record that changes a thousand times between two
+//! checkpoints is written to the tables once. When the log grows long, the shard that needs the oldest log record is checkpointed
+//! in the background. Taking one shard at a time spreads the work.
 
 use super::Wal;
 use super::log::{Logged, POSITION, STORES, Writing, beside, store_of};
@@ -38,8 +38,8 @@ impl Wal {
     ) -> Option<Commit> {
         let mut due = std::mem::take(&mut self.due);
         due.extend(shards.due_orders());
-        // Due checkpoints must be waited for. An installed snapshot, for example, is not in the log, and this round acknowledges
-        // it.
+        // The round waits for the checkpoints in `due`, since its messages depend on them. For example, the round may acknowledge
+        // an installed snapshot, which is not in the log.
         let in_background = due.is_empty() && !rollback.is_dirty() || breaks::is("copy-in-background");
         due.extend(self.due_for_room(shards));
         let cleared = self.shards_to_clear(&due);
@@ -75,7 +75,7 @@ impl Wal {
                     *at = position;
                 }
             }
-            // Only once these tables are on the disk may the log lose what they cover.
+            // Work out which log records these checkpoints make obsolete. They are deleted only after the tables are durable.
             let needed = shards.coverage().filter_map(|(_, coverage, _)| coverage.oldest_needed);
             let covered = self.log.cut(needed.fold(position, u64::min));
             self.log.writing = Some(Writing { position, written, covered });
@@ -86,13 +86,14 @@ impl Wal {
                 cut_below = cut_below.max(covered);
             }
         }
-        // Tables are never ahead of the log.
+        // Sync the log before any table is written, so that a crash never leaves the tables ahead of the log.
         let sync = needs_sync || !tables.is_empty();
         Some(Commit { position, record, sync, tables, in_background, cut_below })
     }
 
     /// The shards whose checkpoints would shorten the log or free memory. While an earlier checkpoint is being written, a new one
-    /// would block the round. That is allowed only at a limit, and slows the pod down to the speed of its stores.
+    /// would block the round, so none is returned unless the log or the memory is over its limit. Blocking then slows the pod
+    /// down to the speed of its stores.
     fn due_for_room(&mut self, shards: &Shards) -> Vec<Shard> {
         let limits = self.limits;
         let held = || shards.states().map(State::held_bytes).sum::<usize>();
@@ -110,10 +111,11 @@ impl Wal {
         worth_a_checkpoint(&limits, is_log_long, sizes)
     }
 
-    /// The shards that have left this pod, and whose records this round deletes. No round waits for tables only to do that.
+    /// The shards that have left this pod, and whose records this round deletes. The deletion is postponed if it alone would make
+    /// the round wait for an earlier checkpoint.
     ///
-    /// The plan on the disk has to say first that they have left. This forbids: the carts of a shard are cleared, and the pod
-    /// dies before it writes the plan. Its next start takes the payments without their carts for a whole replica.
+    /// The deletion also waits until the new plan is on the disk. Otherwise the pod could delete a shard's carts and crash. It
+    /// would restart with the old plan, and mistake the remaining payments for a complete replica.
     fn shards_to_clear(&mut self, due: &[Shard]) -> Vec<Shard> {
         let writes_plan = due.contains(&Shard::CLUSTER) && !breaks::is("cleared-before-plan");
         if writes_plan || due.is_empty() && self.log.writing.is_some() {

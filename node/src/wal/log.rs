@@ -51,7 +51,7 @@ pub fn position_of(stored: Option<Bytes>) -> u64 {
 /// The log record of one round.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Logged {
-    /// For each pod: the last known run of its disk, and the log position that the run has reached.
+    /// For each pod: the number of its latest known run (one life of its process), and the log position synced in that run.
     pub reached: Vec<(PodId, u32, u64)>,
     /// The checkpoint positions of this pod's stores before the round.
     pub written: Written,
@@ -81,10 +81,10 @@ impl Logged {
         encode_as(LOG_VERSION, self)
     }
 
-    /// Fails only if the record is of another version.
+    /// Checks a record's format version, without decoding the record.
     ///
     /// # Errors
-    /// [`LogError::Version`].
+    /// [`LogError::Version`], if the record has another version.
     pub fn check_version(position: u64, packed: &[u8]) -> Result<(), LogError> {
         match packed.first() {
             Some(&found) if found != LOG_VERSION => Err(LogError::Version { position, found }),
@@ -141,7 +141,7 @@ impl Log {
         let newest = written.into_iter().max().unwrap_or_default();
         Self { next: newest + 1, written, ..Self::default() }
     }
-    /// The tables of all commits up to `position` are on the disk.
+    /// Records that the table changes of all commits up to `position` are durable.
     pub fn tables_written(&mut self, position: u64) {
         if let Some(writing) = self.writing.take_if(|writing| writing.position <= position) {
             (self.written, self.covered) = (writing.written, self.covered.max(writing.covered));
@@ -163,9 +163,9 @@ impl Log {
     pub const fn bytes(&self) -> usize {
         self.bytes
     }
-    /// Whether the shard that needs the oldest record is to be checkpointed now. Under load all `shards` need records
-    /// of about the same age. They take turns while the log grows from half of `bytes_max` to all of it, since all
-    /// checkpoints in a row would stall the pod.
+    /// Whether to checkpoint the shard that needs the oldest log record now. Under load, all shards would become due at about the
+    /// same time, and so many checkpoints in a row would stall the pod. So the checkpoints are spread evenly over the time in
+    /// which the log grows from half of `bytes_max` to `bytes_max`.
     pub fn take_turn(&mut self, bytes_max: usize, shards: usize) -> bool {
         let half = bytes_max / 2;
         let is_due = self.bytes > bytes_max || self.bytes > half && self.grown_bytes > half / shards;

@@ -27,7 +27,7 @@ pub struct Wal {
     due: Vec<Shard>,
     /// Shards that have no replica on this pod, but may still have records in the tables.
     clearing: BTreeSet<Shard>,
-    /// The newest log record that was read back, without the records of shards.
+    /// The last log record that was replayed. Only its checkpoint positions are kept, to be compared with the tables.
     newest: Logged,
 }
 
@@ -48,7 +48,7 @@ impl Wal {
         self.log.bytes()
     }
 
-    /// No message of this round leaves before the shard's checkpoint is on the disk.
+    /// Makes this round checkpoint the shard. Messages that wait for the round's sync also wait for that checkpoint.
     pub fn checkpoint_now(&mut self, shard: Shard) {
         self.due.push(shard);
     }
@@ -63,7 +63,7 @@ impl Wal {
         self.clearing.contains(&shard)
     }
 
-    /// The tables of the commit at `position` are on the disk.
+    /// Records that the table changes of the commit at `position` are durable.
     pub fn handle_written(&mut self, position: u64) {
         self.log.tables_written(position);
     }
@@ -83,7 +83,8 @@ impl Wal {
         self.log.keep(position, self.limits.log_bytes_of(packed));
         let Logged { reached, written, records, retained } = Logged::unpack(position, packed)?;
         rollback.recover(reached);
-        // Retained records count only where their checkpoint was written. Without it, the earlier records say the same.
+        // Replay `records` if the shard's checkpoint is older than this log record. Replay `retained` only if the checkpoint of
+        // this very round reached the disk. If it did not, the originals are still earlier in the log.
         for (records, wanted) in [(records, 0..position), (retained, position..position + 1)] {
             for (shard, record) in records {
                 if shards.coverage_mut(shard).is_some_and(|coverage| wanted.contains(&coverage.covered)) {
@@ -98,7 +99,8 @@ impl Wal {
     /// Finishes recovery, after the last log record.
     pub fn recovered(&mut self, shards: &Shards, rollback: &mut RollbackCheck) {
         rollback.recovered(&self.newest, self.log.written, self.log.last());
-        // A replica without a checkpoint ignores the log at a start. So it needs one before it says anything.
+        // Checkpoint each new replica that has no checkpoint yet, before it answers peers. Otherwise the next start would skip
+        // its log records, and the replica would forget its promises.
         let uncovered = shards.coverage().filter(|(_, coverage, _)| coverage.covered == Coverage::NONE);
         for (shard, ..) in uncovered.filter(|_| !breaks::is("speaks-before-checkpoint")) {
             let module = if shard.module == Module::Order { Module::Payment } else { shard.module };

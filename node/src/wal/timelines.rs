@@ -1,5 +1,5 @@
-//! Notices a disk that was rolled back to an earlier state, or copied. Each pod remembers how far all disks have come: see
-//! [`kassa_protocols::timeline`].
+//! Detects a disk that was rolled back to an earlier state, or copied. Each pod remembers the log position that every disk has
+//! reached: see [`kassa_protocols::timeline`].
 //!
 //! A *run* is one life of a pod's process on a disk. Frames carry the log position that the sender has synced in its run, and the
 //! receiver stores that position in its next log record. So the check needs no extra sync or frame. The list of runs changes
@@ -17,7 +17,7 @@ use kassa_protocols::timeline::{Conflict, Speaker, Timeline, Timelines};
 use kassa_shop::machine::{decode, encode};
 use std::collections::BTreeMap;
 
-/// Where the runs of all disks are kept.
+/// The pseudo-shard and the key of the table record that holds the histories of all disks.
 pub const SHARD: Shard = beside(Module::Payment);
 pub const KEY: &[u8] = b"timelines";
 
@@ -30,11 +30,11 @@ pub(crate) struct RollbackCheck {
     known: Timelines,
     /// Whether the list of runs has changed since it was last written to the table.
     is_dirty: bool,
-    /// Whether the log and the tables of this pod are of one moment.
+    /// Whether this pod's log and tables match each other. They may not if they were copied at different times.
     whole: bool,
-    /// The pod whose disk has two histories, if this pod belongs to either.
+    /// The pod whose disk was found to have two diverging histories, one known to this pod and one to a peer.
     forked: Option<PodId>,
-    /// Since when a position has been known but not logged.
+    /// Since when a peer's reported log position has been waiting to be saved in this pod's log.
     unlogged: Option<Time>,
     now: Time,
     /// The position that each peer was last sent on its current link.
@@ -56,7 +56,7 @@ impl RollbackCheck {
         &mut self.known.0.get_mut(&self.me).expect("it is there from the beginning").1
     }
 
-    /// What this pod knows of all disks, its own among them.
+    /// The history of each pod's disk, including this pod's, as far as this pod knows it.
     pub const fn known(&self) -> &Timelines {
         &self.known
     }
@@ -66,7 +66,7 @@ impl RollbackCheck {
     pub const fn is_of_one_moment(&self) -> bool {
         self.whole
     }
-    /// Whether a round has to write the table, and to wait for it.
+    /// Whether the disk histories have changed, so that this round must write them to the table and wait for the write.
     pub(super) const fn is_dirty(&self) -> bool {
         self.is_dirty
     }
@@ -77,7 +77,8 @@ impl RollbackCheck {
         self.is_dirty = true;
     }
 
-    /// Takes what other pods know of their disks. `disk_of` gives the disk that the cluster knows of a pod.
+    /// Merges a peer's disk histories into this pod's. Skips this pod's own disk, and any disk that is not its pod's current one
+    /// according to `disk_of`.
     pub fn learn(&mut self, theirs: &Timelines, disk_of: impl Fn(PodId) -> Option<DiskId>) {
         self.is_dirty |= self.known.learn(theirs, |pod, disk| pod != self.me && disk_of(pod) == Some(disk));
     }
@@ -140,8 +141,9 @@ impl RollbackCheck {
         out.send_after_sync(peer, Message::Timelines(Box::new(self.known.clone())));
     }
 
-    /// Adds this disk's position to the round's frames. Late frames get the position of this round's commit. Early frames get
-    /// that of the previous commit, since a leader's answers depend on its own disk too.
+    /// Adds this pod's synced log position to the round's frames. Frames sent after the sync get the position of this round's
+    /// commit. Frames sent before the sync get that of the previous commit, since a leader's answers in them depend on that
+    /// commit.
     pub fn tell(&mut self, round: &mut Round) {
         let (run, position) = (self.own().last(), self.own().end());
         self.add(&mut round.early, run, position);

@@ -21,7 +21,7 @@ const STEP: Span = Span::from_millis(10);
 enum Command {
     /// Sets the alarm to this time, unless it is set.
     Set(LedgerTime),
-    /// With the leader's clock.
+    /// Rings the alarm if it is due at this time, which comes from the leader's clock.
     Ring(LedgerTime),
 }
 

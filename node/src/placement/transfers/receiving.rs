@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 const NO_MORE: u32 = u32::MAX;
 
 pub struct Receiving {
-    /// The memory limit for the differences of all incoming snapshots.
+    /// The memory limit for all incoming snapshots. Each keeps only the records that differ from the local replica's.
     bytes_max: usize,
     arriving: BTreeMap<Shard, Arriving>,
     too_large: Option<Shard>,
@@ -26,7 +26,7 @@ struct Arriving {
     next: u32,
     /// How far the replica here had applied its log when the snapshot began.
     applied: u64,
-    /// How the snapshot differs from that state. `None` if the replica writes the chunks as they come.
+    /// How the snapshot differs from the local replica's records. `None` if the replica writes the chunks as they come.
     difference: Option<Difference>,
 }
 
@@ -47,7 +47,7 @@ impl Receiving {
         Self { bytes_max, arriving: BTreeMap::new(), too_large: None }
     }
 
-    /// A shard whose snapshot was given up, since it takes more memory than it may.
+    /// A shard whose incoming snapshot was abandoned because it exceeded the memory limit.
     pub const fn too_large(&self) -> Option<Shard> {
         self.too_large
     }
@@ -69,7 +69,8 @@ impl Receiving {
         let Part { shard, copy, no, .. } = chunk;
         let taken = self.take(now, from, chunk, shards);
         shards.take_effects_of(shard, out);
-        // Only the last chunk makes the round wait for the tables. Earlier ones count for nothing without it.
+        // Wait for a checkpoint only after the last chunk. Earlier chunks need not be durable, since a partial snapshot is never
+        // used.
         if taken == Taken::Installed {
             wal.checkpoint_now(shard);
         }
@@ -83,7 +84,8 @@ impl Receiving {
         let Some(group) = shards.group_mut(shard) else { return Taken::Unexpected };
         let applied = group.replica().applied();
         if no == 0 {
-            // The snapshot is compared with the records here, so a checkpoint must not change them meanwhile.
+            // Save the deferred changes now. Otherwise a checkpoint would save them later, and change the local records while the
+            // snapshot is being compared with them.
             if !breaks::is("deferred-not-compared") {
                 group.save_deferred();
             }
@@ -120,12 +122,13 @@ impl Receiving {
         if is_installed { Taken::Installed } else { Taken::Stored }
     }
 
-    /// Ends the snapshots from a peer whose link has gone or come.
+    /// Abandons the incoming snapshots from `peer`, because the link to that peer went down or came up.
     pub fn link(&mut self, peer: PodId, up: bool, out: &mut RoundBuffer) {
         for (&shard, arriving) in self.arriving.iter_mut().filter(|(_, it)| it.from == peer) {
             (arriving.difference, arriving.next) = (None, NO_MORE);
             if up {
-                // If the peer's own link has stayed up, it waits for an acknowledgement that was lost.
+                // Tell the sender to start again. Each direction has its own connection, so the sender may not have noticed the
+                // break, and may still wait for a lost acknowledgement.
                 out.send_after_sync(peer, Message::Copied { shard, copy: arriving.number, next: None });
             }
         }

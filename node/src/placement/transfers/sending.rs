@@ -14,8 +14,8 @@ use kassa_protocols::time::{Span, Time};
 use kassa_shop::payment::UNFINISHED;
 use std::collections::{BTreeMap, VecDeque};
 
-/// A snapshot of which nothing was acknowledged for so long is given up. Installing a large one takes seconds, and an
-/// acknowledgement may be lost with its link while this pod's own link stays up.
+/// A snapshot is abandoned if the receiver acknowledges nothing for this long. Acknowledgements travel on a separate connection,
+/// which may break without the sender noticing. The time-out is long because installing a large snapshot takes seconds.
 const SILENCE_MAX: Span = Span::from_millis(10_000);
 
 pub struct Sending {
@@ -39,7 +39,8 @@ struct Snapshot {
 }
 
 impl Sending {
-    /// Snapshots are numbered from `number` on, so that those of two runs of the pod differ.
+    /// Snapshots are numbered upwards from `number`. Pass a different value at each start of the pod, so that no number is
+    /// reused.
     pub const fn new(number: u64, limits: Limits) -> Self {
         Self { limits, number, current: BTreeMap::new(), queues: BTreeMap::new() }
     }
@@ -97,7 +98,7 @@ impl Sending {
         self.queues.remove(&peer);
     }
 
-    /// Sends a peer the next chunks, as far as the window goes.
+    /// Sends a peer further chunks, until `copy_window` of them are unacknowledged.
     fn send_chunks(&mut self, now: Time, peer: PodId, shards: &mut Shards, out: &mut RoundBuffer) {
         loop {
             let Some(current) = self.current.get_mut(&peer) else {
@@ -136,7 +137,8 @@ impl Snapshot {
         self.end.as_ref().is_some_and(|(left, _)| left.is_empty())
     }
 
-    /// `None` if the snapshot has to be given up: the shard has left this pod, or changes faster than it is read.
+    /// Builds the next chunk. `None` if the snapshot must be abandoned, because the shard has left this pod or changes faster
+    /// than it is read.
     fn next_chunk(
         &mut self,
         group: Option<&mut dyn Replicated>,
@@ -157,7 +159,7 @@ impl Snapshot {
                 group.save_deferred();
             }
             let changed = group.state_mut().end_walk(copy)?;
-            // The replica keeps its log for the peer from here on.
+            // Keep the log from this position on, since the peer needs it after installing the snapshot.
             group.replica_mut().snapshot_taken(peer);
             self.end = Some((records.chain(changed).filter(is_copied).collect(), group.replica().durable()));
         }

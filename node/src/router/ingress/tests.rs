@@ -1,4 +1,4 @@
-//! What becomes of answers that come late.
+//! Tests how the ingress handles late responses.
 
 use super::*;
 use kassa_contract::request::Op;

@@ -1,10 +1,11 @@
 //! The cluster clock: the earliest and the latest that the time may be, judged from the wall clocks of all pods.
 //!
-//! It is an interval, like Spanner's TrueTime (Corbett and others, 2012). A hold counts from the latest time, and expires by the
-//! earliest. Entries are stamped with the earliest. So doubt about the time makes holds late, and never moves a ledger ahead.
+//! The time is an interval, like Spanner's TrueTime (Corbett and others, 2012). A hold's duration starts at the upper bound, and
+//! the hold expires when the lower bound reaches its end. Ledger entries are stamped with the lower bound. So uncertainty can
+//! make a hold expire late but not early, and never moves a ledger into the future.
 //!
 //! While a majority of all pods' clocks agrees, the interval is their median. Otherwise it covers every time that might be right.
-//! docs/internals/ledger.md has the execution that each rule forbids.
+//! docs/internals/ledger.md shows what would go wrong without each rule.
 
 use kassa_contract::ledger::LedgerTime;
 use kassa_protocols::breaks;
@@ -14,16 +15,18 @@ use kassa_protocols::time::{Span, Time};
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 
-/// How long a peer's reading counts. Pods that rest ping each other once a second.
+/// How long a reading of a peer's clock stays valid. Even an idle peer sends a new one every second.
 const READING_KEPT: Span = Span::from_millis(10_000);
 /// Clocks agree if they differ by no more than this. `kassa doctor` names a clock that is further off.
 const AGREE_WITHIN_MS: u64 = 5_000;
-/// How long a pod that commits alone waits for a peer's clock after its start. Links come up sooner.
+/// How long a pod that is the only member of some shard waits for a peer's clock after its start, before it goes on without one.
+/// Links normally come up sooner.
 const PEERS_AWAITED: Span = Span::from_millis(2_000);
 
 type Times = SmallVec<[LedgerTime; 16]>;
 
-/// What a clock showed at one moment. This pod's monotonic clock ages it, so a jump of this pod's wall clock does not move it.
+/// A reading of a wall clock, and when it was taken. `aged` advances the reading by this pod's monotonic clock, so a jump of this
+/// pod's wall clock does not affect it.
 #[derive(Clone, Copy, Debug)]
 struct Reading {
     shown: LedgerTime,
@@ -51,12 +54,12 @@ impl ClusterTime {
         Self { earliest, latest, is_agreed }
     }
 
-    /// This time has surely come. Deadlines are met by it, and entries are stamped with it.
+    /// The lower bound of the true time. It decides whether a deadline has passed, and stamps ledger entries.
     pub const fn earliest(self, now: Time) -> LedgerTime {
         self.earliest.aged(now)
     }
 
-    /// It is surely no later than this. A new hold counts from here.
+    /// The upper bound of the true time. The duration of a new hold starts here.
     pub const fn latest(self, now: Time) -> LedgerTime {
         self.latest.aged(now)
     }
@@ -76,7 +79,7 @@ pub struct ClusterClock {
     /// The last reading of each pod's wall clock.
     readings: BTreeMap<PodId, Reading>,
     agreement: Option<Agreement>,
-    /// The latest ledger time. It stands in for an agreement that this pod has not seen since its start.
+    /// The latest ledger time. It is used in place of `agreement` until a majority of clocks has agreed since this pod's start.
     ledger: Option<Reading>,
     first_tick_at: Option<Time>,
     time: Option<ClusterTime>,
@@ -108,7 +111,8 @@ impl ClusterClock {
         self.time
     }
 
-    /// Judges the readings. `ledger` is the latest ledger time, and `commits_alone` whether this pod is the only member of some shard.
+    /// Computes the cluster time from the readings. `ledger` is the latest ledger time. `commits_alone` says whether this pod is
+    /// the only member of some shard.
     pub fn tick(&mut self, now: Time, ledger: Option<LedgerTime>, commits_alone: bool) {
         let Some(own) = self.own_wall(now) else { return };
         if breaks::is("own-clock-trusted") {
@@ -121,14 +125,15 @@ impl ClusterClock {
         self.readings.retain(|pod, reading| *pod == self.me || now.since(reading.at) < READING_KEPT);
         let mut heard: Times = self.readings.values().map(|reading| reading.aged(now)).collect();
         heard.sort_unstable();
-        // A pod that joins or leaves counts while it is heard, since the plan that this pod knows may be old.
+        // Take the majority over the plan's pods and all other pods with a reading, since this pod's plan may be outdated.
         let unheard = self.pods.iter().filter(|pod| !self.readings.contains_key(pod)).count();
         let half = if breaks::is("silent-clocks-ignored") { heard.len() } else { heard.len() + unheard } / 2;
         let has_waited = now.since(*self.first_tick_at.get_or_insert(now)) >= PEERS_AWAITED;
         let goes_alone = commits_alone && has_waited && !breaks::is("lone-pod-has-no-clock");
 
         if heard.windows(half + 1).any(|majority| agree(majority[0], majority[half])) {
-            // A majority of all clocks has reached the first of these times, and a majority has not passed the second.
+            // The lower bound is a time that a majority of all clocks has reached. The upper bound is one that a majority has not
+            // passed.
             self.agree_on(now, ClusterTime::between(now, heard[heard.len() - 1 - half], heard[half], true));
         } else if heard.len() > 1 || self.time.is_some() || goes_alone {
             let reached_by_majority = (heard.len() > half).then(|| heard[0]);
@@ -150,7 +155,7 @@ impl ClusterClock {
             None => self.ledger.iter().map(|ledger| ledger.aged(now)).collect(),
         };
         for (pod, reading) in &self.readings {
-            // A clock that was outvoted is known to be wrong, until it is set to another time.
+            // Ignore a clock that disagreed with the last majority, unless it has been set to another time since.
             let outvoted = self.agreement.as_ref().and_then(|agreement| agreement.outvoted.get(pod));
             if outvoted.is_none_or(|wrong| !agree(wrong.aged(now), reading.aged(now))) {
                 times.push(reading.aged(now));
@@ -185,7 +190,8 @@ mod tests {
             Self { clock, ledger: None, commits_alone: false }
         }
 
-        /// The first pods show these `walls`, and the others are silent. Returns the interval, and whether it is agreed.
+        /// Ticks with `walls` as the wall clocks of pods 0, 1 and so on. Returns the interval, and whether a majority agrees on
+        /// it.
         fn hears(&mut self, now: u64, walls: &[u64]) -> Option<(u64, u64, bool)> {
             let (now, time) = (Time(now * 1_000_000), |seconds| LedgerTime(seconds * 1_000));
             (0..).zip(walls).for_each(|(pod, wall)| self.clock.note_wall(now, PodId(pod), time(*wall)));

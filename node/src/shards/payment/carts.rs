@@ -56,8 +56,8 @@ impl PaymentShard {
         }
     }
 
-    /// Serves `pay`, `cancel` or `status` of a cart that exists or has existed. Once the cart is removed, another user can
-    /// still cancel a payment for it. Otherwise only an earlier answer is repeated.
+    /// Serves `pay`, `cancel` or `status` of a cart. `cancel` works even on a `removed` cart, since another user may have paid
+    /// for it. Other requests for a removed cart are refused, except that a retry gets its earlier answer.
     pub(super) fn serve_payer(
         &mut self,
         requester: Requester,
@@ -75,7 +75,7 @@ impl PaymentShard {
         }
     }
 
-    /// Edits an open cart, as far as payment has applied its log.
+    /// Edits a cart. If payment's records show that this edit was made already, the request is answered as a retry.
     fn edit(
         &mut self,
         now: Time,
@@ -90,8 +90,8 @@ impl PaymentShard {
 
     /// Sends the refusal of an edit, after its read-index round.
     ///
-    /// If the payment was cancelled meanwhile, the edit is judged anew. An earlier attempt may still arrive and take effect, so
-    /// the refusal would be untrue. See [`CartPayments::may_edit`].
+    /// If the edit was refused because the cart was paid, and the payment has been cancelled since, the requester must retry. A
+    /// delayed attempt of the edit could now succeed, and make the refusal untrue. See [`CartPayments::may_edit`].
     pub(super) fn refuse_edit(&mut self, requester: Requester, refusal: Refusal) {
         if matches!(&refusal, Refusal::OrderPaid(order) if !self.is_paid(order)) {
             return self.service.ask_again(requester);
@@ -119,7 +119,7 @@ impl PaymentShard {
         self.service.reply_after_read_index(requester, Outcome::Refused(Refusal::OrderNotFound(id.clone())));
     }
 
-    /// What payment has applied for the cart, unless a newer batch covers the cart.
+    /// The cart's payment records. `None` if a newer batch of test data has replaced the cart.
     pub(super) fn payments_of(&mut self, order: &CartRef) -> Option<CartPayments> {
         self.service.look(|payments, view| payments.order(view, order).ok())
     }
@@ -143,7 +143,8 @@ impl PaymentShard {
         self.service.machine().order_batch(id).map_or(Incarnation(0), |batch| batch.incarnation)
     }
 
-    /// The cart in this incarnation. If there is none, the requester gets its response.
+    /// Looks up the cart in this incarnation, even if it is removed. If there is no such cart, responds to the requester and
+    /// returns `None`.
     pub(super) fn cart_even_removed(
         &mut self,
         requester: Requester,
@@ -152,7 +153,7 @@ impl PaymentShard {
     ) -> Option<CartRef> {
         match self.incarnation_of(id).cmp(&incarnation) {
             Ordering::Greater => self.service.respond(requester, Response::Overwritten(self.batch_of(id))),
-            // This shard's leader is about to log the requester's batch.
+            // The requester knows a newer batch of test data, which this shard is about to log.
             Ordering::Less => self.service.ask_again(requester),
             Ordering::Equal => match self.local_cart(id) {
                 Some(order) => return Some(order),
@@ -198,7 +199,7 @@ impl PaymentShard {
         }
         match self.edit(now, requester, &order, (operation, &edit)) {
             Ok(()) => {}
-            // This replica may lack edits, so it can take one but not refuse one. Only an owner folds.
+            // Only the owner may refuse an edit or fold a cart, since this replica may lack some of the cart's edits.
             Err(NotTaken::Refused(_) | NotTaken::Unfolded) => self.service.ask_again(requester),
             Err(NotTaken::Overloaded) => self.service.reply(requester, Outcome::Overloaded),
         }
@@ -206,8 +207,8 @@ impl PaymentShard {
 
     /// Whether this replica has accepted a charge of the cart and does not know its outcome. Only the owner may answer then.
     ///
-    /// This forbids: p0 and p2 accept a charge, p0 tells its client, and p0 and p1 die. p2 shows the cart as unpaid, and
-    /// acknowledges an edit that the receipt later wipes out.
+    /// The charge may have been chosen, and its client told, just before the other replicas died. If this replica answered, it
+    /// would show a paid cart as unpaid, or acknowledge an edit that the receipt later wipes out.
     fn has_accepted_charge(&mut self, id: &OrderId) -> bool {
         let charges_cart = |command: &Command| matches!(command, Command::Charge(charge) | Command::Prepare(charge) if charge.order.order == *id);
         self.service.group_mut().unapplied().any(charges_cart)

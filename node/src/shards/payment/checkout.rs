@@ -1,7 +1,7 @@
 //! Checkouts of one payment shard at its leader: carries out what the coordinator says.
 //!
-//! Messages for stock shards are gathered and sent to their leaders. A charge is submitted to the shard's own log. No answer
-//! rests on what only this pod believes: it is an applied charge, or a refusal after a read-index round that began later.
+//! Messages for stock shards are collected and sent to their leaders. A charge is submitted to the shard's own log. A majority
+//! backs every answer: a success follows an applied charge, and a refusal that is not logged waits for a read-index round.
 
 use super::{PaymentShard, PaymentWait};
 use crate::group::{Replicated, Requester};
@@ -21,7 +21,8 @@ use kassa_shop::machine::Sharded;
 use kassa_shop::payment::{self, CartRef, Charge, Command};
 
 impl PaymentShard {
-    /// `Lead(ballot)` is applied: this pod coordinates, and finishes what its predecessors charged.
+    /// Starts a coordinator when this pod becomes leader. The coordinator also finishes the charges that earlier leaders left
+    /// open.
     pub(super) fn lead_checkouts(&mut self, now: Time, ballot: Ballot) {
         let unfinished = self.service.machine().unfinished();
         let (mut coordinator, steps) = Coordinator::new(now, self.no, ballot, self.shards, unfinished);
@@ -33,7 +34,7 @@ impl PaymentShard {
         self.run(now, steps);
     }
 
-    /// This pod coordinates no longer. All requesters ask the next leader.
+    /// Drops the coordinator when this pod loses leadership, and tells all requesters to ask the next leader.
     pub(super) fn drop_checkouts(&mut self) {
         for requester in self.coordinator.take().into_iter().flat_map(Coordinator::into_requesters) {
             self.service.ask_again(requester);
@@ -55,7 +56,7 @@ impl PaymentShard {
         self.attempt(now, checkout, false);
     }
 
-    /// Reserves what the cart holds now.
+    /// Starts an attempt to reserve the units of a purchase, or of a cart's current lines.
     pub(super) fn attempt(&mut self, now: Time, checkout: Checkout<Requester>, in_turn: bool) {
         let Some(CartRef { order: id, incarnation, .. }) = checkout.subject.cart() else {
             self.mark_attempt(checkout.requester);
@@ -131,7 +132,7 @@ impl PaymentShard {
         self.service.out().mark(Attempt::of(txn).subject(), stage);
     }
 
-    /// Proposes the charge or, in the blocking commit, asks for the last vote.
+    /// Proposes the charge. In the blocking commit, proposes `Prepare` instead, which is the payment shard's vote.
     fn propose(&mut self, charge: Charge) {
         self.mark(charge.receipt.txn, Stage::ChargeProposed);
         let pending = PaymentWait::Charge(charge.receipt.txn);
@@ -163,7 +164,8 @@ impl PaymentShard {
         self.coordinate(now, |c| c.release(now, txn, then));
     }
 
-    /// The charge or the vote was taken back before it was proposed, so it will never be applied.
+    /// Releases the reservations of a transaction whose charge or vote was withdrawn from a stalled log, and will never be
+    /// applied.
     pub(super) fn charge_withdrawn(&mut self, now: Time, txn: TxnId) {
         self.unlock(txn);
         self.coordinate(now, |c| c.release(now, txn, Then::Respond(Outcome::Unknown)));
@@ -193,11 +195,11 @@ impl PaymentShard {
         self.service.reply(checkout.requester, Outcome::Done(Answer::CheckedOut { order, total_cost }));
     }
 
-    /// The checkout has ended without a charge, and nothing can change that.
+    /// Counts and answers a checkout that has definitely ended without a charge.
     fn not_charged(&mut self, checkout: &Checkout<Requester>, outcome: Outcome) {
         self.service.out().counts.not_charged(&outcome);
         match checkout.subject {
-            // The outcome rests on the cart's lines, and nothing else records them.
+            // The outcome depends on the cart's edits, and no receipt records them. So hold it until the edits are durable.
             Subject::Cart(_) => self.carts.hold(checkout.requester, HeldReply::Outcome(outcome)),
             Subject::Purchase(_) => self.service.reply(checkout.requester, outcome),
         }
@@ -218,7 +220,7 @@ impl PaymentShard {
             }
         };
         let overtaken = self.payments_of(&cart).is_none_or(|it| it.charge().is_some() || it.closed);
-        // A cart that is not found stays so, whatever else has happened to it.
+        // `OrderNotFound` is sent in any case, since starting again would not find the cart either.
         if !overtaken || matches!(refusal, Refusal::OrderNotFound(_)) {
             return self.not_charged(&checkout, Outcome::Refused(refusal));
         }
@@ -239,7 +241,7 @@ impl PaymentShard {
         }
     }
 
-    /// The pod that was taken for the leader of a stock shard does not serve it, and names no other.
+    /// Schedules a retry, after a pod has answered that it does not serve the stock shard and has named no other leader.
     pub fn stock_not_serving(&mut self, now: Time, shard: ShardNo) {
         self.outgoing.not_serving(now, shard);
         self.courier.not_serving(shard);
@@ -264,7 +266,7 @@ impl PaymentShard {
         let (ballot, unfinished) = (self.ballot(), self.service.machine().unfinished());
         let coordinator = self.coordinator.as_ref();
         let fate = |txn: TxnId| {
-            // In flight first: a charge that is proposed and not applied yet has decided nothing.
+            // Check `in_flight` first, since a charge that is proposed but not applied may still succeed or fail.
             if coordinator.is_some_and(|c| c.in_flight(txn)) {
                 Fate::InFlight
             } else if coordinator.is_some_and(|c| c.is_confirming(txn)) || unfinished.contains_key(&txn) {
@@ -306,7 +308,7 @@ impl PaymentShard {
         self.service.next_wakeup().min(checkouts.unwrap_or(Time::NEVER)).min(self.courier.next_wakeup())
     }
 
-    /// Sends what this round's checkouts have for the stock shards, and logs what is finished.
+    /// Sends the collected messages of checkouts to the stock shards, and logs which charges are fully confirmed.
     pub(super) fn send_to_stock(&mut self, now: Time, routes: &Routes) {
         if breaks::is("watermark-before-lead")
             && self.coordinator.is_none()
@@ -316,7 +318,7 @@ impl PaymentShard {
             self.lead_checkouts(now, self.ballot());
         }
         let Some(coordinator) = &self.coordinator else { return };
-        // The charge will have an entry, so the sale has to name its cart.
+        // Once there is a ledger, each reservation names its cart or order, which stock needs for the sale's ledger entry.
         let names_cart = self.service.machine().ledger().has_begun();
         let out = self.service.out();
         for (shard, watermark, message) in self.outgoing.take(now, coordinator) {

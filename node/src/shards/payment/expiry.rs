@@ -1,8 +1,8 @@
 //! Paces the expiry of holds for the whole pod.
 //!
-//! One `Expire` ends up to 256 holds, and may fill a queue of the outbox for every stock shard. So the payment shards that this pod
-//! leads take turns, and a turn lasts until stock has taken most of the deliveries. This forbids: after an outage all shards expire
-//! their holds at once, and the deliveries take the pod's memory and keep purchases waiting.
+//! One `Expire` command ends up to 256 holds, and may queue many deliveries for every stock shard. So the payment shards that
+//! this pod leads take turns, and a turn lasts until stock has taken most of the deliveries. Otherwise all shards would expire
+//! their holds at once after an outage, and the deliveries would fill the pod's memory and delay purchases.
 
 use super::PaymentShard;
 use crate::shards::shard_map::ShardMap;
@@ -11,19 +11,19 @@ use kassa_protocols::breaks;
 use kassa_protocols::ids::ShardNo;
 use kassa_protocols::time::{Span, Time};
 
-/// A turn ends after so long without progress. So a shard that is down slows the expiry of other holds, and does not stop it.
+/// A turn ends if the outboxes have not shrunk for this long. So a shard that is down only slows the expiry of other holds.
 const PROGRESS_AWAITED: Span = Span::from_millis(2_000);
 
 pub struct ExpiryPacer {
-    /// See [`crate::config::Limits::expiry_backlog_bytes`].
+    /// A turn ends once the outboxes of the shards that this pod leads have shrunk to this total size.
     backlog_bytes_max: usize,
     turn: Option<Turn>,
 }
 
-/// An `Expire` that is under way, or whose deliveries are.
+/// One shard's turn to expire holds. It covers one `Expire` command, and the sending of the resulting deliveries.
 struct Turn {
     shard: ShardNo,
-    /// The smallest size of the outboxes since the command was applied, and when they came down to it.
+    /// The smallest total size of the outboxes since the command was applied. That size was reached at `progress_at`.
     least_bytes: usize,
     progress_at: Time,
 }
@@ -33,7 +33,7 @@ impl ExpiryPacer {
         Self { backlog_bytes_max, turn: None }
     }
 
-    /// Gives the next turn to the shard whose first hold has been due for the longest. `time` is of the cluster clock.
+    /// Gives the next turn to the shard with the most overdue hold. `time` is the cluster clock's time.
     pub fn tick(&mut self, now: Time, time: Option<LedgerTime>, shards: &mut ShardMap<PaymentShard>) {
         self.turn.take_if(|turn| turn.is_over(now, shards, self.backlog_bytes_max));
         let mut next = None;

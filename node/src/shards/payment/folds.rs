@@ -18,7 +18,7 @@ impl PaymentShard {
         self.folding.len()
     }
 
-    /// Whether edits of the cart have to wait.
+    /// Whether the cart is being charged or folded, so that edits have to wait.
     pub(super) fn is_settling(&self, order: &OrderId) -> bool {
         let is_charging = self.coordinator.as_ref().is_some_and(|coordinator| coordinator.is_charging(order));
         is_charging || self.is_in_doubt(order) || self.folding.contains(order)

@@ -1,4 +1,4 @@
-//! Carts go along with their payments when a payment shard changes its members.
+//! Changes the members of a payment shard, and keeps its cart shard on the same pods.
 
 use super::PaymentShard;
 use crate::group::{Lag, Replicated, Snapshots};
@@ -19,10 +19,11 @@ impl PaymentShard {
         self.carts.surround(now, replica.members(), replica.learners(), out);
     }
 
-    /// A new replica fetches carts with the receipts in them. If the payments came first, it would write each cart twice.
+    /// Makes a new replica fetch its carts before payment's records. Fetched carts include their receipts. In the other order,
+    /// each cart would be written twice: once for its receipt, and once for its edits.
     ///
-    /// The replica does not wait for ever. This forbids: p3 becomes a member of a short log before it has any of it, and the leader
-    /// loses its disk. The next leader needs p3 to choose its `Lead`, and owns no carts until then.
+    /// The wait is limited, to avoid a deadlock. This replica may be a member without knowing it yet. A new leader may then need
+    /// this replica to commit its first entry, and sends no carts before that.
     pub fn fetch_carts_first(&mut self, now: Time) {
         let group = self.service.group_mut();
         if !group.takes_chunks() || group.replica().is_member() || self.carts.replica.has_caught_up() {
@@ -57,7 +58,8 @@ impl PaymentShard {
         }
     }
 
-    /// Whether this pod may clear the shard: the members have its edits, and no leader will ask for its decisions.
+    /// Whether this pod may delete its replica. The pod must no longer be a member, a majority must have its cart edits, and no
+    /// leader may still need its decisions of the blocking commit.
     pub fn has_left(&self) -> bool {
         let is_told = self.carts.replica.is_told() || breaks::is("leaves-with-edits");
         self.service.group().has_left()

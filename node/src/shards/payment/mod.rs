@@ -46,24 +46,24 @@ pub enum PaymentWait {
     Charge(TxnId),
     /// The decision of the blocking commit.
     Concluded(TxnId, Decision),
-    /// A checkout of a cart that seems paid. The client waits until that time.
+    /// A checkout of a cart that seems to be paid already. The `Time` is the client's deadline.
     Repeat(Requester, CartRef, Time),
     Finished(Vec<TxnId>),
     Fold(OrderId),
     Place(TxnId),
-    /// A capture, a release or a refund. The client waits until that time.
+    /// A capture, a release or a refund. The `Time` is the client's deadline.
     Decision(Requester, Time),
-    /// A batch that the cluster group holds, or the end of deliveries.
+    /// Nothing waits for the outcome. The command loads a batch of test data, or records that stock has acknowledged deliveries.
     Unattended,
     // The rest wait for a read-index round.
     Find(Requester, CartRef),
     /// A backup's request for a page of carts: the key after which the page starts, and its size.
     Scan(Requester, Bytes, u16),
-    /// A call for the owner of a cart, and whether the cart is removed.
+    /// A call that asks which user a cart belongs to. The flag says whether the cart is removed.
     Owner(Requester, CartRef, bool),
     /// A refused edit.
     Judged(Requester, Refusal),
-    /// A checkout that was refused without a charge. If the cart was paid meanwhile, that is the answer.
+    /// A checkout that is about to be refused. If the cart was paid meanwhile, the client is told of the payment instead.
     Refuse(Box<Checkout<Requester>>, Refusal),
     /// The question of a stock shard's leader about its reservations.
     Doubt(PodId, ShardNo, Vec<TxnId>),
@@ -79,7 +79,7 @@ pub struct PaymentShard {
     coordinator: Option<Coordinator<Requester>>,
     outgoing: Outgoing,
     courier: Courier<(Requester, Outcome)>,
-    /// The cluster clock as of the last round, from which new holds count.
+    /// The cluster time as of the last tick. The duration of a new hold starts from it.
     pub cluster_time: Option<ClusterTime>,
     /// Only in a cluster with the blocking commit.
     blocking: Option<Box<Blocking>>,
@@ -130,18 +130,18 @@ impl PaymentShard {
         self.service.group().replica().ballot()
     }
 
-    /// Whether this pod leads the payments and has gathered the carts.
+    /// Whether this pod leads the payment shard, and has collected the other replicas' edits of carts.
     fn is_serving(&self) -> bool {
         self.service.is_leading() && self.carts.is_owned(self.ballot())
     }
 
-    /// Whether this pod takes itself for the owner, and has no links to a majority. The others may have a new owner, so this
-    /// pod shows no cart until it has stepped down. Then it answers as any replica does, and the answer is marked as stale.
+    /// Whether this pod acts as the carts' owner but cannot reach a majority. The other replicas may have a new owner, so this
+    /// pod shows no cart until it has stepped down. After that it answers like any other replica, with answers marked as stale.
     fn is_cut_off_owner(&self) -> bool {
         self.is_serving() && !self.carts.replica.reaches_majority() && !breaks::is("cut-off-owner-answers")
     }
 
-    /// The newest batch in this shard's log that covers the cart.
+    /// The newest batch of test data in this shard's log that contains the cart.
     fn batch_of(&self, order: &OrderId) -> Option<BatchRecord> {
         self.service.machine().order_batch(order).cloned()
     }
@@ -186,7 +186,7 @@ impl PaymentShard {
     }
 
     pub fn handle_call(&mut self, now: Time, requester: Requester, call: &Call) {
-        // A learner must not take a cart that has not arrived yet for one that never existed.
+        // Only members serve calls. A learner may still lack a cart, and would wrongly answer that the cart does not exist.
         let is_member = self.service.group().replica().is_member();
         match &call.kind {
             CallKind::Anywhere(operation) if is_member && !self.is_serving() => {
@@ -260,7 +260,7 @@ impl PaymentShard {
         }
     }
 
-    /// This pod will not learn the outcome.
+    /// Gives up on a command or read whose outcome this pod will not learn. Its requester, if any, is told to ask again.
     fn abandon(&mut self, pending: PaymentWait) {
         match pending {
             PaymentWait::Repeat(requester, ..)
@@ -271,7 +271,7 @@ impl PaymentShard {
             | PaymentWait::Scan(requester, ..) => self.service.ask_again(requester),
             PaymentWait::Refuse(checkout, _) => self.service.ask_again(checkout.requester),
             PaymentWait::Fold(order) => drop(self.folding.remove(&order)),
-            // The coordinator has the requester of a charge, and is dropped as well.
+            // The coordinator holds the requesters of these commands, and `drop_checkouts` tells them to ask again.
             PaymentWait::Charge(_)
             | PaymentWait::Place(_)
             | PaymentWait::Concluded(..)
@@ -305,7 +305,8 @@ impl PaymentShard {
                     self.drop_checkouts();
                     self.drop_deliveries();
                 }
-                // The other commands stay. No requester would repeat them, and a stalled log leads to no more of them.
+                // Withdraw the commands that requesters will repeat, and overdue charges. The rest stay queued: nothing would
+                // resubmit them, and they do not pile up while the log is stalled.
                 Output::Stalled => self.service.withdraw(|pending| {
                     let is_overdue = |txn| self.coordinator.as_ref().is_some_and(|c| c.is_overdue(now, txn));
                     matches!(pending, PaymentWait::Repeat(..) | PaymentWait::Fold(_) | PaymentWait::Decision(..))

@@ -1,4 +1,4 @@
-//! Deletes the payment records of carts that a newer batch has replaced.
+//! Deletes the payment records of carts that a newer batch of test data has replaced.
 //!
 //! No request reads these records any more. They are not overwritten either, since the new batch's cart belongs to another user
 //! and so has another key. So after each batch, every replica scans its records once, one page per checkpoint, and deletes the
@@ -18,7 +18,7 @@ use kassa_shop::payment;
 pub struct Overwritten {
     /// The newest batch for which a pass has finished.
     done: Incarnation,
-    /// A pass under way: the batches that it knows, and its last key.
+    /// The scan in progress: the batches that existed when it began, and the last key that it has read.
     pass: Option<(Vec<BatchRecord>, Option<Bytes>)>,
 }
 
@@ -30,7 +30,7 @@ impl PaymentShard {
 
     /// Scans the next page, and returns the deletions for the checkpoint that the caller is about to build.
     pub fn drop_overwritten(&mut self) -> Vec<Change> {
-        // The pass would begin again at the end of the snapshot.
+        // Do not scan while a snapshot may be arriving, since installing the snapshot restarts the scan.
         if self.service.group().takes_chunks() {
             return Vec::new();
         }

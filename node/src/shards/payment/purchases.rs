@@ -1,5 +1,5 @@
-//! The orders of `/v1` at their shard's leader. A purchase runs through the coordinator, as a checkout does. Later decisions are
-//! commands, whose answers wait until the courier has delivered them to stock.
+//! Serves the orders of `/v1` at their shard's leader. A purchase runs through the coordinator, as a checkout does. A capture, a
+//! release or a refund is a single command, and is answered once the courier has delivered its effects to stock.
 
 use super::{PaymentShard, PaymentWait};
 use crate::group::{Requester, Waiter};
@@ -37,7 +37,7 @@ impl PaymentShard {
         }
     }
 
-    /// All units are reserved, so the decision is proposed.
+    /// Proposes the `Place` command that decides a purchase, once all of its units are reserved.
     pub(super) fn propose_place(&mut self, now: Time, place: ReservedPurchase) {
         let time = self.cluster_time.expect("a purchase begins only once the pod has a cluster clock");
         let place = ReservedPurchase { now: time.latest(now), ..place };
@@ -65,7 +65,8 @@ impl PaymentShard {
         self.coordinate(now, |c| c.release(now, txn, Then::Respond(outcome)));
     }
 
-    /// Stock has refused, and a read-index round has passed. If an order has the id by now, that order is the answer.
+    /// Sends stock's refusal of a purchase, after its read-index round. If an order with the same id was placed meanwhile, the
+    /// request is answered as a repeat of that order instead.
     pub(super) fn refuse_purchase(&mut self, requester: Requester, purchase: &Purchase, refusal: Refusal) {
         let result = self.service.look(|_, view| placed_before(view, purchase)).unwrap_or(Err(refusal));
         let outcome = result.map_or_else(Outcome::Refused, Outcome::Done);

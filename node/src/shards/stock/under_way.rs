@@ -1,7 +1,7 @@
 //! What a stock shard's leader has submitted for payment shards, and has not applied yet.
 //!
-//! Payment repeats each message until it is answered. A copy of what is under way is dropped, since the first one's outcome answers
-//! both. This forbids: a slow stock shard logs every copy, gets slower by that, and is sent more copies.
+//! Payment repeats each message until it is answered. A repeat of work in progress is dropped, since the first outcome answers
+//! both. Otherwise a slow stock shard would log every repeat, become slower still, and get even more repeats.
 
 use super::{StockWait, Wanted};
 use kassa_protocols::breaks;
@@ -29,12 +29,12 @@ impl UnderWay {
         self.0.contains(&work) && !breaks::is("copies-logged")
     }
 
-    /// The command that `pending` waits for is submitted.
+    /// Records the work of a command that has just been submitted.
     pub fn begin(&mut self, pending: &StockWait) {
         for_each_work(pending, |work| _ = self.0.insert(work));
     }
 
-    /// The command is applied, withdrawn or abandoned.
+    /// Forgets the work of a command that was applied, withdrawn or abandoned.
     pub fn end(&mut self, pending: &StockWait) {
         for_each_work(pending, |work| _ = self.0.remove(&work));
     }

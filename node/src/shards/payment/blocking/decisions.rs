@@ -79,7 +79,7 @@ impl Decisions {
 /// A participant's transactions that have voted yes and whose coordinator no longer leads.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Doubts {
-    /// When their coordinators were last asked.
+    /// For each transaction, when its coordinator was last asked for the outcome.
     open: BTreeMap<TxnId, Option<Time>>,
 }
 
@@ -88,8 +88,8 @@ impl Doubts {
         Self { open: txns.map(|txn| (txn, None)).collect_tree() }
     }
 
-    /// The transactions to ask each coordinator about: those not asked about within [`ASK_AGAIN`], and all of the reconnected pod
-    /// `back`.
+    /// The transactions to ask about now, by coordinator. Each question is repeated after [`ASK_AGAIN`], or at once if its
+    /// coordinator is `back`, a pod that has just reconnected.
     pub fn ask(&mut self, now: Time, back: Option<PodId>) -> BTreeMap<PodId, Vec<TxnId>> {
         let mut questions: BTreeMap<PodId, Vec<TxnId>> = BTreeMap::new();
         for (txn, asked) in &mut self.open {

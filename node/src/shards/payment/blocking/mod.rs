@@ -6,7 +6,7 @@
 //! | at payment | `Charge`, whose outcome is the decision | `Prepare`, a vote that locks the user; then `Commit` |
 //! | the decision | is in the payment shard's log | is on the coordinator's disk, forced before anybody hears of it |
 //! | a new leader | aborts what is not charged | asks the old one's pod about each vote, for as long as it takes |
-//! | confirmations | at leisure | at once: others wait for the locks |
+//! | confirmations | are sent later, in batches | are sent at once, since other checkouts wait for the locks |
 //!
 //! Everything up to the decision, and after the charge, is the same code (`checkout`). A cluster with the reserving commit has no
 //! [`Blocking`]. The rules of the three logged commands are in `shop/src/payment/prepared.rs`.
@@ -32,7 +32,7 @@ use kassa_shop::payment::{self, Command, Prepared, prepared_key};
 use locks::{Locking, Locks};
 use std::collections::BTreeMap;
 
-/// What a payment shard has for the blocking commit.
+/// The state that a payment shard needs only for the blocking commit.
 #[derive(Default)]
 pub struct Blocking {
     /// This pod together with its disk. A new disk knows none of an earlier disk's decisions.
@@ -51,7 +51,8 @@ impl Blocking {
         Self { me, ..Self::default() }
     }
 
-    /// A new leader is in doubt about every yes vote of an older ballot.
+    /// Takes over the transactions that earlier leaders prepared, with their locks. Each is in doubt until its coordinator
+    /// reports the outcome.
     pub fn lead(&mut self, prepared: &BTreeMap<TxnId, Prepared>, coordinator: &mut Coordinator<Requester>) {
         prepared.iter().for_each(|(txn, vote)| coordinator.inherit(*txn, &vote.shards));
         self.locks.lead(prepared.iter().map(|(txn, vote)| (&vote.user, *txn)));
@@ -95,7 +96,7 @@ impl PaymentShard {
         }
     }
 
-    /// This pod no longer leads. It keeps its decisions.
+    /// Drops the locks and doubts when this pod loses leadership. Its decisions stay, since the next leader may ask for them.
     pub(super) fn drop_locks(&mut self) {
         let Some(blocking) = &mut self.blocking else { return };
         (blocking.doubts, blocking.carts) = Default::default();
@@ -108,7 +109,7 @@ impl PaymentShard {
         self.blocking.as_ref().is_some_and(|blocking| blocking.carts.contains_key(order))
     }
 
-    /// All participants have voted yes. The decision is made, and no pod hears of it before it is on this disk.
+    /// Decides to commit, after all participants have voted yes. The decision is revealed only once it is on this pod's disk.
     pub(super) fn voted_yes(&mut self, txn: TxnId) {
         let (Some(blocking), group) = (&mut self.blocking, self.service.group_mut()) else { return };
         blocking.decisions.make(txn);
@@ -117,7 +118,7 @@ impl PaymentShard {
         group.out().send_after_sync(blocking.me.pod, Message::Decided(txn));
     }
 
-    /// The decision is on this disk.
+    /// Carries out a decision to commit, now that the decision is on this pod's disk.
     pub(super) fn handle_decided(&mut self, now: Time, txn: TxnId) {
         self.blocking.iter_mut().for_each(|blocking| blocking.decisions.durable(txn));
         // If this pod has lost leadership, do nothing. The new leader will send `Inquire`.
@@ -126,7 +127,7 @@ impl PaymentShard {
         }
     }
 
-    /// Tells all participants the decision at once. The payment shard learns it by its log.
+    /// Submits the decision to the payment shard's log. A commit is also sent to the stock shards at once.
     fn conclude(&mut self, now: Time, txn: TxnId, decision: Decision) {
         if decision == Decision::Abort {
             return self.submit(Command::Abort(txn), PaymentWait::Concluded(txn, decision));
@@ -135,7 +136,8 @@ impl PaymentShard {
         self.submit(Command::Commit(txn), PaymentWait::Concluded(txn, decision));
     }
 
-    /// The decision is applied, so every later leader knows it.
+    /// Finishes a transaction whose decision the payment shard has applied. This pod can forget the decision, since every later
+    /// leader finds it in the log.
     pub(super) fn concluded(
         &mut self,
         now: Time,
@@ -201,10 +203,11 @@ impl PaymentShard {
         self.inquire(now, None);
     }
 
-    /// Forgets the decisions that no leader will ask for any more: a newer leader has found them concluded, or has concluded them.
+    /// Forgets the decisions whose transactions are no longer prepared under a newer leader. No leader will ask for them again.
     pub(super) fn forget_settled_decisions(&mut self) {
         let (Some(blocking), group) = (&mut self.blocking, self.service.group_mut()) else { return };
-        // The records here have all votes of older ballots.
+        // Once a newer leader's first entry is applied, so are all votes of older ballots. A missing vote then means that its
+        // transaction has ended.
         while let Some(txn) = blocking.decisions.first().filter(|txn| txn.ballot < group.replica().lead())
             && group.state_mut().get(&prepared_key(txn)).is_none()
         {
@@ -218,7 +221,7 @@ impl PaymentShard {
         self.blocking.as_ref().is_some_and(|it| it.decisions.len() > 0 || coordinated(it.me))
     }
 
-    /// A decision in the pod's log, read back at a start.
+    /// Restores a decision from the pod's log at a start.
     pub fn recover_decision(&mut self, txn: TxnId) {
         self.blocking.iter_mut().for_each(|blocking| blocking.decisions.recover(txn));
     }

@@ -19,8 +19,8 @@ use std::{fmt, fs, io};
 use subtle::ConstantTimeEq;
 use tracing::{info, warn};
 
-/// The extensions of token files. Release 502ec2a reads only `.token` files, and refuses to start if one has an unknown right. So
-/// a token with a newer right gets `.token2`.
+/// The extensions of token files. Release 0.1.0 reads only `.token` files, and refuses to start if one has an unknown right. So
+/// a token with the newer right `view` is stored in a `.token2` file, which that release ignores.
 pub const EXTENSIONS: [&str; 2] = ["token", "token2"];
 const PREFIX: &str = "kassa_";
 const READ_EVERY: Duration = Duration::from_secs(1);
@@ -91,7 +91,8 @@ fn hash(token: &str) -> [u8; 32] {
     digest(&SHA256, token.as_bytes()).as_ref().try_into().expect("SHA-256 has 32 bytes")
 }
 
-/// Splits a hash into four words. A constant-time comparison costs one call per element, so words are faster than bytes.
+/// Splits a hash into four `u64` words. A constant-time comparison costs one call per element, so four words compare faster
+/// than 32 bytes.
 fn words(hash: &[u8; 32]) -> [u64; 4] {
     std::array::from_fn(|n| u64::from_le_bytes(hash.as_chunks().0[n]))
 }
@@ -115,7 +116,8 @@ impl Grants {
             let file = entry.path();
             let is_token = file.extension().is_some_and(|it| EXTENSIONS.iter().any(|known| it == *known));
             let Some(name) = file.file_stem().filter(|_| is_token) else { continue };
-            // The parser's message would quote the file, into which somebody may have pasted the token itself.
+            // Do not report the TOML parser's error. That error quotes the file, into which somebody may have pasted the token
+            // itself.
             let why = match fs::read_to_string(&file).map(|text| toml::from_str(&text)) {
                 Ok(Ok(grant)) => {
                     grants.by_name.insert(name.to_string_lossy().into_owned(), grant);

@@ -37,7 +37,8 @@ impl<A: Arguments, S: Send + Sync> FromRequestParts<S> for Args<A> {
     }
 }
 
-/// axum rejects only a parameter that is not UTF-8. Its message names the parameter.
+/// axum rejects a path parameter only if it is not UTF-8. axum's message names the parameter, and `_id` in that name tells an
+/// id from an amount.
 impl From<RawPathParamsRejection> for Problem {
     fn from(error: RawPathParamsRejection) -> Self {
         let detail = error.body_text();
@@ -159,7 +160,7 @@ count! {
     Quantity: 1, UNITS_MAX;
     /// Units in stock.
     Units: 0, UNITS_MAX;
-    /// How many entities a batch makes, or refers to.
+    /// A number of users, items or orders in a `batch_init` request.
     BatchSize: 1, BATCH_MAX;
 }
 

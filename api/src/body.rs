@@ -14,8 +14,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// How long a body may take to arrive. That is enough for [`BODY_READ_AWAY_BYTES_MAX`] at 5 Mbit/s.
 const BODY_WAIT: Duration = Duration::from_secs(30);
 
-/// A received body and its share of the memory budget. The share also covers the parsed form, so keep this value until the
-/// request is answered.
+/// A received body and its share of the pod's memory budget for bodies. Dropping this value frees the share. Keep the value
+/// until the request is answered, because the share also accounts for the parsed body.
 #[derive(Debug, Default)]
 pub struct Received {
     pub bytes: Vec<u8>,
@@ -23,7 +23,7 @@ pub struct Received {
 }
 
 impl Received {
-    /// Adds the next part, if the budget has room for it.
+    /// Appends a chunk of the body. Returns `None` if the memory budget has no room for the chunk.
     fn extend(mut self, budget: &Arc<Semaphore>, data: impl Buf) -> Option<Self> {
         let mut share = Arc::clone(budget).try_acquire_many_owned(data.remaining().try_into().ok()?).ok()?;
         self.share.take().into_iter().for_each(|before| share.merge(before));

@@ -1,8 +1,9 @@
-//! Many checkouts in one request. They share the cost of HTTP and nginx, and nothing else: each is a transaction of its own.
+//! Many checkouts in one request. This saves only HTTP overhead: each checkout is still a separate transaction.
 //!
-//! The answer is 200 only if every order is paid or refused. It cannot say "nothing was done" of a single order, since
-//! nginx may have sent the same request to another pod before. Only nginx knows that, and it reads only the status. The bulk
-//! routes of `/v1` follow the same rule.
+//! The answer is 200 only if every order is paid or refused. Otherwise the whole request gets an error status. The body never
+//! reports a single order as "not done", because nginx may already have sent the request to another pod, which may have paid
+//! that order. Only nginx knows of such an attempt, and nginx reads only the status. The bulk routes of `/v1` follow the same
+//! rule.
 
 use super::answers::CheckedOut;
 use super::outcome;
@@ -42,10 +43,11 @@ impl Checkouts {
     }
 }
 
-/// The outcomes of the operations of one request, if each is done or refused.
+/// Returns one result for each operation of a request, provided that every operation was done or refused.
 ///
 /// # Errors
-/// Otherwise 429 or 503 if none of them is done, else 504.
+/// 504 if an outcome is unknown, or if one operation was done while another could not run. 429 or 503 if an operation could not
+/// run and none was done.
 pub(super) fn settle(outcomes: Vec<Outcome>) -> Result<Vec<Result<Answer, Refusal>>, Problem> {
     let (mut results, mut not_done) = (Vec::with_capacity(outcomes.len()), None);
     for outcome in outcomes {

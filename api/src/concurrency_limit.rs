@@ -1,4 +1,5 @@
-//! Limits how many requests are served at a time. Each takes a slot, and the others wait in a queue.
+//! Limits how many requests are served at a time. A request needs one of a fixed number of slots, and waits in a queue while
+//! none is free.
 //!
 //! More concurrency than a pod can use only makes every request slower. A queued request has had no effect yet, so after a
 //! time-out it is refused, and its client can safely retry. A request with a slot may block, waiting for stock or for a leader.
@@ -29,7 +30,7 @@ pub struct ConcurrencyLimit {
     waiting: AtomicUsize,
 }
 
-/// Counts operations while they wait for their turn.
+/// Adds a number of operations to the count of queued operations, and subtracts them again when dropped.
 struct Waiting<'a>(&'a AtomicUsize, usize);
 
 impl<'a> Waiting<'a> {
@@ -70,7 +71,8 @@ impl ConcurrencyLimit {
         Some(hold(room, Some(slot), work()).await)
     }
 
-    /// Starts all of `works` or none. Each frees its slot when it ends, so a slow one holds only its own slot.
+    /// Runs all `works` concurrently. Returns `None`, without starting any, if the queue is full or the wait times out. Each
+    /// future frees its slot when it ends, without waiting for the others.
     pub async fn serve_all<F: Future>(
         &self,
         works: impl ExactSizeIterator<Item = F>,
@@ -82,7 +84,8 @@ impl ConcurrencyLimit {
         Some(all.await)
     }
 
-    /// Acquires room and slots for `count` operations. If `count` exceeds the number of slots, the operations share all slots.
+    /// Takes `count` permits of `room`, which limits queued and running operations together, and then waits for `count` slots.
+    /// If the pod has fewer slots than that, waits for all slots.
     async fn enter(&self, count: usize) -> Option<(SemaphorePermit<'_>, SemaphorePermit<'_>)> {
         let room = self.room.try_acquire_many(count.try_into().ok()?).ok()?;
         let permits = count.min(self.slots_max.max(1)).try_into().ok()?;

@@ -131,7 +131,7 @@ fn add_routes(shop: &mut Contract, kind: OpKind) {
         OpKind::Ledger => lists::ROUTES.into_iter().for_each(|(path, read, name)| shop.get_ledger(path, read, name)),
         OpKind::V1 => v1::Routes { router: &mut shop.routes, document: &mut shop.document }.add_all(),
 
-        // These are on the operators' port.
+        // These operations have no route for shops. The operators' port serves them.
         OpKind::Replace | OpKind::Scale | OpKind::Forget | OpKind::BackedUp => {}
     }
 }
@@ -145,7 +145,8 @@ pub fn document() -> OpenApi {
 /// Makes an operation from a path's parameters. As a trait object, it lets all routes share one compiled handler.
 type Parse = dyn Fn(&RawPathParams) -> Result<Op, Problem> + Sync;
 
-/// The table's closures capture nothing, so the leaked box takes no memory.
+/// Builds a route's parser, which reads the path's parameters and passes them to `op`. Leaking the box costs no memory, because
+/// no `op` captures any data.
 fn parser<A: Arguments>(op: impl Fn(A) -> Op + Sync + 'static) -> &'static Parse {
     Box::leak(Box::new(move |path: &RawPathParams| A::parse(&mut path.iter()).map(&op)))
 }

@@ -80,7 +80,8 @@ impl Document {
         }
     }
 
-    /// Adds the [`schemas`] of a body to the document, and returns a reference to the first.
+    /// Adds the schemas of a body's type and of its nested types to the document. The returned content refers to the body's own
+    /// schema, which comes first in `schemas`.
     fn content(&mut self, schemas: Schemas) -> Content {
         let reference = Ref::from_schema_name(&schemas[0].0);
         self.components.schemas.extend(schemas);
@@ -152,7 +153,8 @@ impl Operation<'_> {
         }
         let module = self.path.split('/').nth(1).unwrap_or_default();
         let mut name = self.path.replace(['{', '}'], "").replace('/', "_");
-        // Ids must be unique, and only a POST shares its path with an earlier operation.
+        // Operation ids must be unique, so the second operation on a path gets a suffix. Among the routes whose ids are derived
+        // from the path, the second is always a POST.
         if self.document.paths.get_path_item(&self.path).is_some() {
             name.push_str("_post");
         }
@@ -178,7 +180,8 @@ impl Operation<'_> {
 
 type Schemas = Vec<(String, RefOr<Schema>)>;
 
-/// The name and schema of `B`, followed by those of the types in `B`. Only this step is compiled for each type of body.
+/// Returns the name and schema of `B`, followed by those of the types nested in `B`. This is a separate function so that the
+/// larger functions that use the schemas need not be generic.
 #[inline(never)]
 fn schemas<B: ToSchema>() -> Schemas {
     let mut schemas = vec![(B::name().into_owned(), B::schema())];
@@ -186,7 +189,8 @@ fn schemas<B: ToSchema>() -> Schemas {
     schemas
 }
 
-/// The lines of an order. A derived schema closes a pair with `"items": false`, which generators of clients cannot read.
+/// The schema of an order's `[item id, quantity]` pairs. It is written by hand, because a derived tuple schema contains
+/// `"items": false`, which client generators cannot read.
 #[must_use]
 pub fn order_lines() -> Array {
     let item = Object::with_type(Type::String);

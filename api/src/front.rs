@@ -24,10 +24,12 @@ use std::sync::{Arc, LazyLock};
 /// The content security policy of `/docs`: the page loads nothing from other origins.
 const DOCS_POLICY: &str = "default-src 'self'; script-src 'unsafe-inline'; style-src 'unsafe-inline'";
 
-/// Only requests below this path are marked as [`Direct`], since a mark costs an allocation.
+/// The path prefix of the only route that rejects requests forwarded by nginx. The [`Direct`] marker costs an allocation, so
+/// only requests with this prefix can get the marker.
 pub const DIRECT_ONLY: &str = "/replace/";
 
-/// Marks a request that has not come through nginx, which gives each request an id.
+/// Marks a request that did not come through nginx. Such a request is recognized by the lack of a request id, which nginx
+/// always adds.
 #[derive(Clone, Copy, Debug)]
 pub struct Direct;
 
@@ -48,7 +50,8 @@ impl Front {
     #[must_use]
     pub fn with_routes(shop: Arc<Shop>, further: Router<Arc<Shop>>) -> Self {
         let contract = contract();
-        // `to_json` is compiled in utoipa. With axum's `Json`, this crate would compile the serializer of every OpenAPI type again.
+        // Use utoipa's `to_json` to save build time. With axum's `Json`, this crate would compile the serializer of every
+        // OpenAPI type again.
         let to_json = move || contract.document.finish().to_json().expect("the document has a JSON form");
         let json = Arc::new(LazyLock::new(move || Bytes::from(to_json())));
         let openapi = get(async move || ([(CONTENT_TYPE, "application/json")], Bytes::clone(&json)));
@@ -86,7 +89,7 @@ impl Front {
         if !body.is_end_stream() && checked.is_ok() {
             // Only authorized requests may use the memory budget for bodies.
             let budget = Some(&self.shop.bodies).filter(|_| is_known && head.uri.path().starts_with("/v1/"));
-            // Boxing keeps the outer future small. That future is moved several times, and the old routes have no body.
+            // Boxing keeps the future of `answer` small, and so cheap to move. Requests without a body do not pay for the box.
             let received = Box::pin(body::receive(&head, body, budget)).await;
             checked = received.map(|received| _ = head.extensions.insert(Arc::new(received)));
         }
@@ -129,7 +132,7 @@ pub fn unknown_path() -> Problem {
     Problem::new(Code::NoSuchPath, "this path does not exist: /docs lists all paths")
 }
 
-/// The router adds `Allow`.
+/// Answers a request whose path exists, but not with this method. axum's router adds the `Allow` header afterwards.
 async fn method_not_allowed(State(shop): State<Arc<Shop>>, method: Method) -> Response {
     if method == Method::OPTIONS {
         return StatusCode::NO_CONTENT.into_response();

@@ -31,8 +31,9 @@ impl<S: Send + Sync> FromRequestParts<S> for Key {
 }
 
 impl Key {
-    /// A key for each order of a request with many checkouts. It is the same as if the order were checked out alone, so a
-    /// client can repeat any part of the request. Only the first order has the request's own id, so a trace shows one checkout.
+    /// Derives a key for each order of a bulk checkout. An order gets the same operation id as if it were checked out alone, so
+    /// a client can safely repeat any subset of the orders. Only the first order keeps the request id, so the request's trace
+    /// shows only that checkout.
     ///
     /// # Errors
     /// If the request's key is wrong.
@@ -69,7 +70,8 @@ pub fn fresh() -> HeaderValue {
     HeaderValue::from_bytes(text.as_flattened()).expect("hex digits are visible ASCII")
 }
 
-/// The key for the answer: the client's key, or without one the request id. A missing or invalid value is replaced by a new key.
+/// Returns the idempotency key that the answer carries: the client's key, or the request id if the client sent no key. Returns
+/// a new random key if that value is missing or invalid.
 #[must_use]
 pub fn of_headers(headers: &HeaderMap) -> HeaderValue {
     let key = headers.get(&HEADER).or_else(|| headers.get(&ID_HEADER));

@@ -10,9 +10,10 @@ use std::sync::Arc;
 /// Returns the event loop's latest metrics, if the cluster has reached the `needed` level.
 ///
 /// # Errors
-/// 409 if this pod's disk is not marked with that level. Once the disk is marked, the answer is 503, because another pod may
-/// already be at the level. Otherwise one pod could apply a change and die, and a slower pod would tell nginx's retry that
-/// nothing had changed.
+/// If this pod knows only a lower level. An upgrade first records the new level on every pod's disk, and then raises the
+/// cluster's level. Until this pod's disk has the record, the error is 409. Afterwards the error is 503, because another pod
+/// may already be at the new level, and may have applied an earlier attempt of this request. A 409 would wrongly tell the
+/// client that nothing changed.
 pub fn check_level(handle: &Handle, needed: Level) -> Result<Arc<PodMetrics>, Problem> {
     let starting = || Problem::new(Code::Unavailable, "this pod is starting: try again soon");
     let (_, figures) = handle.board().newest().ok_or_else(starting)?;

@@ -72,8 +72,8 @@ pub const BODY_READ_AWAY_BYTES_MAX: u64 = 16 * 1024 * 1024;
 /// Limits on the resources that clients may use on one port.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Connections beyond this are told to come back later. Each takes a file descriptor and, while
-    /// it sends, a buffer of up to 32 KiB.
+    /// The most open connections. Requests on further connections get 429. Each connection takes a file descriptor, and a
+    /// buffer while its client sends.
     pub connections_max: usize,
     /// The most requests in progress. Further requests get 429.
     pub requests_in_flight_max: usize,
@@ -83,8 +83,9 @@ pub struct Limits {
     pub served_max: usize,
     /// How long a request may wait in the queue before it gets 429.
     pub queue_wait: Duration,
-    /// How long a connection may take to send the head of its next request, unless connections run short. nginx closes idle
-    /// connections sooner, after 60 s, so it never sends a request on a connection that the pod is closing.
+    /// How long a connection may take to send the head of its next request. At the connection limit, idle connections are
+    /// closed sooner. The default exceeds nginx's idle time-out of 60 s, so nginx never sends a request on a connection that
+    /// the pod is closing.
     pub idle_wait: Duration,
     /// How long requests in progress may take to finish when the pod stops.
     pub drain_wait: Duration,

@@ -1,7 +1,8 @@
 //! Starts the HTTP server of a port.
 //!
-//! Generic and async code is compiled in the crate that uses it, and the crates that start ports are hardly optimized. So every port
-//! starts here, with the same type of service. The accept loop and hyper's server are then compiled once, and optimized.
+//! Generic and async code is compiled in the crate that uses it. Release builds optimize this crate fully, but not the crates
+//! that open ports. So those crates call this module, which wraps every service in the one type `Port`. The accept loop and
+//! hyper's server are then compiled only here.
 
 use super::Limits;
 use super::front::Front;

@@ -22,7 +22,7 @@ macro_rules! codes {
         impl Code {
             pub const ALL: &[Self] = &[$(Self::$name),*];
 
-            /// The one place where a failure becomes a status.
+            /// The HTTP status for this error.
             #[must_use]
             pub const fn status(self) -> StatusCode {
                 match self { $(Self::$name => StatusCode::$status),* }
@@ -92,7 +92,7 @@ codes! {
 }
 
 impl Code {
-    /// Whether the same request may well succeed soon: the answer carries `Retry-After`.
+    /// Whether the error is temporary, so that a retry may soon succeed. The answer to such an error carries `Retry-After`.
     #[must_use]
     pub const fn is_passing(self) -> bool {
         matches!(self, Self::Overloaded | Self::Unavailable | Self::NotReady)
@@ -104,9 +104,11 @@ impl Code {
 pub struct Problem {
     pub code: Code,
     pub detail: Cow<'static, str>,
-    /// This field and the next two are explained in [`ProblemDetails`].
+    /// The id of the item that is out of stock or was not found.
     pub item: Option<Box<str>>,
+    /// For an item that is out of stock: the units that are held for unpaid orders, and may come back.
     pub held: Option<u64>,
+    /// For an invalid body: a JSON Pointer to the invalid value.
     pub pointer: Option<Box<str>>,
 }
 
@@ -171,7 +173,7 @@ impl IntoResponse for Problem {
             headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"kassa\""));
         }
         if matches!(self.code, Code::BadRequest | Code::BodyTooLarge | Code::RequestTimeout) {
-            // Part of the body may be unread, so the start of the next request cannot be found.
+            // Close the connection: part of the body may be unread, so the start of the next request cannot be found.
             headers.insert(CONNECTION, HeaderValue::from_static("close"));
         }
         response

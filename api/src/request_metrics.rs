@@ -47,8 +47,8 @@ pub struct Counts {
     pub durations: BTreeMap<&'static str, Histogram>,
     /// The number of rejected requests for each reason, in the order of [`Rejected`].
     pub rejected: [(&'static str, u64); 4],
-    /// The number of checkout and purchase requests, by status. `requests` cannot show this, because reading an order has the
-    /// same path as a purchase.
+    /// The number of checkout and purchase requests, by status. These cannot be derived from `requests`, where a purchase (PUT)
+    /// and a read of the order (GET) share one route label.
     pub sales: BTreeMap<u16, u64>,
     pub sale_durations: Histogram,
 }

@@ -26,8 +26,8 @@ use tokio::time::{Instant, timeout, timeout_at};
 /// How many connections are accepted beyond the limit. On these, health checks are answered and other requests get 429. Any
 /// further connections wait in the kernel's backlog.
 const CONNECTIONS_SPARE: usize = 64;
-/// The size of hyper's buffer for a request head. This is twice the allowed size, so that the answer to most oversized heads can
-/// still carry their idempotency key.
+/// The size of hyper's buffer for a request head: twice the largest allowed head. Most oversized heads are thus still parsed,
+/// and the error response can echo their idempotency key.
 const HEAD_BUFFER_BYTES: usize = 48 * 1024;
 /// The size of the kernel's send buffer. With the default of several megabytes, the pod would serve thousands of requests to a
 /// client that reads no answers.
@@ -192,7 +192,7 @@ async fn connection(
         }
     });
     let mut http = http1::Builder::new();
-    // A client may end its side of the connection once it has sent its request.
+    // `half_close` lets a client shut down its sending side after a request, and still receive the answer.
     http.max_buf_size(HEAD_BUFFER_BYTES).half_close(true).keep_alive(!full);
     let mut may_have_many_headers = false;
     let (stream, last) = loop {
@@ -217,8 +217,9 @@ async fn connection(
         }
         let parts = connection.into_parts();
         if parts.io.held_back == Some(431) && !may_have_many_headers {
-            // hyper parses up to 100 headers on the stack. A higher limit costs every request two allocations of 5 KiB (4 % of
-            // the processor time of a read), so it is raised only for a connection that needs it. The extra 32 are for proxies.
+            // The request may have had more than hyper's default of 100 headers, so parse it again with a higher limit. The
+            // higher limit is not used from the start, because it costs every request two allocations of 5 KiB (4 % of the
+            // processor time of a read). The extra 32 headers are for those that proxies add.
             may_have_many_headers = true;
             http.max_headers(HEADERS_MAX + 32);
             wire = Wire { unread: parts.read_buf, held_back: None, ..parts.io };
@@ -240,7 +241,7 @@ async fn close(mut stream: TcpStream, last: Option<Vec<u8>>) -> std::io::Result<
         timeout_at(deadline, stream.write_all(&last)).await??;
     }
     stream.shutdown().await?;
-    // On the heap, because an array would enlarge the task of every connection.
+    // The buffer is on the heap, because an array would enlarge the task of every connection.
     let mut scratch = vec![0; 16 * 1024];
     let mut bytes = 0_u64;
     while bytes <= BODY_READ_AWAY_BYTES_MAX {

@@ -1,4 +1,4 @@
-//! The shops' routes without a server, and a test that plays the event loop.
+//! Lets a test call the shops' routes without a socket, and supply the outcomes in place of the event loop.
 
 use super::access::Gate;
 use super::{Front, Limits, Shop};
@@ -37,7 +37,7 @@ impl Pod {
         Self { front: Front::new(shop), events }
     }
 
-    /// Sends a request to the routes; the event loop says that its outcome is `outcome`.
+    /// Sends a request to the routes. If the request reaches the event loop, its operation is answered with `outcome`.
     pub async fn ask(&self, method: &str, path: &str, outcome: Outcome) -> Told {
         let request = Request::builder().method(method).uri(path).header("host", "x");
         self.send(request.body(Body::empty()).expect("a request"), outcome).await

@@ -48,7 +48,7 @@ fn is_bad(took: Duration, status: u16) -> bool {
     took >= SLOW || is_failure(status)
 }
 
-/// Whether an answer says that kassa could not do what was asked.
+/// Whether the status reports overload or a failure of kassa, as opposed to a success or a refused request.
 #[must_use]
 pub const fn is_failure(status: u16) -> bool {
     matches!(status, 429 | 500..)

@@ -74,8 +74,8 @@ impl Write for Wire {
     }
 }
 
-/// Finds hyper's own error response in `written`, and returns its offset and status. Such a response comes last and has no body,
-/// so the last four bytes rule out almost every other write.
+/// Finds hyper's own error response in `written`, and returns its offset and status. Such a response comes last and has no
+/// body, so only a write that ends with an empty line needs to be searched.
 fn bare_answer(written: &[u8]) -> Option<(usize, u16)> {
     if !written.ends_with(b"\r\n\r\n") {
         return None;
@@ -85,7 +85,8 @@ fn bare_answer(written: &[u8]) -> Option<(usize, u16)> {
     let head = &written[start..];
     let status = std::str::from_utf8(head.get(9..12)?).ok()?.parse().ok()?;
     const TYPE: &[u8] = b"\r\ncontent-type:";
-    // Any other head is passed on: one of our answers without a body, or `100 Continue`.
+    // Only hyper's own errors have both an error status and no content type. Our answers without a body and `100 Continue` do
+    // not match.
     let is_bare = status >= 400 && !head.windows(TYPE.len()).any(|window| window == TYPE);
     is_bare.then_some((start, status))
 }

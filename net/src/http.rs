@@ -11,7 +11,7 @@ use std::time::{Duration, SystemTime};
 /// A longer `Retry-After` is taken for a mistake, and shortened to this.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(600);
 
-/// Begins an HTTP/1.1 client that keeps one idle connection.
+/// Returns the builder of an HTTP/1.1 client that keeps at most one idle connection per host.
 ///
 /// The client follows no redirect and uses no proxy, so a secret goes only to the server that the caller names. The client has no
 /// time-outs, and never repeats a request that it has begun to send. Both are the caller's decision.
@@ -42,7 +42,8 @@ pub async fn read_body(mut response: Response, bytes_max: usize) -> reqwest::Res
         }
         body.extend_from_slice(&chunk);
     }
-    // Another task returns the connection to the pool. A request that came before that task would open a second connection.
+    // Yield, so that the client's background task can return the connection to the pool. Otherwise the caller's next request
+    // would open a second connection.
     tokio::task::yield_now().await;
     Ok(Some(body))
 }

@@ -23,14 +23,15 @@ use tracing::info;
 /// How many connections the kernel queues until they are accepted. If the queue is full, a client tries again only after a
 /// second. This is Linux's default limit.
 const BACKLOG: u32 = 4_096;
-/// The head start of one address before the next is tried too: the least that RFC 8305 recommends.
+/// How long a connection attempt runs before the next address is tried in parallel. This is the minimum that RFC 8305
+/// recommends.
 const ATTEMPT_DELAY: Duration = Duration::from_millis(100);
 
 /// Listens on `address`. `[::]` means all addresses of the machine, IPv4 as well as IPv6, whatever the system's default is. On a
 /// machine without IPv6, `[::]` means all IPv4 addresses.
 ///
 /// # Errors
-/// If the address is taken, or is not of this machine.
+/// If the address is in use, or does not belong to this machine.
 pub fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     listen_with(address, if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() })
 }
@@ -45,7 +46,8 @@ fn listen_with(address: SocketAddr, socket: io::Result<TcpSocket>) -> io::Result
         bind(socket, address)
     });
     match dual_stack {
-        // Kernels and sandboxes have many ways to say that there is no IPv6. Any other error recurs with IPv4.
+        // Kernels and sandboxes report missing IPv6 with many different errors, so fall back to IPv4 unless the port is taken.
+        // An error with another cause occurs again there, and is returned.
         Err(error) if error.kind() != ErrorKind::AddrInUse => {
             let listener = bind(TcpSocket::new_v4()?, (Ipv4Addr::UNSPECIFIED, address.port()).into())?;
             info!("{address} takes only IPv4, since IPv6 is not available here: {error}");
@@ -61,19 +63,19 @@ fn bind(socket: TcpSocket, address: SocketAddr) -> io::Result<TcpListener> {
     socket.listen(BACKLOG)
 }
 
-/// Looks up `HOST:PORT` and connects to the address that accepts first. Each address has `within` to do so.
+/// Resolves `HOST:PORT`, and connects to the address that accepts first. `within` is the time-out for each address.
 ///
 /// # Errors
-/// If the name is unknown. If no address accepts, the error of the one that failed last.
+/// If the name cannot be resolved, or no address accepts. In the second case, the error is from the attempt that failed last.
 pub async fn connect(address: &str, within: Duration) -> io::Result<TcpStream> {
     connect_to_any(lookup_host(address).await?.collect(), within).await
 }
 
-/// Happy Eyeballs (RFC 8305): attempts overlap, and the families take turns, so that addresses where nobody answers cost
-/// little time.
+/// Connects to the address that accepts first, using Happy Eyeballs (RFC 8305). The attempts overlap and alternate between IPv6
+/// and IPv4, so an address that does not answer costs little time.
 ///
 /// # Errors
-/// As [`connect`].
+/// If no address accepts in time. The error is from the attempt that failed last.
 pub async fn connect_to_any(addresses: Vec<SocketAddr>, within: Duration) -> io::Result<TcpStream> {
     let attempt = async |address: SocketAddr| {
         let connected = timeout(within, TcpStream::connect(address)).await;
@@ -93,7 +95,8 @@ pub async fn connect_to_any(addresses: Vec<SocketAddr>, within: Duration) -> io:
     }
 }
 
-/// Keeps the resolver's order within each family, and begins with the family that the resolver prefers.
+/// Reorders the addresses so that IPv6 and IPv4 take turns. The first address stays first, and the addresses of each IP version
+/// keep their order.
 fn alternate_families(addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
     let mut counts = [0_usize; 2];
     let mut ranked = Vec::new();

@@ -1,7 +1,9 @@
-//! Which servers kassa trusts when it connects with TLS: S3, the feed and the receiver of webhooks, and the API of Kubernetes.
+//! Decides which TLS servers kassa trusts. This applies to S3, the Kubernetes API, and both servers that `kassa webhooks`
+//! calls.
 //!
-//! A user names certificates in a file. Each counts as a CA, and also as the certificate of a server that shows exactly that one. The
-//! second rule is for `openssl req -x509`, whose certificates say `CA:TRUE` and may have no `subjectAltName`. rustls refuses both.
+//! A user lists trusted certificates in a file. A server is accepted if its certificate is signed by a listed one, or is itself
+//! listed. The second rule is for self-signed certificates from `openssl req -x509`. rustls alone would refuse those, because
+//! they say `CA:TRUE` and may have no `subjectAltName`.
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
@@ -27,7 +29,7 @@ impl Trust {
         Self { roots: webpki_roots::TLS_SERVER_ROOTS.iter().cloned().collect(), named: Vec::new() }
     }
 
-    /// The certificates in `pem` alone. `None` if it has none, or one that cannot be read.
+    /// Trusts only the certificates in `pem`. Returns `None` if `pem` has no certificate, or a malformed one.
     pub fn only(pem: &[u8]) -> Option<Self> {
         let named: Vec<_> = CertificateDer::pem_slice_iter(pem).collect::<Result<_, _>>().ok()?;
         let mut roots = RootCertStore::empty();
@@ -40,8 +42,8 @@ impl Trust {
         self
     }
 
-    /// A configuration with TLS 1.2 and all ciphers. Links between pods allow less, but other servers may be old, or in FIPS
-    /// mode.
+    /// Builds a client configuration that allows TLS 1.2 and 1.3, with all default ciphers. This is more lenient than the links
+    /// between pods, because outside servers may be old, or in FIPS mode.
     pub fn client_config(self) -> ClientConfig {
         ClientConfig::builder_with_provider(provider().into())
             .with_safe_default_protocol_versions()
@@ -114,7 +116,8 @@ impl ServerCertVerifier for Verifier {
     ) -> Result<ServerCertVerified, Error> {
         let is_named = self.named.iter().any(|named| named[..] == certificate[..]);
         match self.usual.verify_server_cert(certificate, intermediates, host, ocsp_response, now) {
-            // The certificate has not expired, since webpki checks the dates before it can report either of these errors.
+            // A certificate that the user listed may say `CA:TRUE` or lack a `subjectAltName`. Only the host remains to be
+            // checked, because webpki checks the dates before it reports either error.
             Err(Error::InvalidCertificate(why))
                 if is_named
                     && (is_of_a_ca(&why)
@@ -149,7 +152,8 @@ impl ServerCertVerifier for Verifier {
     }
 }
 
-/// A certificate without a `subjectAltName` is for the host in its common name.
+/// Checks that the certificate is valid for `host`. Without a `subjectAltName`, the certificate's common name must match
+/// instead.
 fn verify_host(certificate: &CertificateDer<'_>, host: &ServerName<'_>) -> Result<(), Error> {
     match verify_server_name(&ParsedCertificate::try_from(certificate)?, host) {
         Err(Error::InvalidCertificate(CertificateError::NotValidForNameContext { presented, .. }))
@@ -163,7 +167,8 @@ fn verify_host(certificate: &CertificateDer<'_>, host: &ServerName<'_>) -> Resul
 
 fn has_common_name(certificate: &CertificateDer<'_>, host: &str) -> bool {
     let Ok(certificate) = webpki::EndEntityCert::try_from(certificate) else { return false };
-    // The identifier is followed by the kind of string, its length, and the string.
+    // In DER, the `COMMON_NAME` identifier is followed by one byte for the string's type, one byte for its length, and the name
+    // itself.
     certificate.subject().windows(COMMON_NAME.len() + 2 + host.len()).any(|attribute| {
         matches!(attribute.strip_prefix(&COMMON_NAME), Some([_, length, name @ ..])
             if usize::from(*length) == host.len() && name.eq_ignore_ascii_case(host.as_bytes()))
@@ -175,7 +180,7 @@ mod tests {
     use super::*;
     use rcgen::{BasicConstraints, Certificate, CertificateParams, DnType, IsCa, KeyPair, date_time_ymd};
 
-    /// As `openssl req -x509 -subj /CN=shop.example` makes it.
+    /// Makes a self-signed certificate like that of `openssl req -x509 -subj /CN=shop.example`.
     fn self_signed(alternative_names: &[&str], last_year: i32) -> Certificate {
         let names: Vec<String> = alternative_names.iter().map(|&name| name.to_owned()).collect();
         let mut params = CertificateParams::new(names).unwrap();
@@ -185,7 +190,7 @@ mod tests {
         params.self_signed(&KeyPair::generate().unwrap()).unwrap()
     }
 
-    /// The advice, if the certificate is refused.
+    /// Verifies the server certificate `shown` while only `named` is trusted. The error is the advice that a user would see.
     fn verify(named: &Certificate, shown: &Certificate, host: &str) -> Result<(), String> {
         let verifier = Trust::only(named.pem().as_bytes()).unwrap().verifier();
         let host = ServerName::try_from(host).unwrap();

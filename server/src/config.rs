@@ -59,7 +59,8 @@ impl Setting {
 
 /// Environment variables that kassa reads but that are not configuration keys.
 const NOT_KEYS: [&str; 5] = ["KASSA_CONFIG", "KASSA_TOKEN", "KASSA_LOG", "KASSA_FAILPOINT", "KASSA_URLS"];
-/// Kubernetes sets variables with these in their names, for each service whose name begins with `kassa`.
+/// Parts of the names of variables that Kubernetes sets for each service, such as `KASSA_SERVICE_HOST`. Such variables cause no
+/// warning about an unknown key.
 const OF_SERVICES: [&str; 3] = ["_SERVICE_HOST", "_SERVICE_PORT", "_PORT_"];
 
 /// The name of a key's environment variable.
@@ -109,14 +110,15 @@ impl Environment {
     }
 }
 
-/// The current key whose name is most like `name`. A key in the wrong section, or in none, is found by its last part.
+/// Finds the key most similar to `name`, to suggest it in a message. The parts after the last dot are compared too, to catch a
+/// key in the wrong section. Retired keys are never suggested.
 fn nearest_key(name: &str) -> String {
     let last_part = |name: &str| name.rsplit('.').next().unwrap_or_default().to_lowercase();
     let whole = |name: &str| name.replace('.', "_").to_lowercase();
     let likeness = |key: &str| {
         let by_whole = strsim::normalized_damerau_levenshtein(&whole(name), &whole(key));
         let by_last_part = strsim::normalized_damerau_levenshtein(&last_part(name), &last_part(key));
-        // The right name under the wrong heading is the likeliest mistake.
+        // A correct name in the wrong section is the likeliest mistake, so that match gets a bonus.
         let is_misplaced = last_part(name) == last_part(key);
         (by_whole + by_last_part).max(2.0 * by_whole) + f64::from(is_misplaced)
     };
@@ -243,12 +245,12 @@ impl Config {
         self.peers.keys().copied().take(self.pods).collect_tree()
     }
 
-    /// Every current or possible future pod, with its fabric address.
+    /// Every current or possible future pod, with the address at which other pods connect to it.
     pub fn addresses(&self) -> impl Iterator<Item = (PodId, &String)> {
         self.peers.iter().chain(&self.further_peers).map(|(&pod, address)| (pod, address))
     }
 
-    /// The names that the operators' port answers to.
+    /// The host names that the operators' port accepts in the `Host` header: those of all pods, and those in `api.hosts`.
     #[must_use]
     pub fn hosts(&self) -> Vec<String> {
         let of_peers = self.addresses().filter_map(|(_, address)| Some(address.rsplit_once(':')?.0));
@@ -318,7 +320,8 @@ impl Config {
         self.check_access(refuse)
     }
 
-    /// Rejects a port beyond loopback that lacks TLS or tokens.
+    /// Checks that each port that other machines can reach is protected: links between pods by TLS, and HTTP by tokens unless
+    /// `api.open` is set.
     fn check_access(&self, refuse: impl Fn(&str, String) -> Result<(), Failure>) -> Result<(), Failure> {
         let tls = [("tls.ca", &self.tls_ca), ("tls.cert", &self.tls_cert), ("tls.key", &self.tls_key)];
         let (set, missing): (Vec<_>, Vec<_>) = tls.into_iter().partition(|(_, file)| file.is_some());
@@ -352,7 +355,8 @@ impl Config {
 /// Validates one value, regardless of other keys. Returns the error message, if any.
 fn wrong(setting: &Setting) -> Option<String> {
     let error = Config::try_parse_from([setting.as_flag()]).err()?;
-    // An error without a source only says that other required keys are missing.
+    // clap attaches a value parser's error as the source. An error without a source only says that other required keys are
+    // missing, and is ignored.
     error.source().map(ToString::to_string)
 }
 

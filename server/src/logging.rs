@@ -8,7 +8,7 @@ use kassa_contract::fail;
 use std::io::IsTerminal;
 use tracing_subscriber::EnvFilter;
 
-/// The released path and the current path of each module that logs. A row also covers the submodules.
+/// For each module that logs: its path up to release 0.2.0, and its current path. A row also covers the submodules.
 const MOVED: &[(&str, &str)] = &[
     ("kassa::api", "kassa_api"),
     ("kassa::cli::faults", "kassa_server::faults"),
@@ -22,8 +22,8 @@ const MOVED: &[(&str, &str)] = &[
     ("kassa::runtime::news", "kassa_runtime::event_log"),
 ];
 
-/// The default filter. The storage engine logs only errors, which explain why a background write failed. kassa reports a failed
-/// compaction itself.
+/// The default filter. From the storage engine (`fjall`, `lsm_tree`) only errors pass, since they explain why a background
+/// write failed. The engine's compaction log is off, because kassa reports a failed compaction itself.
 const LOG_DEFAULT: &str = "info,fjall=error,lsm_tree=error,lsm_tree::compaction=off";
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -40,7 +40,7 @@ pub fn start(format: LogFormat) -> anyhow::Result<()> {
     let wanted = std::env::var("KASSA_LOG").unwrap_or_else(|_| LOG_DEFAULT.to_owned());
     let filter = EnvFilter::try_new(translate(&wanted))
         .map_err(|error| fail::usage(format!("KASSA_LOG={wanted}: {error}; try info,kassa::fabric=debug")))?;
-    // The HTTP client's own lines may quote a URL, and the URL of a webhook may hold secrets.
+    // Silence the HTTP client: its log lines may quote a URL, and the URL of a webhook may hold secrets.
     let filter =
         filter.add_directive("reqwest=off".parse()?).add_directive("hyper_util::client=off".parse()?);
     let ansi = std::io::stderr().is_terminal();
@@ -57,7 +57,8 @@ pub fn start(format: LogFormat) -> anyhow::Result<()> {
     started.map_err(|error| anyhow::anyhow!("the log cannot be started: {error}"))
 }
 
-/// Adds directives with current paths for each directive of `filter` that has a released path.
+/// For each directive in `filter` with an old module path such as `kassa::fabric`, adds the same directive with the current
+/// path, such as `kassa_fabric`.
 fn translate(filter: &str) -> String {
     let released = filter.split(',').filter(|directive| directive.starts_with("kassa:"));
     let mut released: Vec<_> =
@@ -67,7 +68,8 @@ fn translate(filter: &str) -> String {
     let mut added = String::new();
     for (target, rest) in released {
         for (old, new) in MOVED {
-            // A target is a prefix: it may select something within the module, or the whole module among others.
+            // Targets match by prefix. So a row applies if the target starts with `old` (a submodule), or if `old` starts with
+            // the target (a parent module).
             if let Some(within) = target.strip_prefix(old).or(old.starts_with(target).then_some("")) {
                 added.extend([new, within, rest, ","]);
             }
@@ -80,7 +82,7 @@ fn translate(filter: &str) -> String {
 mod tests {
     use super::*;
 
-    /// The targets whose debug lines pass `filter`, of a sample with one for each row of [`MOVED`].
+    /// Returns the sample targets whose debug lines pass `filter`. The samples cover every row of [`MOVED`].
     fn passing(filter: &str) -> Vec<&'static str> {
         macro_rules! enabled {
             ($($target:literal),*) => {

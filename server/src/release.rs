@@ -1,4 +1,4 @@
-//! Which release wrote a pod's directory. Nothing here writes, so a directory that is refused stays as it is.
+//! Detects which release wrote a pod's directory. These checks only read, so a refused directory stays unchanged.
 
 use kassa_fabric::identity::{Identity, IdentityError};
 use kassa_node::log::Logged;
@@ -37,10 +37,10 @@ pub fn require_current(pod: &Path) -> Result<(), OtherRelease> {
     }
 }
 
-/// Like [`require_current`], and also checks the version of the log's newest record.
+/// Checks the versions of the identity file, of each store, and of the log's newest record.
 ///
 /// # Errors
-/// As [`require_current`].
+/// If another release wrote the directory.
 pub fn require_current_with_log(pod: &Path) -> Result<(), OtherRelease> {
     require_current(pod)?;
     let Some((position, record)) = Log::check(&pod.join(JOURNAL)).ok().and_then(|report| report.last) else {

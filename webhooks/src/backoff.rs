@@ -14,7 +14,8 @@ impl Backoff {
         Self { next: first.min(max), max }
     }
 
-    /// The jitter keeps the parts from returning all at once. A server's `Retry-After` can only lengthen the pause.
+    /// Returns the pause before the next attempt, which is at least the server's `retry_after`. Random jitter keeps concurrent
+    /// requests from all being retried at once.
     pub fn next_pause(&mut self, retry_after: Option<Duration>) -> Duration {
         let pause = self.next.mul_f64(rand::random_range(0.5..=1.0));
         self.next = (self.next * 2).min(self.max);

@@ -1,4 +1,5 @@
-//! Requests to the feed or to the receiver: the URL, the trusted certificates, and errors that quote no secret.
+//! The HTTP client that reads kassa's event feed and posts to the webhook receiver. Its errors never quote the secret parts of
+//! a URL.
 
 use anyhow::anyhow;
 use base64::Engine;
@@ -27,15 +28,16 @@ pub struct Endpoint {
 }
 
 impl Endpoint {
-    /// User info becomes Basic authentication. An error does not quote the URL.
+    /// Parses a URL. A `user:password@` part becomes Basic authentication. Errors do not quote the URL, which may hold secrets.
     pub fn parse(text: &str) -> Result<Self, &'static str> {
         const NO_URL: &str = "is not an http or https URL, such as https://shop.example/hooks";
-        // `Uri` refuses many mistakes that `Url` would repair by guessing.
+        // Parse with hyper's `Uri` first, because reqwest's `Url` would silently repair many mistakes by guessing.
         let url: Uri = text.trim().parse().map_err(|_| NO_URL)?;
         let (Some(scheme @ ("http" | "https")), Some(authority)) = (url.scheme_str(), url.authority()) else {
             return Err(NO_URL);
         };
-        // A slash or a question mark in a password ends the authority, and the user name would be taken for the host.
+        // Refuse an `@` after the host. It may come from a password with a `/` or `?`, which makes the parser take the user
+        // name for the host.
         if text.matches('@').count() != authority.as_str().matches('@').count() {
             return Err("has an @ after the host: write it as %40, and percent-encode a user and a password");
         }
@@ -87,7 +89,7 @@ pub struct Answer {
 #[derive(Debug)]
 pub struct Retry {
     pub why: String,
-    /// What the server's `Retry-After` asks for.
+    /// The pause that the server asked for in its `Retry-After` header.
     pub after: Option<Duration>,
 }
 
@@ -111,7 +113,7 @@ impl<'a> Client<'a> {
     pub fn new(endpoint: &'a Endpoint, timeout: Duration, body_bytes_max: usize) -> Self {
         let http = http::builder(endpoint.tls.clone())
             .user_agent(concat!("kassa/", env!("CARGO_PKG_VERSION")))
-            // The addresses of a name share this time, so a dead address does not hide the others.
+            // This time-out is divided among the host's IP addresses, so one dead address leaves time to try the others.
             .connect_timeout(timeout)
             .build()
             .expect("the settings are valid");
@@ -127,8 +129,8 @@ impl<'a> Client<'a> {
             .fold(request, |request, value| request.header(AUTHORIZATION, value))
     }
 
-    /// Sends the request and reads the answer. If a kept connection fails, the request is sent again, so it may reach the server
-    /// twice.
+    /// Sends the request and reads the answer. If a reused connection fails, the request is sent again, and so may reach the
+    /// server twice.
     pub async fn send(&mut self, request: RequestBuilder) -> anyhow::Result<Answer> {
         let deadline = Instant::now() + self.timeout;
         let sent = timeout_at(deadline, self.send_on_any_connection(request)).await;
@@ -145,7 +147,8 @@ impl<'a> Client<'a> {
     }
 
     async fn send_on_any_connection(&mut self, request: RequestBuilder) -> reqwest::Result<Response> {
-        // A server may close an idle connection at any moment, and that is no failure.
+        // A server may close an idle connection at any moment. So if the request fails on a reused connection, send it once
+        // more.
         if std::mem::take(&mut self.has_idle_connection)
             && let Some(copy) = request.try_clone()
             && let Ok(response) = copy.send().await
@@ -160,7 +163,7 @@ impl<'a> Client<'a> {
 fn explain(error: reqwest::Error) -> anyhow::Error {
     let error = error.without_url();
     let cause = http::cause(&error);
-    // The TLS connector wraps the IO error of a handshake in a second IO error.
+    // A failed TLS handshake is recognized as an IO error wrapped in a second IO error.
     let wrapped = cause.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
     if !error.is_connect() {
         anyhow!("{cause}")

@@ -1,4 +1,5 @@
-//! The configuration file. An error names file, line and key. It quotes no URL and no secret, not even one under the wrong key.
+//! Reads the configuration file of `kassa webhooks`. Errors name the file, line and key. They never quote a URL or a secret,
+//! even one that was put under the wrong key.
 
 use super::backoff::Backoff;
 use super::client::Endpoint;
@@ -42,12 +43,13 @@ pub struct Config {
     pub state: PathBuf,
     pub metrics: Option<SocketAddr>,
     pub feed: Endpoint,
-    /// Where a first run begins.
+    /// The position in the feed at which delivery begins, if no cursors are saved yet.
     pub from: Position,
     pub types: Filter,
-    /// The events in one page. After a crash, each part delivers at most one page again.
+    /// The most events in one page of the feed. The cursor is saved after each page, so after a crash each reader of the feed
+    /// repeats at most one page.
     pub page_size: usize,
-    /// The pause of a part that has nothing to deliver.
+    /// How long to wait before the feed is read again, when it has no new events.
     pub poll: Duration,
     pub receiver: Endpoint,
     pub content_type: &'static str,
@@ -148,7 +150,7 @@ impl<'a> File<'a> {
         std::fs::read_to_string(&path).map_err(|error| format!("{} cannot be read: {error}", path.display()))
     }
 
-    /// Paths are relative to this file, so that a start from another directory finds the same cursors.
+    /// Resolves a path relative to the configuration file, so that the working directory does not affect which files are used.
     fn resolve(&self, name: &str) -> Result<PathBuf, &'static str> {
         Ok(self.path.parent().unwrap_or(Path::new("")).join(path(name)?))
     }
@@ -193,7 +195,7 @@ fn variable(name: &str) -> Result<String, String> {
             "is not the name of a variable: put the value into a variable, and name that here".to_owned()
         );
     }
-    // The error of `var` would quote the value.
+    // Discard the error of `var`, because it may quote the variable's secret value.
     std::env::var(name).map_err(|_| format!("the variable {name} is not set, or is not UTF-8"))
 }
 
@@ -209,7 +211,7 @@ fn start(text: &str) -> Result<Position, &'static str> {
     }
     let time: Timestamp =
         text.parse().map_err(|_| "is not \"start\", \"now\" or a time such as \"2026-03-01T09:30:00Z\"")?;
-    // The feed takes a future time for "now", which moves with each restart.
+    // Refuse a future time. The feed would treat that time as "now", so each restart could begin at a later point.
     if time > Timestamp::now() {
         return Err("is in the future: write a past time, or \"now\"");
     }

@@ -1,4 +1,4 @@
-//! The state directory: a lock, and one file with the position of each part.
+//! The state directory. It holds a lock, and one file that records how far each part of the feed has been delivered.
 //!
 //! The file is written at the first start, and is only ever replaced whole. So a crash leaves an old or a new version, and a
 //! missing file can only mean a first run.
@@ -18,8 +18,8 @@ const FILE: &str = "cursors.json";
 const NEW_FILE: &str = "cursors.json.new";
 const LOCK_FILE: &str = "lock";
 
-/// Where a part continues reading: the value of the query parameter `from` or `cursor`. Later releases must be able to read this
-/// format.
+/// The position at which reading continues in one part of the feed, sent as the query parameter `from` or `cursor`. Positions
+/// are saved on disk, so later releases must be able to read this format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Position {
@@ -41,7 +41,8 @@ pub struct Cursors {
 }
 
 impl Cursors {
-    /// Locks the directory until the process ends. On a first run all parts begin at `start`.
+    /// Locks the directory until the process ends, and loads the saved positions. On a first run, all parts of the feed begin
+    /// at `start`.
     pub fn open(directory: &Path, start: &Position) -> anyhow::Result<Self> {
         let shown = directory.display();
         let unusable = || format!("the state directory {shown} cannot be used");
@@ -64,7 +65,7 @@ impl Cursors {
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 info!("{shown} has no cursors yet, so delivery begins at `feed.from`");
                 let positions = std::array::from_fn(|_| start.clone());
-                // The directory itself may be new, and must survive a loss of power too.
+                // Sync the parent too, because the state directory itself may be new, and must survive a loss of power.
                 let written = write(directory, &positions).and_then(|()| sync(&directory.join("..")));
                 written.with_context(unusable)?;
                 positions
@@ -82,7 +83,7 @@ impl Cursors {
         self.positions.lock()[part].clone()
     }
 
-    /// Returns when the position is on the disk.
+    /// Saves the position of one part of the feed, and waits until it is synced to the disk.
     pub async fn save(&self, part: usize, position: Position) -> anyhow::Result<()> {
         let cursors = self.clone();
         let saved = tokio::task::spawn_blocking(move || {
@@ -94,7 +95,7 @@ impl Cursors {
     }
 }
 
-/// Advice for an operator whose cursors are of no use.
+/// Tells an operator how to start over when the saved cursors are damaged or refused.
 pub fn how_to_reset(directory: &Path) -> String {
     format!(
         "if `feed.url` is right, set `feed.from` to a time before the last event that the receiver has, and delete {} or \

@@ -1,4 +1,4 @@
-//! Reads pages of one part of `GET /v1/events`.
+//! Reads pages of events from `GET /v1/events`. Each reader covers one part of the feed, which is a fixed subset of the shards.
 
 use super::PARTS;
 use super::client::{Answer, Client, Endpoint, Retry};
@@ -11,9 +11,10 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use std::time::Duration;
 
-/// Longer than a pod waits for a shard that has no leader.
+/// The time-out of one request to the feed. A pod gives up on a leaderless shard sooner, so the pod's answer still arrives in
+/// time.
 const TIMEOUT: Duration = Duration::from_secs(15);
-/// Several times the largest page.
+/// The longest response body that is read. The largest page of events is several times smaller.
 const PAGE_BYTES_MAX: usize = 8 << 20;
 /// The most characters of an error's detail that are logged.
 const DETAIL_CHARS_MAX: usize = 300;
@@ -23,7 +24,7 @@ pub struct Page {
     /// The position after the last event.
     pub next: Position,
     pub has_more: bool,
-    /// Whether events that were asked for are trimmed.
+    /// Whether some requested events are missing, because old entries were deleted from the ledger.
     pub truncated: bool,
 }
 
@@ -93,7 +94,8 @@ fn parse_page(body: &[u8]) -> Option<Page> {
     let list: List = serde_json::from_slice(body).ok()?;
     let events = list.data.iter().map(|json| {
         let event: Event = serde_json::from_str(json.get()).ok()?;
-        // The id goes into a header, and a full stop in it would make the signed content ambiguous.
+        // Accept only ids of visible ASCII without a dot. The id is sent in a header, and a dot would make the signed text
+        // `ID.TIMESTAMP.BODY` ambiguous.
         let is_plain = event.id.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'.');
         is_plain.then(|| Event { json: Bytes::copy_from_slice(json.get().as_bytes()), ..event })
     });
@@ -114,7 +116,7 @@ fn refusal(answer: &Answer) -> Error {
     match (status.as_u16(), problem["code"].as_str()) {
         (410, _) | (_, Some("bad_cursor")) => Error::CursorRefused(status.to_string()),
         (_, Some("not_supported")) => Error::NoFeed(format!("{status}{detail}")),
-        // A new token takes a while to reach the pods.
+        // Retry even if the token is refused, because a new token takes a while to reach the pods.
         (401 | 403, _) => {
             let why = format!("the answer is {status} (set KASSA_TOKEN to a token with the right `view`)");
             Error::Transient(Retry { why, after })

@@ -1,10 +1,10 @@
 //! `kassa webhooks`: reads the feed, and posts each event to a receiver, signed as Standard Webhooks 1.0.0 says.
 //!
-//! The feed is read in [`PARTS`] parts. An account belongs to one part, and a part has one request in flight, so an account's
-//! events arrive in order. A part saves its cursor only after the receiver has accepted every event before it. So delivery is at
-//! least once.
+//! The feed is split by shard into [`PARTS`] parts, which are delivered concurrently. All events of an item or a customer are
+//! in one part, and a part sends one event at a time, so those events arrive in order. A part saves its cursor only after the
+//! receiver has accepted all earlier events, so each event is delivered at least once.
 //!
-//! One rule deviates from the specification: no answer of the receiver, not even 410, makes a part give up an event.
+//! One rule deviates from the specification: an event is retried until the receiver accepts it, even after a 410 Gone.
 //!
 //! # Layout
 //! | file | job |
@@ -44,7 +44,8 @@ use tracing::{info, warn};
 const PARTS: usize = 8;
 /// How long deliveries may go on after TERM. Container runtimes kill a process ten seconds or more after that signal.
 const STOP_GRACE: Duration = Duration::from_secs(5);
-/// How long the exit waits for blocking work. A name lookup may hang, and an interrupted save does no harm.
+/// How long the exit waits for blocking tasks. The wait is limited because a DNS lookup may hang. Interrupting a save of the
+/// cursors is safe.
 const EXIT_WAIT: Duration = Duration::from_secs(1);
 
 #[derive(Args, Debug)]

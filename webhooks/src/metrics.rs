@@ -25,8 +25,8 @@ pub struct PartMetrics {
     pub skipped: u64,
     pub receiver_failures: u64,
     pub feed_failures: u64,
-    /// All older events are delivered, as far as the part knows. The lag is computed from this time at each scrape, so it grows
-    /// whatever holds the part up.
+    /// As far as is known, this part of the feed has delivered all events before this time. Each scrape reports the time since
+    /// then as the lag, so the lag keeps growing while delivery is stuck for any reason.
     pub complete_until: Timestamp,
 }
 
@@ -43,7 +43,7 @@ impl Metrics {
         &self.0[index]
     }
 
-    /// Starts a task on the current runtime.
+    /// Serves `/metrics` and `/healthz` on `address`, in a task on the current runtime.
     pub fn serve(&self, address: SocketAddr) -> anyhow::Result<()> {
         let listener = kassa_net::listen(address)
             .with_context(|| format!("cannot listen on {address}, so `metrics` needs another address"))?;

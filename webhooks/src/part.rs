@@ -15,7 +15,8 @@ use std::time::Duration;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
-/// Reading the feed is cheap, so delivery should resume soon after an outage of the cluster.
+/// The longest pause between failed reads of the feed. Reads are cheap, and a short pause lets delivery resume soon after an
+/// outage of the cluster.
 const FEED_PAUSE_MAX: Duration = Duration::from_secs(10);
 
 pub struct Part<'a> {
@@ -42,8 +43,9 @@ impl<'a> Part<'a> {
         Self { index, config, cursors, metrics, stop, feed, receiver, position: cursors.get(index) }
     }
 
-    /// Replaces `from=now` by a cursor before anything is sent. Otherwise a restart would begin at a later "now", and skip events.
-    /// An event on that first page happened before the part began, and is not delivered.
+    /// Replaces the position `from=now` by a saved cursor before anything is sent. Otherwise a restart would begin at a later
+    /// "now", and skip events. One page is read only to get the cursor. An event on that page predates the start, and is not
+    /// delivered.
     pub async fn fix_start(&mut self) -> anyhow::Result<()> {
         if self.position == Position::now()
             && let Some(page) = self.read(1).await?
@@ -53,7 +55,7 @@ impl<'a> Part<'a> {
         Ok(())
     }
 
-    /// Returns when a stop is requested.
+    /// Reads pages and delivers their events, until a stop is requested.
     pub async fn run(&mut self) -> anyhow::Result<()> {
         while let Some(page) = self.read(self.config.page_size).await? {
             let read_at = Timestamp::now();
@@ -65,7 +67,8 @@ impl<'a> Part<'a> {
                     return Ok(());
                 }
             }
-            // A shard that does not answer keeps `has_more` true, and leaves the cursor where it is.
+            // Also pause if the cursor has not moved. While a shard does not answer, `has_more` stays true, and this loop would
+            // spin.
             let is_idle = !page.has_more || page.next == self.position;
             self.advance(page.next).await?;
             if !page.has_more {
@@ -78,8 +81,9 @@ impl<'a> Part<'a> {
         Ok(())
     }
 
-    /// A full page is the front of a backlog, so its oldest event gives the lag. A short page cannot lower the lag, because it
-    /// may lack the events of a shard that does not answer.
+    /// Updates the lag metric to the age of the page's oldest event. A full page starts at the oldest undelivered events, so it
+    /// always sets the lag. A shorter page can only raise the lag, because it may lack older events of a shard that does not
+    /// answer.
     fn note_backlog(&self, page: &Page) {
         let Some(oldest) = page.events.iter().map(|event| event.time).min() else { return };
         let mut metrics = self.metrics.lock();

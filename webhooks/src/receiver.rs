@@ -24,7 +24,8 @@ impl<'a> Receiver<'a> {
         Self { client, content_type: config.content_type, secrets: &config.secrets }
     }
 
-    /// Succeeds on a 2xx. An error quotes nothing of the answer, since error pages and redirects often repeat the URL.
+    /// Signs and posts one event. Any 2xx status is a success. An error gives only the answer's status, since error pages and
+    /// redirects often repeat the URL, which may hold secrets.
     pub async fn post(&mut self, event: &Event) -> Result<(), Retry> {
         // Receivers refuse old timestamps, so each attempt is signed again.
         let timestamp_s = Timestamp::now().as_second();

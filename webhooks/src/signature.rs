@@ -6,13 +6,13 @@ use ring::hmac;
 use std::ops::RangeInclusive;
 
 pub const SECRET_PREFIX: &str = "whsec_";
-/// The specification's limits.
+/// The lengths of a decoded secret that Standard Webhooks allows.
 const SECRET_BYTES: RangeInclusive<usize> = 24..=64;
-/// Each secret lengthens the header, and a rotation needs only two.
+/// The most secrets in use at once. Each adds a signature to every request, and rotating a secret needs only two.
 const SECRETS_MAX: usize = 8;
 const HOW_TO_MAKE: &str = "make one with: echo \"whsec_$(openssl rand -base64 32)\"";
 
-/// The keys that sign. There is no `Debug`, so that no log can show them.
+/// The signing keys. This type does not implement `Debug`, so that no log can show the keys.
 pub struct Secrets(Vec<hmac::Key>);
 
 impl Secrets {

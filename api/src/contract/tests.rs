@@ -285,7 +285,8 @@ async fn the_openapi_document_is_of_these_routes() {
                     "{path}"
                 );
             } else if path.starts_with("/v1/") {
-                // These routes check their arguments and then need the cluster level, which the test's pod does not publish.
+                // A valid request to `/v1` gets `unavailable`, because the test's pod publishes no cluster level. That still
+                // proves that the route exists.
                 let asked = asked.replace("/v1/orders/7", &format!("/v1/orders/{}", "A".repeat(32)));
                 let needs_body = methods[method]["requestBody"]["required"] == true;
                 let code = pod.ask(&method.to_uppercase(), &asked, DONE).await.code();

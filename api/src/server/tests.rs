@@ -1,4 +1,4 @@
-//! A real listener, a client that may send anything, and a test that plays the event loop.
+//! Tests the shops' port by sending raw bytes over TCP. Each test answers in place of the event loop.
 
 use super::super::{Front, Shop};
 use super::*;
@@ -40,7 +40,7 @@ impl Pod {
     async fn client(&self) -> Client {
         Client { stream: TcpStream::connect(self.address).await.unwrap(), read: Vec::new() }
     }
-    /// The next event of the inbox.
+    /// Waits for the next event that the server sends to the event loop.
     async fn event(&self) -> Event {
         let events = self.events.clone();
         tokio::task::spawn_blocking(move || events.recv_timeout(PATIENCE).unwrap()).await.unwrap()
@@ -268,7 +268,7 @@ async fn a_body_is_read_away_and_a_long_one_refused() {
     pod.answer(user()).await;
     assert_eq!(client.reply().await.status, 200);
 
-    // A plain client sends everything before it reads.
+    // A simple client sends its whole body before it reads, and must still receive the 413.
     for length in [65_537, 10_000_000, 16 * 1024 * 1024, 20_000_000] {
         let mut client = pod.client().await;
         client.send(format!("{head}Content-Length: {length}\r\n\r\n")).await;
@@ -436,7 +436,7 @@ async fn a_pod_that_is_to_stop_serves_on_and_keeps_no_connection() {
 #[tokio::test]
 async fn a_request_from_before_the_stop_is_answered() {
     let pod = pod(Limits::default()).await;
-    // On this thread, so that the server cannot accept or read anything before it is told to stop.
+    // Blocking calls keep the server, which shares this thread, from accepting the connection before it is told to stop.
     let mut early = std::net::TcpStream::connect(pod.address).unwrap();
     std::io::Write::write_all(&mut early, b"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
     pod.stop.send(()).unwrap();

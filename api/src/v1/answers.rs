@@ -37,7 +37,8 @@ pub fn refuse(refusal: Refusal) -> Problem {
     Problem { item: item.or(problem.item), ..problem }
 }
 
-/// Declares the OpenAPI schemas of a bulk route's answer and of its refused row. [`Rows`] is the type that is serialized.
+/// Declares the OpenAPI schemas of a bulk route's answer and of a refused row in that answer. These types serve only the
+/// document: the actual response is serialized from [`Rows`].
 macro_rules! bulk_answers {
     ($($answer:ident: $done:ident, $refused:ident { $($id:ident),* };)*) => {$(
         /// Each row of the request is in one of the two lists, in the order of the request.

@@ -17,7 +17,8 @@ use std::hash::Hash;
 use std::sync::Arc;
 use utoipa::ToSchema;
 
-/// Declares a body, and its form as a row of a bulk request. The row also has the ids that a single request has in its path.
+/// Declares two structs with the same fields: `$body` for a single request, and `$row` for use within a bulk request. `$row`
+/// also has the ids that a single request has in its path.
 macro_rules! with_row {
     ($(#[$doc:meta])* $body:ident { $($(#[$about:meta])* $field:ident: $type:ty,)* } $row:ident { $($id:ident),* }) => {
         $(#[$doc])*
@@ -263,7 +264,8 @@ impl Refund {
 /// A request whose rows succeed or fail independently.
 pub trait Bulk {
     /// # Errors
-    /// If a row is malformed, or has the same id as another row. A shard would give two such rows the same refusal.
+    /// If a row is malformed, or has the same id as another row. Duplicates are rejected because a shard that refuses one
+    /// of the two rows would give the other the same refusal.
     fn into_ops(self) -> Result<Vec<Arc<V1Op>>, Problem>;
 }
 

@@ -22,17 +22,17 @@ use utoipa::openapi::schema::{ObjectBuilder, Schema, Type};
 const QUOTED_CHARS_MAX: usize = 160;
 const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
-/// `pointer` is a JSON Pointer (RFC 6901) into the body.
+/// Builds the error for an invalid body. `pointer` locates the invalid value, as a JSON Pointer (RFC 6901).
 pub fn bad_body(pointer: impl Into<String>, what: impl fmt::Display) -> Problem {
     let pointer = pointer.into();
     let detail = format!("{}: {what}", if pointer.is_empty() { "the body" } else { &pointer });
     Problem { pointer: Some(pointer.into()), ..Problem::new(Code::BadBody, detail) }
 }
 
-/// Reads a body. An empty one is an object without fields.
+/// Parses a JSON body. An empty body counts as `{}`.
 ///
 /// # Errors
-/// With a pointer to the first value that is wrong.
+/// If the body is invalid. The problem has a JSON Pointer to the first invalid value.
 pub fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
     let body = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);
     let body = if body.trim_ascii().is_empty() { b"{}" } else { body };
@@ -59,7 +59,7 @@ fn explain(error: &serde_json::Error, path: Option<&Path>) -> Problem {
         return bad_body(pointer, format!("this is not JSON in UTF-8: {text}"));
     }
     let text = text.rsplit_once(" at line ").map_or(&*text, |(text, _)| text);
-    // serde points at the object whose field is missing or repeated.
+    // For a missing or repeated field, serde's path ends at the enclosing object, so append the field's name.
     if let Some(field) = ["missing field `", "duplicate field `"].iter().find_map(|it| text.strip_prefix(it))
     {
         pointer = format!("{pointer}/{}", field.trim_end_matches('`'));
@@ -97,7 +97,7 @@ impl<'de, T: Deserialize<'de>> Deserialize<'de> for Object<T> {
     }
 }
 
-/// One to `MAX` objects.
+/// A JSON array of 1 to `MAX` objects.
 pub struct List<T, const MAX: usize>(pub Vec<T>);
 
 impl<'de, T: Deserialize<'de>, const MAX: usize> Deserialize<'de> for List<T, MAX> {
@@ -166,8 +166,8 @@ impl Visitor<'_> for Whole {
     }
 }
 
-/// Declares a field's type, with how it is read and what the OpenAPI document says of it. A field of such a type must have no comment
-/// of its own: utoipa would wrap its schema in an `allOf` that no value satisfies.
+/// Declares newtypes for the fields of bodies, each with a serde visitor (`$read`) and an OpenAPI schema (`$schema`). Do not
+/// put a doc comment on a struct field of such a type: utoipa would wrap the schema in an `allOf` that no value satisfies.
 macro_rules! fields {
     ($($(#[$doc:meta])* $name:ident($type:ty): $read:expr, $schema:expr;)*) => {$(
         $(#[$doc])*
@@ -195,10 +195,10 @@ const AMOUNT: &str = "an amount in quotes, such as \"7.25\"";
 
 fields! {
     Id(AccountId): Text { allowed: "an id in quotes", parse: id }, ItemId::schema();
-    /// A reason or a reference.
+    /// Free text of limited length, such as the reason for a refund or a payment provider's reference.
     Note(String): Text { allowed: "text in quotes", parse: note }, text().max_length(Some(TEXT_BYTES_MAX)).description(Some("Why, for people."));
     Amount(Money): Text { allowed: AMOUNT, parse: amount }, decimal("");
-    /// In 10^-18 units of money.
+    /// An amount of money that may be negative, as a multiple of 10^-18.
     SignedAmount(i128): Text { allowed: AMOUNT, parse: signed_amount }, decimal("-?").description(Some("Money to add, or to take if it begins with a minus."));
     PaidBy(Payment): Text { allowed: "\"wallet\" or \"external\"", parse: payment }, text().enum_values(Some(["wallet", "external"]))
         .description(Some("`wallet` pays at once. `external` is an outside provider, and opens an unknown customer."));

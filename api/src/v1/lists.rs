@@ -58,7 +58,8 @@ impl Read {
         }
     }
 
-    /// Answers a request on either port. The future is boxed, so that it is compiled only in this crate.
+    /// Answers this read, for the shops' port or the operators' port. The future is boxed, so that it is compiled only in this
+    /// crate.
     ///
     /// # Errors
     /// If the request is wrong, the account is unknown, or the cluster cannot answer.
@@ -134,8 +135,8 @@ impl Read {
     }
 }
 
-/// Declares an OpenAPI schema for each kind of [`List`]. With a generic type, utoipa would give all lists one name, and their
-/// elements none.
+/// Declares a named OpenAPI schema for each kind of [`List`]. With one generic type, utoipa would give all lists the same name,
+/// and leave their element types unnamed.
 macro_rules! lists {
     ($($name:ident: $element:ident),*) => {$(
         #[derive(utoipa::ToSchema)]

@@ -11,7 +11,8 @@ use kassa_contract::v1::check_id;
 use smallvec::SmallVec;
 use utoipa::openapi::schema::{Object, ObjectBuilder, Type};
 
-/// The parameter that holds an order's ref, which kassa assigns. All other parameters are ids that the shop chooses.
+/// The name of the path parameter for an order's ref, which is the id that kassa assigns to the order. All other parameters are
+/// ids that the shop chooses.
 const REF: &str = "ref";
 
 /// A path's parameters, checked and in their order.

@@ -38,8 +38,8 @@ pub fn check_ledger(handle: &Handle) -> Result<Arc<PodMetrics>, Problem> {
     check_level(handle, Level::LEDGER)
 }
 
-/// Encodes a shard's answer for the operators' port. Backups and audits read whole ledgers that way, so the encoder belongs in this
-/// optimized crate.
+/// Encodes a shard's answer to a ledger query, for the operators' port. Backups and audits read whole ledgers through this
+/// function, so it is in this crate, which release builds optimize fully.
 #[must_use]
 pub fn encode_answer(answer: LedgerAnswer) -> Vec<u8> {
     postcard::to_allocvec(&answer).expect("answers serialize")

@@ -28,7 +28,7 @@ pub fn bad(name: &str, what: &str) -> Problem {
 
 impl Query {
     /// # Errors
-    /// For the first parameter that is wrong, or not among those that the route `takes`.
+    /// If a parameter is invalid, or is not listed in `takes`. The problem names the first such parameter.
     pub fn parse(text: &str, takes: &[&str]) -> Result<Self, Problem> {
         let mut query = Self { limit: LIMIT_DEFAULT, ..Self::default() };
         let mut seen = Vec::new();

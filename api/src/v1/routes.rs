@@ -75,7 +75,8 @@ impl Routes<'_> {
         self.add_order(["/v1/orders/{ref}", "/v1/orders/{ref}/capture", "/v1/orders/{ref}/release", "/v1/orders/{ref}/refunds/{refund}"], "_by_ref");
     }
 
-    /// An order has the same routes under its customer's id and under its ref.
+    /// Adds the four routes that act on one order. It is called once for each way to address an order: by customer and id, or
+    /// by the `ref` that kassa assigned. `by` is appended to the OpenAPI operation ids.
     #[rustfmt::skip]
     fn add_order(&mut self, [order, capture, release, refund]: [&'static str; 4], by: &str) {
         self.read(order, &format!("get_order{by}"), |it| V1Op::FindOrder(it.order()))
@@ -128,7 +129,7 @@ impl Routes<'_> {
         } else {
             (if method == Put { MethodFilter::PUT } else { MethodFilter::POST }, Right::Shop)
         };
-        // The table's closures capture no data, so the leaked box takes no memory.
+        // Leaking the box costs no memory, because no route's `parse` closure captures any data.
         let parse: &Parse = Box::leak(parse);
         // A bulk request has its ids in its rows, and none in its path.
         let is_bulk = !path.contains('{');
@@ -163,7 +164,7 @@ async fn serve(
     Query::parse(query.as_deref().unwrap_or_default(), &[])?;
     let ops = parse(&PathIds::parse(path)?, body)?;
     check_ledger(&shop.handle)?;
-    // Only the first row has the request's own id, so a trace shows one row.
+    // Only the first operation keeps the request id, so the trace of a bulk request shows only its first row.
     let request = |n: u64, op: Arc<V1Op>| kassa_contract::request::Request {
         key: op.key(key),
         op: Op::V1(op),
@@ -184,8 +185,8 @@ async fn serve(
     Ok(Json(rows).into_response())
 }
 
-/// A shard answers with only the name of an order that is large. This function fetches such an order into `answer`. The readers'
-/// concurrency limit keeps these fetches from flooding the links between pods.
+/// For a large order, a shard's answer holds only the order's name. This function replaces such an answer by the full order.
+/// The fetch waits for the concurrency limit of ledger reads, so that many fetches cannot flood the links between pods.
 async fn fetch_large_order(shop: &Shop, answer: &mut Answer) -> Result<(), Problem> {
     if let Answer::V1(answer) = answer
         && let V1Answer::LargeOrder(name) = &**answer

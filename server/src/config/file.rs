@@ -1,4 +1,4 @@
-//! A configuration file: from its bytes to settings, and from a setting's text back to TOML.
+//! Reads settings from a TOML file, and converts a setting's value back to TOML.
 
 use super::Setting;
 use kassa_contract::fail::{Failure, usage};
@@ -9,7 +9,7 @@ use toml::{Spanned, Value};
 /// The settings in the file that `--config` names.
 ///
 /// # Errors
-/// If the file cannot be read, or is no TOML.
+/// If the file cannot be read, or is not valid TOML.
 pub fn read_file(path: &Path) -> Result<Vec<Setting>, Failure> {
     let bytes =
         std::fs::read(path).map_err(|error| usage(format!("--config {}: {error}", path.display())))?;
@@ -19,8 +19,8 @@ pub fn read_file(path: &Path) -> Result<Vec<Setting>, Failure> {
     in_file(path, &text)
 }
 
-/// Reads UTF-8, or the UTF-16 with a byte order mark that `>` writes in Windows PowerShell. The error is the line of the first
-/// byte that is neither.
+/// Decodes UTF-8, or UTF-16 with a byte order mark, which Windows PowerShell writes when output is redirected. The error is the
+/// number of the first invalid line, and is always 1 for UTF-16.
 fn decode(bytes: &[u8]) -> Result<String, usize> {
     let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
         let (pairs, odd) = rest.as_chunks();
@@ -77,13 +77,13 @@ fn written(value: &Spanned<DeValue<'_>>, file: &str) -> String {
         .unwrap_or_else(|| file[value.span()].to_owned())
 }
 
-/// TOML also has integers in the bases 2, 8 and 16.
+/// Formats a TOML integer in base 10, since the file may have it in base 2, 8 or 16.
 fn decimal(value: &DeValue<'_>) -> Option<String> {
     let integer = value.as_integer()?;
     i128::from_str_radix(integer.as_str(), integer.radix()).ok().map(|number| number.to_string())
 }
 
-/// The TOML value that is read back as exactly this text.
+/// Converts a setting's text to a TOML integer, boolean or string, such that reading the value gives the same text again.
 #[must_use]
 pub fn toml_value(text: &str) -> Value {
     let integer = text.parse().ok().filter(|number: &i64| number.to_string() == text);

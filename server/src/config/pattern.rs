@@ -1,13 +1,16 @@
-//! The pods of a StatefulSet have names that differ only in their number. So a list of the first ones gives the addresses of all.
+//! Derives the addresses of pods that `peers` does not list. The host names in a Kubernetes StatefulSet differ only in the
+//! pod's number, so the listed addresses show the pattern for all.
 //!
-//! The pattern has no key of its own, since a pod that goes back to release 0.1.0 would refuse that key.
+//! The pattern is inferred instead of configured, because a pod that is rolled back to release 0.1.0 would refuse a new
+//! configuration key.
 
 use super::parsers::PODS_MAX;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
 use std::collections::BTreeMap;
 
-/// The pods after the `listed` ones, if each of those has the address `STATEFULSET-NUMBER`, followed by the same domain and port.
+/// Returns the addresses of all possible pods after the `listed` ones. The result is empty unless every listed address is
+/// `STATEFULSET-NUMBER`, followed by the same domain and port.
 pub fn further_peers(statefulset: &str, listed: &BTreeMap<PodId, String>) -> BTreeMap<PodId, String> {
     let host = |pod: PodId| format!("{statefulset}-{}", pod.0);
     let Some((&last, address)) = listed.last_key_value() else { return BTreeMap::new() };

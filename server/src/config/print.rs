@@ -1,4 +1,4 @@
-//! What `--print-config` prints: a template, or the settings in effect. Either is a configuration file itself.
+//! Formats the output of `--print-config`: a template, or the settings in effect. Both have the format of a configuration file.
 
 use super::{Config, Setting, Settings, toml_value, wrong};
 use clap::{Arg, CommandFactory};
@@ -11,14 +11,15 @@ pub fn print() -> String {
                   # environment (KASSA_CLUSTER_SHARDS) or by a flag (--set cluster.shards=24).\n";
     by_section(header, |key, path, name| {
         let help = key.get_help().filter(|_| !key.is_hide_set())?;
-        // The parser's error for an invalid value describes the valid values.
+        // Parse the invalid value "?" on purpose, because the parser's error describes the valid values.
         let allowed = wrong(&Setting::new("", path, "?")).unwrap_or_default().replace("is not ", "");
         let line = default(key).map_or_else(|| unset(key, name), |text| assignment(name, &text));
         Some(format!("# {help}\n# {allowed}\n{line}"))
     })
 }
 
-/// The value of every key, and where the value is from. Only a complete `config` knows the values that follow from other keys.
+/// Formats every key with its value and the value's source. `config` supplies the values that are derived from other keys, and
+/// is `None` if required keys are missing.
 #[must_use]
 pub fn print_in_effect(settings: &Settings, config: Option<&Config>) -> String {
     by_section("# The settings in effect, and where each is from.\n", |key, path, name| {

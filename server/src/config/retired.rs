@@ -5,15 +5,18 @@ use clap::Args;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// The allowed waits in the queue. After a longer wait, a request could take effect when nginx has already reported a failure.
+/// The range of `timing.queue_wait_ms`. If a request could be queued for longer, it might take effect after nginx has reported
+/// a failure.
 const QUEUE_WAIT_MS: RangeInclusive<u64> = 0..=600;
-/// A shorter wait would end connections before their first request has arrived.
+/// The range of `timing.idle_wait_ms`. A shorter time-out would close connections before their first request has arrived.
 const IDLE_WAIT_MS: RangeInclusive<u64> = 1_000..=86_400_000;
-/// The lower bound leaves room for the storage engine's own pauses, which come in steps of 100 ms.
+/// The range of `timing.commit_stall_ms`. With a shorter time-out, the storage engine's normal pauses (multiples of 100 ms)
+/// could be mistaken for a hung disk.
 const COMMIT_STALL_MS: RangeInclusive<u64> = 2_000..=600_000;
-/// Two heartbeats at least, or healthy leaders would be deposed.
+/// The range of `timing.election_ms`. The time-out must span at least two heartbeats, or healthy leaders would be deposed.
 pub const ELECTION_MS: RangeInclusive<u64> = 100..=600_000;
-/// The lower bound is the pause before the second attempt to connect.
+/// The range of `timing.dial_max_ms`, the longest pause between attempts to connect to a pod. The first pause is 20 ms, so the
+/// longest cannot be less.
 pub const DIAL_MAX_MS: RangeInclusive<u64> = 20..=600_000;
 
 /// Retired keys that still take effect, because operators rely on them as limits.
@@ -45,7 +48,8 @@ pub struct RetiredLimits {
     pub drain_wait: Option<Duration>,
 }
 
-/// Every retired key, and the current key that is nearest in meaning. Those that [`RetiredLimits`] lacks have no effect.
+/// Every retired key, with the current key that is nearest in meaning. A retired key takes effect only if it is a field of
+/// [`RetiredLimits`].
 pub const KEYS: [(&str, &str); 20] = [
     ("limits.connections_max", "limits.memory_mb"),
     ("limits.requests_max", "limits.memory_mb"),
@@ -69,7 +73,7 @@ pub const KEYS: [(&str, &str); 20] = [
     ("timing.drain_wait_ms", "stop_delay_s"),
 ];
 
-/// Keys whose range has narrowed: the values that were accepted once, and those that work.
+/// Keys whose range has narrowed since the first release. Each row has the key, the old range and the current range.
 const NARROWED: [(&str, RangeInclusive<u64>, RangeInclusive<u64>); 5] = [
     ("timing.election_ms", 2..=600_000, ELECTION_MS),
     ("timing.dial_max_ms", 1..=600_000, DIAL_MAX_MS),
@@ -83,7 +87,8 @@ pub fn successor(key: &str) -> Option<&'static str> {
     KEYS.into_iter().find_map(|(retired, nearest)| (retired == key).then_some(nearest))
 }
 
-/// The nearest value that works, if `text` is a value that was accepted once and does not work.
+/// Clamps a value to the key's current range, if only the key's older, wider range allows the value. Returns `None` for any
+/// other value.
 pub fn nearest_value(key: &str, text: &str) -> Option<u64> {
     let (_, accepted, working) = NARROWED.into_iter().find(|(narrowed, ..)| *narrowed == key)?;
     let value = text.parse().ok().filter(|value| accepted.contains(value) && !working.contains(value))?;

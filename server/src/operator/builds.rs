@@ -1,4 +1,5 @@
-//! Which builds the pods run, and the cluster's level. Builds differ during every rolling upgrade, so none of this is a finding.
+//! Summarizes the builds that the pods run, and the cluster's level. Builds differ during every rolling upgrade, so a
+//! difference is shown as a hint and not as a problem.
 
 use super::report::silent;
 use kassa_contract::level::{Build, Level};
@@ -8,7 +9,7 @@ use std::collections::BTreeMap;
 
 #[derive(Debug, Serialize)]
 pub struct Builds {
-    /// `None` if no pod answers.
+    /// The cluster's level, or `None` if no pod answers.
     pub level: Option<Level>,
     pub hints: Vec<String>,
 }
@@ -33,7 +34,7 @@ impl Builds {
                 by_build.iter().map(|(build, pods)| format!("{build} on {}", pods.join(", "))).collect();
             hints.push(format!("the pods run different builds: {}", each.join("; ")));
         }
-        // A pod that does not answer may run an older build.
+        // Suggest an upgrade only if all pods answer, because a silent pod may run an older build.
         let supported = statuses
             .iter()
             .map(|status| status.build.level_max)
@@ -45,7 +46,7 @@ impl Builds {
         Self { level, hints }
     }
 
-    /// For a terminal: the level, and then each hint.
+    /// The lines to print in a terminal: first the cluster's level, and then each hint.
     pub fn lines(&self) -> impl Iterator<Item = String> {
         let level = self.level.map(|level| format!("the cluster is at level {level}"));
         level.into_iter().chain(self.hints.iter().map(|hint| format!("hint: {hint}")))

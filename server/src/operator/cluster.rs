@@ -30,12 +30,14 @@ use std::time::Duration;
 const OWN_WAIT: Duration = Duration::from_millis(1_200);
 const INSPECT_PAUSE: Duration = Duration::from_millis(10);
 const GATHER_EVERY: Duration = Duration::from_millis(250);
-/// How far before a request's arrival to search for trace marks, because nginx may have tried another pod first.
+/// The search for a request's trace events starts this long before the request reached this pod, because nginx may have tried
+/// another pod first.
 const EARLIER_US: u64 = 2_500_000;
-/// The most traces in each of the two queues of [`Cluster::kept`].
+/// The most traces of slow or failed requests that a pod keeps. The traces that clients ask for have a separate limit of the
+/// same size.
 const KEPT_MAX: usize = 1_024;
 const LISTED_MAX: usize = 20;
-/// The most trace marks in one answer. The newest marks are sent.
+/// The most trace events (marks) in one answer. If a pod has more, it sends the newest.
 const MARKS_MAX: usize = 8_192;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -71,7 +73,7 @@ impl Cluster {
         }
     }
 
-    /// Runs for ever: answers other pods, gathers traces, and samples this pod's vitals.
+    /// Runs for ever: answers other pods, gathers traces, and records this pod's sales and clock jumps.
     pub async fn run(self: Arc<Self>, collector: Option<Uri>) {
         tokio::join!(self.answer_peers(), self.keep_traces(collector), self.vitals.follow());
     }
@@ -136,7 +138,8 @@ impl Cluster {
         serde_json::from_str(answer.get()).ok()?
     }
 
-    /// All pods in order of number, or only those to which there is a link.
+    /// Returns the pods in order of number, including this pod. `only_linked` leaves out the pods that this pod is not
+    /// connected to.
     pub fn pods(&self, only_linked: bool) -> Vec<PodId> {
         let others = self.peers.others().into_iter().filter(|&(_, up)| up || !only_linked);
         let mut pods: Vec<PodId> = others.map(|(pod, _)| pod).chain([self.peers.me]).collect();
@@ -145,12 +148,13 @@ impl Cluster {
     }
 
     async fn ask_all<A: DeserializeOwned>(&self, question: Question) -> Vec<A> {
-        // Ask only linked pods for trace marks, because the marks would be overwritten during the wait for a dead pod.
+        // Ask only connected pods for trace events (marks). The events are in ring buffers, which would be overwritten during
+        // the wait for a dead pod.
         let pods = self.pods(matches!(question, Question::Marks { .. }));
         join_all(pods.into_iter().map(|pod| self.ask(pod, &question))).await.into_iter().flatten().collect()
     }
 
-    /// `None` if the pod does not answer.
+    /// Asks `pod` for its report. Returns `None` if the pod does not answer.
     pub async fn report(&self, pod: PodId) -> Option<Report> {
         self.ask(pod, &Question::Report { seconds: 0 }).await
     }
@@ -171,14 +175,15 @@ impl Cluster {
         self.ask(pod, &Question::Drain(drained)).await == Some(true)
     }
 
-    /// Tells `pods` to mark their disks with `level`. Returns the disks of the pods that confirmed.
+    /// Tells `pods` to record `level` on their disks, which older builds then refuse. Returns the disk id of each pod that
+    /// confirmed.
     pub async fn mark(&self, pods: &[PodId], level: Level) -> BTreeMap<PodId, DiskId> {
         let mark = async |&pod| Some((pod, self.ask(pod, &Question::Mark(level)).await?));
         join_all(pods.iter().map(mark)).await.into_iter().flatten().collect_tree()
     }
 
-    /// Tells the `marked` pods to raise the level, which the leader of the cluster group does. Gives whether all of them
-    /// knew of the level already.
+    /// Asks for the cluster level to be raised. The request goes to all pods in `marked`, whose disks have recorded `level`,
+    /// but only the leader of the cluster group acts on it. Returns whether all those pods are already at `level`.
     pub async fn raise(&self, level: Level, marked: &BTreeMap<PodId, DiskId>) -> bool {
         let question = Question::Raise { level, marked: marked.clone() };
         let known = join_all(marked.keys().map(|&pod| self.ask::<Level>(pod, &question))).await;
@@ -193,8 +198,8 @@ impl Cluster {
         sampled
     }
 
-    /// Finds a request's trace. Prefers the newest kept trace, which includes earlier attempts. Otherwise builds a trace from the
-    /// marks that the pods still have.
+    /// Finds a request's trace. If pods have stored traces of the request, returns the newest, which includes earlier attempts.
+    /// Otherwise builds a trace from the events that are still in the pods' ring buffers.
     pub async fn trace(&self, id: String) -> Option<Trace> {
         let kept: Vec<Trace> = self.ask_all(Question::Trace(id.clone())).await;
         if let Some(trace) = kept.into_iter().max_by_key(|trace| trace.steps.last().map(|step| step.at_us)) {
@@ -205,7 +210,8 @@ impl Cluster {
         (!steps.is_empty()).then_some(Trace { id, request: None, steps })
     }
 
-    /// Gathers the trace marks of these requests, and of their checkout attempts, from all pods.
+    /// Gathers trace events (marks) from all pods. `subjects` are hashed request ids. A checkout attempt records its events
+    /// under an id of its own, so a second query adds the attempts that the first query found.
     async fn marks(&self, mut subjects: Vec<u64>, since_us: u64) -> Vec<Marked> {
         let question = |subjects| Question::Marks { subjects, within_us: wall_us().saturating_sub(since_us) };
         let marks = self.ask_all::<Vec<Marked>>(question(subjects.clone())).await.concat();

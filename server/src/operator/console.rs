@@ -1,6 +1,6 @@
 //! The console: its files, and the stream of server-sent events that keeps it live. The page's source is in `console/`.
 //!
-//! One task asks the pods once a second for all open pages, and not at all while there is none.
+//! One task polls the pods once a second, on behalf of all open console pages. The task pauses while no page is open.
 
 use super::overview::{History, Overview};
 use super::report::{HISTORY_S, Report};
@@ -24,7 +24,8 @@ use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, sleep, timeout_at};
 
-/// A stream ends after this, and the page opens the next one. So its token is checked again, and its connection never counts as idle.
+/// How long an event stream lasts before the page must open a new one. Reopening checks the page's token again, and keeps the
+/// server from closing the connection as idle.
 const STREAM_FOR: Duration = Duration::from_secs(60);
 /// Each event repeats this many seconds of sales, in case a pod reported them late.
 const REPEATED_S: u64 = 10;

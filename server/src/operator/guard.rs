@@ -1,14 +1,15 @@
 //! Checks every request to an operators' port: the request must not come from a foreign web page, and its token must have the
 //! needed right.
 //!
-//! A browser sends requests for any page, also to addresses that only its user can reach. It names the page in `Origin`. A page
-//! can avoid that if it has its own name resolve to this port (DNS rebinding). Then `Host` has that name.
+//! Any web page can make a browser send requests to this port, even on a private network. The browser names that page in
+//! `Origin`, so a foreign `Origin` is refused. A page can appear to have the same origin by making its own host name resolve to
+//! this port's address (DNS rebinding). `Host` then has the page's name, so an unknown `Host` is refused too.
 //!
-//! A proxy puts the pod's address into `Host`, so the console's own `Origin` looks foreign. Its requests pass on either of two
-//! proofs, which no foreign page can give:
+//! A proxy puts the pod's address into `Host`, so the console's own `Origin` no longer matches. The console's requests then
+//! pass with either of two headers, which no foreign page can send:
 //! - `Sec-Fetch-Site: same-origin`. Browsers send it only over HTTPS or to loopback names, where rebinding does not work.
-//! - The header [`CONSOLE`], from a page whose name is one of this port's. A browser sends such a header to another origin only
-//!   after a CORS preflight, which is refused here. The name rules out rebinding at the proxy.
+//! - The header [`CONSOLE`], if the host name in `Origin` is one that this port accepts. A browser sends a custom header to
+//!   another origin only after a CORS preflight, which is refused here. Checking the name prevents DNS rebinding to the proxy.
 
 use super::console::FILES;
 use axum::Router;
@@ -42,7 +43,7 @@ const LACKS_RIGHT: &str = r#"Bearer realm="kassa", error="insufficient_scope""#;
 #[derive(Clone, Debug)]
 pub struct Guard {
     gate: Gate,
-    /// The names of this port, besides `localhost` and addresses.
+    /// The host names that are accepted in `Host`, besides `localhost` and IP addresses.
     hosts: Arc<[String]>,
 }
 
@@ -56,7 +57,8 @@ impl Guard {
         Self { gate, hosts: hosts.into() }
     }
 
-    /// Reading needs the right `read`, and every other method `operate`. So no new route can be open by mistake.
+    /// Puts all `routes` behind this guard. Safe methods such as GET need the right `read`, and all others need `operate`. The
+    /// right depends on the method, so a new route cannot be left unprotected by mistake.
     #[must_use]
     pub fn around(self, routes: Router) -> Guarded {
         let routes = routes.method_not_allowed_fallback(async || {
@@ -80,12 +82,13 @@ impl Guard {
             ));
         }
         let forbidden = |why| Problem::new(Code::Forbidden, why);
-        // The console's files hold no data, and only with them can the page say why its other requests are refused.
+        // The console's static files need only a valid `Host`. They hold no data, and the page must load in order to show why
+        // its other requests are refused.
         if FILES.iter().any(|(file, ..)| *file == path) {
             return self.check_host(headers).map(|_| None).map_err(forbidden);
         }
         self.check_sender(headers).map_err(forbidden)?;
-        // A picture on a foreign page is fetched without `Origin`.
+        // Check `Sec-Fetch-Site` too, because some requests of a foreign page have no `Origin`, such as those for images.
         if headers.get(FETCH_SITE).is_some_and(|site| site == "cross-site" || site == "same-site") {
             return Err(Problem::new(
                 Code::Forbidden,
@@ -149,7 +152,8 @@ impl Service for Guarded {
     async fn answer(&self, request: Request<Incoming>, full: bool) -> Response {
         let mut response = match self.0.check(&request, full) {
             Ok(()) => self.1.call(request).await.unwrap_or_else(|never| match never {}),
-            // Only the token's right is wrong. The header tells the console that another token would help.
+            // The request passed every check, except that its token lacks a right. The header tells the console that another
+            // token would help.
             Err(problem)
                 if problem.code == Code::Forbidden && self.0.needed_right(&request, full).is_ok() =>
             {

@@ -1,5 +1,6 @@
-//! The ledger on the operators' port. The console reads what shops read. `kassa audit`, `backup` and their like close a cut and
-//! ask shards directly, in postcard; those routes are POSTs, and so need the right `operate`.
+//! The ledger routes of the operators' port. The console uses the same `/v1` reads as shops. Commands such as `kassa audit` and
+//! `kassa backup` take a cut (the state of all ledgers at one time) and query single shards, in the binary format postcard. The
+//! routes for these commands are POSTs, and so need the right `operate`.
 
 use axum::extract::{Path, State};
 use axum::response::{IntoResponse, Response};
@@ -50,7 +51,8 @@ async fn cut(State(handle): State<Handle>) -> Result<Vec<u8>, Problem> {
 
 async fn origin(State(handle): State<Handle>) -> Result<Vec<u8>, Problem> {
     let figures = check_ledger(&handle)?;
-    // Every disk is marked before the level is raised, while this pod may learn of the level later than others.
+    // This pod may not have learned of an upgrade yet. So also use the level on its disk, which an upgrade records before it
+    // raises the cluster's level.
     let level = figures.status.level.max(figures.status.disk_level);
     Ok(encode(&levels::with_level(figures.origin.clone(), level)))
 }
@@ -61,7 +63,8 @@ async fn note_backup(
 ) -> Result<Vec<u8>, Problem> {
     check_ledger(&handle)?;
     let no_time = |_| Problem::new(Code::BadQuery, "the time is no number of milliseconds");
-    // Ledger time may be stuck ahead, and an old backup must not look new then.
+    // Cap the backup's time at the wall clock. Ledger time can be in the future after a clock jump, which would make an old
+    // backup look recent.
     let time = LedgerTime(milliseconds.parse().map_err(no_time)?).min(clock::wall());
     match handle.ask(Request::new(Op::BackedUp(time), OpId(rand::random())), REQUEST_WAIT).await {
         Outcome::Done(_) => Ok(Vec::new()),
@@ -71,7 +74,8 @@ async fn note_backup(
     }
 }
 
-/// `question` is a shard and a [`LedgerOp`], in hexadecimal. No caller may set a ledger's time.
+/// Runs one operation on a shard's ledger. `question` is the shard and a [`LedgerOp`], encoded with postcard and then in
+/// hexadecimal. `Advance` is refused, because no caller may set a ledger's time.
 async fn ask(State(handle): State<Handle>, Path(question): Path<String>) -> Result<Vec<u8>, Problem> {
     let pod = Pod::new(&handle, REQUEST_WAIT)?;
     let question =

@@ -24,7 +24,8 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A short wait, because an operator most needs a record's location when the record cannot be read.
+/// How long to wait for the read of a record. The wait is short, so that an operator soon sees where an unreadable record is
+/// stored.
 const LOOKUP_WAIT: Duration = Duration::from_secs(3);
 
 pub type All = State<Arc<Cluster>>;
@@ -36,7 +37,8 @@ struct Found {
     located: Option<Located>,
 }
 
-/// The shop's own id of an order is unique only together with its customer.
+/// The query string of an order lookup. An order id that the shop chose is unique only per customer, so the customer must be
+/// given too.
 #[derive(Deserialize)]
 struct Owner {
     customer: Option<String>,
@@ -51,7 +53,8 @@ pub fn routes() -> Router<Arc<Cluster>> {
         .route("/lookup/item/{item_id}", get(item))
 }
 
-/// `id` is the shop's own id of an order of `/v1` if a customer is named. Otherwise it is such an order's ref, or the id of a cart.
+/// Looks up an order or a cart. With `?customer=`, `id` is the id that the shop chose for a `/v1` order. Otherwise `id` is the
+/// `ref` that kassa assigned to such an order, or the id of a cart.
 async fn order(
     State(all): All,
     Args(id): Args<OrderId>,
@@ -124,7 +127,8 @@ async fn find_placed(all: &Cluster, locator: Locator) -> Found {
 }
 
 async fn read_placed(all: &Cluster, locator: Locator) -> Result<Order, Problem> {
-    // This fails below the cluster level of `/v1`, where other pods may not know the operation.
+    // `Pod::new` fails if the cluster level is too low for `/v1`. Call it first, so that older pods are not sent an operation
+    // that they do not know.
     let pod = Pod::new(&all.sources.handle, LOOKUP_WAIT)?;
     let read = ask(all, Op::V1(V1Op::FindOrder(locator).into())).await.outcome;
     if let Outcome::Done(Answer::V1(answer)) = &read {

@@ -12,8 +12,9 @@ use kassa_api::front::{DIRECT_ONLY, Direct, unknown_path};
 use kassa_api::problem::{Code, Problem};
 use kassa_runtime::Handle;
 
-/// `GET /status` needs the right `read`. `POST /replace/{pod}` voids a disk, and an open shops' port admits anybody. So it
-/// needs a token with the right `operate`, unless the pod is one of `kassa up`, which listens on loopback alone.
+/// Builds the two routes. `GET /status` needs the right `read`. `POST /replace/{pod}` declares a disk lost, and needs the right
+/// `operate`. If the pod has no tokens, anybody could call `/replace`, so that route is then refused. Pods of `kassa up` are
+/// exempt, because they listen only on loopback.
 pub fn routes<S: Clone + Send + Sync + 'static>(
     handle: Handle,
     gate: &Gate,

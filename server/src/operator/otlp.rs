@@ -28,7 +28,7 @@ const WAIT: Duration = Duration::from_secs(5);
 /// The most traces that wait for a slow collector. Further traces are dropped.
 const QUEUED_MAX: usize = 1_024;
 const BATCH_MAX: usize = 256;
-/// The pause before a retry begins at the first of these, and doubles up to the second.
+/// The pause before the first retry. The pause doubles with each retry, up to `BACKOFF_MAX`.
 const BACKOFF_MIN: Duration = Duration::from_millis(250);
 const BACKOFF_MAX: Duration = Duration::from_secs(8);
 /// A batch that still fails after this time is dropped, so that it does not block all later batches.
@@ -47,7 +47,7 @@ pub struct Exporter {
 }
 
 impl Exporter {
-    /// Starts a task on the current runtime.
+    /// Starts a task on the current runtime that sends the queued traces to `endpoint`.
     pub fn start(endpoint: &Uri) -> Self {
         let (queue, queued) = mpsc::channel(QUEUED_MAX);
         let overflowed = Arc::<AtomicU64>::default();
@@ -73,7 +73,7 @@ enum Trouble {
     Retryable { why: String, retry_after: Option<Duration> },
     #[error("traces are dropped: {0}")]
     Dropped(String),
-    /// With no rejected span, the message is a warning of the collector.
+    /// The collector reported a partial success. If `rejected` is 0, all spans were accepted, and `message` is only a warning.
     #[error("the collector has rejected {rejected} spans, and says: {message}")]
     Partial { rejected: u64, message: String },
     #[error("{0} traces are dropped, since the collector has not kept up")]
@@ -92,7 +92,7 @@ impl Collector {
     fn new(endpoint: &Uri) -> Self {
         let base = endpoint.path().trim_end_matches('/');
         let (host, port) = (endpoint.host().unwrap_or_default(), endpoint.port_u16().unwrap_or(80));
-        // The addresses of a name share the time to connect, so a dead address does not hide the others.
+        // The connect time-out is divided among the host's IP addresses, so one dead address leaves time to try the others.
         let client = http::builder(Trust::public().client_config()).connect_timeout(WAIT).build();
         Self {
             url: format!("http://{host}:{port}{}{PATH}", base.strip_suffix(PATH).unwrap_or(base)),
@@ -113,14 +113,15 @@ impl Collector {
         }
     }
 
-    /// Every attempt has the same bytes, so that the ids of spans stay the same.
+    /// Sends one batch of traces, with retries. Every attempt sends the same bytes, so that the random span ids stay the same.
     async fn deliver(&mut self, body: Bytes) {
         let (began, mut backoff) = (Instant::now(), BACKOFF_MIN);
         while let Err(trouble) = self.attempt(body.clone()).await {
             self.warn(&trouble);
             let Trouble::Retryable { why, retry_after } = trouble else { return };
             let is_last = began.elapsed() >= RETRY_FOR;
-            // The jitter keeps pods from returning all at once. The pause also holds for the next batch.
+            // The jitter keeps the pods from all retrying at once. Pause after the last attempt too, so that the next batch
+            // also waits.
             sleep(retry_after.unwrap_or_default().max(backoff.mul_f64(rand::random_range(0.5..1.5)))).await;
             if is_last {
                 self.warn(&Trouble::Dropped(format!("{why}, for {} s", began.elapsed().as_secs())));
@@ -142,7 +143,8 @@ impl Collector {
         }
     }
 
-    /// The answer's body is `null` if it is not JSON, since the status alone decides about a retry.
+    /// Posts one batch to the collector. An answer's body that is not JSON becomes `null` instead of an error, since the status
+    /// alone decides about a retry.
     async fn post(&self, body: Bytes) -> reqwest::Result<Response<Value>> {
         let response =
             self.client.post(&self.url).header(CONTENT_TYPE, "application/json").body(body).send().await?;
@@ -155,7 +157,7 @@ impl Collector {
         Ok(answer)
     }
 
-    /// Gives whether the trouble was logged.
+    /// Logs `trouble`, unless the same kind was logged within `WARN_EVERY`. Returns whether a line was logged.
     fn warn(&mut self, trouble: &Trouble) -> bool {
         let kind = discriminant(trouble);
         let is_due = self.warned_at.get(&kind).is_none_or(|at| at.elapsed() >= WARN_EVERY);
@@ -177,7 +179,7 @@ fn judge(answer: &Response<Value>) -> Result<(), Trouble> {
     if status.is_success() {
         let (rejected, message) =
             (&body["partialSuccess"]["rejectedSpans"], quote(&body["partialSuccess"]["errorMessage"]));
-        // Protobuf's JSON has 64-bit numbers as strings, and allows numbers too.
+        // Protobuf's JSON encoding may write a 64-bit integer as a string or as a number, so accept both.
         let rejected = rejected.as_u64().or_else(|| rejected.as_str()?.parse().ok()).unwrap_or(0);
         return if rejected == 0 && message.is_empty() {
             Ok(())

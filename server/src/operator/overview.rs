@@ -89,7 +89,8 @@ impl PodDetails {
     }
 }
 
-/// One second of the charts: its time, its checkouts by outcome, and their p50 and p99 in microseconds.
+/// One point of the console's charts: the second since 1970, the number of checkouts by outcome, and their p50 and p99 latency
+/// in microseconds.
 pub type Point = (u64, [u64; 5], [Option<u64>; 2]);
 
 /// Sales by second and pod. A pod's sales stay in the history after the pod dies.
@@ -104,7 +105,7 @@ impl History {
         self.0 = self.0.split_off(&(now_s.saturating_sub(HISTORY_S), 0));
     }
 
-    /// The seconds from `since_s` on in which something was checked out.
+    /// Returns one chart point for each second from `since_s` on, summed over all pods. Seconds without checkouts are left out.
     pub fn points(&self, since_s: u64) -> Vec<Point> {
         let mut sums: BTreeMap<u64, Sales> = BTreeMap::new();
         for (&(second, _), sales) in self.0.range((since_s, 0)..) {

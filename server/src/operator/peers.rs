@@ -30,7 +30,7 @@ pub struct Letter {
     body: Json,
 }
 
-/// A question of another pod, and the link on which it came.
+/// A question from another pod, and the pod that delivered it: the asking pod itself, or a pod that forwarded the question.
 pub struct ReceivedQuestion(Letter, PodId);
 
 impl ReceivedQuestion {
@@ -61,7 +61,8 @@ impl Peers {
         figures.iter().flat_map(|(_, it)| &it.status.peers).map(|peer| (PodId(peer.pod), peer.up)).collect()
     }
 
-    /// `None` if no answer comes in time.
+    /// Sends a question to pod `to`: first directly, and after a while also through up to two other pods. Returns `None` if no
+    /// answer comes in time.
     pub async fn ask(&self, to: PodId, body: Json) -> Option<Json> {
         let letter = Letter { id: rand::random(), from: self.me, to, is_answer: false, body };
         let (reply, mut answer) = oneshot::channel();
@@ -93,7 +94,7 @@ impl Peers {
         None
     }
 
-    /// The answer goes back the way that the question came.
+    /// Sends the answer back through the pod that delivered the question.
     pub fn answer(&self, ReceivedQuestion(letter, by): ReceivedQuestion, body: Json) {
         self.send(by, &Letter { id: letter.id, from: self.me, to: letter.from, is_answer: true, body });
     }

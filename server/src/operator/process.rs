@@ -16,8 +16,7 @@ pub fn resident_bytes() -> u64 {
     kibibytes.unwrap_or(0_u64) * 1_024
 }
 
-/// The memory that this process may use, in bytes: the machine's, or less if a control group that it is in allows
-/// less.
+/// The memory that this process may use, in bytes: the machine's memory or the cgroup's limit, whichever is lower.
 pub fn memory_limit_bytes() -> Option<u64> {
     allowed_bytes(|path| fs::read_to_string(path).ok())
 }
@@ -37,8 +36,8 @@ fn allowed_bytes(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
         } else {
             ("/sys/fs/cgroup/memory", "memory.limit_in_bytes")
         };
-        // The limits of all parent groups apply too. In a container the path may be the host's, and then only the root group
-        // exists.
+        // Read the limits of all parent cgroups too, since they also apply. In a container, `group` may be a path that exists
+        // only on the host. The container's limit is then found at the root.
         let groups = Path::new(group.trim_start_matches('/')).ancestors();
         let texts = groups.filter_map(|group| read(&Path::new(root).join(group).join(file)));
         texts.filter_map(|text| text.trim().parse().ok()).collect::<Vec<u64>>()
@@ -49,7 +48,8 @@ fn allowed_bytes(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
 /// Processor time that was used, in seconds.
 pub fn cpu_seconds() -> f64 {
     let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    // The name in parentheses may hold anything; user and system time are the 12th and 13th field behind it.
+    // Skip the process name, which is in parentheses and may contain any character. User and system time are the 12th and 13th
+    // fields after the name.
     let behind = stat.rsplit_once(')').map_or("", |(_, behind)| behind);
     let ticks = behind.split_whitespace().skip(11).take(2).filter_map(|field| field.parse::<f64>().ok());
     ticks.sum::<f64>() / TICKS_PER_SECOND

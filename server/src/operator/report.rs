@@ -40,7 +40,7 @@ pub struct Report {
     #[serde(default)]
     pub is_blocking: bool,
     pub sales: BTreeMap<u64, Sales>,
-    /// `None` from pods of release 0.1.0.
+    /// How to reach this pod's operators' port. Pods of release 0.1.0 do not send this field.
     #[serde(default)]
     pub contact: Option<Contact>,
 }
@@ -50,8 +50,8 @@ pub struct Report {
 pub struct Contact {
     /// `HOST:PORT`, in the pods' own network.
     pub address: String,
-    /// A random id of the process. A command checks the id, because from another network the address may lead to a different
-    /// cluster.
+    /// A random id of the pod's process. A command checks that the process at `address` has this id, because from another
+    /// network the address may lead to a different cluster.
     pub process: u32,
 }
 
@@ -75,16 +75,19 @@ pub struct Disk {
 /// The checkouts of one second.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sales {
-    /// Five counts. The first four come from the coordinators: sold, out of stock, too little credit, and otherwise refused. The
-    /// fifth counts 429 and 5xx answers, some of which nginx may have retried at another pod.
+    /// The number of checkouts by outcome: sold, out of stock, too little credit, otherwise refused, and failed. The first four
+    /// count checkouts that this pod coordinated. The last counts this pod's 429 and 5xx answers, some of which nginx may have
+    /// retried at another pod.
     pub outcomes: [u64; 5],
     pub took: Histogram,
 }
 
-/// One report for each pod, in order of number, from those that several pods have passed on.
+/// Keeps one report for each pod, in order of pod number. The input may have several reports of one pod, each forwarded by a
+/// different pod.
 ///
-/// A pod of 0.1.0 drops the fields that it does not know, and so makes every pod look like one of its own build. Of such a
-/// report only the version among its settings is true, and any other report of the same pod is preferred.
+/// A pod of release 0.1.0 drops unknown fields, such as `build` and `contact`, from the reports that it forwards. Every pod
+/// then seems to run 0.1.0. So the version is restored from the report's settings, and a report that still has `contact` is
+/// preferred.
 pub fn merge(reports: impl IntoIterator<Item = Report>) -> Vec<Report> {
     let mut by_pod: BTreeMap<u8, Report> = BTreeMap::new();
     for mut report in reports {
@@ -99,13 +102,14 @@ pub fn merge(reports: impl IntoIterator<Item = Report>) -> Vec<Report> {
     by_pod.into_values().collect()
 }
 
-/// The status with the best knowledge of the placement plan: that of the cluster group's leader, or else the first.
+/// Picks the status with the most reliable plan of which pods hold which shards. That is the status of the cluster group's
+/// leader, or the first status if the leader is missing.
 pub fn planner<'a>(statuses: &[&'a Status]) -> Option<&'a Status> {
     statuses.iter().find(|status| status.leads_cluster()).or(statuses.first()).copied()
 }
 
-/// The backup time that `kassa backup` reports after it finds damage, until it starts a new range. The alerts of every release
-/// read this value as "no backup".
+/// A special backup time that means "the backup is damaged". `kassa backup` reports this value from finding damage until it has
+/// a new range of restorable times. The alerts of every release read the value as "no backup".
 pub const BACKUP_DAMAGED_MS: u64 = 0;
 
 /// A sentence about the last backup, or `None` if the cluster cannot be backed up while it runs.

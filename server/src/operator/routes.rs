@@ -84,7 +84,7 @@ async fn trace(State(all): All, Path(id): Path<String>) -> Result<Response, Prob
     Ok(Json(trace).into_response())
 }
 
-/// Moves the leaders off a pod, or lets them come back.
+/// Makes a pod hand the leadership of its shards to other pods. If `drained` is false, lets the pod lead again.
 async fn drain(all: &Cluster, pod: String, drained: bool) -> Result<Response, Problem> {
     let pod = pod_of(&pod)?;
     figures(&all.sources.handle)?;
@@ -186,7 +186,8 @@ async fn scale(
     answer
 }
 
-/// Whether `scale` would give a shard more members than a build of level 1 can read. A shard that moves has one more than usual.
+/// Whether `scale` must wait for an upgrade from cluster level 1. A shard has one extra member while it moves, and builds of
+/// level 1 cannot read a list of more than six members.
 fn needs_higher_level(status: &Status, scale: Scale) -> bool {
     const MEMBERS_MAX_OF_LEVEL_1: usize = 6;
     let plan = &status.plan;

@@ -1,4 +1,4 @@
-//! A real listener, a client, and a test that plays the event loop.
+//! Tests the operators' port over TCP. Each test answers in place of the event loop.
 
 mod reference;
 
@@ -48,7 +48,7 @@ impl Pod {
         stream
     }
 
-    /// The whole answer as text.
+    /// Sends a request, and returns the whole HTTP response as text.
     fn ask(&self, method: &str, path: &str) -> String {
         self.send(&format!("{method} {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"))
     }

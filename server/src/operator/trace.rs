@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Trace {
     pub id: String,
-    /// `None` if the request was not sampled, and the trace was built from marks alone.
+    /// The details of the HTTP request. `None` if the request was not sampled, and the trace was built later from the pods'
+    /// ring buffers.
     pub request: Option<SampledRequest>,
     pub steps: Vec<Step>,
 }
@@ -25,7 +26,7 @@ pub struct Step {
     pub what: String,
 }
 
-/// A trace mark in the form that is sent to other pods.
+/// A trace mark, which records that a request reached a stage, in the form that is sent to other pods.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Marked {
     pub subject: u64,
@@ -35,7 +36,8 @@ pub struct Marked {
 }
 
 impl Marked {
-    /// `start_us` is when the pod's clock showed zero.
+    /// Converts a mark from the pod's monotonic clock to wall-clock time. `start_us` is the wall-clock time at which the
+    /// monotonic clock was zero.
     pub fn new(pod: PodId, start_us: u64, Mark { at: Time(at), subject, stage }: Mark) -> Self {
         let attempt = if let Stage::Began(attempt) = stage { Some(attempt.subject()) } else { None };
         Self { subject, attempt, step: Step { at_us: start_us + at, pod: pod.0, what: stage.to_string() } }
@@ -46,7 +48,7 @@ impl Marked {
 /// kept.
 const STEPS_MAX: usize = 48;
 
-/// The steps of the request `subject` and of its attempts, in order of time.
+/// Returns the steps of one request and of its checkout attempts, in order of time. `subject` is the hash of the request's id.
 pub(super) fn steps_of(subject: u64, marks: &[Marked]) -> Vec<Step> {
     let attempts: Vec<u64> =
         marks.iter().filter(|mark| mark.subject == subject).filter_map(|mark| mark.attempt).collect();

@@ -1,8 +1,9 @@
-//! Raises the cluster level, over operator messages: a pod of an older build ignores those that it does not know.
+//! Raises the cluster level. The steps use the operators' messages between pods, because an older build safely ignores such a
+//! message if it does not know it.
 //!
-//! 1. Every pod reports its highest level. Silence is a no.
-//! 2. Every pod marks its disk with the new level. An older build refuses a marked disk, and links with no marked pod.
-//! 3. The leader of the cluster group logs the level, if no unmarked pod has come meanwhile.
+//! 1. Every pod reports the highest level that it supports. A pod that does not answer blocks the upgrade.
+//! 2. Every pod marks its disk with the new level. An older build neither opens a marked disk nor connects to a marked pod.
+//! 3. The leader of the cluster group appends the level to its log, unless a pod with an unmarked disk has joined meanwhile.
 //!
 //! Each step can be repeated, so an upgrade that was interrupted is finished by asking again.
 
@@ -18,11 +19,12 @@ use kassa_runtime::failpoint;
 use std::fmt;
 use std::time::{Duration, Instant};
 
-/// How long all pods may take to learn the new level, and how often the last step is repeated meanwhile.
+/// How long to wait for all pods to learn the new level. Meanwhile the request to raise the level is repeated every
+/// `RAISE_AGAIN_AFTER`.
 const RAISED_WITHIN: Duration = Duration::from_secs(5);
 const RAISE_AGAIN_AFTER: Duration = Duration::from_millis(100);
 
-/// What the reports of all pods say about the cluster's level.
+/// The statuses of all pods that answered, for deciding whether the cluster's level can be raised.
 #[derive(Debug)]
 pub struct Survey<'a> {
     statuses: Vec<&'a Status>,
@@ -32,9 +34,9 @@ pub struct Survey<'a> {
 #[derive(Debug, PartialEq, Eq)]
 pub struct NotReady {
     level: Level,
-    /// One sentence for each pod that is in the way.
+    /// One sentence for each pod that blocks the upgrade.
     pods: Vec<String>,
-    /// Whether an earlier attempt has marked a disk.
+    /// Whether an earlier attempt has already recorded the new level on some pod's disk.
     has_begun: bool,
 }
 
@@ -50,8 +52,9 @@ impl<'a> Survey<'a> {
         self.statuses.iter().map(|status| status.level).max().unwrap_or_default()
     }
 
-    /// The level to raise the cluster to: the highest that all pods support. If that gains nothing, the highest that any
-    /// of them or this program supports, so that the pods which lack it can be named. `None` if there is no higher level.
+    /// The level to raise the cluster to: the highest that all pods support. If the cluster is already there, returns the
+    /// highest level that any pod or this program supports, so that `check` can name the pods that are too old. Returns `None`
+    /// if there is no higher level.
     #[must_use]
     pub fn next(&self) -> Option<Level> {
         let supported = || self.statuses.iter().map(|status| status.build.level_max);
@@ -119,8 +122,8 @@ pub async fn raise(cluster: &Cluster, level: Level) -> Result<(), Problem> {
     begin_ledgers(cluster, until).await
 }
 
-/// Makes every shard start its ledger now, by closing a cut, so that no later change lacks an entry. Otherwise a shard starts its
-/// ledger with its next change.
+/// Makes every shard start its ledger now, so that every later change has a ledger entry. Taking a cut (the state of all
+/// ledgers at one time) has that effect. Otherwise a shard would start its ledger only with its next change.
 async fn begin_ledgers(cluster: &Cluster, until: Instant) -> Result<(), Problem> {
     loop {
         match Pod::new(&cluster.sources.handle, RAISED_WITHIN) {
@@ -145,7 +148,8 @@ mod tests {
     use kassa_contract::level::Build;
     use kassa_contract::status::PlanStatus;
 
-    /// The reports of a cluster of three pods at `level`, whose first pods answer and support these levels.
+    /// Builds the reports of a three-pod cluster at `level`. `supported[n]` is the highest level that pod n supports. Pods
+    /// without an entry do not answer.
     fn reports(level: u8, supported: &[u8]) -> Vec<Report> {
         let report = |(pod, &level_max)| {
             let build = Build { level_max: Level(level_max), ..Build::default() };

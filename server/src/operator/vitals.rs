@@ -43,7 +43,7 @@ struct Probes {
 }
 
 impl Vitals {
-    /// `address` is that of the operators' port.
+    /// `address` is the `HOST:PORT` at which others reach this pod's operators' port.
     #[must_use]
     pub fn new(
         sources: Sources,
@@ -65,8 +65,8 @@ impl Vitals {
     /// After each full second, records that second's sales and checks for a clock jump. Runs for ever.
     pub async fn follow(&self) {
         let clock = self.sources.handle.clock();
-        // The offset between the two clocks, and its uncertainty. The monotonic clock is read twice, because the thread may be
-        // preempted in between.
+        // Measures the offset between the wall clock and the monotonic clock, and the error of that measurement. The thread may
+        // be preempted, so the error is the time between two readings of the monotonic clock.
         let offset = || {
             let (before, wall, after) = (clock.now(), wall_us(), clock.now());
             (wall.wrapping_sub(before.0), after.since(before).0)

@@ -1,4 +1,4 @@
-//! Who may call a pod, as its configuration says.
+//! Sets up the check of access tokens from the pod's configuration.
 
 use crate::config::Config;
 use kassa_api::access::Gate;

@@ -57,7 +57,8 @@ pub struct ServeArgs {
 }
 
 impl ServeArgs {
-    /// Only `kassa up`, and the commands that start a cluster as it does, give both of these hidden flags.
+    /// Whether this pod was started by `kassa up`, or by another command that runs a local cluster. Only those commands pass
+    /// both hidden flags.
     pub(super) const fn is_run_by_up(&self) -> bool {
         self.with_parent.is_some() && self.faults_from_stdin
     }

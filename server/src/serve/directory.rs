@@ -1,5 +1,5 @@
-//! Opens a pod's directory: its lock, its identity and its stores. Whatever can be refused without opening the stores is refused
-//! before anything is written.
+//! Opens a pod's directory: its lock, its identity and its stores. Opening the stores writes to them, so every check that does
+//! not need open stores comes first.
 
 use super::terms;
 use crate::config::Config;

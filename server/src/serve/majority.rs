@@ -4,8 +4,8 @@
 //! the first is down, so the second pod must check for itself. A pod announces its stop before it checks. Pods that are stopped
 //! together therefore know of each other, and the one with the highest number goes first.
 //!
-//! A pod does not wait if no other pod stays, since the whole cluster is stopping. It also ignores shards that lack a majority
-//! anyway, and shards with too few replicas to survive any loss.
+//! A pod does not wait if all other pods are stopping or down, since the whole cluster is then stopping. Nor does a pod wait
+//! for a shard that has already lost its majority, or that has too few replicas to survive any loss.
 
 use crate::operator::Cluster;
 use futures_util::future::join_all;
@@ -44,7 +44,7 @@ enum Peer {
 
 /// Returns the reason why a majority depends on this pod, as text for the log, or `None` if the pod may stop.
 pub async fn depends_on_this_pod(handle: &Handle, cluster: &Cluster, stopped: Stopped) -> Option<String> {
-    // Older figures may lack a link that has come up since, or a pod that has stopped.
+    // Wait for fresh metrics from the event loop. Older metrics may not show that another pod has just connected or stopped.
     let began = Instant::now();
     while handle.board().newest().is_some_and(|(at, _)| at < began) && began.elapsed() < FIGURES_WAIT {
         tokio::time::sleep(FIGURES_POLL).await;
@@ -62,7 +62,7 @@ async fn look_at(pod: PodId, up: bool, figures: &PodMetrics, cluster: &Cluster) 
         (true, true) => Peer::Stopping,
         (false, true) => Peer::Stopped,
         (false, false) => Peer::Down,
-        // Only the pod itself knows whether all its replicas have caught up.
+        // Ask the other pod, because only that pod knows whether all its replicas have caught up.
         (true, false) => match cluster.report(pod).await {
             Some(report) if report.status.not_ready.is_empty() => Peer::Ready,
             Some(_) | None => Peer::NotReady,
@@ -70,7 +70,8 @@ async fn look_at(pod: PodId, up: bool, figures: &PodMetrics, cluster: &Cluster) 
     }
 }
 
-/// `shards` has the members of each shard that pod `me` holds.
+/// Explains why pod `me` must keep running, or returns `None` if it may stop. `shards` has the member pods of each shard that
+/// `me` holds.
 fn reason<'a>(
     me: u8,
     shards: impl Iterator<Item = &'a [u8]>,
@@ -108,7 +109,8 @@ mod tests {
     use super::Peer::{Down, NotReady, Ready, Stopping};
     use super::*;
 
-    /// Who pod 1 waits for, if it shares one shard with `members`. `others` are the pods 0, 2, 3, …
+    /// Returns the pods that pod 1 waits for, and why, given one shard on the pods `members`. `others` has the states of the
+    /// pods 0, 2, 3, …
     fn awaited(members: &[u8], others: &[Peer], stopped: Stopped) -> Option<String> {
         let peers = (0..).filter(|&pod| pod != 1).zip(others.iter().copied()).collect();
         let reason = reason(1, [members].into_iter(), &peers, stopped)?;

@@ -14,18 +14,18 @@ const MIB: u64 = 1 << 20;
 
 /// The share of memory reserved for kernel buffers and for the allocator, which returns memory late and in whole pages.
 const SPARE_PERCENT: u64 = 10;
-/// The program, its threads, and the state of shards that nobody uses.
+/// The memory of the program itself, its threads, and idle shards.
 const PROCESS_BYTES: u64 = 24 * MIB;
-/// A store's block cache, memtables that wait to be written, and a compaction.
+/// The memory of one store: its block cache, memtables that wait to be written, and a compaction.
 const STORE_BYTES: u64 = 26 * MIB;
 const STORES: u64 = kassa_node::log::STORES.len() as u64;
 /// The memory of a connection that is reading the largest possible head, including its task and the kernel's buffers.
 const CONNECTION_BYTES: u64 = 64 * KIB;
 /// The memory of a request, including its state in the node. A checkout holds several copies of its lines.
 const REQUEST_BYTES: u64 = 8 * KIB;
-/// An entry of an order shard's journal.
+/// The memory of one entry in the journal of a shard that holds carts.
 const JOURNAL_ENTRY_BYTES: u64 = 100;
-/// The state that a stock shard keeps for each payment shard, even without reservations.
+/// The memory that a stock shard needs to track each payment shard, even without reservations.
 const WATERMARK_BYTES: u64 = 200;
 /// The factor by which messages and bodies grow when they are decoded.
 const DECODED_TIMES: u64 = 4;
@@ -44,13 +44,14 @@ pub struct Limits {
 #[derive(Clone, Copy, Debug)]
 pub struct Size {
     pub peers: u64,
-    /// The shards of each module on this pod.
+    /// The number of shards of each module that this pod holds.
     pub shards: u64,
-    /// The shards of each module in the whole cluster.
+    /// The number of shards of each module in the whole cluster.
     pub all_shards: u64,
 }
 
-/// An adjustable limit, with the bytes that `each` counted unit takes, and the `least` value with which a pod works.
+/// A limit that can be lowered to save memory, such as the number of connections. `each` is the memory in bytes for one unit of
+/// the limit. `least` is the lowest limit with which a pod still works.
 struct Part<'a> {
     limit: &'a mut usize,
     each: u64,
@@ -58,7 +59,8 @@ struct Part<'a> {
 }
 
 impl Part<'_> {
-    /// Caps the limit at `permille` thousandths of `least`. Returns the capped limit, and the bytes that it allows.
+    /// Caps the limit at a multiple of its minimum, `least`. `permille` is the multiple in thousandths, so 2,000 means twice
+    /// the minimum. Returns the capped limit, and the bytes in use when that limit is reached.
     fn at(&self, permille: u64) -> (u64, u64) {
         let usual = *self.limit as u64;
         let limit = usual.min(self.least.saturating_mul(permille) / 1_000);
@@ -129,8 +131,8 @@ impl Limits {
             part(&mut api.connections_max, CONNECTION_BYTES, 384),
             part(&mut node.requests_max, REQUEST_BYTES, 512),
             part(&mut node.records_bytes_max, 1, 16 * MIB),
-            // Payment and stock each have a log for every shard. Entries that a checkpoint covers take up to a quarter of the
-            // limit.
+            // This limit applies to each shard's log, in two modules: payment and stock. Only checkpointed entries are counted
+            // here, and they may fill a quarter of the limit.
             part(&mut node.history_bytes_max, (2 * shards).div_ceil(4), MIB),
             part(&mut node.journal_entries_max, shards * JOURNAL_ENTRY_BYTES, 1_024),
             part(&mut node.copies_bytes_max, COPIED_TIMES, 4 * MIB),
@@ -143,9 +145,10 @@ impl Limits {
         ]
     }
 
-    /// The bytes that the pod uses if every part reaches its limit, with the limits capped as in [`Part::at`].
+    /// The bytes that the pod uses if all limits are reached at once. Each limit is first capped at `permille` thousandths of
+    /// its minimum: 1,000 means the minimum, and `u64::MAX` means no cap.
     fn takes(&mut self, size: Size, permille: u64) -> u64 {
-        // Entries that no checkpoint covers are in memory and in the log.
+        // `log_bytes_max` counts as memory, because log entries also stay in memory until the next checkpoint.
         let fixed = PROCESS_BYTES
             + (kassa_node::trace::BYTES_MAX + self.node.log_bytes_max) as u64
             + STORES * STORE_BYTES;
@@ -153,10 +156,11 @@ impl Limits {
         self.parts(size).iter().fold(fixed + watermarks, |sum, part| sum.saturating_add(part.at(permille).1))
     }
 
-    /// Lowers the limits, largest first, until all parts together fit into `allowed` bytes. Returns whether any was lowered.
+    /// Lowers the limits until the pod fits into `allowed` bytes. All limits are capped at the same multiple of their minimums,
+    /// and a binary search finds the largest multiple that fits. Returns whether any limit was lowered.
     ///
     /// # Errors
-    /// The fewest bytes that the pod needs, if `allowed` is less.
+    /// If even the minimum limits do not fit. The error is the number of bytes that the pod needs.
     pub fn fit(&mut self, size: Size, allowed: u64) -> Result<bool, u64> {
         let room = allowed / 100 * (100 - SPARE_PERCENT);
         if self.takes(size, u64::MAX) <= room {

@@ -49,7 +49,8 @@ pub struct Start {
 }
 
 impl Start {
-    /// Runs the steps in the module's header. Returns the event loop's thread.
+    /// Opens the directory, forms the cluster if needed, replays the log, checks with the other pods that the disk has lost no
+    /// writes, and starts the event loop. Returns the event loop's thread.
     pub async fn run(self) -> anyhow::Result<JoinHandle<()>> {
         let config = self.config.clone();
         let mut pod = tokio::task::spawn_blocking(move || OpenDirectory::open(&config))
@@ -96,8 +97,8 @@ impl Start {
             ..hello
         };
         let heard = self.call_the_roll(&hello, &recovered.peers()).await?;
-        // Mark the disk before any link starts: a pod that joins an upgraded cluster stores that level's formats from its first
-        // message on.
+        // Record the cluster's level on the disk before any link starts. A pod that joins an upgraded cluster may store data in
+        // that level's formats as soon as a message arrives.
         pod.identity.mark(&config.data, heard.level).map_err(identity_failure)?;
         let timelines = recovered.take_part(self.handle.clock().now(), &heard.timelines);
         let terms = hello.terms.at(pod.identity.level);
@@ -139,7 +140,7 @@ impl Start {
     }
 }
 
-/// Tells health checks what a pod waits for.
+/// Returns a callback that makes `/readyz` show what the starting pod is waiting for.
 fn report(handle: &Handle) -> impl Fn(String) + Send + Sync + 'static {
     let handle = handle.clone();
     move |waits_for| handle.readiness().publish(vec![waits_for])

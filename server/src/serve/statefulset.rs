@@ -4,9 +4,9 @@
 //! wanted keeps serving until its shards have moved to other pods. If `replicas` is below the number of copies of each shard, the
 //! cluster is being paused, and nothing moves.
 //!
-//! While the API server does not answer, a pod uses the last `replicas` that it read, and the cluster's plan. If either says that
-//! the pod is unwanted, the pod waits for its shards to move, for as long as its grace period allows: Kubernetes will not start
-//! that pod again.
+//! While the API server does not answer, a pod uses the last `replicas` that it read, and the number of pods that the cluster
+//! itself has recorded. If either number excludes the pod, Kubernetes will not start the pod again. So the pod waits for its
+//! shards to move, for as long as its grace period allows.
 
 use crate::config::Config;
 use anyhow::{Context, anyhow};
@@ -30,7 +30,8 @@ use tracing::{info, warn};
 /// How often `replicas` is read.
 const EVERY: Duration = Duration::from_secs(2);
 const WAIT: Duration = Duration::from_secs(5);
-/// The time-out of the first read after TERM. It is short, since a pod that only restarts must soon hand over its leaders.
+/// The time-out of the first request to the API server after TERM. It is short, since a pod that is only restarting must soon
+/// hand over the shards that it leads.
 const WAIT_AT_STOP: Duration = Duration::from_secs(1);
 
 /// The StatefulSet of this pod.
@@ -44,7 +45,7 @@ pub struct StatefulSet {
     host: String,
     port: u16,
     account: PathBuf,
-    /// The last number of replicas that the API server gave. All clones share it.
+    /// The StatefulSet's `replicas` as last read from the API server. All clones share this value.
     last_read: Arc<Mutex<Option<u8>>>,
 }
 
@@ -77,7 +78,7 @@ impl StatefulSet {
     /// The StatefulSet that the configuration names, if it names one.
     ///
     /// # Errors
-    /// If this is no pod of Kubernetes.
+    /// If the environment lacks a valid address of the API server, as it does outside Kubernetes.
     pub fn configured(config: &Config) -> anyhow::Result<Option<Self>> {
         let Some(name) = config.statefulset.clone() else { return Ok(None) };
         let variable = |name: &str| {
@@ -133,7 +134,8 @@ impl StatefulSet {
         }
     }
 
-    /// Whether this pod stops because the cluster is to pause.
+    /// Whether this pod is stopping because the StatefulSet was scaled below the number of copies of each shard. That pauses
+    /// the cluster, and no data moves.
     pub fn is_paused(&self) -> bool {
         self.last_read.lock().is_some_and(|pods| pods < self.least && pods <= self.pod)
     }
@@ -141,7 +143,7 @@ impl StatefulSet {
     /// If this pod is no longer wanted, waits until its shards have moved. Gives `true` if the pod has left the cluster or the
     /// whole cluster is being deleted, so that nothing depends on the pod any more.
     pub async fn move_data_away(&self, handle: &Handle) -> bool {
-        // No scale-down removes the first pods, so they need not ask the API server.
+        // A scale-down leaves at least `least` pods, so a pod with a lower number never has to move its data away.
         if self.pod < self.least {
             return false;
         }
@@ -180,7 +182,8 @@ impl StatefulSet {
         (self.least..=self.pod).contains(&pods)
     }
 
-    /// Whether the first pods, which no scale-down removes, are all stopping or down. Then no pod is left to take the data.
+    /// Whether all pods numbered below `least` are stopping or down. No scale-down removes those pods, so the whole cluster
+    /// must be stopping, and no pod is left to take this pod's data.
     fn first_pods_stop(&self, figures: &PodMetrics) -> bool {
         let mut first = figures.status.peers.iter().filter(|peer| peer.pod < self.least);
         first.all(|peer| !peer.up || figures.node.told_to_stop.contains(&PodId(peer.pod)))
@@ -201,7 +204,8 @@ impl StatefulSet {
         timeout(wait, asking).await.context("the API server does not answer")?
     }
 
-    /// A file of the service account. Kubernetes replaces them from time to time.
+    /// Reads a file of the service account. The content is not cached, because Kubernetes replaces these files from time to
+    /// time.
     fn file(&self, name: &str) -> anyhow::Result<String> {
         let path = self.account.join(name);
         std::fs::read_to_string(&path).with_context(|| format!("{} cannot be read", path.display()))
@@ -230,7 +234,8 @@ impl StatefulSet {
     }
 }
 
-/// Whether the pod has the newest plan: one that has just started has an old one, or none.
+/// Whether the pod's replica of the cluster group is up to date, so that the pod knows which pods should hold which shards. A
+/// pod that has just started may not know that yet.
 fn knows_plan(status: &Status) -> bool {
     let mut cluster = status.shards.iter().filter(|shard| shard.module == "cluster");
     cluster.any(|shard| shard.leader.is_some() && shard.applied == shard.committed)
@@ -248,10 +253,12 @@ mod tests {
     use tokio::net::TcpListener;
     use tokio_rustls::TlsAcceptor;
 
-    /// The API server closes a connection after so many answers. It ends if a pod closes one earlier.
+    /// The number of answers after which the mock API server closes a connection. If the client closes earlier, the mock stops
+    /// serving.
     const ANSWERS: usize = 2;
 
-    /// An API server that always gives the same answer, and the folder of a service account that knows it.
+    /// Starts a mock API server that always gives the same answer. Returns a `StatefulSet` that reads from the mock, and the
+    /// directory with the service account's files.
     async fn api_server(status: &'static str, body: &'static str) -> (StatefulSet, TempDir) {
         let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
         let account = tempfile::tempdir().unwrap();

@@ -1,9 +1,9 @@
-//! How a pod ends on TERM or INT. A second signal ends each of the waits.
+//! Stops a pod gracefully on TERM or INT. A second signal skips to the last step.
 //!
-//! 1. On Kubernetes, a pod that is no longer wanted serves on until its data has moved (`statefulset`).
-//! 2. The pod hands over what it leads, and serves on while load balancers learn that it is not ready any more.
-//! 3. It serves on while a majority depends on it (`majority`), for `stop_hold_s` at most.
-//! 4. It finishes what it was asked, and exits with 0.
+//! 1. On Kubernetes, a pod that a scale-down removes keeps serving until its data has moved (`statefulset`).
+//! 2. The pod hands over the shards that it leads, and keeps serving while load balancers learn that it is no longer ready.
+//! 3. The pod keeps serving while a shard would lose its majority without it (`majority`), for `stop_hold_s` at most.
+//! 4. The pod finishes the requests in progress, and exits with 0.
 
 use super::majority::{self, Stopped};
 use super::statefulset::StatefulSet;
@@ -20,8 +20,8 @@ use tracing::{info, warn};
 
 /// The longest time to exit once a pod is free to stop, even if something hangs.
 const STOP_MAX: Duration = Duration::from_millis(4_800);
-/// How long to wait for other pods to take over the shards that this pod leads. Healthy pods need tens of milliseconds. Otherwise
-/// they elect leaders once this pod is gone.
+/// How long to wait for other pods to take over the shards that this pod leads. Healthy pods need tens of milliseconds. If the
+/// wait times out, the other pods elect new leaders once this pod is gone.
 const HAND_OVER_MAX: Duration = Duration::from_secs(1);
 /// How often a pod looks whether a majority still depends on it.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
@@ -30,7 +30,7 @@ const LOOK_EVERY: Duration = Duration::from_millis(200);
 pub struct Signals(watch::Receiver<u32>);
 
 impl Signals {
-    /// Listens for TERM and INT. The process ends within [`STOP_MAX`] of the second.
+    /// Listens for TERM and INT. After a second signal, the process exits within [`STOP_MAX`].
     ///
     /// # Errors
     /// If a signal cannot be listened for.
@@ -52,7 +52,7 @@ impl Signals {
                 told.send_replace(nth);
             }
             end_within(STOP_MAX);
-            // Keep the sender alive, because `told` would mistake a closed channel for another signal.
+            // Keep the sender alive, because `Signals::told` would mistake a closed channel for another signal.
             std::future::pending::<()>().await;
         });
         Ok(Self(signals))
@@ -76,19 +76,19 @@ fn end_within(most: Duration) {
     });
 }
 
-/// What a running pod needs to stop.
+/// The handles and settings for stopping a pod gracefully.
 pub struct Stop<'a> {
     pub handle: &'a Handle,
     pub cluster: &'a Cluster,
     pub statefulset: Option<&'a StatefulSet>,
-    /// `stop_delay_s`.
+    /// How long to keep serving, so that load balancers learn of the stop (the key `stop_delay_s`).
     pub delay: Duration,
-    /// `stop_hold_s`.
+    /// The longest time to keep serving while a shard's majority depends on this pod (the key `stop_hold_s`).
     pub hold_max: Duration,
 }
 
 impl Stop<'_> {
-    /// Returns when the pod may close its ports. The process ends within [`STOP_MAX`] then.
+    /// Waits until the pod may close its ports. From then on, a timer ends the process within [`STOP_MAX`].
     pub async fn leave(&self, signals: &Signals) {
         tokio::select! {
             free_since = self.wait_until_free() => end_within(STOP_MAX.saturating_sub(free_since.elapsed())),
@@ -96,7 +96,8 @@ impl Stop<'_> {
         }
     }
 
-    /// Performs steps 1 to 3 of the module's header. Returns the moment at which the pod became free to stop.
+    /// Waits for the pod's data to move if a scale-down removes the pod, hands over the shards that it leads, and waits until
+    /// no majority depends on it. Returns the moment at which the pod became free to stop.
     async fn wait_until_free(&self) -> Instant {
         let has_left = self.move_data_away().await;
         let delay_ends = Instant::now() + self.delay;
@@ -105,7 +106,7 @@ impl Stop<'_> {
             return delay_ends;
         }
         let was_held = self.hold().await;
-        // The Kubernetes API server may have been unreachable at first, and may have reported a scale-down since.
+        // Check for a scale-down again, because the Kubernetes API server may have been unreachable the first time.
         self.move_data_away().await;
         if was_held || self.statefulset.is_some() { Instant::now() } else { delay_ends }
     }

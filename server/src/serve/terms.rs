@@ -17,7 +17,8 @@ pub fn fixed(config: &Config) -> Terms {
         ("payment.pods", config.payment_pods.to_string()),
         ("stock.protocol", config.stock_protocol.clone()),
         ("stock.pods", config.stock_pods.to_string()),
-        // With a larger write quorum a new leader reads from fewer replicas, and could miss writes made under the smaller quorum.
+        // The write quorum cannot change: with a larger one, a new leader would read from fewer replicas, and could miss
+        // earlier writes.
         ("stock.write_quorum", config.write_quorum.to_string()),
         ("checkout.commit", config.commit.clone()),
     ];
@@ -52,7 +53,7 @@ pub fn advised(config: &Config) -> BTreeMap<String, String> {
         ("timing.election_ms", config.election.as_millis().to_string()),
         ("timing.dial_max_ms", config.dial_max.as_millis().to_string()),
         ("timing.handshake_ms", config.handshake.as_millis().to_string()),
-        // Each machine may have a collector of its own.
+        // Compare only whether a trace collector is set, because each machine may have its own.
         ("trace.otlp", or_unset(config.otlp.as_ref().map(|_| "set".to_owned()))),
     ];
     advised.map(|(name, value)| (name.to_owned(), value)).into()
@@ -87,7 +88,8 @@ mod tests {
         assert_eq!(ours, of(&config(&[("http", "127.0.0.1:1"), ("timing.election_ms", "900")])));
     }
 
-    /// In a rolling update two builds run side by side. Each frame names its format, so the handshake must not compare builds.
+    /// The handshake must not compare builds, because two builds run side by side in a rolling update. Each frame between pods
+    /// names its own format instead.
     #[test]
     fn nothing_of_the_build_is_compared() {
         let names: Vec<String> = of(&config(&[])).iter().map(|(name, _)| name.to_owned()).collect();

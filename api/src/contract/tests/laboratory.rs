@@ -1,4 +1,4 @@
-//! The laboratory's client and the routes agree on requests and answers.
+//! Tests that the HTTP client of `kassa_lab` and the routes agree on the format of requests and answers.
 
 use crate::testing::Pod;
 use kassa_contract::money::Money;

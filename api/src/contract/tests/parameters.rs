@@ -1,6 +1,7 @@
 //! The OpenAPI document and the handlers agree on the parameters and fields of every operation.
 //!
-//! The handlers of `/v1` name what they take when they refuse something unknown, so these tests need no list of their own.
+//! When a `/v1` handler refuses an unknown parameter or field, its error lists the names that it accepts. These tests compare
+//! that list with the document.
 
 use super::document;
 use crate::testing::{Pod, Told};
@@ -78,7 +79,8 @@ fn each_operation_has_the_parameters_of_its_path_and_the_headers_that_all_take()
     }
 }
 
-/// A generated client sends every parameter that has a default, whether its caller names it or not.
+/// Each query parameter must be accepted together with the defaults of the others, because a generated client always sends
+/// those defaults.
 #[tokio::test]
 async fn each_query_parameter_is_documented_and_goes_with_the_defaults_of_the_others() {
     for operation in operations(&json_document()) {
@@ -99,7 +101,8 @@ async fn each_query_parameter_is_documented_and_goes_with_the_defaults_of_the_ot
     }
 }
 
-/// Each object that `schema` allows: a body with an unknown field in that object, and the fields that the document gives it.
+/// Returns a test case for each object in `schema`, including nested objects. A case is a request body with an unknown field in
+/// that object, and the names of the object's documented fields.
 fn objects(document: &Value, schema: &Value) -> Vec<(Value, BTreeSet<String>)> {
     if let Some(pointer) = schema["$ref"].as_str() {
         return objects(document, document.pointer(&pointer[1..]).unwrap());

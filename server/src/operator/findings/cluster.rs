@@ -69,7 +69,7 @@ fn certificates(statuses: &[&Status], now_s: u64) -> Vec<String> {
     lines
 }
 
-/// Reports pods that are being refilled, with the highest progress that any pod has seen.
+/// Reports pods whose new disks are being refilled from other pods, with the highest progress that any pod has seen.
 fn refills(statuses: &[&Status]) -> Vec<String> {
     let mut refills: BTreeMap<(u8, u32), (u16, u16)> = BTreeMap::new();
     let mut whole: BTreeMap<(u8, u32), bool> = BTreeMap::new();
@@ -86,7 +86,7 @@ fn refills(statuses: &[&Status]) -> Vec<String> {
     refilled.map(line).collect()
 }
 
-/// Pods whose disks may not be used.
+/// Reports pods whose disks the other pods refuse, with the reason.
 fn refused(statuses: &[&Status]) -> Vec<String> {
     let refused = statuses.iter().flat_map(|status| &status.refused);
     let refused: BTreeMap<u8, &str> =
@@ -94,7 +94,8 @@ fn refused(statuses: &[&Status]) -> Vec<String> {
     refused.iter().map(|(pod, why)| format!("pod {pod} is refused: {why}")).collect()
 }
 
-/// Reports empty pods that wait for a refill. Prefers the status that says when the refill will start.
+/// Reports pods that have an empty disk, and wait for the others to refill it. If several statuses list a pod, prefers one that
+/// says when the refill will start.
 fn waiting(statuses: &[&Status]) -> Vec<String> {
     let mut waiting: BTreeMap<u8, &WaitingStatus> = BTreeMap::new();
     for told in statuses.iter().flat_map(|status| &status.waiting) {

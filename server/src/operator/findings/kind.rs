@@ -6,7 +6,7 @@ use serde::Serialize;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Finding {
     pub kind: Kind,
-    /// What was seen, and where.
+    /// Describes the symptom, and the pods or shards that it affects.
     pub what: String,
     pub means: &'static str,
     pub advice: &'static str,
@@ -20,7 +20,8 @@ macro_rules! kinds {
         pub enum Kind { $($name),* }
 
         impl Kind {
-            /// `what` may quote file names and errors of other pods, so it is escaped.
+            /// Builds a finding of this kind. The description `what` is escaped, because it may quote file names and errors of
+            /// other pods.
             #[must_use]
             pub fn found(self, what: String) -> Finding {
                 let (means, advice) = match self { $(Self::$name => ($means, $advice)),* };

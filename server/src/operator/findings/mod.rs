@@ -11,16 +11,18 @@ use kassa_contract::status::{LinkStatus, Status};
 use std::collections::{BTreeMap, BTreeSet};
 
 const MIB: u64 = 1 << 20;
-/// How far ledger time may be ahead of the clocks. Smaller differences between clocks have their own finding.
+/// If ledger time is further ahead of the clocks than this, that causes a finding. Clocks that differ from each other are
+/// checked separately.
 const LEDGER_AHEAD_MAX_S: u64 = 60;
-/// A slower sync causes a finding. Disks in data centres take 0.1 to 5 ms, and spinning disks 10 to 20 ms.
+/// A disk sync that takes longer than this causes a finding. Disks in data centres take 0.1 to 5 ms, and spinning disks 10 to
+/// 20 ms.
 const SYNC_MAX_US: u64 = 40_000;
 /// The free space that a store needs to start a journal and to merge tables. A large store needs a tenth of its size.
 const FREE_MIN_BYTES: u64 = 256 * MIB;
 const ROUND_TRIP_MAX_MS: u64 = 100;
 /// How far a pod's clock may be from the median. This allows for reports that are made up to 2 s apart.
 const CLOCKS_APART_MAX_S: u64 = 5;
-/// With a lower limit of open files, a pod holds fewer than 512 connections.
+/// A limit of open files below this causes a finding, because the pod could then hold fewer than 512 connections.
 const FILES_MIN: u64 = 1_024;
 const USED_MAX_PERCENT: u64 = 90;
 
@@ -148,7 +150,8 @@ const fn is_nearly_used(Usage { used, limit }: Usage) -> bool {
 fn of_pair(one: &Report, other: &Report) -> Option<Finding> {
     let (a, b) = (one.status.pod, other.status.pod);
     let (at_a, at_b) = (link(one, b)?, link(other, a)?);
-    // A pod that has just started has heard nothing yet. Its link counts as working unless the sender reports an error.
+    // Whether the sender's messages reach the receiver. A receiver that has just started cannot tell yet. That direction then
+    // counts as working, unless the sender reports an error.
     let arrives =
         |sender: &LinkStatus, receiver: &LinkStatus| receiver.is_heard().unwrap_or(sender.error.is_none());
     let why = |link: &LinkStatus| link.error.as_ref().map_or_else(String::new, |why| format!(" ({why})"));
@@ -180,7 +183,7 @@ fn of_pair(one: &Report, other: &Report) -> Option<Finding> {
 fn of_settings(reports: &[Report]) -> Vec<Finding> {
     let mut keys: BTreeMap<&str, BTreeMap<&str, BTreeSet<u8>>> = BTreeMap::new();
     for report in reports {
-        // Different versions are normal during an upgrade, so they get a hint and no finding.
+        // Skip the version, because different versions are normal during an upgrade.
         for (key, value) in report.settings.iter().filter(|(key, _)| *key != VERSION) {
             keys.entry(key).or_default().entry(value).or_default().insert(report.status.pod);
         }

@@ -10,7 +10,7 @@ const KIND_INTERNAL: u8 = 1;
 const KIND_SERVER: u8 = 2;
 const STATUS_ERROR: u8 = 2;
 
-/// An `ExportTraceServiceRequest`.
+/// Encodes the traces as the JSON body of an OTLP `ExportTraceServiceRequest`.
 pub fn body(traces: &[Trace]) -> String {
     let spans: Vec<Value> = traces.iter().flat_map(spans).collect();
     let resource = json!({"attributes": [text("service.name", "kassa"), text("service.version", env!("CARGO_PKG_VERSION"))]});
@@ -19,7 +19,8 @@ pub fn body(traces: &[Trace]) -> String {
 
 fn spans(Trace { request, steps, .. }: &Trace) -> Vec<Value> {
     let Some(request) = request else { return Vec::new() };
-    // All pods that nginx asks for one request come to the same trace.
+    // Without a trace id from the client, hash the request id. If nginx retries the request at other pods, all pods then export
+    // the same trace id.
     let trace_id =
         request.parent.map_or_else(|| xxh3_128(request.id.as_bytes()).to_be_bytes(), |it| it.trace_id);
     let span = |parent: &Value,

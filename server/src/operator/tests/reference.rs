@@ -65,7 +65,7 @@ fn row(family: &str) -> String {
         let (label, value) = pair.split_once('=').unwrap();
         labels.entry(label).or_default().insert(value.replace('"', "`"));
     }
-    // Every histogram has this label, for its buckets.
+    // Leave out `le`, the label that every histogram has for its buckets.
     labels.remove("le");
     let labels = labels.into_iter().map(|(label, values)| {
         if FIXED_LABELS.contains(&label) {

@@ -31,8 +31,9 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
 /// The most accounts that a verdict names. Further findings are only counted.
 const NAMED_MAX: usize = 100_000;
-/// For this long after the time of a trim, the audit accepts a stock entry without its payment decision, which may be trimmed.
-/// [`super::trim::harm`] checks before a trim that no such entry comes later.
+/// The longest expected delay between a payment decision and the stock entry that carries it out. A trim can drop the
+/// decision and keep the stock entry, so the audit accepts unmatched stock entries for this long after the trim's time.
+/// [`super::trim::harm`] checks that a trim would leave no later ones.
 pub const LATE_MS_MAX: u64 = 60_000;
 
 #[derive(Debug, Default)]
@@ -46,7 +47,7 @@ pub struct Verdict {
     pub wrong: BTreeMap<AccountName, String>,
     /// The number of findings that did not fit into `wrong`.
     pub unnamed: u64,
-    /// Ledgers that cannot be read to their end, and files of a backup that are not whole.
+    /// A message for each ledger that cannot be read to its end, and for each damaged file of a backup.
     pub damaged: Vec<String>,
     /// The entries before this time are trimmed, so they are not checked.
     pub trimmed: Option<LedgerTime>,
@@ -89,7 +90,8 @@ pub(super) async fn audit_cut(
     let mut verdict = Verdict { time: settled.cut.time, trimmed: settled.trimmed(), ..Verdict::default() };
     let (mut sales, mut held) = (Sales::default(), HeldUnits::default());
     let (mut done, all) = (0, settled.cut.bytes());
-    // Stock comes first, so the sales that name no cart are known when their checkouts are read.
+    // Stock shards are read first, so that `sales.unnamed` (sales without a cart id) is complete before payment's checkouts
+    // are matched against it.
     for shard in all_shards(cluster) {
         let mut books = ShardAccounts {
             shard,
@@ -113,7 +115,7 @@ pub(super) async fn audit_cut(
             tracked.scanned = Some(Box::new(it));
         })
         .await?;
-        // The scan may have seen entries after the cut.
+        // Read the ledger up to its current end, because the scanned records may include changes from after the cut.
         let end = head(cluster, shard, LedgerOp::Head).await?.0.end;
         let check = |at, entry: Entry| {
             verdict.entries += 1;
@@ -155,7 +157,8 @@ pub(super) async fn audit_cut(
 struct ShardAccounts<'a> {
     shard: Shard,
     settled: &'a Settled,
-    /// The entries before this position were written before the scan.
+    /// The ledger position before which all entries are older than the scan of the account records. So the records must
+    /// include those entries.
     scan_start: Position,
     accounts: HashMap<AccountId, Tracked>,
     /// The last event and its amount, for each cart that has had an entry. The key includes the incarnations of the user and the
@@ -205,7 +208,7 @@ impl ShardAccounts<'_> {
             blame(format!("its record lacks the entry of version {version}"));
         }
         if let Some(record) = it.scanned.take_if(|record| record.chain.version == *version) {
-            // A batch may have replaced the account since. Its next entry will say so.
+            // A batch of test data may have replaced the account since this entry. The balances may then differ.
             let is_replaced = record.balance.incarnation() > balance.incarnation();
             if record.chain != it.chain || record.balance != *balance && !is_replaced {
                 let [has, should] = [record.balance, *balance].map(|it| it.show(it.value()));
@@ -225,9 +228,8 @@ impl ShardAccounts<'_> {
         }
     }
 
-    /// The correction that turns the held units in an item's scanned record into the held units at the cut. If the record
-    /// includes this entry, and the entry's decision came after the cut, the entry is undone. Nothing has to be added, because
-    /// stock had carried out all decisions in the cut before the scan.
+    /// Returns the amount to add to an item's scanned held units, to get the held units at the cut. The amount reverses this
+    /// entry if the scanned record includes the entry, but payment decided it after the cut. Otherwise the amount is zero.
     fn held_correction(&self, at: Position, entry: &Entry, posting: &Posting) -> i128 {
         let delta = posting.change.held_delta();
         let is_later = || at >= self.scan_start || !self.settled.completes(entry);
@@ -356,7 +358,8 @@ fn check_cart(
 struct Sales {
     /// For each item, the sum of the hashes and the sum of the units.
     open: HashMap<AccountId, (u64, i64)>,
-    /// Sales that name no cart. Their checkouts may be older than the ledger.
+    /// Sales whose stock entry has no cart id. They stay out of the sums, because their checkouts may be older than the
+    /// ledger.
     unnamed: HashSet<(TxnId, AccountId, u64)>,
     /// The hashes of the stock entries just after a trim. They stay out of the sums, because their decisions may be trimmed.
     late: HashSet<(AccountId, u64)>,
@@ -383,8 +386,8 @@ impl Sales {
         } else if let Some(Posting { account, change: Change::Moved { cause, units, left }, .. }) =
             entry.posting()
         {
-            // Only a sale has to move all of its units. A restock may hit the item's maximum, and held units are checked
-            // separately.
+            // `left` counts the units that stock did not move. That is a mismatch only for a sale: a restock may stop at the
+            // item's maximum, and held units are checked separately.
             let excused = if matches!(cause.kind, MoveKind::Sell | MoveKind::Capture) { 0 } else { *left };
             if !cause.is_recovery() {
                 self.count_move(account, cause, units + excused, 1);

@@ -11,21 +11,22 @@ use kassa_shop::ledger::Entry;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Clients keep cursors across releases, so variants are only appended.
+/// The place where a list continues. Clients keep cursors across releases, so variants are only appended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Cursor {
     Accounts {
         shard: Shard,
         after: Option<AccountId>,
     },
-    /// `account` is a hash of the account's id.
+    /// A place in one account's list of entries. `account` is a hash of the account's module and id.
     Statement {
         account: u64,
         epoch: u64,
         next: Position,
     },
-    /// `shards` has the epoch and the next position of each shard in the part. To save bytes, an epoch is stored as the
-    /// difference from the previous shard's epoch.
+    /// A place in the event feed. `part` is `(i, n)`, and selects every `n`-th shard from the `i`-th on. `shards` has the
+    /// ledger epoch and the next position of each selected shard. To save bytes, an epoch is stored as the difference from
+    /// the previous shard's epoch.
     Feed {
         part: (u16, u16),
         shards: Vec<(i64, Position)>,
@@ -50,8 +51,8 @@ type PackedAnchor = (i64, u32);
 const NO_ANCHOR: PackedAnchor = (0, 0);
 
 impl Anchor {
-    /// `shards` is the number of shards that the cursor covers. A cursor has to fit into a URI, so the hash takes two bytes above
-    /// 256 shards, and four bytes otherwise.
+    /// Makes an anchor for `entry`, in a cursor that covers `shards` shards. A cursor has to fit into a URI, so above 256
+    /// shards the hash takes two bytes instead of four.
     pub fn new(at: Position, entry: &Entry, shards: usize) -> Self {
         Self { at, hash: hash(entry, if shards > 256 { 13 } else { 27 }) }
     }
@@ -86,7 +87,7 @@ impl Cursor {
         self.encode_with(&[])
     }
 
-    /// `anchors` has one element for each position in the cursor, or is empty.
+    /// Encodes the cursor with its anchors. `anchors` has one element for each position in the cursor, or is empty.
     ///
     /// The anchors are appended to the encoding of 0.2.0. A pod of 0.2.0 ignores them, so a reader may ask old and new pods in
     /// turn.

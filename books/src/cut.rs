@@ -40,7 +40,8 @@ pub struct Closed {
 pub async fn close(cluster: &(impl Cluster + ?Sized)) -> Result<Cut> {
     let shards = all_shards(cluster);
     for _ in 0..PAUSES_MAX {
-        // Each leader logs its current time before this command, which also starts any ledger that has not begun yet.
+        // Advancing to time zero looks useless, but makes each leader log its current time first. That also starts any
+        // ledger that has not begun yet.
         let before = heads(cluster, &shards, &LedgerOp::Advance(LedgerTime(0))).await?;
         if before.iter().any(|(head, _)| head.began.0 == 0) {
             cluster.pause().await;
@@ -63,11 +64,11 @@ pub async fn close(cluster: &(impl Cluster + ?Sized)) -> Result<Cut> {
     Err(Error::Unavailable("a shard's leader has no cluster clock: it hears no other pod".to_owned()))
 }
 
-/// A cut whose charges stock has confirmed.
+/// A cut for which stock has carried out all of payment's decisions.
 pub struct Settled {
     pub cut: Cut,
-    /// How far each shard has to be read. These positions cover the sales of all charges in the cut, and the charge of every sale
-    /// that they cover.
+    /// The position up to which each shard has to be read. Every charge in the cut has its stock entries before these
+    /// positions. Every sale before these positions has its charge before them too.
     pub ends: BTreeMap<Shard, Position>,
     /// The decisions that came after the cut, but lie before `ends`.
     pub later: HashSet<Cause>,
@@ -86,10 +87,11 @@ impl Settled {
         Self::as_if_trimmed(cluster, LedgerTime(0)).await
     }
 
-    /// Like [`Self::take`], as it would be after a trim of the entries `before` that time.
+    /// Closes a cut, and waits until its charges are confirmed. The result treats all entries older than `before` as
+    /// trimmed.
     ///
     /// # Errors
-    /// As [`Self::take`].
+    /// If a shard does not answer, or charges stay unconfirmed.
     pub async fn as_if_trimmed(cluster: &impl Cluster, before: LedgerTime) -> Result<Self> {
         let cut = cluster.cut().await?;
         let [stock, payment] =
@@ -98,7 +100,8 @@ impl Settled {
         if !breaks::is("cut-unsettled") {
             wait_until_finished(cluster, &unfinished).await?;
         }
-        // Ask stock first. Payment's positions then cover the charge of every sale before stock's positions.
+        // Ask stock for its ledger ends before payment. A charge precedes its sale, so every sale that is read then has its
+        // charge read too.
         let mut ends = BTreeMap::new();
         for shards in [&stock, &payment] {
             let found = heads(cluster, shards, &LedgerOp::Head).await?;
@@ -126,14 +129,14 @@ impl Settled {
         Ok(Self { cut, ends, later, horizon, starts })
     }
 
-    /// The horizon, or `None` if nothing is trimmed.
+    /// The time before which entries count as trimmed, or `None` if nothing is trimmed.
     #[must_use]
     pub fn trimmed(&self) -> Option<LedgerTime> {
         (self.horizon.0 > 0).then_some(self.horizon)
     }
 
-    /// Whether the entry at this position is before the horizon. `None` counts as trimmed, because a restore keeps no positions
-    /// of trimmed entries.
+    /// Whether the entry at position `at` counts as trimmed. After a trim, `None` counts too, because a restore keeps no
+    /// positions of trimmed entries.
     #[must_use]
     pub fn is_trimmed(&self, shard: Shard, at: Option<Position>) -> bool {
         self.horizon.0 > 0 && at < Some(self.starts[&shard])
@@ -146,7 +149,8 @@ impl Settled {
     }
 }
 
-/// Waits until stock has acknowledged all that was `unfinished` in each payment shard.
+/// Waits until stock has acknowledged the charges and deliveries in `unfinished`, which has one element for each payment
+/// shard.
 ///
 /// # Errors
 /// If a shard does not answer, or that takes a minute.
@@ -177,7 +181,8 @@ impl Cut {
         self.shards.values().map(|closed| closed.head.trimmed).max().unwrap_or_default()
     }
 
-    /// When the first of the ledgers began. The others had no change until they began.
+    /// When the earliest ledger began. No later change lacks an entry, because the other shards changed nothing until their
+    /// ledgers began.
     #[must_use]
     pub fn began(&self) -> LedgerTime {
         self.shards.values().map(|closed| closed.head.began).min().unwrap_or_default()

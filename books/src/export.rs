@@ -1,4 +1,5 @@
-//! The state at a cut, with its checkouts completed: a sale counts if its checkout is in the cut, even if it is stamped later.
+//! Exports accounts, orders and entries as of a cut. A sale counts if payment decided its checkout within the cut, even if
+//! stock's entry came later.
 
 use super::cut::Settled;
 use super::orders::Replay;
@@ -93,8 +94,8 @@ const fn balance_of(&BatchRecord { incarnation, ref load, .. }: &BatchRecord) ->
     }
 }
 
-/// The orders of one payment shard, and its checkouts of carts as far as its ledger has them, oldest first. A cart that is cancelled and
-/// checked out again is there twice.
+/// Returns one payment shard's orders, and the cart checkouts that are still in its ledger, oldest first. A cart that was
+/// cancelled and checked out again appears twice.
 ///
 /// # Errors
 /// If the shard does not answer, or its ledger is damaged.
@@ -164,7 +165,7 @@ pub async fn orders(cluster: &impl Cluster, settled: &Settled, shard: Shard) -> 
 /// decisions.
 ///
 /// # Errors
-/// As [`orders`].
+/// If the shard does not answer, or its ledger is damaged.
 pub async fn each_entry(
     cluster: &impl Cluster,
     settled: &Settled,

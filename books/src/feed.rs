@@ -3,8 +3,8 @@
 //! A cursor holds each shard's next position, and advances only past what the page returns. All replicas agree on positions, so a
 //! failover, a restart or a move causes no gap and no duplicate. Events are in order for each account, and not between accounts.
 //!
-//! A position means something only in its own history. So a cursor also has each ledger's epoch, and an anchor at the last entry
-//! that the reader has passed.
+//! After a restore, the same position may hold another entry. To detect that, a cursor also has each ledger's epoch, and an
+//! anchor: the position and a hash of the last entry that was read.
 
 use super::cursor::{Anchor, Cursor};
 use super::{Cluster, Entries, Error, Result, all_shards, entries, heads, seek};
@@ -31,7 +31,7 @@ pub enum Start {
     Cursor(String),
 }
 
-/// Every `n`-th shard, from the `i`-th on.
+/// A share of the feed, which consists of every `n`-th shard, from the `i`-th on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Part {
     pub i: u16,
@@ -54,14 +54,14 @@ pub struct Events {
     pub has_more: bool,
     /// Whether a trim may have removed entries between the requested start and this page.
     pub truncated: bool,
-    /// [`Head::fork`] of each shard that has one.
+    /// For each shard that went through a restore or a recovery, the epoch that its ledger got then.
     pub forks: BTreeMap<Shard, u64>,
 }
 
 /// Reads one shard's ledger from a client's position on.
 struct ShardReader {
     shard: Shard,
-    /// Zero until the reader has seen the shard's ledger.
+    /// The epoch of the shard's ledger, or zero until the reader has seen that ledger.
     epoch: u64,
     next: Position,
     /// The last entry before `next`. `None` if there is none, or if the reader does not know that entry yet.
@@ -87,7 +87,8 @@ impl ShardReader {
                 return Ok(page);
             }
             page.take_anchor(self.shard, anchor)?;
-            // A read from disk may stop at the end of the anchor's page. In that case, ask again below.
+            // The answer may hold only the anchor, because a read from disk can stop at the end of a page. In that case, ask
+            // again below.
             if !page.entries.is_empty() || page.next >= Some(page.head.end) {
                 return Ok(page);
             }
@@ -121,10 +122,11 @@ impl ShardReader {
     }
 }
 
-/// Returns up to `limit` events. With a cursor, the part is the cursor's, and `part` must be the same if it is given.
+/// Returns up to `limit` events from the shards that `part` selects. A cursor remembers its own selection, so `part` must
+/// then be the same or `None`.
 ///
 /// # Errors
-/// If the cursor is not of this feed. A start at the present or at a time also needs an answer of every shard.
+/// If the cursor is invalid or has expired. With `Start::Now` or `Start::Time`, also if any shard does not answer.
 pub async fn page(cluster: &impl Cluster, start: &Start, part: Option<Part>, limit: u16) -> Result<Events> {
     let (part, mut places) = begin(cluster, start, part).await?;
     let mut data = Vec::new();
@@ -206,7 +208,8 @@ async fn begin(
     Ok((chosen, shards.into_iter().zip(found).zip(anchors).map(place).collect()))
 }
 
-/// Asks each shard for its share of the `room`, and takes the oldest entries first. So no busy shard holds back the others.
+/// Appends up to `room` entries to `data`, oldest first. Each shard is asked for an equal share, so that a busy shard cannot
+/// crowd out the others.
 async fn take(
     cluster: &impl Cluster,
     places: &mut [&mut ShardReader],

@@ -8,7 +8,7 @@ use kassa_contract::ledger::AccountId;
 use kassa_contract::orders::{Order, OrderState};
 use std::collections::BTreeMap;
 
-/// Only items with held units or open holds take memory.
+/// Each item's held units, as stock and as payment count them. Items without held units or open holds are left out.
 #[derive(Default)]
 pub struct HeldUnits(BTreeMap<AccountId, Sums>);
 

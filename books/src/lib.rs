@@ -43,9 +43,10 @@ use std::ops::Range;
 
 /// The limit that asks a shard for as many entries or accounts as it will send.
 const ALL: u16 = u16::MAX;
-/// How often a read is retried that returns no entries. A shard that has just moved returns none for a moment.
+/// The most retries of a read that returns no entries. A shard that has just moved to another pod returns none for a moment.
 const ATTEMPTS_MAX: u32 = 20;
-/// Ledgers are read in windows of this many pages, which is as many as one answer holds.
+/// The number of ledger pages in a *window*, the range that is requested at a time. One answer holds at most this many
+/// pages.
 const WINDOW_PAGES: u64 = ledger::PAGES_MAX as u64;
 pub(crate) const WINDOWS_MAX: usize = 8;
 
@@ -108,7 +109,8 @@ pub(crate) fn unexpected(shard: Shard) -> Error {
     Error::Unavailable(format!("{shard} gave another kind of answer than was asked for"))
 }
 
-/// Asks these shards at once for [`LedgerOp::Head`] or [`LedgerOp::Advance`].
+/// Sends `op` ([`LedgerOp::Head`] or [`LedgerOp::Advance`]) to these shards concurrently. Returns each shard's ledger head,
+/// and its decisions that stock has not acknowledged yet.
 pub async fn heads(
     cluster: &(impl Cluster + ?Sized),
     shards: &[Shard],
@@ -144,7 +146,8 @@ struct Entries {
 }
 
 impl Entries {
-    /// Checks and removes the first entry of an answer that was asked for from the anchor on.
+    /// Removes the first entry, which must match `anchor`, the last entry that the client has already read. Another entry in
+    /// that position means that the ledger's history has changed, and the cursor has expired.
     fn take_anchor(&mut self, shard: Shard, anchor: cursor::Anchor) -> Result<()> {
         match self.entries.first() {
             Some((at, entry)) if anchor.matches(*at, entry) => {
@@ -168,7 +171,7 @@ async fn entries(cluster: &impl Cluster, shard: Shard, op: LedgerOp) -> Result<E
     Ok(Entries { head, entries: entries.into_iter().map(decode).collect::<Result<_>>()?, next })
 }
 
-/// Calls `each` with every account of a shard that has a record.
+/// Calls `each` with every account for which the shard stores a record.
 async fn scan(cluster: &impl Cluster, shard: Shard, mut each: impl FnMut(Account)) -> Result<()> {
     let mut after = None;
     loop {
@@ -200,8 +203,8 @@ async fn scan_orders(cluster: &impl Cluster, shard: Shard, mut each: impl FnMut(
 
 /// Calls `each` with the entries of a shard in `range`, until `each` returns `false`. Returns the position where reading stopped.
 ///
-/// A busy leader is slow to answer, so several windows are requested at once. Their number starts at one and doubles, because
-/// `each` may stop early.
+/// A busy leader is slow to answer, so several ranges of pages (*windows*) are requested at once. Their number starts at one
+/// and doubles, because `each` may stop early.
 async fn read(
     cluster: &impl Cluster,
     shard: Shard,
@@ -220,7 +223,8 @@ async fn read(
     Ok(from)
 }
 
-/// The entries of the next `count` windows before `end`, as they are stored. Moves `from` beyond them.
+/// Reads up to `count` windows of [`WINDOW_PAGES`] pages concurrently, from `from` up to `end`. Returns their encoded
+/// entries, and advances `from` past them.
 pub(crate) async fn read_windows(
     cluster: &impl Cluster,
     shard: Shard,

@@ -30,8 +30,9 @@ impl Packed {
 /// One decision, once it is replayed.
 pub struct Replayed {
     pub order: Order,
-    /// What stock has to do, with how many units of each item.
+    /// The move of units that stock has to make for this decision.
     pub cause: Move,
+    /// The number of units to move, for each item.
     pub units: BTreeMap<ItemId, u64>,
 }
 
@@ -57,7 +58,8 @@ impl Replay {
         self.older.insert(order.name.clone(), Packed::of(order));
     }
 
-    /// Undoes a posting from after the cut, if a record given to [`Self::add_older`] includes the posting.
+    /// Rewinds an order to its state before `posting`, which came after the cut. Affects only the orders that were loaded
+    /// from their records by [`Self::add_older`].
     pub fn undo(&mut self, posting: &Posting) {
         if let Change::Decided(it) = &posting.change
             && let Some(order) = self.older.get_mut(&order_name(posting, it))

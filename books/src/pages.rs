@@ -18,7 +18,7 @@ const BYTES_MAX: usize = 1 << 20;
 
 pub struct Page<T> {
     pub data: Vec<T>,
-    /// `None` at the end.
+    /// The cursor for the next page, or `None` on the last page.
     pub cursor: Option<String>,
     /// Whether a statement ends here because its older entries are trimmed.
     pub truncated: bool,
@@ -103,7 +103,8 @@ pub async fn statement(
             if let Some(anchor) = anchor {
                 let mut page =
                     entries(cluster, shard, LedgerOp::Entries { from: anchor.at, limit: 1 }).await?;
-                // If the anchor is trimmed, so is the rest of the statement.
+                // Skip the check if the last entry shown (the anchor) is trimmed. The remaining entries are older, so they
+                // are trimmed too.
                 if anchor.at >= page.head.floor {
                     page.take_anchor(shard, anchor)?;
                 }
@@ -135,7 +136,7 @@ pub async fn statement(
     }))
 }
 
-/// An order that is known to exist.
+/// Fetches an order that is known to exist.
 ///
 /// # Errors
 /// If its shard does not answer.
@@ -173,7 +174,8 @@ pub async fn orders(
                 return Err(unexpected(shard));
             }
         };
-        // Orders are never deleted, so only another history lacks the order that a cursor names.
+        // Orders are never deleted. If the cursor's order is missing, the cluster has gone back to an earlier state, as
+        // after a restore.
         if from.is_some() && orders.is_empty() {
             return Err(Error::CursorExpired);
         }

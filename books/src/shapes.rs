@@ -13,14 +13,14 @@ use serde::Serialize;
 use utoipa::ToSchema;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
-/// RFC 3339 in UTC, with milliseconds.
+/// Formats a time as RFC 3339 in UTC, with milliseconds.
 #[must_use]
 pub fn time(time: LedgerTime) -> String {
     let stamp = i64::try_from(time.0).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
     format!("{:.3}", stamp.unwrap_or(Timestamp::MAX))
 }
 
-/// Times before 1970 are before every ledger.
+/// Converts a timestamp to a ledger time. Times before 1970 become zero.
 #[must_use]
 pub fn ledger_time(stamp: Timestamp) -> LedgerTime {
     LedgerTime(u64::try_from(stamp.as_millisecond()).unwrap_or_default())
@@ -131,7 +131,7 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// `None` for an internal entry, which only backups need.
+    /// Converts a ledger entry to its public form. Returns `None` for an internal entry, which only backups need.
     #[must_use]
     pub fn of(entry: &ledger::Entry) -> Option<Self> {
         let time = time(entry.time);
@@ -275,7 +275,7 @@ impl OrderVersion {
 #[schema(as = PlacedOrder)]
 pub struct Order {
     /// Names the order without its customer. It is no secret.
-    // Only the checkout of a cart has none, and only in an export.
+    // `None` occurs only in an export, for the checkout of a cart. So the API's schema declares a plain string.
     #[schema(value_type = String)]
     pub r#ref: Option<String>,
     pub customer: String,
@@ -386,7 +386,7 @@ pub struct Event {
     datacontenttype: &'static str,
     /// Names the history in which the event was read. A restore or a recovery begins another history, which may use an account's
     /// versions again.
-    // Pods of 0.2.0 leave it out, so a generated client must not require it.
+    // Pods of 0.2.0 leave this field out, so a generated client must not require it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     history: Option<String>,
@@ -394,11 +394,12 @@ pub struct Event {
 }
 
 impl Event {
-    /// `None` for an internal entry, which only backups need.
+    /// Converts a ledger entry to an event. Returns `None` for an internal entry, which only backups need.
     #[must_use]
     pub fn of(shard: Shard, entry: &ledger::Entry) -> Option<Self> {
         let data = Entry::of(entry)?;
-        // An account's events name no shard, so their ids survive a change of the number of shards.
+        // The id of an account's event does not depend on the shard, so the id stays the same if the number of shards
+        // changes.
         let (subject, unique) = if let Body::Batch(batch) = &entry.body {
             (format!("batches/{}", batch.incarnation.0), shard.to_string())
         } else if let Body::Fork(fork) = &entry.body {
@@ -420,7 +421,8 @@ impl Event {
         })
     }
 
-    /// Adds the name of the history. `fork` is [`Head::fork`](kassa_contract::ledger::Head::fork) of the event's ledger.
+    /// Sets `history` to a hash of the cluster's id and of `fork`, the epoch that the ledger got at its last restore or
+    /// recovery.
     #[must_use]
     pub fn in_history(self, cluster_id: &str, fork: Option<u64>) -> Self {
         let name = xxh3_64(format!("{cluster_id} {}", fork.unwrap_or_default()).as_bytes());

@@ -1,4 +1,5 @@
-//! The readers on one real shard of each module, whose records the tests damage on purpose.
+//! Tests the audit, the export and the feed on one real stock shard and one payment shard, whose records are damaged on
+//! purpose.
 
 mod orders;
 
@@ -41,11 +42,12 @@ impl<M: Machine> Replica<M> {
     }
 }
 
-/// Ann has 100, and there are 10 pens and 10 cups for 3 each.
+/// A test shop. At first, Ann has a credit of 100, and there are 10 pens and 10 cups at a price of 3 each.
 struct Shop {
     stock: RefCell<Replica<Stock>>,
     payment: RefCell<Replica<Payments>>,
-    /// Stock confirms this checkout once a reader has paused. Without one, it gets the outbox then.
+    /// The checkout that stock confirms at the next call of `pause`. If `None`, `pause` delivers payment's outbox to stock
+    /// instead.
     confirms_later: Cell<Option<TxnId>>,
 }
 
@@ -87,7 +89,7 @@ impl Shop {
         now(heads(self, &all_shards(self), &LedgerOp::Advance(LedgerTime(time)))).unwrap();
     }
 
-    /// Checkout `n` is of two pens.
+    /// Reserves two pens for checkout `n`.
     fn reserve(&self, n: u64) {
         let (lines, purpose) = ([("pen".into(), 2)].into(), stock::Purpose::Cart(format!("c{n}").into()));
         self.stock(&stock::Command::ReserveFor { txn: txn(n), lines, watermark: txn(0), purpose });

@@ -10,7 +10,7 @@ use kassa_protocols::ids::Shard;
 /// The number of shards that are trimmed at once. Each command keeps the event loops of its replicas busy for some milliseconds.
 const SHARDS_AT_ONCE: usize = 4;
 
-/// What an audit would find after a trim, and does not find now.
+/// Returns the new problems that an audit would find if the entries older than `before` were trimmed.
 ///
 /// A trim can drop a decision and keep the later stock entries that the decision caused. The audit accepts such entries only for
 /// [`super::audit::LATE_MS_MAX`]. So if stock was down for an hour, a trim up to a time in that hour would fail every later audit.
@@ -30,7 +30,7 @@ pub async fn harm(
     Ok(after)
 }
 
-/// What a trim would take out of the books.
+/// The number and the size of the entries that a trim would drop.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Preview {
     pub entries: u64,
@@ -52,7 +52,8 @@ pub async fn preview(
     let (shards, mut preview) = (all_shards(cluster), Preview::default());
     for (done, &shard) in (1..).zip(&shards) {
         let (end, head) = seek(cluster, shard, before).await?;
-        // The entries before an earlier trim's time have left the books already, though their last page is still there.
+        // A trim drops only whole pages, so some entries that were already trimmed may still be stored. Do not count those
+        // entries again.
         let (counts_from, mut from) = (seek(cluster, shard, head.trimmed).await?.0, head.floor);
         while from < end {
             for (at, stored) in read_windows(cluster, shard, &mut from, end, WINDOWS_MAX).await? {

@@ -14,11 +14,12 @@ use std::cell::{Cell, RefCell};
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 
-/// The time-outs of one question: for one pod, and for all attempts together.
+/// The time-out of one request to one pod.
 const POD_WAIT: Duration = Duration::from_secs(25);
+/// How long a request is retried, across all pods.
 const CLUSTER_WAIT: Duration = Duration::from_secs(40);
 const PAUSE: Duration = Duration::from_millis(50);
-/// The operators' port takes 64 connections, and monitoring needs some.
+/// The most concurrent requests. A pod's port for operators takes only 64 connections, and monitoring needs some of them.
 const CONNECTIONS_MAX: usize = 8;
 
 /// A running cluster, as the audit, the reports and the backup of [`kassa_books`] read it.
@@ -28,7 +29,7 @@ pub struct Remote {
     current: Cell<usize>,
     idle: RefCell<Vec<(usize, Connection)>>,
     permits: Semaphore,
-    /// `origin.shards` is 0 until a pod has answered.
+    /// The cluster's id and settings. `origin.shards` is 0 until a pod has answered.
     pub origin: Origin,
 }
 

@@ -7,19 +7,19 @@ use xxhash_rust::xxh3::xxh3_64;
 /// Without a byte order mark, Excel reads UTF-8 as the machine's own code page.
 pub const BYTE_ORDER_MARK: &str = "\u{feff}";
 
-/// The column of [`id_check`].
+/// The name of the column that holds the checksum of a row's id.
 pub const ID_CHECK: &str = "id_check";
 pub const ITEMS: &[&str] = &["sku", "price", "available", "reserved", "held", "on_hand", "version", ID_CHECK];
 pub const CUSTOMERS: &[&str] = &["customer", "balance", "version", ID_CHECK];
 
-/// A cell with a client's text. A spreadsheet would run one that looks like a formula, so that gets an apostrophe in front. So does
-/// text that begins with an apostrophe, which lets a reader remove exactly one.
+/// Escapes user-supplied text for a cell. Text that looks like a formula gets a leading apostrophe, so that a spreadsheet
+/// does not run it. So does text that already begins with an apostrophe, which keeps the escaping reversible.
 #[inline]
 pub fn text(value: &str) -> String {
     format!("{}{value}", if needs_mark(value) { "'" } else { "" })
 }
 
-/// The client's text in a cell that [`text`] has written.
+/// Removes the apostrophe that [`text`] may have put in front of a cell.
 #[inline]
 pub fn unescape(cell: &str) -> &str {
     cell.strip_prefix('\'').filter(|value| needs_mark(value)).unwrap_or(cell)

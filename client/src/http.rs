@@ -13,13 +13,15 @@ use std::time::Duration;
 
 /// The largest answer that is read. `/status` of the largest clusters is well below.
 pub const ANSWER_BYTES_MAX: usize = 8 * 1024 * 1024;
-/// Longer than the longest deadline of the contract (60 s), so that a pod reports its own time-out before the client gives up.
+/// How long the client waits for an answer. This exceeds a pod's longest request deadline (60 s), so that the pod reports
+/// its own time-out first.
 pub const ANSWER_WAIT_MAX: Duration = Duration::from_secs(70);
 /// An address that accepts no connection for this long is skipped, if its host has another address.
 pub const CONNECT_WAIT: Duration = Duration::from_millis(400);
 /// The host in the URLs that reqwest is given. [`Connection`] chooses the address for this name, and sets the real `Host` header.
 const PLACEHOLDER_HOST: &str = "pod.invalid";
-/// The answer to a path that cannot be sent. No route of a pod has such a path.
+/// The body of the 404 that the client makes up for a path that it cannot send unchanged, such as one with `..`. No route of
+/// a pod has such a path.
 const NO_SUCH_PATH: &str =
     r#"{"status":404,"code":"no_such_path","detail":"no such path: `.` and `..` are not ids"}"#;
 
@@ -62,8 +64,8 @@ impl Target {
 
     /// Splits a name that stands for several pods into one target for each pod.
     ///
-    /// A pod may have an address in each family and listen on only one of them. So the pods are the addresses of the
-    /// first family in which anybody accepts a connection. Finding that family blocks the thread.
+    /// A pod may have both an IPv4 and an IPv6 address, and listen on only one. So only the addresses of one family are
+    /// used: the first family in which some address accepts a connection. Finding that family blocks the thread.
     pub fn into_pods(self) -> Vec<Self> {
         let family = |is_ipv4: bool| -> BTreeSet<SocketAddr> {
             self.addresses.iter().copied().filter(|address| address.is_ipv4() == is_ipv4).collect()
@@ -152,7 +154,8 @@ impl Request {
         Self { method: "POST", path, key: Some(key), body: None }
     }
 
-    /// `None` if the URL parser would resolve the path to another one, as it does with `/a/../b` and `/a/%2e%2e/b`.
+    /// Builds the request's URL. Returns `None` if the URL parser would change the path, as it does with `/a/../b` and
+    /// `/a/%2e%2e/b`.
     fn url(&self) -> Option<String> {
         let is_dots =
             |segment: &str| matches!(&*segment.to_ascii_lowercase().replace("%2e", "."), "." | "..");
@@ -175,7 +178,7 @@ impl Reply {
         Self { status, body: String::from_utf8_lossy(body).into_owned() }
     }
 
-    /// The [`json_field`] of the body. Empty if the body has no such field.
+    /// A top-level field of the JSON body, as text. Empty if the body has no such field.
     pub fn field(&self, name: &str) -> String {
         json_field(&self.body, name).unwrap_or_default()
     }
@@ -244,9 +247,9 @@ impl Broken {
 
 /// A keep-alive connection to a target. The first request opens it, and so does the first request after a failure.
 pub struct Connection {
-    /// The address that accepted the last connection is first.
+    /// The target, whose addresses are rotated so that the one that last accepted a connection comes first.
     target: Target,
-    /// The client for that address, if the last request got an answer.
+    /// The client for the target's first address. `None` unless the last request got an answer.
     client: Option<reqwest::Client>,
 }
 
@@ -392,7 +395,8 @@ mod tests {
         }
     }
 
-    /// A name whose IPv6 addresses come first, of so many pods that listen only on IPv4.
+    /// Starts `pods` listeners on IPv4. Returns them with a target that lists an unused IPv6 address for each, before the
+    /// IPv4 addresses.
     fn dual_stack_name(pods: usize) -> (Target, Vec<std::net::TcpListener>) {
         let listeners: Vec<_> =
             (0..pods).map(|_| std::net::TcpListener::bind("127.0.0.1:0").unwrap()).collect();

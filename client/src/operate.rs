@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// To answer a GET, a pod may have to ask the other pods up to three times.
+/// The time-out of a GET, for which a pod may have to ask the other pods up to three times.
 const GET_WAIT: Duration = Duration::from_secs(5);
 /// The time-out of one attempt at a command, on which the cluster has to agree.
 const COMMAND_WAIT: Duration = Duration::from_secs(15);

@@ -38,10 +38,11 @@ pub fn shop(urls: &[String], data: Option<&Path>) -> anyhow::Result<Vec<Target>>
     choose(urls, known.get(..1).unwrap_or_default(), SHOP)
 }
 
-/// The operators' port of every pod, found in the same order as in [`shop`].
+/// The operators' port of every pod: all of `urls`, or else the ports that `kassa up` has recorded, or else the default
+/// port.
 ///
 /// # Errors
-/// As [`shop`].
+/// If a URL is invalid, or no cluster runs in `data`.
 pub fn operators(urls: &[String], data: Option<&Path>) -> anyhow::Result<Vec<Target>> {
     let known = known(data)?;
     let names = choose(urls, known.get(1..).unwrap_or_default(), OPERATORS)?;

@@ -23,7 +23,7 @@ pub struct Policy {
 
 /// Sends one request at a time, and turns to the next target after each failure.
 pub struct Repeater {
-    /// The target of `connection` is first.
+    /// All targets, rotated so that the one in use comes first.
     targets: Vec<Target>,
     connection: Connection,
     policy: Policy,

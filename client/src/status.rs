@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// A pod that does not answer within this time counts as silent.
 const WAIT: Duration = Duration::from_secs(2);
-/// [`plan`] asks one pod after the other, so it waits less for each.
+/// The time-out for each pod in [`plan`]. It is short, because the pods are asked one after the other.
 const PLAN_WAIT: Duration = Duration::from_millis(500);
 
 /// Why there is no status at an address.

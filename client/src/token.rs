@@ -23,7 +23,7 @@ impl Token {
     /// The user's token, unless [`Self::VARIABLE`] is unset or empty.
     ///
     /// # Errors
-    /// As [`Self::new`].
+    /// If the token contains a space, or a character that is not printable ASCII.
     pub fn from_env() -> Result<Option<Self>, Failure> {
         let value = std::env::var_os(Self::VARIABLE).filter(|value| !value.is_empty());
         value.map(|value| Self::new(value.to_string_lossy().trim())).transpose()

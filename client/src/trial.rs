@@ -27,12 +27,13 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 const FAULT_LASTS: Duration = Duration::from_secs(10);
 const SLOW_SYNC_MS: u64 = 100;
-/// A new group of customers starts at a fixed rate, whether or not the last group is done.
+/// The number of orders in a group of simulated customers. Groups start at a fixed rate, whether or not the last group is
+/// done.
 const GROUP_ORDERS: u32 = 10;
 const GROUP_EVERY: Duration = Duration::from_millis(100);
 const GROUPS_MAX: usize = 50;
 const CHECK_EVERY: Duration = Duration::from_millis(500);
-/// Customers stop by themselves, since their orders stay on the disk.
+/// The simulated customers stop after this time, so that their orders do not fill the disk.
 const CUSTOMERS_FOR: Duration = Duration::from_secs(15 * 60);
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -53,11 +54,12 @@ pub struct State {
     problem: Option<String>,
     #[serde(skip)]
     has_task: bool,
-    /// The number of orders that were checked, and of those that were not because the cluster was down for too long.
+    /// The number of orders that were checked.
     checked: u32,
+    /// The number of orders that could not be checked, as when the cluster was down for too long.
     unchecked: usize,
     first_unchecked: Option<String>,
-    /// The number of disagreements, and the message of the first one.
+    /// The number of disagreements between the customers' answers and the cluster's data.
     wrong: usize,
     first_wrong: Option<String>,
 }
@@ -191,7 +193,8 @@ impl Trial {
         }
     }
 
-    /// For a cluster without `/v1`: the group is a small `kassa verify`, with items and users of its own.
+    /// Plays one group of customers on a cluster without `/v1`, by running a small `kassa verify` with its own items and
+    /// users.
     async fn verify_group(self: Arc<Self>) {
         let unchecked = |why| Findings { unchecked: vec![why; GROUP_ORDERS as usize], ..Findings::default() };
         let findings = match self.verify_command().output().await {
@@ -213,7 +216,7 @@ impl Trial {
 
     fn verify_command(&self) -> Command {
         let mut command = Command::new(&self.program);
-        // `kill_on_drop` does not end the child if this process is killed.
+        // `run-with-parent` ends the child even if this process is killed, which `kill_on_drop` cannot do.
         command.args(["run-with-parent", &std::process::id().to_string(), "--"]).arg(&self.program);
         command.args(["verify", "--partitions", "--clients=4", &format!("--orders={GROUP_ORDERS}")]);
         command.args(self.shop.iter().map(|target| format!("--url={}", target.url())));

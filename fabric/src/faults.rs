@@ -42,7 +42,7 @@ impl LinkFault {
 pub struct Faults(BTreeMap<PodId, watch::Sender<LinkFault>>);
 
 impl Faults {
-    /// No faults yet.
+    /// Creates the state for the links with `peers`, without any faults.
     pub fn none(peers: impl IntoIterator<Item = PodId>) -> Self {
         Self(peers.into_iter().map(|peer| (peer, watch::Sender::default())).collect_tree())
     }

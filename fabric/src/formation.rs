@@ -14,7 +14,7 @@ use kassa_protocols::ids::{DiskId, PodId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// What one pod has learned of its cluster so far.
+/// The state of a new pod while it collects its peers' disk ids, to form or join a cluster.
 #[derive(Clone, Debug)]
 pub struct Forming {
     pods: BTreeSet<PodId>,
@@ -23,7 +23,7 @@ pub struct Forming {
     hello: Hello,
     heard: BTreeMap<PodId, DiskId>,
     formed: Option<Formed>,
-    /// The disk that formed pods know under this pod's number, if it is not this one.
+    /// The disk that the cluster has on record for this pod's number, if that differs from this pod's actual disk.
     other_disk: Option<DiskId>,
     /// How long an empty pod waits before it is refilled automatically. `None` if that is turned off.
     refilled_after: Option<Duration>,
@@ -41,7 +41,8 @@ impl Forming {
         forming
     }
 
-    /// These pods are not dialed until a formed pod names them. Most of them will never exist.
+    /// Sets the pods that are not dialed until a member of the cluster reports that they exist. Most of them will never
+    /// exist.
     #[must_use]
     pub fn sparing(self, unknown: BTreeSet<PodId>) -> Self {
         Self { unknown, ..self }
@@ -198,7 +199,7 @@ mod tests {
         let mut vector = Formed::new([(0, 10), (1, 11), (2, 12)].map(|(p, d)| (PodId(p), DiskId(d))).into());
         let mut wiped = forming(2, 99);
         wiped.learn(&Hello { formed: Some(vector.clone()), ..hello(0, 10) }).unwrap_err();
-        // Another was let in before it.
+        // Disk 98 has replaced the lost disk first, so disk 99 still has to wait.
         vector.replaced.insert(PodId(2), Replacement { disk: DiskId(98), count: 1 });
         wiped.learn(&Hello { formed: Some(vector.clone()), ..hello(0, 10) }).unwrap_err();
         vector.replaced.insert(PodId(2), Replacement { disk: DiskId(99), count: 2 });

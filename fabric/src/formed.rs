@@ -1,4 +1,4 @@
-//! A cluster that has formed.
+//! The id of a cluster that has formed, and the disks of its pods.
 
 use kassa_protocols::ids::{DiskId, PodId, Replacement};
 use serde::{Deserialize, Serialize};

@@ -3,9 +3,9 @@
 //! ```text
 //! magic 2 | format version 2 | length 4 | checksum 8 | payload (postcard), integers little-endian
 //! ```
-//! The checksum is the XXH3 of the payload, seeded with version and length, so that it covers the
-//! header too. TCP's own checksum lets about one bad segment in sixteen million through (Stone and
-//! Partridge, 2000), and a frame that decodes to something else would be believed.
+//! The checksum is the XXH3 of the payload, seeded with version and length, so that it covers the header too. TCP's own
+//! checksum is not enough: it lets about one bad segment in sixteen million through (Stone and Partridge, 2000), and a
+//! corrupt frame could still decode to valid messages.
 
 use bytes::{Buf, Bytes, BytesMut};
 use kassa_protocols::breaks;
@@ -146,7 +146,8 @@ mod tests {
             let mut bytes = framed(&text);
             let at = at.index(bytes.len());
             bytes[at] ^= 1 << bit;
-            // A length that grew has the reader wait for more; the checksum then fails.
+            // If the flip increased the length field, the reader waits for more bytes. So supply them, and expect an error
+            // then.
             prop_assert!(!matches!(read(&bytes), Ok(Some(_))));
             bytes.resize(bytes.len() + FRAME_BYTES_MAX + HEADER_BYTES, 0);
             prop_assert!(read(&bytes).is_err());

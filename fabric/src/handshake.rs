@@ -88,8 +88,8 @@ pub struct Dialed {
     pub theirs: Hello,
 }
 
-/// Connects to `address`, and resolves its name each time. The IP address where the peer was last `seen` is tried first, since a
-/// name server may deny a new name for half a minute.
+/// Connects to `address`, and resolves its name each time. The IP address where the peer was last `seen` is tried first,
+/// since DNS may take half a minute to learn a new pod's name.
 ///
 /// # Errors
 /// The error of the address that failed last.
@@ -161,7 +161,8 @@ pub async fn hear(
     let mut buffer = BytesMut::new();
     let heard = timeout(within, read(&mut *stream, &mut buffer)).await.map_err(silent)?;
     if let Err(error @ LinkError::Frame(_)) = &heard {
-        // Any release can read the version in this frame's header, and so report a mismatch.
+        // Reply even to an unreadable hello. The reply's header has this pod's format version, so a dialer of any release
+        // can report a mismatch.
         let _ = answer(&mut *stream, &Reply::Refused(error.to_string()), within).await;
         let _ = timeout(within, stream.shutdown()).await;
     }

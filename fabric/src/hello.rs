@@ -12,11 +12,11 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-/// The largest handshake frame. It has room for the histories of a hundred disks, and for all terms.
+/// The largest handshake frame. It has room for the histories of a hundred disks, and for all settings.
 pub const HELLO_BYTES_MAX: usize = 128 << 10;
 
-/// The term by which a pod names the level that its disk is marked with. A build of level 1 does not know the term, and so
-/// refuses the pod. Later builds compare it with the highest level that they support.
+/// The key in [`Terms`] for the cluster level that the sender's disk requires. A build of level 1 does not know this key,
+/// and so refuses the sender. Later builds compare the value with the highest level that they support.
 const LEVEL: &str = "level";
 
 /// The named values on which all pods of a cluster must agree: settings, versions, and the set of pods.
@@ -28,9 +28,9 @@ pub struct Terms(BTreeMap<String, String>);
 pub struct Hello {
     pub pod: PodId,
     pub disk: DiskId,
-    /// `boot` is a random id of the process, and `dial` counts the links that the process has dialed. They keep a delayed
-    /// connection from superseding a later one.
+    /// A random id of the sending process, which changes at each restart.
     pub boot: u64,
+    /// Counts the dials of this process, so that a delayed connection cannot supersede a later one.
     pub dial: u64,
     pub terms: Terms,
     /// The cluster, once it has formed.
@@ -106,8 +106,8 @@ impl Refusal {
         *pod == me
     }
 
-    /// Whether the peer reaches the same refusal from this pod's hello. The peer is then sent the hello instead of the refusal's
-    /// text.
+    /// Whether the peer can work out this refusal by itself from this pod's hello. If so, this pod replies with its hello
+    /// instead of the refusal's text.
     #[must_use]
     pub const fn is_mutual(&self) -> bool {
         matches!(
@@ -129,16 +129,16 @@ impl Terms {
         Self(terms.into_iter().collect_tree())
     }
 
-    /// Name and value, sorted by name.
+    /// Iterates over the names and values, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    /// The same terms, for a pod whose disk is marked with `level`.
+    /// Adds the cluster level that this pod's disk requires. Level 1 is left out.
     #[must_use]
     pub fn at(mut self, level: Level) -> Self {
         if level > Level::FIRST {
-            // A build of level 1 shows the whole value when it refuses the link.
+            // The value includes advice, because a build of level 1 prints the value when it refuses the link.
             self.0.insert(LEVEL.to_owned(), format!("{level} (it needs a newer kassa than 0.1.0)"));
         }
         self
@@ -280,7 +280,7 @@ mod tests {
         assert_eq!(first.check(&ours), Err(refusal.clone()));
         expect!["the disk of p1 (0000000000000000000000000000000b) was replaced while it was away, and counts no more: empty the pod's data directory and type `kassa replace --pod 1` to have it refilled from the others"]
             .assert_eq(&refusal.to_string());
-        // An empty pod learns from the list of disks that it has to wait.
+        // An empty pod is refused with `OtherDisk` instead, and so waits until the cluster accepts its disk.
         assert!(matches!(ours.check(&hello(1, 13, &[])), Err(Refusal::OtherDisk { .. })));
     }
 

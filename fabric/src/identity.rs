@@ -31,7 +31,7 @@ pub struct Identity {
     pub level: Level,
 }
 
-/// Why a directory cannot be used. Each says what to do.
+/// Why a data directory cannot be used. The messages are written for the operator.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
     #[error("{}: {source}", path.display())]
@@ -138,7 +138,7 @@ impl Identity {
         }
     }
 
-    /// Marks the directory with `level`, unless its mark is as high already. A mark never falls.
+    /// Records in the identity file that the directory needs a build that supports `level`. The recorded level never falls.
     ///
     /// # Errors
     /// If the mark cannot be made durable.
@@ -228,7 +228,8 @@ const FILE: &str = "identity";
 const FILE_TEMPORARY: &str = "identity.new";
 const FILE_REFUSED: &str = "refused";
 const VERSION_UNMARKED: i64 = 1;
-/// The version that has a `level`. A build of level 1 refuses the version before it opens a store.
+/// The file version that adds the field `level`. A build of level 1 does not know this version, and so stops before it opens
+/// a store.
 const VERSION_MARKED: i64 = 2;
 const CHECKSUM: &str = "checksum = \"";
 

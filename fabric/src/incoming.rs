@@ -31,7 +31,7 @@ use tracing::info;
 
 /// A peer that was heard within this time counts as alive. Busy pods send several frames in this time.
 const ALIVE: Duration = Duration::from_millis(300);
-/// A pod that rests says something within this time.
+/// Even an idle pod sends a message within this time.
 const ALIVE_AT_REST: Duration = Duration::from_millis(1_200);
 const ALIVE_POLL: Duration = Duration::from_millis(10);
 
@@ -57,7 +57,7 @@ struct Peer {
     outgoing: Arc<Outgoing>,
 }
 
-/// The last link that a peer was welcomed on.
+/// The most recent incoming link that was accepted from a peer.
 #[derive(Debug)]
 struct Latest {
     boot: u64,
@@ -120,7 +120,8 @@ impl Incoming {
         let within = shared.timing.handshake;
         let (mut stream, buffer, hello) = match handshake::hear(stream, shared.tls.as_deref(), within).await {
             Ok(heard) => heard,
-            // A probe of the port, or a peer that has formed its cluster with another pod meanwhile.
+            // An early close needs no warning. The dialer was probing the port, or was a starting peer that no longer needs
+            // an answer.
             Err(LinkError::Closed) => return,
             Err(error) => return self.warn_of_stranger(from.ip(), &error.kind(), &error.to_string()),
         };
@@ -141,7 +142,8 @@ impl Incoming {
         }
         let welcome = Reply::Welcome(ours);
         if !hello.takes_part {
-            // The peer is still starting. It only needs this pod's hello, and dials again, also after an error.
+            // The peer is still starting, and only needs this pod's hello. A failed reply is ignored, since the peer dials
+            // again.
             let _ = handshake::answer(&mut *stream, &welcome, within).await;
             return;
         }
@@ -246,14 +248,16 @@ impl Incoming {
 }
 
 impl Peer {
-    /// The address of a connected process other than `boot`, if that process was heard `within` this time.
+    /// The address of this peer's connected process, if that process has another id than `boot` and was heard `within` this
+    /// time.
     fn other_process(&self, boot: u64, within: Duration) -> Option<SocketAddr> {
         let latest = self.latest.lock();
         let other = latest.as_ref().filter(|latest| latest.boot != boot && !latest.ends.is_closed())?;
         (other.heard.elapsed() < within).then_some(other.from)
     }
 
-    /// If another process of this peer is connected but briefly silent, waits until it is clear whether it is dead or only idle.
+    /// Called when a process with the id `boot` dials. If an earlier process of the same pod is still connected but silent,
+    /// waits until that process either sends something or counts as dead.
     async fn wait_for_sign_of_life(&self, boot: u64) {
         while self.other_process(boot, ALIVE).is_none() && self.other_process(boot, ALIVE_AT_REST).is_some() {
             sleep(ALIVE_POLL).await;

@@ -6,7 +6,8 @@
 //! A link delivers frames in order, and at most once. A new link supersedes the old one in the same direction, and the old link's
 //! queued frames are dropped. The protocols resend what they need, and never get an old link's frame after a new link's.
 //!
-//! A frame sent between the loop's `Up` and `Down` of a link travels on that link or not at all.
+//! The event loop gets an `Up` and a `Down` event for each outgoing link. A frame that the loop sends between those two
+//! events travels on that link or is lost. It never moves to a later link.
 //!
 //! # Layout
 //! - [`identity`] and [`formed`]: which pod a data directory is, and of which cluster.
@@ -59,10 +60,11 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tracing::error;
 
-/// What the fabric tells the event loop.
+/// A notification from the network tasks to the event loop.
 #[derive(Debug)]
 pub enum Event<M> {
-    /// One frame, in the order sent on its link. `room` is the frame's share of [`Room::inbox_bytes_max`], freed when dropped.
+    /// A peer has sent a batch of messages. `room` counts the frame's bytes against [`Room::inbox_bytes_max`] until it is
+    /// dropped.
     Frame { from: PodId, link: LinkNo, messages: Vec<M>, room: OwnedSemaphorePermit },
     /// The outgoing link to a peer came up.
     Up { peer: PodId, link: LinkNo },
@@ -79,7 +81,7 @@ pub struct Ended {
     pub known: Timelines,
 }
 
-/// Numbers the links of one pod in the order of their handshakes.
+/// Identifies one connection. A pod numbers its links in the order of their handshakes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LinkNo(pub u64);
 
@@ -89,7 +91,7 @@ pub struct Timing {
     /// The first pause before dialing again; it doubles up to `dial_max`.
     pub dial_min: Duration,
     pub dial_max: Duration,
-    /// A connection on which the handshake takes longer is cut.
+    /// The time-out of a handshake, after which the connection is closed.
     pub handshake: Duration,
     /// A link is cut if its peer reads none of the queued bytes for this long.
     pub stall: Duration,
@@ -97,7 +99,7 @@ pub struct Timing {
 }
 
 impl Timing {
-    /// Between half of `wait` and all of it, so that pods do not dial in step.
+    /// Returns a random time between half of `wait` and all of it, so that pods do not all dial at once.
     fn jittered(&self, wait: Duration) -> Duration {
         wait.mul_f64(rand::random_range(0.5..=1.0))
     }
@@ -106,10 +108,10 @@ impl Timing {
 /// The memory limits of links.
 #[derive(Clone, Copy, Debug)]
 pub struct Room {
-    /// Bytes that may wait for a peer that reads too slowly: by default two of the largest frames, or about a second
-    /// of the heaviest load. Beyond it the link is reset, and the protocols repeat what they need to.
+    /// The most bytes queued for a peer that reads too slowly. Above this limit the link is reset, and the protocols resend
+    /// what they need. The default holds two of the largest frames, or about a second of the heaviest load.
     pub backlog_bytes_max: usize,
-    /// Bytes of frames that came in and that the event loop has not taken yet. Beyond it nothing more is read.
+    /// The most bytes of received frames that wait for the event loop. At this limit, the pod stops reading from its peers.
     pub inbox_bytes_max: usize,
 }
 
@@ -118,15 +120,15 @@ impl Room {
     pub const USUAL: Self = Self { backlog_bytes_max: 32 << 20, inbox_bytes_max: 64 << 20 };
 }
 
-/// Takes an event without waiting, or gives it back if there is no room.
+/// A function that puts an event into the event loop's inbox without blocking. Returns the event if the inbox is full.
 pub type Deliver<M> = Box<dyn Fn(Event<M>) -> Result<(), Event<M>> + Send + Sync>;
 
 const KIB: usize = 1 << 10;
 
-/// How long a task waits before it offers an event again that the loop had no room for.
+/// The pause before a task retries to deliver an event to a full inbox.
 const OFFER_AGAIN_AFTER: Duration = Duration::from_millis(1);
 
-/// What the fabric's tasks and the event loop share.
+/// The state that the fabric's tasks and the event loop share.
 struct Common {
     hello: Mutex<Hello>,
     tls: Option<Arc<Tls>>,
@@ -158,7 +160,8 @@ impl<M> Deref for Shared<M> {
     }
 }
 
-/// An empty pod that is silent for this long no longer counts as waiting. A waiting pod dials more often than this.
+/// A pod with an empty disk keeps dialing while it waits to join the cluster. After this long without a dial, the pod no
+/// longer counts as waiting.
 const WAITS_FOR: Duration = Duration::from_secs(10);
 
 /// An empty pod that waits for the cluster to accept its disk.
@@ -182,7 +185,7 @@ impl Common {
         self.left.lock().contains(&pod)
     }
 
-    /// An empty pod has introduced itself.
+    /// Records that the sender of `hello` has an empty disk, and waits to join the cluster.
     fn note_waiting(&self, hello: &Hello) {
         let mut waiting = self.waiting.lock();
         let (disk, boot, heard) = (hello.disk, hello.boot, Instant::now());
@@ -193,7 +196,7 @@ impl Common {
         waiting.insert(hello.pod, EmptyPod { disk, boot, since, heard });
     }
 
-    /// A pod has come with the disk that the cluster knows.
+    /// Removes `pod` from the waiting and the refused pods, because it has connected with the disk that the cluster expects.
     fn waits_no_more(&self, pod: PodId) {
         self.waiting.lock().remove(&pod);
         self.refused.lock().remove(&pod);
@@ -211,7 +214,7 @@ impl Common {
         Arc::clone(&self.inbox).acquire_many_owned(kib).await.expect("it is never closed")
     }
 
-    /// Runs `task` until it ends or the fabric does.
+    /// Spawns `task`, which is aborted when [`Links`] is dropped.
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         let mut tasks = self.tasks.lock();
         // Removes finished tasks. None has panicked, since a panic on any thread ends the process.
@@ -243,7 +246,7 @@ pub struct Links {
 
 struct Link {
     outgoing: Arc<Outgoing>,
-    /// The number of the outgoing link, between the loop's handling of its `Up` and its `Down`.
+    /// The number of the outgoing link, or `None` if the link is down as far as the event loop knows.
     up: Option<LinkNo>,
 }
 
@@ -313,7 +316,7 @@ where
     Links { common, peers, incoming, scratch: Vec::new(), sent: Sent::default() }
 }
 
-/// What was sent on links that were up, since the pod started.
+/// Counts the traffic that this pod has sent since it started. Messages to a peer whose link was down are not counted.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Sent {
     pub frames: u64,
@@ -333,7 +336,7 @@ impl Links {
         self.common.tls.as_ref().map(|tls| tls.status())
     }
 
-    /// What the fabric knows of the links with `peer`.
+    /// Reports when `peer` was last heard, and why the last dial to it failed.
     #[must_use]
     pub fn status(&self, peer: PodId) -> LinkStatus {
         LinkStatus {
@@ -369,7 +372,8 @@ impl Links {
         if let Some(formed) = &mut hello.formed {
             formed.replaced.insert(pod, replacement);
         }
-        // Links are accepted under the same lock, so the old disk cannot reconnect in between.
+        // Cut the link while holding the `hello` lock. New links are accepted under that lock, so the old disk cannot
+        // reconnect in between.
         self.incoming.cut(pod);
         drop(hello);
         if let Some(link) = self.peers.get(&pod) {
@@ -377,7 +381,8 @@ impl Links {
         }
     }
 
-    /// The empty pods that wait to be let in, with their disks, and for how long each was heard without a break.
+    /// The pods with empty disks that wait to join the cluster, each with its disk id and how long it has waited without a
+    /// break.
     #[must_use]
     pub fn waiting(&self) -> BTreeMap<PodId, (DiskId, Duration)> {
         let mut waiting = self.common.waiting.lock();
@@ -385,7 +390,7 @@ impl Links {
         waiting.iter().map(|(&pod, it)| (pod, (it.disk, it.since.elapsed()))).collect_tree()
     }
 
-    /// The pods that were refused for good, and why, until they come with another disk.
+    /// The pods whose disks were refused, with the reasons. A pod stays listed until it connects with an acceptable disk.
     #[must_use]
     pub fn refused(&self) -> BTreeMap<PodId, String> {
         self.common.refused.lock().clone()
@@ -403,7 +408,7 @@ impl Links {
         }
     }
 
-    /// Records the pods that were refused during the roll call.
+    /// Records the pods whose disks this pod refused while it was starting, with the reasons.
     pub fn refuse(&self, pods: BTreeMap<PodId, String>) {
         self.common.refused.lock().extend(pods);
     }
@@ -413,7 +418,8 @@ impl Links {
         self.common.hello.lock().timelines = timelines;
     }
 
-    /// This pod's disk is marked with `level`, which its next hellos say. Links that are up stay.
+    /// Announces in future hellos that this pod's disk needs a build that supports cluster level `level`. Existing links
+    /// stay up.
     pub fn mark(&self, level: Level) {
         let terms = &mut self.common.hello.lock().terms;
         *terms = std::mem::take(terms).at(level);

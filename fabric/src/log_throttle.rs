@@ -5,8 +5,8 @@ use std::fmt::Display;
 use std::time::{Duration, Instant};
 use tracing::warn;
 
-/// A repeated line is left out for this long: long enough to keep a log readable over a night with a
-/// pod down, short enough to show that it still is.
+/// How long repeats of a warning are suppressed. This keeps the log readable if a pod is down all night, and still shows
+/// that the problem continues.
 const REPEAT_AFTER: Duration = Duration::from_secs(30);
 /// The most kinds of lines within [`REPEAT_AFTER`]. Without this bound, a stranger could fill the log by varying its errors.
 const LINES_MAX: usize = 16;

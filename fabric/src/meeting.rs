@@ -40,7 +40,8 @@ pub trait Meeting: Send + 'static {
     /// If the peer is refused.
     fn learn(&mut self, theirs: &Hello) -> Result<(), Refusal>;
 
-    /// Handles a refusal that the peer knows of too. Returns `true` if this pod must stop, and will report the reason then.
+    /// Handles a refusal after the hellos were exchanged. Returns `true` if this pod must stop. The caller then logs
+    /// nothing, since the reason is reported when the pod stops.
     fn refused(&mut self, _why: &Refusal) -> bool {
         false
     }
@@ -48,7 +49,7 @@ pub trait Meeting: Send + 'static {
     /// The result, once it is known.
     fn found(&self) -> Option<Self::Found>;
 
-    /// What the pod still waits for, as text for operators.
+    /// Tells operators what the pod still waits for.
     fn waits_for(&self) -> String;
 }
 
@@ -98,7 +99,7 @@ pub async fn meet<M: Meeting>(
 
 struct Shared<M> {
     meeting: Mutex<M>,
-    /// What is waited for, and since when.
+    /// The latest text of [`Meeting::waits_for`], and the time when that text last changed.
     waits: Mutex<(String, Instant)>,
     throttle: LogThrottle,
     done: Notify,
@@ -180,7 +181,8 @@ async fn answer<M: Meeting>(shared: Arc<Shared<M>>, stream: TcpStream, from: IpA
     let within = shared.timing.handshake;
     let (mut stream, _, theirs) = match handshake::hear(stream, shared.tls.as_deref(), within).await {
         Ok(heard) => heard,
-        // A probe of the port, or a peer whose own meeting has just ended.
+        // An early close needs no warning. The dialer was probing the port, or was a starting peer that no longer needs an
+        // answer.
         Err(LinkError::Closed) => return,
         Err(error) => {
             let line = format!("a connection from {from} is refused: {error}");

@@ -23,8 +23,8 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 use tracing::info;
 
-/// A link of this age is reset when the link in the other direction breaks. A younger link is not, or two pods could keep
-/// resetting each other's links.
+/// Two pods have one link in each direction. When the incoming link breaks, the outgoing link is reset too, but only if it
+/// is at least this old. Otherwise two pods could keep resetting each other's new links.
 const SETTLED_AFTER: Duration = Duration::from_secs(1);
 
 /// The outgoing link to one peer, across reconnects.
@@ -59,7 +59,7 @@ struct Up {
     link: LinkNo,
     stream: Arc<TcpStream>,
     sealer: Option<Sealer>,
-    /// The process at the other end.
+    /// The random id of the peer's process, which changes when the peer restarts.
     boot: u64,
     since: Instant,
 }
@@ -115,7 +115,8 @@ impl Outgoing {
         self.cut(self.wire.lock(), why);
     }
 
-    /// The peer's own link to this pod broke, so the peer is most likely gone.
+    /// Called when the incoming link from the same peer has broken. The peer is most likely gone, so this outgoing link is
+    /// cut too, unless it is very new.
     pub fn other_half_broke(&self) {
         let wire = self.wire.lock();
         if wire.up.as_ref().is_some_and(|up| up.since.elapsed() >= SETTLED_AFTER) {
@@ -123,7 +124,8 @@ impl Outgoing {
         }
     }
 
-    /// The process `boot` of the peer has dialed this pod from `at`.
+    /// Records that the peer has dialed this pod from `at`, and wakes the task that dials back. `boot` is the id of the
+    /// peer's process.
     pub fn peer_was_seen(&self, at: IpAddr, boot: u64) {
         let mut wire = self.wire.lock();
         wire.seen_at = Some(at);
@@ -134,12 +136,12 @@ impl Outgoing {
         self.seen.notify_one();
     }
 
-    /// Why there is no link.
+    /// The error of the last failed dial, or `None` if a dial has succeeded since.
     pub fn error(&self) -> Option<String> {
         self.wire.lock().error.clone()
     }
 
-    /// The peer has a part in the cluster again.
+    /// Wakes the dialing task at once, for a peer that has rejoined the cluster.
     pub fn dial_now(&self) {
         self.seen.notify_one();
     }
@@ -171,7 +173,8 @@ impl Outgoing {
                 Hello { dial: shared.dials.fetch_add(1, Ordering::Relaxed), ..shared.hello.lock().clone() };
             let dialed = self.dial(&hello, &shared).await;
             let dialed = dialed.and_then(|dialed| {
-                // A peer that has just started answers, and closes: it learns from this pod's hello.
+                // A peer that is still starting only exchanges hellos, and then closes the connection. So treat the dial as
+                // failed.
                 if dialed.theirs.takes_part { Ok(dialed) } else { Err(LinkError::Starts) }
             });
             if let Err(LinkError::Refused(why, known)) = &dialed

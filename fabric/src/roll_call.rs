@@ -17,10 +17,11 @@ use std::time::{Duration, Instant};
 /// How long the roll call waits for all pods, before a majority is enough.
 const WAITS_FOR_ALL: Duration = Duration::from_secs(1);
 
-/// If a disk has two histories, every pod must stop. The pod that finds out keeps telling the others for this long.
+/// If an old copy of a disk was used, so that the disk has two conflicting histories, every pod must stop. The pod that
+/// finds out keeps telling the others for this long before it stops.
 const TELLS_FOR: Duration = Duration::from_millis(500);
 
-/// What a pod learns of the others before it takes part.
+/// The result of a roll call: the facts that a starting pod has learned from its peers.
 #[derive(Debug)]
 pub struct Heard {
     /// The cluster, with the disks that were replaced while this pod was away.
@@ -28,17 +29,17 @@ pub struct Heard {
     pub timelines: Timelines,
     /// Other pods that must stop, and why.
     pub refused: BTreeMap<PodId, String>,
-    /// The highest level that the disk of any of these pods is marked with.
+    /// The highest cluster level that is recorded on this pod's disk, or on the disk of a peer that was heard.
     pub level: Level,
 }
 
-/// What one pod has heard so far.
+/// The state of a starting pod while it asks its peers whether its disk is up to date.
 #[derive(Clone, Debug)]
 pub struct RollCall {
     hello: Hello,
     /// The other pods, and whether each has been heard.
     heard: BTreeMap<PodId, bool>,
-    /// How many pods never leave: those with the lowest numbers.
+    /// The pods with numbers below this value never leave the cluster.
     stay: usize,
     began: Instant,
     refused: Option<(Refusal, Instant)>,
@@ -71,7 +72,7 @@ impl RollCall {
 }
 
 impl Meeting for RollCall {
-    /// What the pod has heard, or why it must stop.
+    /// The facts learned from the peers, or the reason why this pod must stop.
     type Found = Result<Heard, Refusal>;
 
     fn hello(&self) -> &Hello {
@@ -136,7 +137,7 @@ mod tests {
     use super::*;
     use kassa_protocols::ids::{DiskId, Replacement};
 
-    /// Otherwise a pod that was away during the replacement would wait for ever.
+    /// A pod that was down while a peer's disk was replaced must accept the new disk, or its roll call would wait for ever.
     #[test]
     fn a_disk_that_was_replaced_meanwhile_is_heard() {
         let mut roll_call = RollCall::new(hello(0, 1, 0), [PodId(1)].into_iter(), 3);
@@ -149,7 +150,8 @@ mod tests {
         assert_eq!(heard.formed.expect("it has formed").disk_of(PodId(1)), Some(new));
     }
 
-    /// Disk 0 is set back. Pods 1 and 2 could not reach it of late, and pod 3 knows how far it had come.
+    /// The roll call waits a while for all pods. If pod 0's disk was rolled back, pod 3 may be the only pod that knows of
+    /// the lost writes.
     #[test]
     fn whoever_may_know_more_is_waited_for() {
         let mut roll_call = RollCall::new(hello(0, 1, 0), [1, 2, 3].into_iter().map(PodId), 3);

@@ -24,7 +24,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// When a test gives up.
+/// The longest time that a test waits for an event.
 const PATIENCE: Duration = Duration::from_secs(20);
 const TIMING: Timing = Timing {
     dial_min: Duration::from_millis(5),
@@ -152,7 +152,7 @@ fn listen() -> (TcpListener, SocketAddr) {
     (listener, address)
 }
 
-/// A connection driven by hand.
+/// A plain TCP connection, on which the test itself writes and reads the frames.
 struct Raw(TcpStream);
 
 impl Raw {
@@ -236,7 +236,7 @@ async fn what_is_cut_waits_and_then_the_link_is_reset(tls: Security) {
     let mut one = Pod::start(&tls, 1, one, zero_at, 64);
     zero.wait_link(true);
     one.wait_link(true);
-    // A short cut delays.
+    // A short cut only delays the message.
     assert!(zero.faults.change(PodId(1), |link| link.cut_out = true));
     zero.say("delayed");
     one.say("the other way is open");
@@ -244,7 +244,7 @@ async fn what_is_cut_waits_and_then_the_link_is_reset(tls: Security) {
     assert!(one.events.is_empty());
     zero.faults.heal();
     assert_eq!(one.next_messages(), ["delayed"]);
-    // A long one resets the link, and there is no other before it heals.
+    // A long cut resets the link, and no new link comes up until the cut is healed.
     assert!(zero.faults.change(PodId(1), |link| link.cut_out = true));
     zero.say("lost");
     zero.wait_link(false);
@@ -318,13 +318,13 @@ async fn a_later_link_supersedes_an_earlier_one() {
     }
     let mut second = Raw::welcomed(zero_at, &hello(1, 7, 2));
     assert!(first.is_closed());
-    // Dialed before the present link by the same process: it has waited somewhere.
+    // A delayed connection, which the same process dialed before the current link, is closed.
     let mut stale = Raw::connect(zero_at);
     stale.send(&hello(1, 7, 1));
     assert!(stale.is_closed());
     second.send(&vec!["second"]);
     assert_eq!(zero.next_messages(), ["second"]);
-    // Another process of that pod: refused while this one is heard, and then let in.
+    // A second process of the same pod is refused until the first process has been silent for a while.
     let mut beside = Raw::connect(zero_at);
     beside.send(&hello(1, 8, 1));
     assert!(beside.refusal().contains("another process on the disk of p1 is connected from 127.0.0.1:"));
@@ -347,7 +347,7 @@ async fn a_second_process_does_not_displace_one_that_rests() {
     let ((zero, zero_at), (_one, one_at)) = (listen(), listen());
     let mut zero = Pod::start(&None, 0, zero, one_at, 64);
     let mut resting = Raw::welcomed(zero_at, &hello(1, 7, 1));
-    // Longer than a busy pod is ever silent.
+    // Stay silent for longer than a busy pod would, so that the first process might be dead or only idle.
     std::thread::sleep(Duration::from_millis(350));
     let mut beside = Raw::connect(zero_at);
     beside.send(&hello(1, 8, 1));

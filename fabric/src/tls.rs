@@ -36,7 +36,7 @@ const READ_BYTES: usize = 64 << 10;
 /// peer would never see the reason for the refusal.
 const LINGER_BYTES: u64 = 64 << 10;
 const LINGER: Duration = Duration::from_millis(200);
-/// Room for encrypted bytes that is kept from one frame to the next.
+/// The most capacity that the encryption buffer keeps from one frame to the next.
 const SEALED_BYTES_KEPT: usize = 1 << 20;
 
 /// Where a pod's certificates are, in PEM format.
@@ -95,7 +95,8 @@ impl Tls {
     pub async fn follow(self: Arc<Self>) {
         loop {
             let this = self.clone();
-            // On a thread of its own, as a volume may hang. An error is a panic, which ends the process.
+            // Read on a separate thread, since a volume may hang. The task can fail only by a panic, which ends the process
+            // anyway.
             let _ = tokio::task::spawn_blocking(move || this.read_again()).await;
             sleep(READ_AGAIN_AFTER).await;
         }

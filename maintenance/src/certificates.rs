@@ -171,7 +171,8 @@ mod tests {
         assert!(matches!(days_left(dir).unwrap(), Some(49 | 50)));
     }
 
-    /// Follows the steps in the help of `kassa certs`. Pods that are one step behind are always accepted.
+    /// Replaces a CA by the steps in the help of `kassa certs`. After each step, pods that are still at the previous step
+    /// must accept the certificate.
     #[test]
     fn a_ca_is_replaced_in_three_steps_and_in_no_other_order() {
         let (old, next) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());

@@ -73,7 +73,7 @@ pub fn run(args: &ConvertArgs) -> anyhow::Result<Exit> {
         failpoint::hit("convert.renamed");
         print::line(&format!("Converted into {into}. {totals}"));
     } else if is_made_from(&args.into, &sources) {
-        // The run that made the result may have been killed before it deleted its workspace.
+        // The result already exists. Open and drop the workspace, to delete anything that a killed run has left there.
         drop(Workspace::beside(&args.into, &dirs)?);
         print::line(&format!("{into} was converted from these directories already."));
     } else {
@@ -92,7 +92,7 @@ fn is_made_from(data: &Path, sources: &Sources) -> bool {
 /// Writes the converted cluster into the workspace's output.
 ///
 /// # Errors
-/// As [`run`].
+/// If the sources cannot be read, or the result cannot be written or differs from them.
 pub fn write(sources: &Sources, workspace: &Workspace) -> anyhow::Result<Totals> {
     failpoint::hit("convert.begun");
     let (config, output) = (&sources.config, workspace.output());
@@ -164,7 +164,7 @@ impl ConvertedCluster {
         Ok(())
     }
 
-    /// As [`Self::store`], with the checkpoint of a shard that has a log.
+    /// Stores a shard that has a replicated log: its records, and a first checkpoint whose ballot is above the old shard's.
     fn store_group<M>(&self, shard: Shard, old: &Replayed<M>, new: &State) -> anyhow::Result<State> {
         let mut records = new.scan(&[]);
         records.push(self.blank.shards().first_checkpoint(

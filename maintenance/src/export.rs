@@ -27,7 +27,7 @@ pub enum Table {
 }
 
 impl Table {
-    /// The rows that a trim takes out of this export.
+    /// Names the kind of rows that this export lacks after a trim of the ledger, for a warning to the user.
     const fn trimmed_rows(self) -> Option<&'static str> {
         match self {
             Self::Items | Self::Customers => None,
@@ -91,7 +91,7 @@ pub fn run(cluster: &Cluster, table: Table, format: Format) -> anyhow::Result<Ex
 struct Output {
     sink: Sink,
     count: u64,
-    /// The first error ends all writing.
+    /// The first write error, if any. Nothing more is written after an error.
     result: io::Result<()>,
 }
 

@@ -47,12 +47,12 @@ impl LiveBooks {
         self.wait(trim::preview(&self.remote, before, progress::show("counting")))
     }
 
-    /// What an audit would find after this trim, and does not find now.
+    /// Returns the new problems that an audit would find after this trim.
     pub fn harm_of_trim(&self, before: LedgerTime) -> Result<Verdict, Failure> {
         self.wait(trim::harm(&self.remote, before, progress::show("auditing as if trimmed")))
     }
 
-    /// Returns the bytes that each replica has dropped.
+    /// Drops the ledger entries older than `before`. Returns the bytes that each replica has dropped.
     pub fn trim(&self, before: LedgerTime) -> Result<u64, Failure> {
         self.wait(trim::trim(&self.remote, before, progress::show("trimming")))
     }
@@ -64,7 +64,8 @@ impl LiveBooks {
             let manifest = reader::manifest(store).await?;
             check_origin(&manifest, &self.remote.origin)?;
             reader::require_entries(&manifest, &self.remote, before).await?;
-            // The newest history has all entries that the cluster has. Earlier ones may be damaged for good.
+            // Only damage in the backup's newest history prevents the trim, since that history has all entries that the
+            // cluster still has.
             let newest = reader::verify_histories(store, progress::show("reading the backup")).await?.pop();
             newest.into_iter().flat_map(|(_, problems)| problems).next().map_or(Ok(()), Err::<(), Error>)
         });

@@ -22,7 +22,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// What a recovery has used, and what it has changed.
+/// The directories that a recovery has used, and the repairs that it has made.
 pub struct Summary {
     /// The directories that were read, each with its pod.
     pub dirs: Vec<(PathBuf, PodId)>,
@@ -115,7 +115,7 @@ fn merge_carts(left: &mut [StoppedPod], sources: &BTreeMap<Shard, usize>) {
     }
 }
 
-/// Every pod that the cluster ever had gets a new disk, whether its old one is good or not.
+/// Draws a new disk id for every pod that the cluster ever had, even if the pod's old disk has survived.
 fn new_disks(left: &[StoppedPod]) -> BTreeMap<PodId, Replacement> {
     let known = |pod: PodId| {
         left.iter().filter_map(move |left| left.node.replaced_disks().get(&pod)).map(|known| known.count)

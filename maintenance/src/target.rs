@@ -42,7 +42,7 @@ pub struct Store {
 }
 
 enum Backend {
-    /// A directory has no conditional write, so its writer locks it.
+    /// A directory has no conditional write, so a lock file keeps a second writer out.
     Directory {
         files: LocalFileSystem,
         _lock: Option<File>,
@@ -197,7 +197,8 @@ impl Store {
         if found == self.version.borrow().as_ref().and_then(|it| it.e_tag.clone()) {
             return Ok(());
         }
-        // The change may come from a retry of this same write. The writer finds out when it reads the manifest again.
+        // Report a temporary error, because a retry of this writer's own request may have caused the change. The next read
+        // of the manifest shows whether another writer has taken over.
         Err(Error::Unavailable(format!(
             "{MANIFEST} has changed meanwhile: another `kassa backup` may write there"
         )))
@@ -209,8 +210,8 @@ impl Store {
         self.put(MANIFEST, bytes).await
     }
 
-    /// Ceph and DigitalOcean Spaces refuse an ETag with its quotes, and R2 refuses one without. So a refusal proves a second writer
-    /// only if the manifest has changed.
+    /// Replaces the manifest by a conditional write. If the write is refused although the manifest is unchanged, retries
+    /// with the ETag's quotes added or removed: Ceph and DigitalOcean Spaces refuse the quotes, and R2 requires them.
     async fn replace_in_bucket(&self, bucket: &Bucket, bytes: Bytes) -> Result<PutResult> {
         use object_store::Error::{AlreadyExists, NotImplemented, Precondition};
         let version = self.version.borrow().clone();

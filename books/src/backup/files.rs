@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::cell::{Cell, RefCell};
 
-/// `None` if the target has no manifest.
+/// Reads the backup's manifest. Returns `None` if the target has none.
 pub async fn read_manifest(target: &impl Target) -> Result<Option<Manifest>> {
     target.read(MANIFEST).await?.map(|stored| Manifest::decode(&stored)).transpose()
 }
@@ -41,7 +41,7 @@ pub async fn read<T: DeserializeOwned>(target: &impl Target, file: &File) -> Res
     postcard::from_bytes(&read_checked(target, file).await?).map_err(undecodable)
 }
 
-/// The parts that these indexes name, in order.
+/// Reads these index files, and returns the parts (data files) that they list, in order.
 pub async fn read_indexes<'a>(
     target: &impl Target,
     indexes: impl IntoIterator<Item = &'a File>,

@@ -14,7 +14,7 @@ use std::ops::RangeInclusive;
 
 pub const FORMAT: u32 = 1;
 
-/// The manifest's file.
+/// The top level of the manifest file, which wraps the manifest with a format number and a checksum.
 #[derive(Serialize, Deserialize)]
 struct Envelope {
     format: u32,
@@ -29,7 +29,7 @@ pub struct Manifest {
     /// The number of the only process that may write. A writer takes the next number when it starts, and puts that number into
     /// the names of its files.
     pub writer: u64,
-    /// Oldest first.
+    /// The unbroken ranges of time that the backup covers, oldest first.
     pub histories: Vec<History>,
 }
 
@@ -37,8 +37,9 @@ pub struct Manifest {
 /// ends a history. Lists with one element for each shard are indexed by [`place`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct History {
-    /// When the cluster's ledger began. `trimmed` is the time up to which the ledger was already trimmed at the first run.
+    /// When the cluster's ledger began.
     pub began: LedgerTime,
+    /// The time up to which the cluster had already trimmed its ledger when this history began.
     pub trimmed: LedgerTime,
     /// The time up to which the cluster had trimmed its ledger at the last run. The backup keeps the entries that it had copied.
     pub last_trim: LedgerTime,
@@ -48,11 +49,11 @@ pub struct History {
     /// The time of the last cut.
     pub until: LedgerTime,
     pub ledgers: Vec<Copied>,
-    /// Oldest first. There is at least one.
+    /// The full copies of all records, oldest first. There is at least one.
     pub scans: Vec<Scan>,
-    /// Indexes of the ledgers' parts, oldest first.
+    /// Index files, oldest first. They list the files with the older entries, each of which belongs to one shard.
     pub sealed: Vec<File>,
-    /// The newest entries. Each file has those of all shards from one run or more.
+    /// The files with the newest entries. Each file has entries of all shards, from one or more backup runs.
     pub tail: Vec<File>,
 }
 
@@ -90,11 +91,12 @@ pub struct Part {
     pub file: File,
 }
 
-/// A part of a scan: keys and values.
+/// The contents of one file of a scan: the keys and values of records.
 pub type Records = Vec<(Bytes, Bytes)>;
-/// A part of a ledger.
+/// The contents of one file of a copied ledger: encoded entries with their positions.
 pub type Entries = Vec<(Position, Bytes)>;
-/// A file of the tail. A merged one may list a shard twice, the older entries first.
+/// The contents of one file of [`History::tail`]: recent entries by shard. A file that was merged from several may list a
+/// shard twice, the older entries first.
 pub type Tail = Vec<(Shard, Entries)>;
 
 /// A shard's index in a list of all ledgers: the stock shards first, then the payment shards.

@@ -31,7 +31,7 @@ pub(super) struct Comparison {
     pub files: usize,
 }
 
-/// What one comparison keeps for the next.
+/// The state that is kept between two comparisons of the manifest with the target's files.
 #[derive(Default)]
 pub(super) struct Inventory {
     /// The parts of each index, by the index's name. An index never changes, so it is read once.
@@ -55,7 +55,8 @@ impl Inventory {
                 match self.parts(target, index).await {
                     Ok(parts) => named.extend(parts),
                     Err(error @ Error::Damaged(..)) => {
-                        // The parts of this index are unknown, so all files of the index's writer have to stay.
+                        // The damaged index cannot say which files it lists. So protect all files of the same writer from
+                        // deletion.
                         unnamed.retain(|name| files::writer_of(name) != files::writer_of(&index.name));
                         problem.get_or_insert(error);
                     }
@@ -86,7 +87,8 @@ impl Inventory {
         Ok(parts)
     }
 
-    /// The listings of some servers lag behind their writes. So only a failed read counts as damage.
+    /// Returns the damage of one file, if any. A file that is suspect, unlisted or listed with the wrong size is read to
+    /// make sure, because the listings of some servers lag behind their writes.
     async fn problem_of(
         &self,
         target: &impl Target,

@@ -17,7 +17,7 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// One shard is read while another one is written.
+/// Two shards are copied at a time, so that reading from the cluster overlaps with writing to the backup.
 const SHARDS_AT_ONCE: usize = 2;
 
 /// The end and the last entry of each ledger at this cut, for a later call of [`are_continued`].
@@ -52,7 +52,7 @@ pub async fn are_continued(cluster: &impl Cluster, cut: &Cut, ledgers: &[Copied]
                 _ if head.floor > from => return Ok(true),
                 Some((at, stored)) => return Ok((*at, xxh3_64(stored)) == (from, hash)),
                 None if head.end <= from || head.epoch != copied.epoch => return Ok(false),
-                // The shard has just moved.
+                // A shard that has just moved to another pod returns no entries for a moment. Ask again.
                 None => cluster.pause().await,
             }
         }

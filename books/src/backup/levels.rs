@@ -28,7 +28,8 @@ pub fn level_at(origin: &Origin, time: LedgerTime) -> Level {
     last.map_or(Level::LEDGER, |(_, level)| level)
 }
 
-/// Records the level that a run has found after its cut. `until` is the end of the run before.
+/// Records that the cluster is now at `level`, if that is a change. `until` is the time that the previous backup run
+/// reached.
 ///
 /// The level changed at an unknown time between the two runs, so it is recorded from the earlier run on. Otherwise a restore to a
 /// time in between could hold entries of the higher level, and an older release would wrongly accept the restored data.

@@ -31,7 +31,7 @@ pub const FILES: &str = "files";
 /// Where a backup is kept. A write is durable when it returns, and leaves the whole file or none.
 #[expect(async_fn_in_trait, reason = "each caller knows its own target, and whether that may change threads")]
 pub trait Target {
-    /// `None` if there is no such file.
+    /// Reads a file. Returns `None` if there is no such file.
     async fn read(&self, name: &str) -> Result<Option<Bytes>>;
 
     async fn write(&self, name: &str, bytes: Bytes) -> Result<()>;
@@ -59,7 +59,7 @@ pub trait Target {
 pub enum Error {
     #[error(transparent)]
     Cluster(#[from] crate::Error),
-    /// The target fails. A later attempt may succeed.
+    /// The backup's storage cannot be read or written. A later attempt may succeed.
     #[error("{0}")]
     Unavailable(String),
     /// A restore cannot write its result.
@@ -68,10 +68,11 @@ pub enum Error {
     /// The name of a file, and what is wrong with the file.
     #[error("{0} {1}")]
     Damaged(String, String),
-    /// No later attempt will succeed.
+    /// The operation is refused, for a reason that no retry can fix.
     #[error("{0}")]
     Refused(String),
-    /// The backup is new or damaged, or the cluster's ledgers do not continue it.
+    /// A new scan of all records is needed: the backup is new or damaged, or the cluster's ledgers do not continue the
+    /// copied ones.
     #[error("the cluster's history has changed during the backup: repeat the command")]
     NeedsScan,
 }
@@ -81,12 +82,13 @@ pub type Result<T> = std::result::Result<T, Error>;
 /// How a backup is cut into files. None of this is part of the format.
 #[derive(Clone, Copy, Debug)]
 pub struct Sizes {
-    /// A part is closed once it has reached this size.
+    /// The size at which a file of records or entries is closed, and the next file is begun.
     pub part_bytes: usize,
     /// The most records that one request of a scan asks for.
     pub page: u16,
-    /// Once the tail has this many files, its small files are merged. A tail that would exceed `tail_bytes` is sealed.
+    /// The number of files with recent entries (the *tail*) from which the small ones are merged.
     pub tail_files: usize,
+    /// The tail's largest size. Beyond it the tail is *sealed*: its entries move into separate files for each shard.
     pub tail_bytes: u64,
     /// How many recent scans a history keeps, in addition to its first scan.
     pub scans: usize,

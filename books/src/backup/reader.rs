@@ -15,7 +15,7 @@ use kassa_protocols::breaks;
 use kassa_protocols::ids::Shard;
 use std::cell::Cell;
 
-/// How often a reader tries to read the tail. A writer may replace the tail's files while they are being read.
+/// The most attempts to read the files with the newest entries. A running backup may replace those files during a read.
 const ATTEMPTS_MAX: u32 = 5;
 
 /// # Errors
@@ -62,21 +62,21 @@ pub async fn require_entries(manifest: &Manifest, cluster: &impl Cluster, before
 /// Reads every file, and returns an error for each damaged file. `progress` gets the files read and their total.
 ///
 /// # Errors
-/// As [`manifest`].
+/// If the target fails, has no backup, or has a manifest that cannot be read.
 pub async fn verify(target: &impl Target, progress: impl FnMut(u64, u64)) -> Result<Vec<Error>> {
     Ok(verify_histories(target, progress).await?.into_iter().flat_map(|(_, problems)| problems).collect())
 }
 
-/// As [`verify`], and gives each history with its own problems, oldest first.
+/// Reads every file. Returns each history, oldest first, with an error for each of its damaged files.
 ///
 /// # Errors
-/// As [`manifest`].
+/// If the target fails, has no backup, or has a manifest that cannot be read.
 pub async fn verify_histories(
     target: &impl Target,
     mut progress: impl FnMut(u64, u64),
 ) -> Result<Vec<(History, Vec<Error>)>> {
-    // Each file is paired with the name in the manifest that leads to it: its own or its index's. The tail is read first, because
-    // a writer soon replaces the tail.
+    // `all` pairs each file with the name by which the manifest refers to it: a tail file's own name, or else the name of
+    // the index that lists the file. Tail files are read first, because a running backup soon replaces them.
     let (first, mut problems) = (manifest(target).await?, Vec::new());
     let mut all: Vec<_> =
         first.histories.iter().flat_map(|it| &it.tail).map(|file| (file.clone(), &file.name)).collect();
@@ -94,7 +94,7 @@ pub async fn verify_histories(
             Err(error) => return Err(error),
         }
     }
-    // A writer may have replaced the tail meanwhile, or dropped a scan.
+    // A running backup may have deleted files meanwhile. So report only the files that the current manifest still needs.
     let now = manifest(target).await?;
     let problems_of = |history: &History| {
         let is_named = |root: &str| history.indexes().chain(&history.tail).any(|file| file.name == root);
@@ -112,7 +112,8 @@ pub struct Moment<'a, T> {
     pub scan: Scan,
     pub time: LedgerTime,
     scanned: Vec<Part>,
-    /// The sealed parts of all ledgers. An error takes the place of the parts of a damaged index.
+    /// The files with the older entries of all ledgers. A damaged index appears as one error, in place of the files that it
+    /// lists.
     sealed: Vec<Result<Part>>,
     tail: Vec<TailFile>,
     /// The bytes of the parts that were read so far.
@@ -123,7 +124,7 @@ impl<'a, T: Target> Moment<'a, T> {
     /// Opens the backup at the time `at`, by default at its latest time.
     ///
     /// # Errors
-    /// As [`manifest`]; or if the backup does not have that time, or the index of its scan is damaged.
+    /// If the manifest cannot be read, the backup does not cover that time, or the index of the needed scan is damaged.
     pub async fn open(target: &'a T, at: Option<LedgerTime>) -> Result<Self> {
         let (mut found, mut attempts) = (manifest(target).await?, 1);
         let (history, time, tail) = loop {

@@ -76,7 +76,7 @@ async fn scan_shard(
     sizes: Sizes,
 ) -> Result<Vec<Part>> {
     let (folder, limit) = (format!("scans/{}-{}", shard.module, shard.no.0), sizes.page);
-    // The leader of a payment shard owns the carts of the same number.
+    // Carts are requested from the payment shard with the same number, because that shard's leader serves them.
     let (asked, tables) = match shard.module {
         Module::Stock => (shard, Stock::SCANNED.iter().copied().map(Some).collect()),
         Module::Payment => (shard, Payments::SCANNED.iter().copied().map(Some).collect()),

@@ -19,19 +19,19 @@ use std::cell::{Cell, RefCell};
 
 pub struct Writer<'a, T> {
     target: &'a T,
-    /// See [`Manifest::writer`].
+    /// This writer's number. The writer may continue only while [`Manifest::writer`] has the same number.
     number: u64,
     sizes: Sizes,
     /// How many files this writer has begun.
     count: Cell<u64>,
-    /// The next run adds this scan to the manifest.
+    /// A finished scan, which the next run adds to the manifest.
     scanned: RefCell<Option<Scanned>>,
     is_scanning: Cell<bool>,
     written: Cell<u64>,
-    /// The update of a run that failed to write the manifest. See [`Self::commit`].
+    /// An update whose manifest could not be written. The next run retries that write first.
     uncommitted: RefCell<Option<Update>>,
     inventory: Inventory,
-    /// The result of the last comparison.
+    /// The result of the last comparison of the manifest with the target's files.
     compared: RefCell<Comparison>,
     /// How many histories the manifest has.
     histories: Cell<usize>,
@@ -76,8 +76,8 @@ impl<'a, T: Target> Writer<'a, T> {
         manifest.writer += 1;
         target.replace_manifest(manifest.encode()).await?;
 
-        // A history may have ended because of a changed byte in its tail. Sizes do not show that, so verify those files'
-        // checksums.
+        // An earlier history may have ended because a tail file was corrupted without changing its size. So have the
+        // comparison verify the checksums of those histories' tail files.
         let inventory = Inventory::default();
         let ended = manifest.histories.iter().rev().skip(1);
         ended.flat_map(|history| &history.tail).for_each(|file| inventory.suspect(&file.name));
@@ -96,8 +96,8 @@ impl<'a, T: Target> Writer<'a, T> {
         };
         writer.compare_files().await?;
 
-        // From here on no earlier writer can add a file to the manifest. The files of later writers have higher numbers, and
-        // stay.
+        // Delete the unlisted files of earlier writers, who can no longer add them to the manifest. Files with a higher
+        // number belong to a later writer, and stay.
         let unnamed = std::mem::take(&mut writer.compared.borrow_mut().unnamed);
         for name in unnamed.iter().filter(|name| files::writer_of(name).is_some_and(|it| it < writer.number))
         {
@@ -114,8 +114,8 @@ impl<'a, T: Target> Writer<'a, T> {
         let manifest = self.read_manifest().await?;
         let compared = self.inventory.compare(self.target, &manifest).await?;
         if !compared.damage.is_empty() {
-            // Files also seem lost if another writer has replaced them, or if the volume was unmounted. This read fails in both
-            // cases.
+            // Rule out a false alarm. Files also seem lost if another writer has replaced them, or if the volume was
+            // unmounted. Reading the manifest again fails in both cases.
             self.read_manifest().await?;
         }
         self.compared.replace(compared);
@@ -172,7 +172,8 @@ impl<'a, T: Target> Writer<'a, T> {
     /// Closes a cut, and copies the ledgers up to it. Returns the new manifest.
     ///
     /// # Errors
-    /// [`Error::NeedsScan`]; or if the cluster or the target fails, or another writer has taken over.
+    /// [`Error::NeedsScan`] if the caller has to run [`Self::scan`] first. Also fails if the cluster or the target fails, or
+    /// another writer has taken over.
     pub async fn run(
         &self,
         cluster: &impl Cluster,
@@ -185,7 +186,7 @@ impl<'a, T: Target> Writer<'a, T> {
             manifest = self.commit(update).await?;
         }
         check_origin(&manifest, origin)?;
-        // Only a scan that has ended before the cut is restorable at the cut.
+        // Take the finished scan before closing the cut. A scan that ends later could not restore the cut's time.
         let scanned = self.scanned.borrow().clone();
         let (cut, ends) = close(cluster).await?;
         let until = manifest.histories.last().map(|last| last.until).unwrap_or_default();
@@ -216,7 +217,8 @@ impl<'a, T: Target> Writer<'a, T> {
             }
             replaced => replaced?,
         };
-        // The first scan and the ledgers can restore every time, so a scan in between only makes a restore faster.
+        // Keep only the first scan and the newest few. The first scan and the ledgers can restore every time, so the other
+        // scans only make a restore faster.
         let kept_from = history.scans.len().saturating_sub(self.sizes.scans).max(1);
         let dropped: Vec<File> = history.scans.drain(1..kept_from).map(|scan| scan.index).collect();
         manifest.histories.push(history);
@@ -226,7 +228,7 @@ impl<'a, T: Target> Writer<'a, T> {
         self.commit(Update { manifest, replaced, dropped, added_bytes: files.bytes() }).await
     }
 
-    /// Fails if the manifest is no longer this writer's.
+    /// Reads the manifest. Fails if another writer has taken the backup over.
     async fn read_manifest(&self) -> Result<Manifest> {
         let manifest = files::read_manifest(self.target).await?.ok_or_else(|| files::missing(MANIFEST))?;
         if manifest.writer != self.number {
@@ -302,7 +304,8 @@ fn begin(cut: &Cut) -> History {
 /// Closes a cut, and returns it with the position up to which each shard has to be copied.
 async fn close(cluster: &impl Cluster) -> Result<(Cut, Vec<(Shard, Position)>)> {
     let mut cut = cluster.cut().await?;
-    // Deliberate breaks: a naive cut takes the ends of one module's ledgers, and then those of the other module's.
+    // Deliberate bugs, which tests turn on to prove that they are caught: the cut naively takes the ends of one module's
+    // ledgers, and then those of the other module's.
     let simpler = [
         (breaks::is("cut-payment-first"), [Module::Payment, Module::Stock]),
         (breaks::is("cut-stock-first"), [Module::Stock, Module::Payment]),

@@ -23,9 +23,9 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 /// Which decisions stock has carried out.
 ///
-/// A running stock shard carries out a decision within [`LATE_MS_MAX`]. So only the entries of the shard's last minute of
-/// activity are kept in memory, and all older decisions count as carried out. That minute is made of seconds that have an entry.
-/// Otherwise, in a copy from just after an outage, the decisions made during the outage would wrongly count as carried out.
+/// A running stock shard carries out a decision within a minute ([`LATE_MS_MAX`]). So only the entries of the shard's last
+/// minute of activity are kept in memory, and all older decisions count as carried out. Only seconds with an entry count
+/// towards that minute, because a shard that was down carried out nothing.
 pub struct CarriedOut {
     /// For each stock shard, the time of the first decision that the shard may lack.
     since: Vec<LedgerTime>,
@@ -67,7 +67,7 @@ impl CarriedOut {
             && !self.entries.contains(&fingerprint(item, cause))
     }
 
-    /// Whether stock has not even taken the item's units for the order.
+    /// Whether stock has yet to carry out the order's first decision (its sale or hold) for this item.
     pub fn lacks_order(&self, item: &ItemId, order: &Order) -> bool {
         self.lacks(item, &Cause::Order(order.name.clone(), 1), order.created_at)
     }
@@ -78,7 +78,7 @@ fn last_minute_of_work(replica: &mut Replica<Stock>) -> Result<LedgerTime> {
     if breaks::is("outage-counts-as-work") {
         return Ok(LedgerTime(replica.head().time.0.saturating_sub(LATE_MS_MAX)));
     }
-    // The recovery's own entries may add a second.
+    // Count a little more than a minute, because the entries that this recovery has written may take up one of the seconds.
     let wanted = usize::try_from(LATE_MS_MAX / 1_000 + 2).expect("a minute has few seconds");
     let (mut seconds, mut from) = (BTreeSet::new(), replica.head().floor);
     while let Some(entries) = replica.read(&mut from)? {
@@ -141,8 +141,8 @@ pub fn take_queues(shards: &mut Shards, payment: usize) -> Vec<(ShardNo, Vec<Del
     queues
 }
 
-/// Payment's ledgers are read twice, one shard after the other. Units come back first, since a sale in one payment shard may have
-/// taken the units that another shard had released.
+/// One of two passes over payment's ledgers. Releases and restocks are carried out before sales, since a sale in one payment
+/// shard may need the units that another shard released.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
     Returns,

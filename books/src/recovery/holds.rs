@@ -17,7 +17,7 @@ use kassa_shop::payment::Payments;
 use kassa_shop::stock::Owed;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// An open hold. Its lines stay on the disk.
+/// Identifies an open hold. The order's lines are read from disk when they are needed.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Hold {
     created_at: LedgerTime,
@@ -25,7 +25,7 @@ struct Hold {
     name: OrderName,
 }
 
-/// The units of one item that the covered holds need.
+/// The units of one item that are needed by the holds that stay open.
 #[derive(Clone, Copy, Default)]
 struct Needed {
     all: u64,
@@ -33,7 +33,8 @@ struct Needed {
     known: u64,
 }
 
-/// Covers the newest holds first, since an older one may have ended in entries that are lost.
+/// Assigns units on hand to the open holds, and expires each hold for which too few are left. The newest holds come first,
+/// since an older one may already have ended on a lost disk.
 pub fn cover(shards: &mut Shards, known: &CarriedOut, repairs: &mut Repairs) -> Result<()> {
     if breaks::is("recovery-ignores-holds") {
         return Ok(());
@@ -93,7 +94,7 @@ pub fn open_names(shards: &mut Shards) -> BTreeSet<OrderName> {
     open_holds(shards).into_iter().map(|hold| hold.name).collect_tree()
 }
 
-/// Oldest first.
+/// Lists the open holds of all payment shards, oldest first.
 fn open_holds(shards: &mut Shards) -> Vec<Hold> {
     let mut holds = Vec::new();
     for (payment, replica) in shards.payment.iter_mut().enumerate() {
@@ -136,7 +137,8 @@ fn expire(shards: &mut Shards, known: &CarriedOut, payment: usize, order: &Order
     let replica = &mut shards.payment[payment];
     replica.machine.expire_offline(&mut replica.state, &order.name);
     let now = replica.head().time;
-    // A delivery would free units that stock may never have held for this order.
+    // Discard the deliveries that the expiry has queued. They would free units that stock may never have held for this
+    // order.
     take_queues(shards, payment);
     let (release, units) = OrderEvent::Expired.moves(order);
     for (item, units) in units {

@@ -29,16 +29,16 @@ pub struct Plan {
     pub shards: u16,
     /// The cluster's level, which a recovery keeps.
     pub level: Level,
-    /// The wall clock. It goes into the new epoch, and stamps no entry.
+    /// The wall-clock time. It is used only to choose the ledgers' new epoch.
     pub now: LedgerTime,
     /// Records are written to disk once they take about this much memory.
     pub memory_bytes: usize,
 }
 
-/// What [`settle`] has changed, and what the operator has to know.
+/// The changes that [`settle`] has made, and the problems to report to the operator.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Repairs {
-    /// How many entries of stock were made for deliveries and for decisions that only a lost copy had.
+    /// How many stock entries the recovery made to carry out decisions that the surviving copy of stock lacked.
     pub completed: u64,
     /// The units of each item that were paid for, and that stock did not have.
     pub oversold: BTreeMap<ItemId, u64>,
@@ -58,8 +58,8 @@ pub struct Uncovered {
     pub item: ItemId,
 }
 
-/// Settles the shards of stock and payment that `tables` has. A cluster without a ledger has no holds, and its pods finish its
-/// checkouts by themselves, so nothing is changed there.
+/// Makes the stock shards in `tables` agree with the payment shards. Changes nothing in a cluster without a ledger, which
+/// has no holds, and whose pods finish open checkouts by themselves.
 ///
 /// # Errors
 /// If the tables cannot be written, or a ledger is damaged.

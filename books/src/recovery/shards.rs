@@ -61,7 +61,7 @@ impl<'a> Shards<'a> {
         (&mut replica.machine, &mut replica.state)
     }
 
-    /// Writes what has changed, if the records take too much memory.
+    /// Writes the changed records to disk and frees their memory, if the records exceed the memory limit.
     pub fn limit_memory(&mut self) -> Result<()> {
         let states = self.stock.iter().map(|it| &it.state).chain(self.payment.iter().map(|it| &it.state));
         if states.map(State::held_bytes).sum::<usize>() > self.plan.memory_bytes {
@@ -70,7 +70,7 @@ impl<'a> Shards<'a> {
         Ok(())
     }
 
-    /// Writes everything, also what the machines have deferred.
+    /// Writes all changes to disk, including the state that the state machines keep only in memory.
     pub fn finish(mut self) -> Result<()> {
         self.stock.iter_mut().for_each(Replica::save_deferred);
         self.payment.iter_mut().for_each(Replica::save_deferred);

@@ -1,4 +1,5 @@
-//! The orders of `/v1` on the same two shards: the rules that no cluster reaches quickly, and what the books say of them.
+//! Tests the orders of `/v1` on one stock shard and one payment shard: edge cases that are slow to reach in a real cluster,
+//! and how the audit and the report treat them.
 
 use super::*;
 use kassa_contract::orders::{
@@ -9,7 +10,7 @@ use kassa_contract::v1::{Declined, ItemRow, Recount, StockAdjustment, V1Answer};
 use kassa_shop::ledger::Move;
 
 const HOLD: Terms = Terms::Hold { seconds: 5 };
-/// A hold that is placed at 1,000 is due then.
+/// The deadline of a five-second hold that is placed at 1,000 ms.
 const DUE: LedgerTime = LedgerTime(6_000);
 
 fn name(n: u64) -> OrderName {
@@ -21,7 +22,7 @@ fn at(n: u64) -> Locator {
 }
 
 impl Shop {
-    /// Order `n` is of two pens. Stock is not told of the decision yet.
+    /// Places order `n` for two pens. Stock reserves the pens, but gets no confirmation yet.
     fn place(&self, n: u64, terms: Terms) {
         let purpose = stock::Purpose::Order(Move::first(name(n), terms == HOLD).into());
         self.stock(&stock::Command::ReserveFor {
@@ -85,7 +86,7 @@ impl Shop {
         order.state
     }
 
-    /// Available, and held.
+    /// Returns an item's available units and its held units.
     fn units(&self, id: &str) -> (u64, u64) {
         let Replica(stock, state) = &mut *self.stock.borrow_mut();
         stock.item(state, &id.into()).map(|item| (item.available, item.held)).unwrap()
@@ -196,7 +197,7 @@ fn a_doubled_delivery_fails_its_item() {
     shop.restock(1, "a");
     let deliveries = shop.payment.borrow().0.outbox().each().flat_map(|(_, queue)| queue.clone()).collect();
     shop.stock(&stock::Command::Deliver { payment: ShardNo(0), deliveries });
-    // Stock forgets its mark.
+    // Stock forgets which deliveries it has applied, and so will apply this one again.
     shop.stock
         .borrow_mut()
         .offline(|state| state.scan(b"d").into_iter().for_each(|(key, _)| state.delete(key)));
@@ -250,7 +251,7 @@ fn holds_that_begin_or_end_after_the_cut_raise_no_alarm() {
     let settled = now(Settled::take(&shop)).unwrap();
     shop.capture(1);
     shop.deliver();
-    // Stock has heard of none of these.
+    // The next two releases and the new hold are decided by payment, but do not reach stock.
     (2..=3).for_each(|n| _ = shop.payment(&payment::Command::Release(at(n))));
     shop.place(4, HOLD);
     let verdict = now(audit::audit_cut(&shop, settled, &mut |_, _| {})).unwrap();

@@ -11,11 +11,12 @@ use kassa_contract::money::parse_signed;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Stock records a sale after the customer has been told, and after a failover some seconds later. An order disagrees if its entries
-/// still differ when the feed has been read to its end so many times, which takes half a minute or more.
+/// An order is reported as wrong if its entries still differ after this many reads to the end of the feed, which take half a
+/// minute or more. The wait is needed because stock records a sale after the customer's answer, and some seconds later
+/// during a failover.
 const READS_MAX: u32 = 60;
 
-/// What a customer wants to buy.
+/// A purchase that a customer wants to make.
 #[derive(Debug)]
 pub struct Sale {
     pub customer: String,
@@ -46,7 +47,7 @@ struct OrderName {
     id: String,
 }
 
-/// What the check has found since it was last asked.
+/// The results of the check since the last call of [`Books::take_findings`].
 #[derive(Debug, Default)]
 pub struct Findings {
     pub checked: u32,
@@ -55,7 +56,7 @@ pub struct Findings {
     pub wrong: Vec<String>,
 }
 
-/// A sum that the entries of an order add to.
+/// A quantity that is checked for each order: the amount paid, or the change of one account's balance.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Sum {
     Paid,
@@ -65,7 +66,8 @@ enum Sum {
 /// An order that is not checked yet.
 #[derive(Debug, Default)]
 struct Open {
-    /// What the ledger has, less what the customer was told. Both money and units are in 10^-18.
+    /// For each sum, the value in the ledger minus the value that the customer's answer implies. Both money and units are
+    /// counted in steps of 10^-18.
     differences: BTreeMap<Sum, i128>,
     /// How often the feed has been read to its end since the customer was told. `None` while the customer waits.
     reads: Option<u32>,
@@ -102,7 +104,8 @@ impl Books {
         Some(id)
     }
 
-    /// Notes what the customer was told: the sale if the order is paid, `None` if it never will be, or why that is unknown.
+    /// Records the answer to order `id`. `told` is `Ok(Some(sale))` if the order is paid, `Ok(None)` if it never will be,
+    /// and an error if the outcome is unknown.
     pub fn end(&mut self, id: &str, told: Result<Option<&Sale>, String>) {
         let Some(order) = self.open.get_mut(id) else { return };
         match told {
@@ -135,7 +138,7 @@ impl Books {
                     .push(format!("{id} had {before} and changed by {delta}, but has {balance}"));
             }
         }
-        // The demo refunds nothing, so a refund is somebody else's doing.
+        // Skip refunds. The demo makes none, so they come from another client.
         let is_refund = matches!(entry.kind.as_str(), "order.refunded" | "stock.returned");
         let Some(id) = order.filter(|id| !is_refund && !self.given_up.contains(*id)) else { return };
         let paid = if entry.kind == "order.paid" { number(&entry.amount) } else { 0 };
@@ -154,8 +157,8 @@ impl Books {
         }
     }
 
-    /// Checks the orders whose customers have been told. Call it after each page of the feed, so that the check goes on while a shard
-    /// is silent. An entry that comes after its order was checked is found by [`Self::record`].
+    /// Checks the orders that have been answered. Call this after each page of the feed, since the feed never reaches its
+    /// end while a shard is down. [`Self::record`] reports any entry that comes after its order was checked.
     pub fn end_page(&mut self, is_end_of_feed: bool) {
         self.is_done = is_end_of_feed && self.is_closed && self.open.is_empty();
         self.open.retain(|id, order| {
@@ -194,7 +197,7 @@ impl Books {
 }
 
 impl Sale {
-    /// What the entries of the paid order must add up to.
+    /// The sums that the order's ledger entries must reach if the order is paid.
     fn sums(&self) -> Vec<(Sum, i128)> {
         let balance = |kind: &str, id: &str| Sum::Balance(Account { r#type: kind.into(), id: id.into() });
         let times = |amount: Money, quantity: u64| amount.to_units() * i128::from(quantity);
@@ -218,7 +221,8 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    /// Kind, order, delta and balance. An entry of stock is of the item `jam`, and any other of the customer `c`.
+    /// A ledger entry as its kind, order id, delta and balance. Stock entries belong to the item `jam`, and all others to
+    /// the customer `c`.
     type Row = (&'static str, &'static str, &'static str, &'static str);
 
     const PAID: Row = ("order.paid", "run-1", "-8.3", "1.7");

@@ -27,12 +27,12 @@ const CATALOGUE: [(&str, &str); 8] = [
 const CUSTOMERS: u32 = 20;
 const DELIVERY_UNITS: u32 = 40;
 const TOP_UP: &str = "250";
-/// Far longer than a fault of the trial lasts.
+/// The duration of a hold. It is far longer than an injected fault, so that holds outlast faults.
 const HOLD_SECONDS: u32 = 120;
 /// The largest page that the feed gives.
 const PAGE_EVENTS: usize = 1_000;
 const POLICY: Policy = Policy {
-    // 501 is final: this cluster never takes the request.
+    // 501 is not retried, because it means that this cluster does not support the request.
     repeats_status: |status| matches!(status, 429 | 500 | 502..),
     pause_min: Duration::from_millis(50),
     pause_max: Duration::from_millis(50),
@@ -143,7 +143,7 @@ async fn buy(repeater: &mut Repeater, id: &str, sale: &Sale) -> Result<bool, Str
         "out_of_stock" | "insufficient_credit" => {
             // After a failover a late copy of the refused request may still succeed, unless the order is released.
             let released = send(repeater, "POST", format!("{order}/release"), &json!({})).await?;
-            // If this fails, the next refusal makes up for it.
+            // A failure is ignored, since the next refused purchase replenishes again.
             let _ = replenish(repeater, id, sale, &placed.field("item_id")).await;
             released
         }
@@ -186,7 +186,8 @@ async fn put_rows(repeater: &mut Repeater, path: &str, rows: Vec<Value>) -> Resu
     }
 }
 
-/// Every request of the demo has an id in its path or body, and so needs no key to be repeated.
+/// Sends a request until its outcome is known. No idempotency key is needed, since every request of the demo has an id in
+/// its path or body.
 async fn send(
     repeater: &mut Repeater,
     method: &'static str,

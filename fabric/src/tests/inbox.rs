@@ -1,4 +1,4 @@
-//! What becomes of frames that the event loop does not take.
+//! Tests links whose receiving event loop does not take their frames.
 
 use super::{PATIENCE, Pod, Security, TIMING, listen};
 use crate::{Room, Timing};
@@ -16,7 +16,7 @@ pub async fn a_loop_that_takes_nothing_has_its_peers_wait(tls: Security) {
     for i in 0..FRAMES {
         zero.say(&long(i));
     }
-    // Five of eleven KiB fit, and no sixth comes in however long nobody takes one.
+    // Each frame counts as 11 KiB, so five fit into the inbox of 64 KiB. A sixth must not arrive while none is taken out.
     let began = Instant::now();
     while one.events.len() < 5 || began.elapsed() < TIMING.handshake {
         assert!(began.elapsed() < PATIENCE && one.events.len() <= 5, "{} came in", one.events.len());

@@ -4,7 +4,7 @@ use super::super::handshake::connect;
 use super::*;
 use std::net::{IpAddr, Ipv4Addr};
 
-/// Far longer than a link takes, and far less than it would take to find out by other ways.
+/// This time is ample for making a link, and far shorter than the time-outs that would notice a dead address.
 const SOON: Duration = Duration::from_secs(1);
 const ELSEWHERE: IpAddr = IpAddr::V4(Ipv4Addr::new(127, 0, 0, 2));
 
@@ -19,7 +19,7 @@ async fn a_pod_is_dialed_where_it_came_from_while_its_name_is_not_known() {
     assert_eq!(one.next_messages(), ["found"]);
 }
 
-/// As when its machine is gone: nobody is left to close the link.
+/// The old connection stays open and silent, as it does when the peer's machine has disappeared.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_link_to_a_pod_that_was_started_elsewhere_is_given_up_at_once() {
     let ((zero, zero_at), (one, one_at)) = (listen(), listen());
@@ -43,7 +43,7 @@ async fn the_link_to_a_pod_that_was_started_elsewhere_is_given_up_at_once() {
 #[tokio::test]
 async fn an_address_where_nobody_answers_holds_up_none_that_does() {
     let (_listener, address) = listen();
-    // Its queue is full, so that the system drops whatever else comes, as a machine does that is off.
+    // Imitate a machine that is off: fill a listener's accept queue, so that the kernel drops further connection attempts.
     let deaf = tokio::net::TcpSocket::new_v4().unwrap();
     deaf.bind((ELSEWHERE, address.port()).into()).unwrap();
     let deaf = deaf.listen(0).unwrap();

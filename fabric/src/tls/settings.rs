@@ -79,7 +79,8 @@ pub struct Settings {
 
 /// When peers accept a certificate, in seconds since 1970.
 ///
-/// The dates of intermediate CAs count. Those of the CAs in `ca.crt` do not: rustls trusts them for as long as they are listed.
+/// The dates of intermediate CAs also limit this period. The dates of the root CAs in `ca.crt` do not, since rustls trusts
+/// those for as long as they are listed.
 #[derive(Clone, Copy, Debug)]
 pub struct Validity {
     /// A time at which the certificate is valid. If it was not valid yet when the files were read, this is its first valid
@@ -90,9 +91,11 @@ pub struct Validity {
 }
 
 impl Validity {
-    /// Asks the verifier that peers use, so that no rule about chains is written a second time here.
+    /// Finds the period of validity by calling `verify` with different times. Peers use the same verifier, so no rule about
+    /// certificate chains is duplicated here.
     fn find(verify: impl Fn(u64) -> Result<(), Error>, chain_len: usize, now_s: u64) -> Result<Self, Error> {
-        // An error about a date names one certificate's limit, and another certificate may have a closer one.
+        // Find a time at which the whole chain is valid, by moving to the date that each error names. An error is about one
+        // certificate, so this may take a step for each certificate.
         let mut accepted_at_s = now_s;
         for _ in 0..chain_len {
             accepted_at_s = match verify(accepted_at_s) {
@@ -172,7 +175,7 @@ impl Settings {
             .with_single_cert(chain, key)
             .map_err(in_key)?;
         server.session_storage = Arc::new(NoServerSessionStorage {});
-        // Nothing but an alert ever comes back on a link.
+        // Send no session tickets. A link is one-way, and its dialer treats any data after the handshake as an error.
         server.send_tls13_tickets = 0;
         Ok(Self { client: Arc::new(client), server: Arc::new(server), validity })
     }
@@ -229,7 +232,8 @@ fn explain_own(error: &Error, ca: &Path) -> String {
     }
 }
 
-/// All CAs that kassa makes have one name, so that only the signature tells them apart.
+/// Whether an untrusted CA has signed the certificate. A bad signature counts too, because all CAs that kassa makes have the
+/// same name.
 fn is_of_other_ca(why: &CertificateError) -> bool {
     matches!(why, CertificateError::UnknownIssuer | CertificateError::BadSignature)
 }

@@ -1,4 +1,4 @@
-//! Certificates of all kinds, and whom they let in.
+//! Tests which certificates pods accept, and how pods reload them.
 
 use super::*;
 use crate::LinkError;
@@ -25,12 +25,12 @@ pub struct Cluster {
     ca: String,
 }
 
-/// In days from now.
+/// The start and the end of a certificate's validity, in days from now.
 const VALID: (i64, i64) = (-1, 100);
 const EXPIRED: (i64, i64) = (-3, -1);
 const DAY_S: i64 = 24 * 60 * 60;
 
-/// In seconds since 1970.
+/// The time `days` from now, in seconds since 1970.
 fn in_days(days: i64) -> u64 {
     seconds(SystemTime::now()).saturating_add_signed(days * DAY_S)
 }
@@ -41,13 +41,13 @@ fn valid(mut params: CertificateParams, (from, to): (i64, i64)) -> CertificatePa
     params
 }
 
-/// To the nearest day.
+/// The days until the certificate expires, rounded to the nearest day.
 fn days_left(tls: &Tls) -> i64 {
     (tls.status().expires_at_s.cast_signed() - in_days(0).cast_signed() + DAY_S / 2).div_euclid(DAY_S)
 }
 
 impl Cluster {
-    /// One whose pods have a good certificate.
+    /// Creates a CA, and a valid certificate for its pods.
     pub fn new() -> Self {
         Self::with_ca(VALID)
     }
@@ -97,7 +97,7 @@ impl Cluster {
         std::fs::write(self.files().cert, certificate.pem() + chain).unwrap();
     }
 
-    /// A client that shows what the pods of this cluster show, if `shows`, and takes anybody for one.
+    /// A TLS client that accepts any server. If `shows` is true, the client presents this cluster's pod certificate.
     fn stranger(&self, shows: bool) -> TlsConnector {
         let provider = Arc::new(provider());
         let builder = ClientConfig::builder_with_provider(provider)
@@ -157,7 +157,7 @@ async fn connection() -> (TcpStream, TcpStream) {
     (dialed, listener.accept().await.unwrap().0)
 }
 
-/// What either side makes of the other, each with a byte to say.
+/// Runs a handshake, and sends one byte each way. Returns the client's and the server's result: "good", or the error's text.
 async fn meet(
     client: impl Future<Output = Result<Box<dyn Duplex>, LinkError>>,
     server: &Tls,
@@ -179,7 +179,7 @@ async fn meet(
     (said(client), said(server))
 }
 
-/// The same between pods.
+/// Connects two pods with these certificates. Returns the client's and the server's result: "good", or the error's text.
 async fn link(client: &Tls, server: &Tls) -> (String, String) {
     let (dialed, accepted) = connection().await;
     let client =
@@ -225,7 +225,8 @@ async fn strangers_are_refused_before_anything_that_they_say_is_read() {
     assert!(why.contains("expired"), "{why}");
 }
 
-/// With a certificate of the same CA it is heard, and refused before anything but its hello is looked at.
+/// A pod of another cluster passes TLS if its certificate is from the same CA. The cluster id in its hello then gets it
+/// refused.
 #[tokio::test]
 async fn a_pod_of_another_cluster_is_refused_by_its_hello() {
     let cluster = Cluster::new();
@@ -278,7 +279,7 @@ async fn new_files_count_for_the_next_link_and_bad_ones_do_not() {
         changed.read_again();
         changed.status().problem.unwrap_or_default()
     };
-    // In a wrong order: its own certificate would not be accepted any more.
+    // The new CA alone is rejected, because that CA has not signed the pod's current certificate.
     let problem = use_files_of(&next, &["ca.crt"]);
     assert!(problem.contains("tls.crt: no CA in ") && problem.contains("has signed it"), "{problem}");
     assert_eq!(link(&changed, &stays).await, good, "the former ones stay in use");
@@ -286,7 +287,7 @@ async fn new_files_count_for_the_next_link_and_bad_ones_do_not() {
     assert!(problem.contains("tls.key: it is not the key of "), "{problem}");
     assert_eq!(link(&stays, &changed).await, good);
 
-    // With the key all is there; whoever has the former CA is now a stranger, on both ends.
+    // The key completes the new set of files. Pods of the former CA are now refused in both directions.
     assert_eq!(use_files_of(&next, &["tls.key"]), "");
     assert_eq!(link(&changed, &next.tls()).await, good);
     assert_eq!(link(&next.tls(), &changed).await, good);
@@ -309,7 +310,7 @@ async fn new_files_count_for_the_next_link_and_bad_ones_do_not() {
 fn a_certificate_that_comes_early_is_taken_once_it_is_valid() {
     let cluster = Cluster::new();
     let tls = cluster.tls();
-    // The intermediate CA begins last.
+    // The certificate is valid from day 1, but its intermediate CA only from day 2.
     cluster.sign_by_intermediate((1, 300), &[(2, 400)]);
     let started_early = cluster.tls();
     for (tls, days) in [(tls, 100), (started_early, 300)] {
@@ -355,7 +356,7 @@ fn files_that_no_peer_would_accept_are_refused_at_the_start() {
     cluster.sign(NAME, VALID);
     write(&cluster.files().ca, "");
     assert!(why().ends_with("ca.crt: it holds no certificate in PEM format"), "{}", why());
-    // One that has expired is taken: a newer one is then found while the pod runs.
+    // A pod starts even with an expired certificate, since it can load a newer one while it runs.
     let late = Cluster::new();
     late.sign(NAME, EXPIRED);
     assert!(late.tls().status().expires_at_s < seconds(SystemTime::now()));
@@ -375,7 +376,7 @@ async fn a_link_outlives_its_keys() {
         let mut heard = vec![0; length];
         server.read_exact(&mut heard).await.unwrap();
         assert!(heard == frame);
-        // As rustls does by itself after sixteen million records.
+        // Rotate the keys, as rustls does by itself after sixteen million records.
         sealer.session.refresh_traffic_keys().unwrap();
     }
 }

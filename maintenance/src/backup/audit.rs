@@ -26,7 +26,7 @@ async fn verify_and_audit(place: Location, at: Option<LedgerTime>) -> anyhow::Re
         damaged: problems.iter().map(Error::to_string).collect(),
         ..Verdict::default()
     };
-    // Made first, so that a bad `TMPDIR` is reported before the long read of the whole backup.
+    // Create the workspace first, so that a bad `TMPDIR` is reported before the long read of the whole backup.
     let workspace = Workspace::temporary("kassa-audit-")?;
     let histories = match reader::verify_histories(&store, progress::show("reading all files")).await {
         Err(error @ Error::Damaged(..)) => return Ok(damaged(&[error])),

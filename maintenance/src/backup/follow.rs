@@ -21,9 +21,10 @@ const RUN_EVERY: Duration = Duration::from_secs(5);
 /// An idle cluster has nothing to copy, but an occasional run still advances the latest restorable time.
 const IDLE_RUN_EVERY: Duration = Duration::from_secs(60);
 const SCAN_EVERY_MS: u64 = 24 * 60 * 60 * 1_000;
-/// The shortest wait after a scan has ended or failed. Runs continue meanwhile.
+/// The shortest pause between two scans of all records. The ledgers are still copied meanwhile.
 const SCAN_AGAIN_AFTER: Duration = Duration::from_secs(300);
-/// The interval between two checks for lost files, for each thousand files. One S3 listing holds a thousand.
+/// The interval between two checks for lost files grows by this much for each thousand files, since S3 lists a thousand
+/// files per request.
 const COMPARE_EVERY: Duration = Duration::from_secs(10);
 const COMPARE_EVERY_MAX: Duration = Duration::from_secs(300);
 /// The longest time from the signal to the exit. Kubernetes kills a pod after 30 s.
@@ -47,7 +48,8 @@ struct RunState {
     problem: RefCell<Option<String>>,
 }
 
-/// Returns after a signal and a last run, or with an error that no retry can fix.
+/// Keeps the backup up to date until a signal arrives, and then updates it one last time. Returns early on an error that no
+/// retry can fix.
 pub async fn follow(cluster: &Cluster, place: Location, full: bool) -> anyhow::Result<Exit> {
     let (stop, state) = (Stop::listen()?, RunState::default());
     let why = tokio::select! {
@@ -111,8 +113,8 @@ impl Follower<'_> {
             .map_err(|error| kassa_books::Error::Unavailable(format!("{error:#}")).into())
     }
 
-    /// A run that is under way when the signal arrives is finished first. If that run were cancelled, its write of the manifest
-    /// could still arrive after the last run's write.
+    /// Updates the backup periodically, and once more after a stop signal. The signal does not cancel an update in progress,
+    /// whose write of the manifest could otherwise arrive after the final one.
     async fn run_until_stopped(&self, stop: &Stop) -> Result<()> {
         let mut ticks = ticks();
         while stop.or_cancel(ticks.tick()).await.is_some() {
@@ -201,7 +203,8 @@ impl Follower<'_> {
             .eq(history.ledgers.iter().map(|it| (it.epoch, it.end))))
     }
 
-    /// Scans when a scan is due. This runs concurrently with the runs, so that the backup does not fall behind during a scan.
+    /// Scans all records once a day, or when a full backup was requested. The ledgers are copied concurrently, so the backup
+    /// does not fall behind during a scan.
     async fn scan_for_ever(&self) -> Error {
         let mut ticks = ticks();
         loop {

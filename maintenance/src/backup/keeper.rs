@@ -24,7 +24,7 @@ pub struct Keeper<'a> {
 
 impl<'a> Keeper<'a> {
     /// # Errors
-    /// As [`Writer::open`].
+    /// If the target fails, or its manifest is damaged or belongs to another cluster.
     pub async fn open(store: &'a Store, remote: &Remote) -> Result<Self> {
         let writer = Writer::open(store, &remote.origin, Sizes::of(remote.origin.shards)).await?;
         Ok(Self { store, writer, reported: RefCell::default(), has_ended_a_range: Cell::new(false) })
@@ -35,7 +35,8 @@ impl<'a> Keeper<'a> {
         self.has_ended_a_range.get()
     }
 
-    /// Makes one run, and then checks that no file is lost. If the newest history is damaged, a second run begins a new history.
+    /// Updates the backup once, and then checks that no file is lost. If the newest history is damaged, a second update
+    /// begins a new history.
     pub async fn run_and_compare(&self, remote: &Remote, mut wants_scan: bool) -> Result<Manifest> {
         let mut is_second_run = false;
         loop {
@@ -49,7 +50,7 @@ impl<'a> Keeper<'a> {
         }
     }
 
-    /// Makes one run. Checks for lost files only after a scan or after damage.
+    /// Updates the backup once. Checks for lost files only after a scan or after damage.
     pub async fn run(&self, remote: &Remote) -> Result<Manifest> {
         if self.writer.has_scan() || self.writer.newest_damage().is_some() {
             return self.run_and_compare(remote, false).await;

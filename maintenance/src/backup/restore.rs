@@ -23,8 +23,9 @@ pub struct Options<'a> {
     pub into: &'a Path,
     /// The time to restore. The default is the backup's latest time.
     pub at: Option<LedgerTime>,
-    /// The new numbers of pods and shards. The defaults are those of the old cluster.
+    /// The number of pods in the new cluster. The default is the old cluster's number.
     pub pods: Option<u8>,
+    /// The number of shards of each module. The default is the old cluster's number.
     pub shards: Option<u16>,
     pub keeps_carts: bool,
     /// Writes only this pod, directly into `into`. All pods of one restore must then be given the same `name`.
@@ -32,7 +33,7 @@ pub struct Options<'a> {
     pub name: Option<&'a str>,
 }
 
-/// What a restore has written.
+/// The result of a restore, for the report to the user.
 pub struct Summary {
     pub cluster_id: String,
     pub config: Config,
@@ -47,7 +48,8 @@ pub struct Summary {
     pub holds: Vec<Order>,
 }
 
-/// Restores the backup. Returns `None` if the single pod's directory has this same restore already.
+/// Restores the backup. Returns `None` if `options.pod` is set, and an earlier run has already finished the same restore in
+/// that directory.
 ///
 /// # Errors
 /// If the backup cannot be read or lacks that time, or the directories cannot be written.
@@ -67,8 +69,8 @@ pub fn run(place: Location, options: &Options) -> anyhow::Result<Option<Summary>
             ))
             .into());
         }
-        // Pods that restore themselves separately get the same cluster id only if they agree on every input that affects their
-        // records.
+        // With a `name`, the cluster id is derived from every input that affects the records. So pods that are restored
+        // separately form one cluster only if their data agrees.
         let agreed = |name| {
             xxh3_128(
                 format!("{name} {} {:?} {pods} {shape:?}", moment.scan.index.sha256, moment.time).as_bytes(),
@@ -102,13 +104,15 @@ pub fn run(place: Location, options: &Options) -> anyhow::Result<Option<Summary>
     })
 }
 
-/// Changes the exit code of a store's error. The original code means that a running pod's disk has failed, and no pod runs here.
+/// Reports a storage error as a failed restore. The error's own exit code is dropped, since that code means that a running
+/// pod's disk has failed.
 pub(super) fn unwritten(error: &anyhow::Error) -> Failure {
     fail::impossible(format!("{error:#}\nnothing is restored"))
 }
 
 pub(super) const fn plan(shape: Shape, seed: u128) -> Plan {
-    // Other ledgers use a time in milliseconds as their epoch, which is above 2^40. So this epoch cannot equal theirs.
+    // Keep the epoch below 2^40. Ledgers that were not restored use a time in milliseconds, which is larger, so the epochs
+    // cannot collide.
     Plan { shape, epoch: (seed % (1 << 40)) as u64 | 1, memory_bytes: MEMORY_BYTES }
 }
 
@@ -117,7 +121,8 @@ pub(super) fn config(origin: &Origin, pods: u8, shards: u16) -> Result<Config, F
     let number =
         |key: &str| origin.settings.get(key).and_then(|text| text.parse::<u8>().ok()).unwrap_or_default();
     let (old_pods, old_replicas) = (number("cluster.pods"), number("cluster.replicas"));
-    // A cluster of one or two pods could not have three replicas. A larger restored cluster gets three.
+    // If every old pod held a replica, the number of pods may have been the limit. So aim for at least three replicas, as
+    // far as the new pods allow.
     let replicas = pods.min(if old_replicas == old_pods { old_replicas.max(3) } else { old_replicas });
     let is_kept = |key: &str| match key {
         "payment.pods" | "stock.pods" => pods == old_pods,

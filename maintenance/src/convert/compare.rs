@@ -42,7 +42,8 @@ impl Display for Totals {
     }
 }
 
-/// The indexes of a shard's users, items and orders that batches have made. These have no record until they change.
+/// The numeric ids of one shard's users, items and carts that came from batches of test data. These have no record until
+/// they change.
 #[derive(Clone, Default)]
 struct FromBatches {
     users: Vec<u64>,
@@ -73,7 +74,8 @@ impl Comparison {
         }
     }
 
-    /// The batches of orders that a payment shard has logged, or is about to.
+    /// The batches of test carts that apply to a payment shard: those in its own log, and those of the cluster group, which
+    /// may not have reached the shard yet.
     pub fn order_batches(&self, old: &Replayed<old::payment::Payments>) -> Vec<BatchRecord> {
         old.batches().filter(is_of_orders).chain(self.order_batches.iter().cloned()).collect()
     }
@@ -193,7 +195,8 @@ impl Comparison {
 
             let (Some(was), Some(is), Some(lines)) = (was, is, lines) else { continue };
             same("the keys of order ", &id, &true, &was.edits().all(|(edit, _)| is.knows(OpId(edit.0))))?;
-            // An id that a batch has given to another user may have left a record in its earlier shard.
+            // Count a cart only in its user's shard. If a later batch gave the cart's id to another user, a stale record may
+            // remain in the former user's shard.
             if shard_of(lines.user.as_str().as_bytes(), self.shards) == no {
                 self.totals.orders += 1;
                 self.totals.paid += u64::from(lines.paid);

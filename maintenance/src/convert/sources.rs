@@ -1,4 +1,4 @@
-//! The directories that are converted: whether they go together, and which settings the cluster has.
+//! Checks that the directories to convert belong to one cluster, and reads that cluster's settings.
 
 use crate::data::{LAYOUT, stopped};
 use kassa_contract::fail::{self, Failure};

@@ -40,7 +40,7 @@ pub fn cluster(old: &Replayed<old::cluster::Cluster>) -> State {
     state
 }
 
-/// The items. All reservations are settled, so neither they nor the watermarks are needed.
+/// Translates a stock shard's items and batches. All reservations are already settled, so no state about them is copied.
 pub fn stock(old: &Replayed<old::stock::Stock>) -> State {
     let (mut state, mut stock) = (with_keys(Module::Stock, old), Stock::default());
     for old_batch in old.batches() {
@@ -53,7 +53,8 @@ pub fn stock(old: &Replayed<old::stock::Stock>) -> State {
     state
 }
 
-/// The users and their payments. Stock has sold the units of all charges, so none is unfinished.
+/// Translates a payment shard's users, payments and batches. No charge is unfinished, since stock has already sold the units
+/// of all charges.
 pub fn payment(old: &Replayed<old::payment::Payments>, void_edits: &VoidEdits) -> State {
     let (mut state, mut payments) = (with_keys(Module::Payment, old), Payments::default());
     for old_batch in old.batches() {
@@ -97,7 +98,8 @@ pub fn orders(old: &mut Orders, batches: &[old::batch::BatchRecord]) -> (State, 
                     void_edits.entry(id.clone()).or_default().push(OpId(key.0));
                     continue;
                 }
-                // Payment has the receipts that cover edits.
+                // `cart` has already translated the open edits. Edits that a checkout covered are listed in payment's
+                // receipts.
                 old::order::Operation::Edit(_) | old::order::Operation::Covered => continue,
             };
             operations.push((OpId(key.0), operation));
@@ -109,10 +111,11 @@ pub fn orders(old: &mut Orders, batches: &[old::batch::BatchRecord]) -> (State, 
     (state, void_edits)
 }
 
-/// Edits that fold to the same cart as the open edits of `set`, and have their ids.
+/// Translates a cart's edits that are not checked out yet. The new edits keep their ids, and add up to the same cart.
 ///
-/// An old removal names the additions that it takes from. Today's takes from the newest ones, which gives another cart where two
-/// replicas removed the same units. So each addition keeps only the units that are left of it, and each removal keeps only its id.
+/// An old removal names the additions whose units it removes. Today a removal takes from the newest additions, which gives a
+/// different cart if two replicas removed the same units. So each addition is reduced to its remaining units, and each
+/// removal becomes a removal of zero units.
 fn cart(set: &old::order::OrderSet) -> Vec<(OpId, Operation)> {
     let Some(cart) = old::order::fold(set).filter(|_| set.edits().next().is_some()) else {
         return Vec::new();
@@ -155,8 +158,8 @@ fn with_keys<M: old::machine::Machine>(module: Module, old: &Replayed<M>) -> Sta
     state
 }
 
-/// Idempotency keys expire in buckets, which were ten minutes long and are longer today. Scaling the time keeps each key in its
-/// bucket.
+/// Scales an old shard time to today's. Idempotency keys expire in time buckets, which were ten minutes long and are longer
+/// today. Scaling by the same factor keeps each key in its bucket.
 fn time(old: kassa_e732328::time::ShardTime) -> ShardTime {
     let stretched = u128::from(old.0) * u128::from(keys::KEPT.0) / u128::from(old::keys::KEPT.0);
     ShardTime(stretched.try_into().expect("a shard is younger than 500,000 years"))

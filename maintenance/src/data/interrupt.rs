@@ -30,7 +30,8 @@ pub struct CleanUpArgs {
     exit: u8,
 }
 
-/// From now on INT, TERM and HUP end the process by way of [`clean_up_and_exit`], with the code that a shell gives to that signal.
+/// Installs handlers for INT, TERM and HUP, which delete the temporary directories and exit. As in a shell, the exit code is
+/// 128 plus the signal's number.
 ///
 /// # Errors
 /// If the system has no thread or file descriptor for that.
@@ -55,7 +56,8 @@ pub fn listen() -> anyhow::Result<()> {
 }
 
 fn kinds() -> impl Iterator<Item = SignalKind> {
-    // Under `nohup` a command has to outlast HUP. Only Linux tells which signals a process ignores.
+    // Handle HUP only if the process is known not to ignore it, so that a command survives HUP under `nohup`. Only Linux
+    // lists the ignored signals in `/proc`.
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let ignored =
         status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
@@ -86,9 +88,10 @@ pub fn clean_up_and_exit(exit: u8) -> ! {
     std::process::exit(exit.into())
 }
 
-/// `kassa clean-up`.
+/// Runs `kassa clean-up`, which deletes the temporary directories of an interrupted command, and exits.
 pub fn clean_up(args: &CleanUpArgs) -> ! {
-    // From here on, a second signal does not stop the deletion. A handler stays when its listener is dropped.
+    // Install signal handlers, so that a second signal cannot stop the deletion. tokio keeps a handler installed after its
+    // listener is dropped.
     if let Ok(runtime) = kassa_client::runtime() {
         runtime.block_on(async { kinds().for_each(|kind| drop(signal(kind))) });
     }
@@ -98,7 +101,7 @@ pub fn clean_up(args: &CleanUpArgs) -> ! {
         report(dir, remove(dir));
     }
     for dir in &args.workspace {
-        // `exec` has released the lock, and another command may have taken the workspace since.
+        // Lock the workspace again: `exec` has released the lock, and another command may have taken the workspace since.
         report(dir, workspace::lock(dir).and_then(|_lock| workspace::clear(dir)));
     }
     std::process::exit(args.exit.into())

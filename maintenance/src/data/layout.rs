@@ -16,7 +16,7 @@ use std::cell::LazyCell;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
-/// How the marker begins.
+/// The text with which the marker file `cluster.toml` begins.
 const MADE_BY: &str = "# Made by `kassa up`";
 /// The other names that kassa creates in the data directory, besides the marker and the pods.
 const OWN: [&str; 7] = [data::RESTORED, "cluster.new", "nginx", "tls", "urls", "urls.new", "torture.html"];
@@ -59,7 +59,7 @@ impl Size {
         }
     }
 
-    /// The text of the marker of a cluster that forms with this size.
+    /// The contents of the marker file `cluster.toml` for a cluster of this size.
     ///
     /// # Errors
     /// Never in practice, because TOML can encode any of these numbers.
@@ -79,8 +79,8 @@ impl Size {
         let known: Self = toml::from_str(&text)
             .map_err(|error| fail::usage(format!("{} is damaged: {}", marker.display(), error.message())))?;
         let formed = [known.pods, known.payment_pods, known.stock_pods].map(|it| it.unwrap_or(known.pods()));
-        // Only the stores record the size after `kassa scale`. They are read only if the requested size differs from the
-        // marker's.
+        // The marker has only the original size. The size after `kassa scale` is in the pods' stores, which are read only if
+        // the requested size differs from the original.
         let scaled = LazyCell::new(|| -> anyhow::Result<[u16; 3]> {
             let (data, _lock) = lock(data)?;
             let plan = stopped::newest_plan(&data::pods_in(&data)?);
@@ -129,7 +129,7 @@ pub fn take(path: &Path) -> anyhow::Result<(PathBuf, File)> {
     let (path, lock) = lock(path)?;
     let marker = path.join(MARKER);
     let entries = litter::entries(&path).with_context(|| format!("cannot read {shown}"))?;
-    // The first start may have been killed while it wrote the marker.
+    // Ignore half-written files, since the first start may have been killed while it wrote the marker.
     let is_empty = entries.iter().all(|entry| entry.file_name().to_string_lossy().ends_with(BEING_WRITTEN));
     if !is_empty && !std::fs::read_to_string(&marker).is_ok_and(|text| text.starts_with(MADE_BY)) {
         return Err(fail::usage(format!(
@@ -140,7 +140,7 @@ pub fn take(path: &Path) -> anyhow::Result<(PathBuf, File)> {
     Ok((path, lock))
 }
 
-/// The full path goes into the pods' configuration, and TOML holds only UTF-8. The path need not exist yet.
+/// Checks that the full path is UTF-8, because it goes into the pods' TOML configuration. The path need not exist yet.
 fn check_is_text(path: &Path) -> anyhow::Result<()> {
     let absolute = std::path::absolute(path).with_context(|| format!("--data {}", shell::path(path)))?;
     let resolve = |part: &Path| Some(part.canonicalize().ok()?.join(absolute.strip_prefix(part).ok()?));
@@ -174,8 +174,9 @@ fn is_own(name: &str) -> bool {
     OWN.contains(&name) || name.ends_with(BEING_WRITTEN) || pod.or(evidence).is_some_and(is_number)
 }
 
-/// Deletes the cluster in `path`. Deletes nothing if the directory has a file that kassa did not make. The marker stays, so that
-/// an interrupted run can be repeated. So do [`litter`] and a cluster that was kept from before a conversion.
+/// Deletes the cluster in `path`. Deletes nothing if the directory has a user's file. Three things stay: the marker, so that
+/// an interrupted run can be repeated; files that the system left there ([`litter`]); and the old cluster from before a
+/// conversion.
 fn clear(path: &Path) -> anyhow::Result<()> {
     let mut entries = litter::entries(path).with_context(|| format!("cannot read {}", path.display()))?;
     entries.retain(|entry| {

@@ -30,18 +30,18 @@ pub use kassa_server::release::LAYOUT;
 
 /// The subdirectory in which `kassa up` works while it converts a data directory.
 pub const CONVERTING: &str = "kassa-converting";
-/// In a data directory that `kassa restore` made: the settings of its cluster.
+/// The file in which `kassa restore` leaves the new cluster's settings.
 pub const RESTORED: &str = "restored.toml";
 pub const IDENTITY: &str = "identity";
 /// The file in a converted pod's directory that names the disks from which the pod was converted.
 pub const CONVERTED: &str = "converted";
 /// A restore or a recovery writes its records to disk once they take about this much memory.
 pub(crate) const MEMORY_BYTES: usize = 24 << 20;
-/// What a pod's directory holds besides its stores.
+/// The files in a pod's directory, besides its stores.
 const FILES: [&str; 9] =
     [IDENTITY, "identity.new", "refused", CONVERTED, "pid", "pid.new", "kassa.toml", "kassa.new", "log"];
 
-/// The directory itself if it is a pod's, else the pods in it.
+/// Returns `dir` if it is a pod's directory, or else the pod directories inside `dir`.
 ///
 /// # Errors
 /// If `dir` holds no pod, or cannot be read.
@@ -65,10 +65,10 @@ pub fn pods(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
     Ok(pods)
 }
 
-/// The pods of all `dirs`, each of which is a pod's or holds several.
+/// Finds the pod directories in `dirs`. Each of `dirs` is either a pod's directory, or the parent of such directories.
 ///
 /// # Errors
-/// As [`pods`].
+/// If one of `dirs` holds no pod, or cannot be read.
 pub fn all_pods(dirs: &[PathBuf]) -> anyhow::Result<Vec<PathBuf>> {
     Ok(dirs.iter().map(|dir| pods(dir)).collect::<anyhow::Result<Vec<_>>>()?.concat())
 }

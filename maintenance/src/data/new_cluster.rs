@@ -37,7 +37,8 @@ pub struct Disks(Arc<Stores>);
 struct Stores {
     placement: BTreeMap<Shard, Vec<PodId>>,
     pods: BTreeMap<PodId, NewPod>,
-    /// A scratch pod for the shards that none of `pods` holds. A restore of a single pod still reads all shards back.
+    /// A temporary pod that stores the shards that none of `pods` holds. Even a restore of a single pod has to build and
+    /// read all shards.
     spare: Option<NewPod>,
 }
 
@@ -105,7 +106,7 @@ impl NewCluster {
 }
 
 impl Disks {
-    /// `pods` has all pods that the `placement` names.
+    /// Combines the stores of `pods`, which must include every pod that `placement` names.
     #[must_use]
     pub fn new(placement: BTreeMap<Shard, Vec<PodId>>, pods: BTreeMap<PodId, NewPod>) -> Self {
         Self(Arc::new(Stores { placement, pods, spare: None }))

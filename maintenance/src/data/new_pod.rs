@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 /// The approximate size of one write to a store.
 const BATCH_BYTES: usize = 4 << 20;
-/// The stores of all pods may be open at the same time.
+/// The most open files of one store. The limit is low, because the stores of all pods may be open at the same time.
 const OPEN_FILES_MAX: usize = 16;
 
 pub struct NewPod {
@@ -37,7 +37,7 @@ impl NewPod {
         std::fs::create_dir(&dir).with_context(|| format!("{} cannot be made", dir.display()))?;
         let mut stores = BTreeMap::new();
         for module in STORES {
-            // A store keeps the size of its memtables for good, so it is made as a pod would make it.
+            // A store's memtable size is fixed at creation, so choose the size that a running pod would choose.
             let options = if module == Module::Stock { options(pod).small() } else { options(pod) };
             stores.insert(
                 module,
@@ -78,7 +78,7 @@ impl NewPod {
         Ok(())
     }
 
-    /// What the store has of a shard, in key order.
+    /// Reads all stored records of a shard, in key order.
     pub fn read_back(&self, shard: Shard) -> Result<Vec<(Bytes, Bytes)>, Failure> {
         let records: Result<_, _> = self.store(shard).records(number(shard)).collect();
         records.map_err(|error| fail::disk(format!("{}: {error}", self.dir.display()), false))

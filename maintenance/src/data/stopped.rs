@@ -1,4 +1,4 @@
-//! What a stopped pod knows, read from private copies of its stores.
+//! Reads a stopped pod's state from private copies of its stores.
 
 use kassa_contract::fail;
 use kassa_contract::status::PlanStatus;
@@ -28,12 +28,13 @@ pub struct StoppedPod {
     pub identity: Identity,
     pub config: Config,
     pub node: Node,
-    /// Dropped after the node, which reads them.
+    /// The temporary copies of the stores. `node` reads them, so this field comes last and is dropped last.
     _copies: [PrivateCopy; 4],
 }
 
 impl StoppedPod {
-    /// Compares all files with their checksums first. The copies go into the directory `copies`.
+    /// Reads the pod in `dir`, and verifies the checksums of all its files. Working copies of the stores go into the
+    /// directory `copies`.
     ///
     /// # Errors
     /// If the directory is in use, is damaged, is of another release, or was never part of a cluster.
@@ -41,10 +42,10 @@ impl StoppedPod {
         Self::read_with(dir, &[copies.to_owned()], u64::MAX)
     }
 
-    /// Compares only the newest table files with their checksums, and copies to a temporary place.
+    /// Reads the pod in `dir` from a temporary copy. Verifies the checksums of only the newest table files.
     ///
     /// # Errors
-    /// As [`Self::read_checked`].
+    /// If the directory is in use, is damaged, is of another release, or was never part of a cluster.
     pub fn read(dir: &Path) -> anyhow::Result<Self> {
         Self::read_with(dir, &places_for_copies(dir), 0)
     }
@@ -75,7 +76,7 @@ impl StoppedPod {
     }
 }
 
-/// The newest plan that the `pods` have; `None` if none of them can be read.
+/// The newest placement plan that is stored in these pod directories. `None` if none of them can be read.
 pub fn newest_plan(pods: &[PathBuf]) -> Option<PlanStatus> {
     let read = pods.iter().filter_map(|dir| StoppedPod::read(dir).ok());
     let plans = read.map(|pod| (pod.node.shards().newest(Shard::CLUSTER), pod.node.status().plan));

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 pub struct Volume {
     dir: PathBuf,
     is_restored: bool,
-    /// A pod takes the same lock.
+    /// The lock on `dir`. A pod takes the same lock, so no pod can start during the restore.
     _lock: File,
 }
 
@@ -62,8 +62,8 @@ impl Volume {
 
     /// Moves the pod out of the workspace.
     pub fn fill(self, workspace: &Workspace, pod: PodId) -> anyhow::Result<()> {
-        // Hold back signals. A signal would delete the workspace, whose presence tells the next restore that these stores are
-        // unfinished.
+        // This lock makes the signal handler wait until all stores are moved. The handler would delete the workspace, whose
+        // presence tells the next restore that these stores are unfinished.
         let _uninterrupted = workspace::in_use();
         let from = workspace.output().join(format!("pod-{}", pod.0));
         for name in NAMES.into_iter().chain([IDENTITY]) {

@@ -16,9 +16,9 @@ use std::path::{Path, PathBuf};
 
 /// The suffix of a workspace's name. Users are unlikely to choose it for a directory of their own.
 pub const UNFINISHED: &str = ".kassa-unfinished";
-/// The result, while it is written.
+/// The subdirectory in which the result is built.
 pub const OUTPUT: &str = "new";
-/// Private copies of the stores that are read.
+/// The subdirectory for private copies of the stores that are read.
 const COPIES: &str = "copies";
 
 /// A locked directory with [`OUTPUT`] and [`COPIES`] in it. Dropping it deletes those two, and then the directory if it is empty.
@@ -32,7 +32,7 @@ impl Workspace {
     /// Creates a workspace next to `into`, for a result that is built from the directories `sources`.
     ///
     /// # Errors
-    /// As [`Self::at`], or if a source lies where the workspace would be.
+    /// If the workspace is in use or cannot be written, or if a source lies inside it.
     pub fn beside(into: &Path, sources: &[PathBuf]) -> anyhow::Result<Self> {
         let unnamed = || fail::usage(format!("--into {}: name a new directory", into.display()));
         let mut name = into.file_name().ok_or_else(unnamed)?.to_owned();
@@ -94,7 +94,8 @@ impl Workspace {
             }
             lock => lock.with_context(|| format!("{shown} cannot be made"))?,
         };
-        // Errors are ignored, because some file systems have no permissions. The result inside keeps the default permissions.
+        // Make the workspace private to its owner. The result inside keeps the default permissions. Errors are ignored,
+        // because some file systems have no permissions.
         let _ = lock
             .metadata()
             .and_then(|it| lock.set_permissions(Permissions::from_mode(it.permissions().mode() & !0o077)));
@@ -167,7 +168,7 @@ pub(super) fn clear(dir: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Renames, durably.
+/// Renames a path, and syncs both parent directories so that the rename survives a crash.
 pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
     fs::rename(from, to)?;
     sync_directory(parent(to))?;

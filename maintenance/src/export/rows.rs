@@ -60,7 +60,8 @@ impl Rows for ItemOrCustomer {
     }
 }
 
-/// A row for each line. Only the first has the discount, the total and the sum refunded, so that these columns can be added up.
+/// An order has one row for each of its lines. Only the first row has the discount, the total and the sum refunded, so that
+/// these columns can be added up.
 impl Rows for Order {
     fn rows(self) -> Vec<Vec<String>> {
         let order = [

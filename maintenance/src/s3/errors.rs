@@ -24,7 +24,7 @@ pub fn status(error: &object_store::Error) -> Option<u16> {
     Some(failed_request(error)?.status()?.as_u16())
 }
 
-/// What has failed, and on further lines what may help.
+/// Describes an error for the user. The first line says what failed, and further lines give advice.
 pub fn describe(error: &object_store::Error) -> String {
     let body = failed_request(error).and_then(RetryError::body).unwrap_or_default();
     let advice = match (trust::refusal(error), status(error)) {
@@ -40,7 +40,8 @@ pub fn describe(error: &object_store::Error) -> String {
 pub fn what_failed(error: &object_store::Error) -> String {
     let text = match failed_request(error) {
         Some(request) => {
-            // The library's text goes on with times and counts, which differ at each attempt.
+            // Keep only the method and the URL. The rest of the library's text has times and counts, which differ at each
+            // attempt.
             let text = request.to_string();
             let asked = text.trim_start_matches("Error performing ").split(" in ").next().unwrap_or_default();
             match request.status() {
@@ -64,7 +65,8 @@ fn secrets() -> Vec<String> {
     variables().filter(|(name, _)| SECRETS.contains(&&**name)).map(|(_, value)| value).collect()
 }
 
-/// S3 answers a wrong signature with the key's id and with the signed headers, also in hexadecimal. So only some elements are kept.
+/// Extracts the server's explanation from an error body. From XML, only the code, the message and the region are kept,
+/// because other elements may echo the key's id and the signed headers.
 fn explanation(body: &str) -> String {
     let parts: Vec<String> = if body.contains('<') {
         ["Code", "Message", "Region"].iter().filter_map(|name| element(body, name)).collect()

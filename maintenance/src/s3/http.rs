@@ -31,7 +31,8 @@ impl HttpConnector for Connector {
 
 #[derive(Debug)]
 struct Service {
-    /// The library's client. It knows all `AWS_` variables and the machine's CAs, but takes no other verifier of certificates.
+    /// The default client of `object_store`. It follows all `AWS_` variables and trusts the machine's CAs, but cannot be
+    /// given a custom certificate verifier.
     usual: HttpClient,
     options: ClientOptions,
     /// The client that trusts `SSL_CERT_FILE`. It replaces `usual` after reaching a server whose certificate `usual` refused.
@@ -98,7 +99,7 @@ impl Service {
     }
 }
 
-/// The answer to an upload tells whether the object will expire, and whether the bucket keeps versions.
+/// Warns once if the answer to an upload shows that the object will expire, and once if the bucket keeps old versions.
 fn warn_of_settings(headers: &HeaderMap) {
     static EXPIRY: Once = Once::new();
     static VERSIONING: Once = Once::new();

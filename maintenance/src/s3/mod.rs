@@ -15,7 +15,8 @@ use object_store::{BackoffConfig, Certificate, ClientOptions, ObjectStore, PutMo
 use std::cell::OnceCell;
 use std::time::Duration;
 
-/// No retry of a request begins after this time. `--follow` then says what is wrong, and tries again by itself.
+/// How long a failed request is retried. After that, `kassa backup --follow` reports the error, and tries again at its next
+/// run.
 const RETRIES_WITHIN: Duration = Duration::from_secs(15);
 /// The longest pause between retries. It is short, so that retries continue almost until [`RETRIES_WITHIN`].
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
@@ -33,13 +34,14 @@ pub struct Bucket {
     pub objects: Box<dyn ObjectStore>,
     builder: AmazonS3Builder,
     prefix: Path,
-    /// Takes the uploads once the server has shown that it needs checksums.
+    /// A client that sends checksum headers. It is created once the server has required a checksum, and then makes all
+    /// uploads.
     with_checksums: OnceCell<Box<dyn ObjectStore>>,
 }
 
 impl Bucket {
     /// # Errors
-    /// Why the variables or the prefix cannot be used.
+    /// If the `AWS_` variables or the prefix are invalid.
     pub fn open(name: &str, prefix: &str) -> Result<Self, String> {
         let builder = builder()?.with_bucket_name(name);
         let prefix = Path::parse(prefix).map_err(|error| error.to_string())?;
@@ -48,7 +50,8 @@ impl Bucket {
         Ok(Self { objects, builder, prefix, with_checksums: OnceCell::new() })
     }
 
-    /// A bucket with Object Lock answers an upload without a checksum header with 400, and some servers refuse one with that header.
+    /// Uploads a file. After a 400, retries with a checksum header, which a bucket with Object Lock requires. The header is
+    /// not sent at first, because some servers refuse it.
     pub async fn put(&self, name: &str, bytes: Bytes, mode: PutMode) -> object_store::Result<PutResult> {
         let put = async |objects: &dyn ObjectStore| {
             objects.put_opts(&name.into(), bytes.clone().into(), mode.clone().into()).await

@@ -18,8 +18,8 @@ pub(super) type TailFile = Result<BTreeMap<Shard, Bytes>>;
 
 /// Reads the files of the tail that may have entries up to `time`.
 ///
-/// A run's cut is no earlier than any entry that was copied before, and later runs copy only entries after that cut. So once a file
-/// has an entry of `time` or later, only the next file can have more entries up to `time`.
+/// Reading stops one file after the first file that has an entry at or after `time`. The backup run that wrote that next
+/// file copied all shards at least up to that entry's time, so later files have only later entries.
 pub(super) async fn read_tail(
     target: &impl Target,
     tail: &[File],
@@ -57,7 +57,7 @@ pub(in crate::backup) struct Merged<'a, T> {
     next: BinaryHeap<Reverse<(LedgerTime, bool, usize)>>,
 }
 
-/// What is left of one shard's entries.
+/// A reader of one shard's remaining entries in the backup.
 struct Ledger<'a> {
     shard: Shard,
     /// Entries before this position are read already, or are not wanted.
@@ -77,7 +77,7 @@ enum Piece<'a> {
 }
 
 impl<'a, T: Target> Merged<'a, T> {
-    /// The entries of these shards up to the moment, each from its position on.
+    /// Opens a reader of these shards' entries, from each shard's given position up to the time that is restored.
     pub async fn open(moment: &'a Moment<'a, T>, shards: Vec<(Shard, Position)>) -> Result<Self> {
         let mut merged = Self { moment, ledgers: Vec::new(), next: BinaryHeap::new() };
         for (shard, from) in shards {
@@ -136,7 +136,8 @@ impl<'a> Ledger<'a> {
                 self.rest.advance(self.rest.len() - rest.len());
                 let gap = gap.take().filter(|_| at > from);
                 let Some(entry) = entry else { continue };
-                // Times never go back. So all entries in the gap are trimmed if this one is, and the scan has their effects.
+                // A skipped file is harmless if the entry after it is trimmed and precedes the scan. The file's entries are
+                // no newer, so the restore needs none of them.
                 let is_unused = entry.time < moment.horizon() && at <= moment.noted(shard);
                 self.from = Position(at.0 + 1);
                 return gap.filter(|_| !is_unused).map_or(Ok(Some((at, entry))), Err);

@@ -30,7 +30,7 @@ pub(super) fn check_shard_count(moment: &Moment<'_, impl Target>, shape: Shape) 
     Ok(())
 }
 
-/// As [`check_shard_count`], if the scan has a cart.
+/// Fails if the scan has carts that are to be kept, and the restore changes the number of shards.
 pub(super) fn check_scan(moment: &Moment<'_, impl Target>, shape: Shape) -> Result<()> {
     let has_carts =
         (0..moment.shards()).any(|no| moment.scanned(Shard::new(Module::Order, no)).next().is_some());
@@ -94,7 +94,8 @@ impl<T: Target> Work<'_, T> {
         let mut returned = 0;
         for (place, cart) in prepaid {
             let is_gone = match (cart.order.index(), parse_cart_id(cart.order.as_str())) {
-                // A batch that replaces a cart leaves nothing of its payments.
+                // This cart came from a batch of test data. If a newer batch has replaced the cart, its payments are void,
+                // and nothing is refunded.
                 (Some(index), _) => {
                     !self.shape.keeps_carts
                         && newest_covering(&batches, index)

@@ -44,7 +44,7 @@ pub struct Plan {
     pub memory_bytes: usize,
 }
 
-/// The new cluster's shards, whose records are all written. They answer as a [`Cluster`], for an audit.
+/// The shards of a fully restored cluster. This type implements [`Cluster`], so that the result can be audited.
 pub struct Restored {
     pub stock: RefCell<Vec<Replica<Stock>>>,
     pub payment: RefCell<Vec<Replica<Payments>>>,
@@ -61,7 +61,7 @@ pub struct Restored {
     pub holds: Vec<Order>,
 }
 
-/// What the steps of a restore share.
+/// The state that the steps of a restore share.
 struct Work<'a, T> {
     moment: &'a Moment<'a, T>,
     shape: Shape,
@@ -127,8 +127,8 @@ pub async fn restore(
 }
 
 impl<T: Target> Work<'_, T> {
-    /// Loads every batch into all shards. The cluster group's batch counter continues above these batches. Otherwise the next
-    /// batch would count as older, and would be ignored.
+    /// Loads each batch of test data into all shards of its module. Also advances the cluster group's batch counter past
+    /// these batches, since shards would ignore a new batch with a lower number.
     fn load_batches(
         &mut self,
         payment: &mut [Replica<Payments>],
@@ -153,7 +153,8 @@ impl<T: Target> Work<'_, T> {
         [items, users, carts].concat().into_iter().for_each(|batch| group.import(&mut state, batch, true));
         let last = self.batches.keys().next_back().filter(|_| !breaks::is("restore-counts-batches-anew"));
         cluster::Cluster::count_from(&mut state, last.copied().unwrap_or_default());
-        // A restored cluster forms at level 2, which the ids of its disks encode. A higher level needs this command.
+        // A restored cluster starts at level 2, which is encoded in its disk ids. Raise the level if the old cluster's was
+        // higher.
         if self.level > Level::LEDGER {
             group.execute(&cluster::Command::Level(self.level), &mut state);
         }

@@ -21,7 +21,7 @@ fn greatest_common_divisor(a: u16, b: u16) -> u16 {
     if b == 0 { a } else { greatest_common_divisor(b, a % b) }
 }
 
-/// The highest round of a transaction that the entry names.
+/// The ballot round of the cart checkout that the entry belongs to, or zero if there is none.
 fn round(entry: &Entry) -> u64 {
     let of_cart = entry.cart().and_then(|(_, cart)| cart.receipt()).map(|receipt| receipt.txn);
     of_cart.or(entry.sale().map(|(_, sale)| sale.txn)).map_or(0, |txn| txn.ballot.round)
@@ -119,7 +119,8 @@ impl<T: Target> Work<'_, T> {
             } else if let Body::Fork(fork) = &entry.body
                 && forks.insert(fork.epoch)
             {
-                // `kassa backup` of 0.2.0 copies fork entries without recording the level, so infer the level from the entry.
+                // A fork entry proves that the cluster had reached `Level::FORKS`. The manifest may not say so, because
+                // `kassa backup` of 0.2.0 records no levels.
                 self.level = self.level.max(Level::FORKS);
                 replicas
                     .iter_mut()

@@ -12,9 +12,9 @@ const LOOK_EVERY: u32 = 256;
 /// The number of records or entries between two reports of progress.
 const REPORT_EVERY: u32 = 1 << 16;
 
-/// Where the new cluster's records go.
+/// The storage that receives the new cluster's records.
 pub trait Tables {
-    /// Reads what was written.
+    /// Returns a reader of the records written so far.
     fn disk(&self) -> Arc<dyn Disk>;
 
     /// # Errors
@@ -53,7 +53,8 @@ impl<'a> Memory<'a> {
         State::new(shard, None, self.tables.disk())
     }
 
-    /// Counts one record or entry, and writes these shards if they take too much memory.
+    /// Counts one processed record or entry. At intervals, reports progress, and writes `states` to disk if they take too
+    /// much memory.
     pub fn step<'s>(&mut self, states: impl IntoIterator<Item = (Shard, &'s mut State)>) -> Result<()> {
         self.steps = self.steps.wrapping_add(1);
         if self.steps.is_multiple_of(REPORT_EVERY) {
@@ -68,19 +69,20 @@ impl<'a> Memory<'a> {
         Ok(())
     }
 
-    /// Writes what has changed. Records that were used since the write before stay in memory.
+    /// Writes the shard's changed records to disk. Records that were used since the previous write stay in memory.
     pub fn write(&self, shard: Shard, state: &mut State) -> Result<()> {
         self.tables.write(shard, state.checkpoint())
     }
 
-    /// Writes what has changed, and frees all memory.
+    /// Writes the shard's changed records to disk, and drops all of its records from memory.
     pub fn release(&self, shard: Shard, state: &mut State) -> Result<()> {
         self.write(shard, state)?;
         *state = self.state(shard);
         Ok(())
     }
 
-    /// Like [`Self::release`], but first adds the records whose writes the state machine has deferred.
+    /// Writes the shard to disk, including the state that its state machine keeps only in memory. Then drops the shard's
+    /// records from memory.
     pub fn finish<M: Restorable>(&self, Replica { shard, machine, state }: &mut Replica<M>) -> Result<()> {
         machine.deferred().into_iter().for_each(|(key, value)| state.install(key, Some(value)));
         self.release(*shard, state)

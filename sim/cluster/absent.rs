@@ -1,5 +1,5 @@
-//! A pod that was away while the others cut their logs catches up by copies, while load goes on, over
-//! links that may have little queued.
+//! Tests of a pod that returns after the others have truncated their logs. It must catch up from snapshots
+//! under load, over links with small queues.
 
 use crate::adapter::Status;
 use crate::disk::Disk;
@@ -20,15 +20,16 @@ use rand_chacha::ChaCha8Rng;
 use std::sync::Arc;
 
 const AWAY: usize = 2;
-/// Less than the records of a shard come to, and more than the runs of orders that a new link carries
-/// beside a few parts of a copy.
+/// The limit of a link's queue. A whole shard does not fit, but a few snapshot parts do, together with the
+/// orders that pods exchange on a new link.
 const BACKLOG_BYTES_MAX: usize = 96 << 10;
-/// What may be remembered of reservations in a pod's tables at the end: those of the last few checkpoints.
+/// The limit on reservations left in a pod's tables at the end. Only those of the last few checkpoints may
+/// remain.
 const REMEMBERED_MAX: usize = 100;
 const SHARDS: u16 = 2;
-/// Links reset for having too much queued: runs of orders may meet on a new one, once or twice.
+/// How often a link's queue may overflow. The exchange of orders on a new link may cause that once or twice.
 const OVERFLOWS_MAX: u64 = 3;
-/// How long after all is at rest a pod may take to have everything.
+/// How long a pod may take to catch up after the load has ended.
 const CATCHES_UP_WITHIN_US: u64 = 20_000_000;
 
 fn scenario(payment: Replication, stock: Replication) -> Scenario {
@@ -43,7 +44,7 @@ fn scenario(payment: Replication, stock: Replication) -> Scenario {
     }
 }
 
-/// The shards of which a pod has less than some other.
+/// Describes each replica that has applied fewer entries than another replica of its shard.
 fn behind(world: &World) -> Vec<String> {
     let statuses: Vec<Status> = world.pods.iter().filter_map(|pod| pod.status()).collect();
     assert_eq!(statuses.len(), world.pods.len(), "all pods are up");
@@ -132,7 +133,8 @@ fn a_pod_that_returns_refuses_clients_and_leads_nothing_until_it_has_applied_its
     }
     steps.link(0, true);
     steps.restart(0);
-    // Payment has no backlog. Its leader offers it after a quarter of a second.
+    // Only stock has a backlog. Payment's leader offers pod 0 the leadership after 250 ms, and pod 0 must not
+    // take it yet.
     let (began, second) = (steps.now, Span::from_millis(1_000));
     while steps.now.since(began) < second {
         add(&mut steps);

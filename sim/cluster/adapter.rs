@@ -1,4 +1,4 @@
-//! The seam to the node: everything that the simulator knows of it by name.
+//! Configures and starts the product's node for the simulator, and re-exports the node's types.
 
 use crate::disk::Disk;
 use crate::scenario::{NGINX_TIMEOUT_US, Replication, SHORT_LOG, Scenario};
@@ -12,11 +12,11 @@ use kassa_protocols::time::{Span, Time};
 use kassa_protocols::timeline::Timelines;
 use std::collections::BTreeMap;
 
-/// Of a copy a few records go in a part, and a few parts at a time.
+/// Snapshot parts are tiny, so that even a small shard is sent in many parts.
 const COPY_PART_BYTES: usize = 512;
 const COPY_WINDOW: u32 = 3;
 
-/// Sooner than half of the operators notice a lost disk.
+/// When pods replace a lost disk by themselves. The simulated operator is faster about half of the time.
 const REPLACE_LOST_AFTER: Span = Span::from_millis(1_000);
 
 const fn protocol(replication: Replication) -> Protocol {
@@ -26,12 +26,13 @@ const fn protocol(replication: Replication) -> Protocol {
     }
 }
 
-/// Where the log is short, a limit of the outbox is reached by two deliveries.
+/// A byte limit for the outbox. In scenarios with a short log, it is so small that two deliveries reach it.
 const fn small_if_short(scenario: &Scenario, usual_bytes: usize) -> usize {
     if scenario.log_bytes_max == SHORT_LOG { 128 } else { usual_bytes }
 }
 
-/// The times of a real pod. Those that rest on nginx's time-out are shorter where the simulated proxy gives up sooner.
+/// The time-outs of a real pod. Those derived from nginx's time-out shrink if the simulated proxy gives up
+/// sooner.
 fn timing(scenario: &Scenario) -> Timing {
     let usual = Timing::default();
     let fitted =
@@ -51,7 +52,8 @@ pub fn first_disks(pods: usize, level: Level) -> BTreeMap<PodId, DiskId> {
     (0..pods).map(|pod| (id(pod), level.tag((pod as u128 + 1) << 64))).collect()
 }
 
-/// A node on what its disk holds, as `serve` starts one. `replaced`: what was when its own disk joined.
+/// Starts a node from its disk, as `serve` does. `replaced` has the disk replacements that were known when
+/// this disk joined the cluster.
 pub fn start(
     pod: PodId,
     replaced: BTreeMap<PodId, Replacement>,
@@ -64,7 +66,8 @@ pub fn start(
     node
 }
 
-/// The same, before others were asked whether they know more of its disk.
+/// Recovers a node from its disk, but does not let it take part yet. The caller can first check with the
+/// peers that the disk is not an old copy.
 pub fn recover(
     pod: PodId,
     replaced: BTreeMap<PodId, Replacement>,
@@ -90,7 +93,8 @@ pub fn recover(
         commit: scenario.commit,
         gathered: scenario.gathered,
         timing: timing(scenario),
-        // Small enough that checkpoints and cuts happen all the time, copies come in many parts, and orders are folded.
+        // Small limits make rare paths common: checkpoints, log truncation, snapshots in many parts, and the
+        // compaction of cart edits.
         limits: Limits {
             log_bytes_max: scenario.log_bytes_max,
             dirty_max: if scenario.log_bytes_max == SHORT_LOG { 64 } else { 4_096 },
@@ -103,7 +107,8 @@ pub fn recover(
             history_bytes_max: scenario.history_bytes_max,
             copy_part_bytes: COPY_PART_BYTES,
             copy_window: COPY_WINDOW,
-            // Some changes of size are late soon, so that moves run side by side. The others have time to pause.
+            // With the short target, a resize soon falls behind and moves shards in parallel. With the long
+            // one, it can pause between moves.
             resize_aim: Span::from_millis(if scenario.log_bytes_max == SHORT_LOG { 500 } else { 5_000 }),
             delivery_message_bytes: small_if_short(scenario, Limits::default().delivery_message_bytes),
             expiry_backlog_bytes: small_if_short(scenario, Limits::default().expiry_backlog_bytes),

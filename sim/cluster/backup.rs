@@ -1,5 +1,5 @@
-//! Backups among all faults. The writer's target fails now and then, and the writer dies. In the end the backup is restored to random
-//! times, and some seeds trim the ledger.
+//! Takes backups while faults happen. Writes to the backup's storage sometimes fail, and the writer sometimes
+//! dies. In the end the backup is restored to random times, and some seeds trim the ledger.
 
 use crate::expected::{Books, Events};
 use crate::readers::Port;
@@ -35,9 +35,9 @@ enum Fault {
 #[derive(Default)]
 pub struct Bucket {
     files: RefCell<BTreeMap<String, Bytes>>,
-    /// After how many changes it comes.
+    /// The next fault, and how many writes or deletions succeed before it.
     fault: Cell<Option<(u32, Fault)>>,
-    /// The files after each run, whether it has failed or not.
+    /// A copy of all files after each run of the backup writer, including failed runs.
     past: RefCell<Vec<BTreeMap<String, Bytes>>>,
     has_run: Cell<bool>,
 }
@@ -118,7 +118,7 @@ fn origin(port: &Port) -> Origin {
     Origin { shards: port.shards(), ..Origin::default() }
 }
 
-/// So small that a seed comes to every kind of file.
+/// Random size limits, small enough that one seed writes every kind of backup file.
 fn sizes(rng: &mut ChaCha8Rng) -> Sizes {
     Sizes {
         part_bytes: rng.random_range(100..4_000),
@@ -129,7 +129,8 @@ fn sizes(rng: &mut ChaCha8Rng) -> Sizes {
     }
 }
 
-/// One run. If `scans`, a scan goes on beside it, and the next run takes that.
+/// Runs the backup writer once. If `scans` is set, a scan of the shards runs concurrently, for the next run
+/// to use.
 async fn run(writer: &Writer<'_, Bucket>, port: &Port, bucket: &Bucket, scans: bool) -> Result<()> {
     let (origin, quiet) = (origin(port), |_, _| {});
     let scan = async { if scans { writer.scan(port, quiet).await } else { Ok(()) } };
@@ -172,7 +173,8 @@ pub async fn keep(
     Ok(())
 }
 
-/// Brings the backup up to date, and restores it to `count` times. The cluster is at rest, and `books` has all that it did.
+/// Brings the backup up to date, and checks `count` restores against `books`. The cluster must be idle, and
+/// `books` must have its whole feed.
 pub async fn check(
     port: &Port,
     bucket: &Bucket,
@@ -194,7 +196,7 @@ pub async fn check(
         return Err(format!("the backup has {unnamed} files that nothing names"));
     }
 
-    // At the time of an entry, or just after a scan, some decision has not reached stock.
+    // Restore to the times of entries and scans, when some of payment's decisions have not yet reached stock.
     let of_entries: Vec<_> = books
         .events
         .iter()
@@ -202,7 +204,7 @@ pub async fn check(
         .filter(|time| history.times().contains(time))
         .collect();
     let of_scans: Vec<_> = history.scans.iter().map(|scan| scan.from).collect();
-    // And the cluster may have been lost after any earlier run.
+    // Also restore from earlier states of the backup, as if the cluster had been lost then.
     let mut earlier = || Bucket {
         files: bucket.past.borrow().choose(rng).unwrap_or(&bucket.files.borrow()).clone().into(),
         ..Bucket::default()
@@ -225,7 +227,8 @@ pub async fn check(
     check_with_a_lost_file(bucket, books, at, rng).await
 }
 
-/// A restore that lacks a file of the ledgers either names that file, or is right without it.
+/// Deletes one ledger file from a copy of the backup. A restore must then report that file, or be correct
+/// without it.
 async fn check_with_a_lost_file(
     bucket: &Bucket,
     books: &Books,
@@ -276,7 +279,8 @@ async fn feed_from(port: &Port, mut start: Start) -> kassa_books::Result<Events>
     }
 }
 
-/// Trims the ledger of a cluster at rest to the time of a random entry, mostly a late one. Gives the bytes that are gone.
+/// Trims an idle cluster's ledger to the time of a random entry, mostly a late one, and checks the result.
+/// Returns the number of bytes dropped.
 pub async fn check_trim(
     port: &Port,
     bucket: &Bucket,
@@ -288,7 +292,8 @@ pub async fn check_trim(
     let Some(before) = books.events.sample(rng, 3).map(|(_, entry)| entry.time).max() else { return Ok(0) };
     let harm = trim::harm(port, before, |_, _| {}).await.map_err(failed)?;
     if !harm.is_clean() {
-        // A jump of the clocks may lie between a decision and its entries at stock.
+        // With wrong clocks, a refusal is allowed: a clock may have jumped between a decision and its entries
+        // at stock.
         return if has_true_time { Err(format!("a trim to {before:?} is refused: {harm:?}")) } else { Ok(0) };
     }
     let early = feed::page(port, &Start::Beginning, None, 1).await.map_err(failed)?;

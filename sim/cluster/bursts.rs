@@ -1,6 +1,5 @@
-//! Clients that send without waiting for answers, dozens at a time, into a pod that may be cut off, asleep or about to
-//! start again. Whatever is not answered is asked again of another pod, under its key, until it is. In the end there
-//! is what they were told.
+//! Clients send dozens of requests at once to a pod that may be cut off, paused or restarting. Unanswered
+//! requests are retried at other pods with the same key. The final credit and stock must match the answers.
 
 use crate::adapter::{ClientId, Outcome};
 use crate::scenario::Replication;
@@ -12,10 +11,10 @@ use rand_chacha::ChaCha8Rng;
 
 const SEEDS: u64 = 12;
 const BURSTS: usize = 8;
-/// What the user has, and the item.
+/// The user's initial credit, and the item's initial stock.
 const PLENTY: u32 = 60;
 const ORDERS: u64 = 6;
-/// So often is asked again what was not answered.
+/// The most retries of an unanswered request.
 const ATTEMPTS_MAX: usize = 400;
 
 struct Asked {
@@ -25,7 +24,7 @@ struct Asked {
     key: u128,
 }
 
-/// What clients were told, and so what there has to be.
+/// The credit and stock that the clients' answers imply.
 struct Books {
     user: UserId,
     item: ItemId,
@@ -36,7 +35,7 @@ struct Books {
 
 struct Order {
     id: OrderId,
-    /// Of the one item, which costs one.
+    /// The order's units of the only item. A unit costs 1, so this is also the order's total.
     units: i64,
     cancels: i64,
 }
@@ -81,7 +80,8 @@ impl Books {
         }
     }
 
-    /// Each charge took the units and the money; each cancel gave back the money alone.
+    /// Compares the final credit and stock with the answers. A charge takes units and money, and a cancel
+    /// returns only the money.
     fn check(mut self, steps: &mut Steps) -> Result<(), String> {
         for order in &self.orders {
             let Answer::Order(view) = steps.done(0, Op::FindOrder(order.id.clone())) else {

@@ -1,9 +1,10 @@
-//! The clients, and the nginx between them and the pods: one request each at a time, sent to some pod,
-//! and sent again under the same key, to another, when the pod refuses, dies, or takes too long.
+//! The simulated clients and nginx. Each client has one request in flight, at a random pod. If that pod
+//! refuses the connection, dies or is too slow, the request goes to another pod with the same idempotency
+//! key.
 //!
-//! A client gives up only where the contract lets it: an answer that says "nothing was done" to a
-//! request that was sent once. Everything else is asked again until it is known, so that the books are
-//! exact; how long that may take after the faults have ended is part of the check.
+//! A client may give up only if no attempt can have taken effect. Otherwise it retries until it knows the
+//! outcome, so that the checks can be exact. Once the faults have ended, every request must end within a time
+//! limit.
 
 use crate::adapter::{ClientId, Input, Outcome, Request};
 use crate::scenario::Scenario;
@@ -16,28 +17,28 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use std::collections::HashMap;
 
-/// What a pod allows a request and a batch.
+/// How long a pod works on a request. Loading a batch gets `LOAD_DEADLINE` instead.
 const DEADLINE: Span = Span::from_millis(10_000);
 const LOAD_DEADLINE: Span = Span::from_millis(60_000);
-/// Between two attempts after "not now".
+/// The pause before a retry after `Overloaded`, `Unavailable` or `Unknown`.
 const AGAIN_US: u64 = 100_000;
 /// How long nginx takes to notice that a connection was refused or broken.
 const BROKEN_US: u64 = 1_000;
 
-/// Between two bursts of requests.
+/// The time between two bursts of requests.
 const BURST_US: u64 = 400_000;
-/// Within that long all clients send.
+/// All requests of one burst are sent within this time.
 const BURST_TAKES_US: u64 = 1_000;
 
-/// A batch of orders is loaded over another, and found again, within that long.
+/// The time without faults that clients need to reload a batch of orders and read the new orders.
 const RELOAD_US: u64 = 2_000_000;
 
-/// A moment in a client's life.
+/// A timer of a client.
 #[derive(Clone, Copy, Debug)]
 pub enum Wake {
-    /// It has thought enough and asks the next thing.
+    /// The client's think time is over, and it sends its next request.
     Next { client: usize },
-    /// It sends what it has once more.
+    /// The client retries its current request.
     Again { client: usize, attempt: ClientId },
     /// nginx has waited long enough for this attempt.
     TimedOut { client: usize, attempt: ClientId },
@@ -48,7 +49,7 @@ pub struct Call {
     pub record: usize,
     attempt: ClientId,
     pod: usize,
-    /// An attempt was sent on and its end is not known.
+    /// Whether some attempt may have taken effect without the client learning its outcome.
     uncertain: bool,
 }
 
@@ -58,7 +59,7 @@ pub struct Clients {
     /// The attempts that are still waited for.
     waiting: HashMap<ClientId, usize>,
     attempts: u64,
-    /// Reads made from now on are the last ones.
+    /// Whether the final reads have begun.
     pub closing: bool,
     idle: Vec<bool>,
 }
@@ -80,7 +81,7 @@ impl Clients {
         self.idle.iter().all(|idle| *idle)
     }
 
-    /// Requests that wait for their end, for a report.
+    /// Describes the unanswered requests, for a failure report.
     pub fn stuck(&self) -> Vec<String> {
         let show = |call: &Call| {
             let record = &self.workload.shop.history[call.record];
@@ -99,7 +100,7 @@ impl World {
         }
     }
 
-    /// When a client that has its answer asks the next thing.
+    /// Draws the time at which a client that just got an answer sends its next request.
     fn thought_until_us(&mut self) -> u64 {
         if self.clients.closing {
             self.now_us
@@ -110,7 +111,7 @@ impl World {
         }
     }
 
-    /// Has every client read everything back.
+    /// Starts the final reads, in which the clients read back all users, items and orders.
     pub fn read_everything(&mut self) {
         self.clients.closing = true;
         self.clients.workload.read_everything();
@@ -132,7 +133,8 @@ impl World {
                 let Some(call) = &mut self.clients.calls[client] else { return };
                 assert_eq!(call.attempt, attempt, "a client waits for its latest attempt only");
                 call.uncertain = true;
-                // The pod does not hear of it: see "A refusal stays true" in docs/internals/requests.md.
+                // The first pod is not told of the time-out, and may still work on the request. See "A
+                // refusal stays true" in docs/internals/requests.md.
                 self.attempt(client);
             }
         }
@@ -148,7 +150,7 @@ impl World {
             self.clients.idle[client] = true;
             return;
         };
-        // No attempt has that number: the first one is made just below.
+        // `ClientId(0)` and pod 0 are placeholders, which `self.attempt` overwrites.
         let call = Call { record, attempt: ClientId(0), pod: 0, uncertain: false };
         self.clients.calls[client] = Some(call);
         self.attempt(client);
@@ -172,7 +174,7 @@ impl World {
         call.pod = if record.attempts == 1 { draw } else { (call.pod + another) % pods };
         call.attempt = attempt;
         let pod = call.pod;
-        // A batch takes longer than nginx allows a request.
+        // Loading a batch may take longer than nginx's usual time-out.
         let patience_us =
             if record.op.is_load() { LOAD_DEADLINE.0 + 1_000_000 } else { self.scenario.proxy_timeout_us };
         self.clients.waiting.insert(attempt, client);

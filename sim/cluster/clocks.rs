@@ -12,10 +12,11 @@ use kassa_protocols::placement::{place, shard_of};
 use kassa_protocols::time::Span;
 
 const HOUR_MS: i64 = 3_600_000;
-/// After this time, the reading of a pod that is down counts no longer.
+/// After this time, the other pods ignore the last clock reading of a pod that is down.
 const FORGOTTEN_MS: u64 = 11_000;
 
-/// A cluster that sells one item. Leaders gather on pod 0. The first pods are a majority for the item, and for the customer.
+/// A cluster with one item and one customer, and all leaders on pod 0. The lowest-numbered pods hold a
+/// majority of the replicas of both the item and the customer.
 struct Shop {
     steps: Steps,
     item: ItemId,
@@ -50,7 +51,7 @@ impl Shop {
         name
     }
 
-    /// Lets some seconds pass first, in which a hold that is due expires.
+    /// The order's state after 3 more seconds, which is enough for a due hold to expire.
     fn state(&mut self, name: &OrderName) -> OrderState {
         self.steps.run(3_000);
         self.steps.find_order(name).state
@@ -75,7 +76,8 @@ impl Shop {
         self.steps.clocks_ahead_ms.fill(0);
         assert_eq!(self.state(&meanwhile), OrderState::Held, "a hold has counted from a wrong clock");
         assert!(!self.warns());
-        // A hold that was placed while a clock was ahead is late by that much.
+        // A hold that was placed while a clock was ahead expires later by that offset, so advance all clocks
+        // by it.
         self.steps.clocks_ahead_ms.fill(ahead_ms.max(0));
         assert_eq!(self.state(&short), OrderState::Expired);
     }

@@ -1,4 +1,5 @@
-//! A replica that never applied anything takes in a copy part by part: nobody may go by half of one.
+//! Tests of a replica that receives a copy (a snapshot) of its shard in parts. An incomplete copy must never
+//! be used.
 
 use crate::adapter::{self, Held, Input, Message, Node, Part};
 use crate::disk::Disk;
@@ -19,7 +20,7 @@ use std::collections::BTreeMap;
 const SOURCE: PodId = PodId(0);
 const SHARD: Shard = Shard::new(Module::Stock, 0);
 
-/// What a new pod holds after these messages.
+/// The position and digest of a new pod's stock replica after it has received `messages`.
 fn held_after(messages: Vec<Message>) -> Held {
     let scenario = Scenario { shards: 1, ..Scenario::steady(Replication::Paxos, Replication::Paxos) };
     let mut node = adapter::start(PodId(2), BTreeMap::new(), &scenario, &Disk::default(), Time(0));
@@ -47,7 +48,8 @@ fn copy() -> [Message; 2] {
     })
 }
 
-/// One leader has forgotten the beginning of its log, and is killed while it sends a copy; the next one has it.
+/// A leader with a truncated log dies while it sends a copy. The next leader still has the whole log, and
+/// sends that.
 #[test]
 fn the_beginning_of_a_log_takes_the_place_of_half_a_copy() {
     let part = || {
@@ -65,7 +67,7 @@ fn the_beginning_of_a_log_takes_the_place_of_half_a_copy() {
     assert_eq!(held_after(vec![part(), log()]), of_log);
 }
 
-/// A new pod with the first part of a copy, which has so many records.
+/// A new pod that has received only the first part of a copy, with `records` records.
 fn with_half_a_copy(records: usize) -> (Node, Disk) {
     let scenario = Scenario { shards: 1, ..Scenario::steady(Replication::Paxos, Replication::Paxos) };
     let disk = Disk::default();
@@ -92,7 +94,8 @@ fn round(node: &mut Node, disk: &Disk, messages: Vec<Message>) -> (u64, Vec<Opti
     (node.status().cost.record_writes - before, answers.collect())
 }
 
-/// Goes on until the pod has nothing to do at once. No round may change more than a page or two of records.
+/// Delivers `messages`, and runs rounds until the pod has no immediate work. Asserts that each round changes
+/// few records.
 fn discard(node: &mut Node, disk: &Disk, mut messages: Vec<Message>) {
     while !messages.is_empty() || node.next_wakeup() == Time(0) {
         let (changed, _) = round(node, disk, std::mem::take(&mut messages));
@@ -100,7 +103,8 @@ fn discard(node: &mut Node, disk: &Disk, mut messages: Vec<Message>) {
     }
 }
 
-/// The source has died, and another one sends a copy, or the log from its beginning. It repeats that until it is taken.
+/// The copy's sender has died. Another pod sends its own copy or its whole log, and repeats that until the
+/// replica accepts it.
 #[test]
 fn half_a_large_copy_is_deleted_over_many_rounds() {
     for messages in [copy(), log_of(&[])].map(Vec::from) {
@@ -111,7 +115,8 @@ fn half_a_large_copy_is_deleted_over_many_rounds() {
     }
 }
 
-/// The beginning of the log came late from another peer, and the replica has deleted its half of the copy to make room.
+/// Another peer sends the start of the log, so the replica deletes its partial copy. It must then reject the
+/// copy's last part.
 #[test]
 fn a_copy_whose_beginning_was_deleted_has_no_end() {
     let (mut node, disk) = with_half_a_copy(5_000);
@@ -130,7 +135,7 @@ fn nobody_reads_half_a_copy_after_a_restart() {
     let mut node = start(&disk);
     let shard = Shard::new(Module::Payment, 0);
     let no_charge = Bytes::from(vec![payment::UNFINISHED]);
-    // So many are worth a checkpoint.
+    // 100 records are enough to trigger a checkpoint.
     let others = (0..100).map(|n| Bytes::from(format!("~{n}")));
     let records = others.chain([no_charge.clone()]).map(|key| (key, Some(Bytes::new()))).collect();
     let part = Message::Copy(Part { shard, copy: 1, no: 0, records, position: None });
@@ -140,7 +145,8 @@ fn nobody_reads_half_a_copy_after_a_restart() {
     drop(start(&disk));
 }
 
-/// A replica keeps only how a copy differs from its records. If the log changes those, the difference is of no use.
+/// A replica stores only the differences between a copy and its own records. Once a log entry changes those
+/// records, the differences are invalid.
 #[test]
 fn a_copy_is_given_up_when_the_log_goes_on() {
     let create = stock::Command::Create { key: OpId(1), item: "item".into(), price: Money::ZERO };
@@ -149,13 +155,14 @@ fn a_copy_is_given_up_when_the_log_goes_on() {
     assert_eq!(held_after(vec![lead.clone(), first, create.clone(), end]), held_after(vec![lead, create]));
 }
 
-/// A reservation is not among the records until a checkpoint saves it. That may be after the copy has passed its key.
+/// A reservation becomes a record only at a checkpoint. If the incoming copy has passed that key by then, the
+/// replica must still delete the record.
 #[test]
 fn a_checkpoint_during_a_copy_leaves_no_old_reservation() {
     let steady = Scenario::steady(Replication::Paxos, Replication::Paxos);
     let (scenario, disk) = (Scenario { shards: 1, log_bytes_max: SHORT_LOG, ..steady }, Disk::default());
     let mut node = adapter::start(PodId(2), BTreeMap::new(), &scenario, &disk, Time(0));
-    // So many are worth a checkpoint.
+    // 100 items are enough to trigger a checkpoint.
     let create = |n| stock::Command::Create { key: OpId(n), item: n.to_string().into(), price: Money::ZERO };
     let mut commands: Vec<_> = (0..100).map(create).collect();
     let txn = TxnId { shard: ShardNo(0), ballot: Ballot::ZERO, n: 1 };
@@ -169,14 +176,15 @@ fn a_checkpoint_during_a_copy_leaves_no_old_reservation() {
     assert!(node.held().contains(&held_after(copy().into())), "the replica differs from the copy");
 }
 
-/// The receiver may lead other shards, and their clients wait for each round.
+/// Writing a copy must not block the receiver's rounds, because the receiver may serve clients of other
+/// shards.
 #[test]
 fn parts_are_written_in_the_background_until_the_tables_fall_behind() {
     let steady = Scenario::steady(Replication::Paxos, Replication::Paxos);
     let scenario = Scenario { shards: 1, log_bytes_max: LONG_LOG, ..steady };
     let mut node = adapter::start(PodId(2), BTreeMap::new(), &scenario, &Disk::default(), Time(0));
     drop(node.flush(Time(0)));
-    // Each has a little more than half of what a checkpoint is worth. The node never hears that one was written.
+    // Two parts are enough to trigger a checkpoint. The node is never told that a checkpoint has finished.
     let in_background = [0, 1, 2, 3, 4, 5].map(|no| {
         let record = |n: u32| (Bytes::from(format!("~{no} {n}")), Some(Bytes::new()));
         let records = (0..2_100).map(record).collect();
@@ -188,13 +196,14 @@ fn parts_are_written_in_the_background_until_the_tables_fall_behind() {
     assert_eq!(in_background, [None, Some(true), None, None, None, Some(true)]);
 }
 
-/// The leader has checkpointed an entry, and the others have only accepted it. A copy of a large shard would take many seconds.
+/// All pods restart when the leader has checkpointed an entry that the others have only accepted. They must
+/// become ready without a copy, which would take many seconds for a large shard.
 #[test]
 fn a_cluster_that_starts_waits_for_no_copy() {
     let steady = Scenario::steady(Replication::Paxos, Replication::Paxos);
     let mut steps = Steps::of(&Scenario { shards: 1, log_bytes_max: SHORT_LOG, ..steady });
     let leader = steps.payment_leader();
-    // So many are worth a checkpoint.
+    // 100 users are enough to trigger a checkpoint.
     let clients = [(); 100].map(|()| steps.ask(leader, Op::CreateUser));
     steps.outcome(clients[99]);
     steps.loses = Box::new(|_, _, message| matches!(message, Message::Copy(Part { position: Some(_), .. })));

@@ -1,41 +1,42 @@
-//! What a run did.
+//! The statistics of one run.
 
-/// What a run did, so that one that does nothing is noticed.
+/// Counts the activity of a run, so that tests notice a run that exercises nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     pub events: u64,
     pub frames: u64,
     pub faults: u64,
     pub starts: u64,
-    /// Copies of shards whose last part was sent, and links reset for having too much queued.
+    /// Snapshots whose last part was sent. `overflows` counts the links that were reset because their queue
+    /// was full.
     pub copies: u64,
     pub overflows: u64,
-    /// How often a follower has gone quiet.
+    /// How often a follower of an idle shard agreed to do without heartbeats.
     pub quieted: u64,
-    /// Reads that a quorum of replicas has settled, but for those of lives that ended in a crash.
+    /// Reads that a quorum of replicas answered, counted since each pod's last start.
     pub reads_settled: u64,
-    /// Disks refused for being older than what they had told.
+    /// Disks that were refused at a start because peers recognized them as old copies.
     pub refused_disks: u32,
     /// Pods that have left, or were not there at first.
     pub left: u32,
-    /// Disks lost, and joined anew.
+    /// Disks that were lost. `replaced_disks` counts the new disks that joined.
     pub lost_disks: u32,
     pub replaced_disks: u32,
     /// Events that were read from the feed, and audits that passed.
     pub feed_events: u64,
     pub audits: u64,
-    /// Restores that found the books of their time, and what a trim has dropped.
+    /// Restores of the backup that gave the expected accounts and orders.
     pub restores: u64,
     pub trimmed_bytes: u64,
     /// Whether the cluster ended at a higher level than it formed at.
     pub is_upgraded: bool,
-    /// A fold of all events and their times, and of all answers: two runs of one seed have the same, also before and
-    /// after a change that is to change nothing.
+    /// A hash of the times of all events, and of all answers to clients. Two runs of one seed have the same
+    /// trace, and a refactoring must not change it.
     pub trace: u64,
 }
 
 impl Counts {
-    /// Takes an event or an answer into the trace.
+    /// Mixes an event or an answer into the trace.
     pub const fn fold(&mut self, what: u64) {
         self.trace = self.trace.rotate_left(5) ^ what;
     }

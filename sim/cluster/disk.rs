@@ -1,10 +1,13 @@
-//! A pod's disk: a log and tables, with what a crash may take away.
+//! A pod's simulated disk: a log and tables, of which a crash may lose the newest writes.
 //!
-//! A commit is a log record, then tables, store by store, each durable before the next begins. A log record with `sync` makes
-//! itself and all before it durable; any other may be lost when the power fails, and then so are those after it.
-//! Tables that are written in the background are read at once, and any crash may take them back, store by store.
-//! A store clears shards in a write of its own, after its records. Reads see that write only once it is durable.
-//! Each record that a pod reads must be in the filter of keys.
+//! A commit writes a log record, and then the tables of one store after another. Each store is durable before
+//! the next begins. A log record with `sync` makes the whole log durable. A power failure may lose any suffix
+//! of the unsynced records.
+//!
+//! A background write to the tables is visible at once, but any crash may undo it, store by store. A store
+//! clears shards in a separate write after its records, which is visible only once it is durable.
+//!
+//! Each lookup also asserts that the filter of stored keys knows the key that was found.
 
 use crate::filter::Filter;
 use bytes::Bytes;
@@ -21,13 +24,13 @@ use std::sync::{Arc, Mutex, MutexGuard};
 type Table = BTreeMap<Bytes, Bytes>;
 type Changes = Vec<(Shard, tables::Change)>;
 
-/// So many log records go at once when they are cut: a node finds more of them than it needs.
+/// The log is truncated in multiples of this many records, so a restarting node also finds obsolete records.
 const CUT_TOGETHER: u64 = 8;
 
-/// The steps of a commit after which its log record is durable, and none of its tables are.
+/// After this many steps of a commit, its log record is written and synced, but no table is written yet.
 pub const LOGGED: usize = 2;
 
-/// The node reads through a handle of its own.
+/// A shared handle to a disk. The simulator writes through one clone, and the node reads through another.
 #[derive(Clone, Default)]
 pub struct Disk(Arc<Mutex<Contents>>);
 
@@ -40,11 +43,12 @@ struct Contents {
     filter: Filter,
     /// The commit whose tables are not durable yet, and its writes.
     writing: Option<(u64, Vec<Unsynced>)>,
-    /// A broken sector was met: the preflight at the next start finds it.
+    /// Whether the disk is corrupt, which the pod detects at its next start.
     rotten: bool,
 }
 
-/// A write to the tables that is not durable yet: what changes for reads when it becomes so, and when it is lost.
+/// A write to the tables that is not durable yet. `if_kept` is applied when the write becomes durable, and
+/// `if_lost` undoes the write after a crash.
 #[derive(Clone)]
 struct Unsynced {
     if_kept: Changes,
@@ -69,7 +73,8 @@ impl Contents {
         }
     }
 
-    /// So many writes become durable, and the rest is lost. Gives the position of their commit.
+    /// Makes the first `kept` pending writes durable, and undoes the rest. Returns the position of their
+    /// commit.
     fn end_writes(&mut self, kept: usize) -> Option<u64> {
         let (position, writes) = self.writing.take()?;
         for (no, write) in writes.iter().enumerate() {
@@ -78,7 +83,7 @@ impl Contents {
         Some(position)
     }
 
-    /// Gives the changes that take these back, unless they clear a shard.
+    /// Applies `changes`, and returns the changes that undo them. Clearing a shard cannot be undone.
     fn change(&mut self, changes: &[(Shard, tables::Change)]) -> Changes {
         let mut undo = Vec::new();
         for (shard, change) in changes {
@@ -102,12 +107,12 @@ impl Disk {
         self.0.lock().expect("no panic under it")
     }
 
-    /// Another disk that holds the same.
+    /// An independent copy of this disk.
     pub fn copy(&self) -> Self {
         Self(Arc::new(Mutex::new(self.stores().clone())))
     }
 
-    /// Puts an older copy of the log in the place of its own.
+    /// Replaces this disk's log with the log of `older`, and keeps the tables.
     pub fn take_log_of(&self, older: &Self) {
         self.stores().log = older.stores().log.clone();
     }
@@ -121,12 +126,12 @@ impl Disk {
         self.apply_partly(commit, usize::MAX);
     }
 
-    /// How many things one commit writes, one after the other: a crash may come between any two.
+    /// The number of steps in which `commit` is written. A crash may come between any two steps.
     pub fn steps(commit: &Commit) -> usize {
         LOGGED + writes(commit).count()
     }
 
-    /// Leaves a commit where the crash found it, after so many steps.
+    /// Carries out only the first `steps` steps of a commit, as if a crash had interrupted it.
     pub fn apply_partly(&self, commit: &Commit, steps: usize) {
         let mut stores = self.stores();
         if steps > 0 {
@@ -163,14 +168,14 @@ impl Disk {
         self.stores().end_writes(usize::MAX)
     }
 
-    /// The process ends: of the writes to tables that are under way, some prefix stays.
+    /// Simulates a process crash: only a random prefix of the pending table writes survives.
     pub fn interrupt_tables(&self, rng: &mut ChaCha8Rng) {
         let mut stores = self.stores();
         let writes = stores.writing.as_ref().map_or(0, |(_, writes)| writes.len());
         stores.end_writes(rng.random_range(0..=writes));
     }
 
-    /// The same, and none of them stays.
+    /// Simulates a process crash that loses all pending table writes.
     pub fn lose_tables(&self) {
         self.stores().end_writes(0);
     }
@@ -190,7 +195,7 @@ impl Disk {
         stores.unsynced = 0;
     }
 
-    /// A start syncs all files that it reads: what a process left behind that was killed is durable from then on.
+    /// Makes everything on the disk durable, as a starting pod does when it syncs the files that it reads.
     pub fn sync(&self) {
         self.stores().unsynced = 0;
         self.finish_tables();
@@ -200,7 +205,7 @@ impl Disk {
         self.stores().rotten = true;
     }
 
-    /// What the preflight of a start says.
+    /// Whether the disk passes the check for corruption at a pod's start.
     pub fn is_whole(&self) -> bool {
         !self.stores().rotten
     }
@@ -210,7 +215,7 @@ impl Disk {
         self.stores().log.clone().into_iter()
     }
 
-    /// Of the log and all tables together, without the ledger, which is meant to grow.
+    /// The size of the log and all tables. The ledger is left out, because it is meant to grow.
     pub fn bytes(&self) -> usize {
         let stores = self.stores();
         let records = stores

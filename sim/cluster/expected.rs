@@ -1,5 +1,7 @@
-//! What a restore to one time has to find. It is worked out from the feed, which was compared with what clients were told, and from
-//! what happened *after* that time. A restore knows neither.
+//! Computes the state that a restore to a given time must produce, and compares the restore with it.
+//!
+//! The computation is independent of the backup. It uses the whole feed, including events *after* that time.
+//! The feed itself has already been checked against the clients' answers.
 
 use kassa_books::backup::restore::Restored;
 use kassa_books::cut::Settled;
@@ -21,7 +23,7 @@ use std::collections::{BTreeMap, HashSet};
 
 pub type Events = Vec<(Shard, Entry)>;
 
-/// A cluster at rest.
+/// The whole feed and all final accounts of an idle cluster.
 pub struct Books {
     pub events: Events,
     pub accounts: Vec<(Module, Account)>,
@@ -40,7 +42,7 @@ fn postings<'a>(
     own.filter_map(move |(_, entry)| Some((entry, entry.posting().filter(|it| it.account == *id)?)))
 }
 
-/// What the batch makes of the account, if it covers it.
+/// The balance that `batch` gives account `id`. `None` if the batch does not include that account.
 fn loaded(batch: &BatchRecord, module: Module, id: &AccountId) -> Option<Balance> {
     let incarnation = batch_index(id).filter(|index| batch.covers(*index)).map(|_| batch.incarnation)?;
     match (module, &batch.load) {
@@ -81,7 +83,9 @@ impl Books {
             .filter_map(|entry| if let Body::Batch(batch) = &entry.body { Some(batch) } else { None })
     }
 
-    /// The account at that time, with all decisions until then carried out. `Err` if a later batch has hidden an older record.
+    /// The expected balance at `time`, with all decisions until then carried out. `last` is the account's
+    /// final state. `Err` if the balance is unknown, because a later batch overwrote it before the ledger
+    /// recorded it.
     fn balance(&self, module: Module, last: &Account, time: LedgerTime) -> Result<Option<Balance>, ()> {
         let (id, own) = (&last.id, || postings(&self.events, module, &last.id));
         let is_later = |it: Balance| {
@@ -108,7 +112,9 @@ impl Books {
         if module == Module::Payment {
             return Ok(Some(balance));
         }
-        // Stock has carried out all decisions about orders in the end. A checkout's sale may have become void by then.
+        // Add the changes that payment had decided by `time` and stock had not yet applied. For `/v1` orders,
+        // stock's later entries have them all. For checkouts, use the receipts, because a later batch may
+        // have voided the sale.
         let decided: HashSet<Cause> = self.until(time).filter_map(Entry::decides).collect();
         for (entry, Posting { change, .. }) in own().filter(|(entry, _)| entry.time > time) {
             if entry
@@ -137,7 +143,7 @@ impl Books {
         Ok(Some(balance))
     }
 
-    /// `trimmed` is the time before which the backup may lack entries.
+    /// Checks a restore to `time` against these books. The backup may lack entries from before `trimmed`.
     pub async fn compare(
         &self,
         restored: &Restored,
@@ -201,7 +207,7 @@ impl Books {
         self.compare_counters(restored, time)
     }
 
-    /// Gives the number of the customer's holds.
+    /// Checks the customer's restored orders, and returns how many of them are held.
     async fn compare_orders(
         &self,
         restored: &Restored,
@@ -231,7 +237,8 @@ impl Books {
         Ok(expected.iter().filter(|order| order.state == OrderState::Held).count())
     }
 
-    /// Each cart is paid exactly if it was, and each prepayment has its cart.
+    /// Checks that a restored cart is paid exactly if it was paid at `time`, and that no prepayment has lost
+    /// its cart.
     fn compare_carts(&self, restored: &Restored, time: LedgerTime, shape: Shape) -> Result<(), String> {
         let mut carts = BTreeMap::new();
         for posting in self.until(time).filter_map(Entry::posting).filter(|_| shape.keeps_carts) {
@@ -279,7 +286,7 @@ impl Books {
         Ok(())
     }
 
-    /// The new cluster's batches and transactions count as newer than all old ones.
+    /// Checks that the restored cluster numbers its next batches and transactions above all old ones.
     fn compare_counters(&self, restored: &Restored, time: LedgerTime) -> Result<(), String> {
         let (mut group, mut state) = (cluster::Cluster::default(), restored.records(Shard::CLUSTER));
         group.rebuild(&state);

@@ -1,4 +1,5 @@
-//! Many large holds are due at once, and stock is slow or silent. What pods queue, send and log for them stays bounded.
+//! Many large holds are due at once, and stock is slow or silent. The pods' queues, messages and logs must
+//! stay bounded.
 
 use crate::adapter::{Message, Outcome};
 use crate::holds::{UNITS, hold, scenario};
@@ -18,7 +19,7 @@ const SHARDS: u16 = 8;
 const ITEMS: usize = 24;
 const HOLD_SECONDS: u32 = 60;
 
-/// Each hold has one unit of every item, and all ids are as long as they may be.
+/// A cluster with large holds: each has one unit of every item, and all ids have the maximum length.
 struct Shop {
     steps: Steps,
     items: Vec<ItemId>,
@@ -51,7 +52,7 @@ impl Shop {
         self.steps.clocks_ahead_ms.fill(2_000 * i64::from(HOLD_SECONDS));
     }
 
-    /// The size of one of pod 0's collections.
+    /// The size of the collection called `name` in pod 0's backlog.
     fn backlog(&self, name: &str) -> usize {
         let backlog = self.steps.nodes[0].backlog();
         backlog.into_iter().find(|(what, _)| *what == name).expect("a pod has that collection").1
@@ -83,7 +84,8 @@ fn after_an_outage_the_shards_of_a_pod_expire_their_holds_in_turn() {
     }
     assert!(matches!(shop.steps.outcome(buyer), Outcome::Done(_)));
     shop.assert_held(1);
-    // The pod may have its backlog, and the holds of one shard. That is less than a third of all.
+    // The pod may queue deliveries up to its backlog limit, plus those of one shard. That is less than a
+    // third of all deliveries.
     let all = HOLDS * usize::from(SHARDS);
     assert!((1..all / 2).contains(&queued_max), "{queued_max} of about {all} deliveries were queued at once");
 }
@@ -134,7 +136,8 @@ fn a_slow_stock_shard_logs_no_copy_of_what_it_has_under_way() {
     shop.steps.run(1_000);
     let buyer = shop.steps.ask(0, hold(&name(3), &shop.items, HOLD_SECONDS));
     shop.steps.run(5_000);
-    // A confirmation, the deliveries, a watermark, a reservation and the end of a doubt, each behind a `Clock`.
+    // Up to five commands are pending, each after a `Clock`: a confirmation, the deliveries, a watermark, a
+    // reservation, and the resolution of an in-doubt reservation.
     let commands = shop.backlog("commands of stock");
     assert!((4..=10).contains(&commands), "stock's leader waits for {commands} commands");
 

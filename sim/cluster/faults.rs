@@ -1,4 +1,4 @@
-//! What goes wrong and when: a schedule drawn from the seed before the run.
+//! The kinds of faults, and their schedule, which is drawn from the seed before the run.
 
 use crate::net::{Delay, Pair};
 use crate::pod::CrashPoint;
@@ -11,23 +11,23 @@ use std::ops::RangeInclusive;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
-    /// The process dies; with `power`, so does what was not synced.
+    /// The process dies. With `power`, the power fails too, so unsynced log records may be lost.
     Kill {
         pod: usize,
         power: bool,
     },
-    /// Told to stop, as by TERM: it hands over what it leads, finishes what it was asked, and ends.
+    /// The pod stops as on SIGTERM: it hands over its leaderships, finishes its requests, and exits.
     Stop {
         pod: usize,
     },
-    /// Dies at that moment of its next round that writes.
+    /// The pod dies at `point` in its next round that writes to the disk.
     CrashAt {
         pod: usize,
         point: CrashPoint,
     },
     /// All pods lose power at once.
     Blackout,
-    /// Stopped, as by SIGSTOP, and continued later: its clock goes on.
+    /// The process is suspended, as by SIGSTOP, and resumed later. Its clock keeps running.
     Pause {
         pod: usize,
     },
@@ -43,12 +43,12 @@ pub enum Kind {
         hears: bool,
         heard: bool,
     },
-    /// Cut off, and stopped for the first half: when it goes on, others have long done without it, and it
-    /// has not heard of them. What clients asked it meanwhile is the first that it takes.
+    /// The pod is cut off, and is also paused for the first half of the fault. It resumes with queued client
+    /// requests, unaware that other pods have taken over its shards.
     Adrift {
         pod: usize,
     },
-    /// What is queued on a link is lost.
+    /// The link breaks, and loses its queued frames.
     Reset {
         from: usize,
         to: usize,
@@ -74,7 +74,7 @@ pub enum Kind {
     OldDisk {
         pod: usize,
     },
-    /// No fault: an operator wants so many pods to hold data.
+    /// An operator changes the number of pods that hold data. This is not a failure.
     Scale(Scale),
     /// A byte on the disk changes, and the pod dies: its next start finds out.
     Rot {
@@ -85,20 +85,20 @@ pub enum Kind {
 #[derive(Clone, Copy, Debug)]
 pub struct Fault {
     pub at_us: u64,
-    /// How long it lasts: a dead pod is down for that long.
+    /// How long the fault lasts. For a fault that kills a pod, this is the time until the restart.
     pub for_us: u64,
     pub kind: Kind,
 }
 
-/// How long the effects of a fault linger once it has ended: elections, questions in doubt, a delayed
-/// answer of a link that was slow to notice. Nothing counts as calm until then.
+/// How long the effects of a fault may outlast it: elections, in-doubt transactions, and broken links that
+/// are noticed late. The checks treat this time as part of the fault.
 pub const AFTERMATH_US: u64 = 6_000_000;
-/// A disk that is lost is noticed, replaced and refilled within that long besides.
+/// The extra time after a lost disk, in which the disk is noticed, replaced and refilled.
 const REFILL_US: u64 = 8_000_000;
-/// A cluster that has just formed has leaders after that long.
+/// A new cluster has elected its leaders within this time.
 pub const SETTLING_US: u64 = 3_000_000;
 
-/// When something was broken, or might still be.
+/// The periods, called storms, in which faults or their after-effects may disturb requests.
 pub struct Weather {
     storms: Vec<Storm>,
 }
@@ -106,7 +106,7 @@ pub struct Weather {
 struct Storm {
     from_us: u64,
     to_us: u64,
-    /// A pod is gone for good, and all that lingers of it is that it is missing.
+    /// Whether the fault destroyed a disk. No time after such a fault counts as calm.
     for_good: bool,
 }
 
@@ -116,13 +116,13 @@ impl Weather {
         storms.extend(faults.iter().map(|fault| Storm {
             from_us: fault.at_us,
             to_us: fault.at_us + fault.for_us + AFTERMATH_US + refill_us(fault.kind),
-            // A disk that is lost takes edits with it that were on no other: that is no calm any more.
+            // A lost disk may have had the only copy of some cart edits, so the strict checks stay off.
             for_good: matches!(fault.kind, Kind::Rot { .. } | Kind::LostDisk { .. }),
         }));
         Self { storms }
     }
 
-    /// Leaders come and go until then, though nothing breaks.
+    /// Extends the start-up period, in which leaders may change without any fault, until the time `us`.
     pub fn settles_by(&mut self, us: u64) {
         self.storms[0].to_us = us;
     }
@@ -170,7 +170,8 @@ pub fn schedule(scenario: &Scenario, rng: &mut ChaCha8Rng) -> Vec<Fault> {
     faults
 }
 
-/// In half of the seeds with pods to spare data moves from some to others and back. Drawn apart, as lost disks are.
+/// Schedules changes of the cluster's size, in half of the seeds that have more pods than replicas. A
+/// separate random stream keeps the seed's other draws unchanged.
 fn sizes(scenario: &Scenario, mut rng: ChaCha8Rng) -> Vec<Fault> {
     rng.set_stream(3);
     let sizes = scenario.replicas()..=scenario.pods;
@@ -186,7 +187,7 @@ fn sizes(scenario: &Scenario, mut rng: ChaCha8Rng) -> Vec<Fault> {
         .collect()
 }
 
-/// Now and then a module is to be on some of the pods only, or on all again.
+/// Draws a cluster size. Sometimes also draws how many of those pods hold payment, or stock.
 fn scale(rng: &mut ChaCha8Rng, sizes: &RangeInclusive<usize>) -> Scale {
     let pods = rng.random_range(sizes.clone());
     let mut some = || rng.random_ratio(1, 3).then(|| rng.random_range(*sizes.start()..=pods));
@@ -194,8 +195,8 @@ fn scale(rng: &mut ChaCha8Rng, sizes: &RangeInclusive<usize>) -> Scale {
     Scale { payment: some().map(few), stock: some().map(few), pods: few(pods) }
 }
 
-/// Before some of the losses of power everywhere all disks stall: what was written then is on none of them, and
-/// whoever said too early that it was is found out. Drawn apart, as lost disks are.
+/// Slows all disks down before half of the blackouts. Recent writes are then on no disk when the power fails,
+/// which exposes any acknowledgement sent before its sync. Uses a separate random stream.
 fn stalls(scenario: &Scenario, faults: &[Fault], mut rng: ChaCha8Rng) -> Vec<Fault> {
     rng.set_stream(2);
     let mut stalls = Vec::new();
@@ -213,7 +214,8 @@ fn stalls(scenario: &Scenario, faults: &[Fault], mut rng: ChaCha8Rng) -> Vec<Fau
     stalls
 }
 
-/// In some seeds disks are lost, one after the other. Drawn apart, so that all else is as it would be without.
+/// Schedules up to three lost disks in one seed of six. A separate random stream keeps the seed's other draws
+/// unchanged.
 fn lost_disks(scenario: &Scenario, mut rng: ChaCha8Rng) -> Vec<Fault> {
     rng.set_stream(1);
     if !rng.random_ratio(1, 6) {
@@ -254,7 +256,7 @@ fn kind(scenario: &Scenario, rotten: &mut bool, rng: &mut ChaCha8Rng) -> Kind {
         88..93 => Kind::SlowDisk { pod, times: rng.random_range(10..200) },
         93..97 => Kind::FailDisk { pod },
         _ if !*rotten && scenario.bears_a_loss() => {
-            // One is a minority of any cluster; a second might not be.
+            // Only one disk may rot, because its pod never returns. A second could cost a shard its majority.
             *rotten = true;
             Kind::Rot { pod }
         }

@@ -1,4 +1,5 @@
-//! The stores' filter of keys, on a simulated disk. It is made anew all the time, a few keys with each write to the tables.
+//! Runs storage's filter of stored keys on a simulated disk. The filter is rebuilt continuously, a few keys
+//! with each write to the tables.
 
 use bytes::Bytes;
 use kassa_protocols::ids::Shard;
@@ -7,7 +8,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Stored keys that go into the next filter with each write.
 const PAGE_KEYS: usize = 16;
-/// For the keys that are written while a filter is made, and while it answers.
+/// A filter's spare capacity, for the keys that are written while it is built or in use.
 const ROOM_KEYS: usize = 256;
 
 #[derive(Clone, Default)]
@@ -30,7 +31,8 @@ impl Filter {
         self.filters.insert(hash(shard, key));
     }
 
-    /// Does a step of what a store's thread does. The `stored` keys are read only if a filter begins.
+    /// Does one step of rebuilding the filter, as a store's thread would. `stored` is read only when a
+    /// rebuild begins.
     pub fn renew<'a>(&mut self, stored: impl Iterator<Item = (Shard, &'a Bytes)>) {
         if !self.filters.has_begun() {
             self.unread = stored.map(|(shard, key)| hash(shard, key)).collect();

@@ -1,14 +1,15 @@
-//! A long cart is folded, and no edit of it is lost or counts twice: not even one that a pod took alone.
+//! Tests of folding, which compacts the edits of a cart. No edit may be lost or counted twice, not even one
+//! that an isolated pod accepted.
 
 use crate::adapter::Outcome;
 use crate::scenario::{Replication, Scenario};
 use crate::steps::{PODS, Steps};
 use kassa_contract::request::{Answer, Op};
 
-/// The key of what is asked of the pod that is away.
+/// The idempotency key of the edit that the isolated pod accepts.
 const KEY: u128 = 7;
 
-/// `again`: the owner is asked the same, under the same key.
+/// If `again` is set, the same edit is also sent to the cart's owner, with the same key.
 fn an_edit_of_a_pod_that_is_away_counts_once(payment: Replication, again: bool) {
     let scenario = Scenario { shards: 1, ..Scenario::steady(payment, Replication::Quorum) };
     let (mut steps, edits_max) = (Steps::of(&scenario), scenario.order_edits_max);
@@ -17,7 +18,7 @@ fn an_edit_of_a_pod_that_is_away_counts_once(payment: Replication, again: bool) 
     let add = |units| Op::AddItem { order: order.clone(), item: item.clone(), units };
     steps.done(0, add(5));
 
-    // The answer needed a majority; the pod that goes away is to know the order too.
+    // The answer needed only a majority. Wait until the pod that will be isolated has the order too.
     steps.run(100);
     let owner = steps.payment_leader();
     let away = (owner + 1) % PODS;
@@ -38,7 +39,7 @@ fn an_edit_of_a_pod_that_is_away_counts_once(payment: Replication, again: bool) 
 
     steps.link(away, true);
     steps.run(1_000);
-    // More than are taken of an order that is not folded.
+    // These edits exceed an order's limit, so they succeed only if the order is folded.
     for _ in 0..10 * edits_max {
         steps.done(owner, add(1));
         units += 1;
@@ -79,7 +80,7 @@ fn while_a_replica_is_away_an_order_has_a_limit_of_edits() {
 
     steps.link(away, true);
     steps.run(1_000);
-    // The next edit finds the replica back, and those behind it find the order folded.
+    // The next edit triggers the fold, now that the replica is back. Later edits then have room again.
     add(&mut steps);
     steps.run(1_000);
     for _ in 0..100 {

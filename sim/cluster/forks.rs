@@ -51,7 +51,8 @@ impl Shop {
         Self { steps: steps.into(), items }
     }
 
-    /// Makes so many entries. Every history makes the same changes, so only their times differ.
+    /// Adds `count` ledger entries. The changes are the same before and after a rollback, so only their times
+    /// differ.
     fn deliver(&self, count: usize) {
         for item in self.items.iter().cycle().take(count) {
             self.steps.borrow_mut().done(0, Op::AddStock { item: item.clone(), units: 1 });

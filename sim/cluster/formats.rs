@@ -1,7 +1,8 @@
-//! Tells whether a build of an earlier level understands a frame or a commit.
+//! Tells whether a build of an earlier cluster level understands a frame or a commit.
 //!
-//! Formats only grow at their ends. So a level has a value if its variant's number is below the number of variants
-//! that the enum had then, and a record if its table existed then. `tests/released` pins what those variants contain.
+//! Enums only gain variants at their ends. So a build understands a value if the variant's index is below the
+//! number of variants at its level, and a record if the record's table existed at its level. `tests/released`
+//! pins the contents of those variants.
 
 use crate::adapter::{Commit, Message};
 use kassa_contract::level::Level;
@@ -24,11 +25,11 @@ pub struct Formats {
     cluster_commands: u8,
     payment_commands: u8,
     stock_commands: u8,
-    /// The first bytes of the keys that a module has.
+    /// The tables of a module. Each table is named by the first byte of its keys.
     tables: fn(Module) -> &'static [u8],
 }
 
-/// Those of level 1 and of level 2.
+/// The formats of cluster levels 1 and 2.
 static RELEASED: [Formats; 2] = [
     Formats {
         messages: 27,
@@ -64,13 +65,14 @@ static RELEASED: [Formats; 2] = [
     },
 ];
 
-/// Whether `value` is one of the first `count` variants of its enum. An encoding begins with that number.
+/// Whether `value` is one of the first `count` variants of its enum. The first encoded byte is the variant's
+/// index.
 fn is_among_first(count: u8, value: &impl Serialize) -> bool {
     postcard::to_allocvec(value).expect("what is sent or stored has an encoding")[0] < count
 }
 
 impl Formats {
-    /// `None` for the highest level, which has every format.
+    /// The formats of `level`. `None` for the highest level, which understands everything.
     pub fn of(level: Level) -> Option<&'static Self> {
         (level < Level::HIGHEST).then(|| &RELEASED[usize::from(level.0) - 1])
     }

@@ -1,4 +1,4 @@
-//! What is done again and again costs the same each time, and leaves no more behind than the time before.
+//! Tests that repeating an operation does not make messages, stored data or latency grow.
 
 use crate::scenario::Replication;
 use crate::steps::Steps;
@@ -9,10 +9,10 @@ use kassa_protocols::tables::Disk as _;
 use kassa_protocols::time::Span;
 use kassa_shop::payment;
 
-/// Two sizes are the same if they differ by less: numbers grow by a digit now and then.
+/// The tolerance when two sizes are compared, since encoded numbers get longer as they grow.
 const ALIKE_BYTES: usize = 256;
 
-/// The largest message between pods while something is done so often.
+/// Runs `act` the given number of times, and returns the size of the largest message between pods meanwhile.
 fn largest_message(steps: &mut Steps, times: usize, mut act: impl FnMut(&mut Steps)) -> usize {
     steps.largest_message = Some(0);
     for _ in 0..times {
@@ -73,7 +73,7 @@ fn orders_that_a_batch_has_replaced_leave_nothing() {
         for order in 0..ORDERS {
             steps.done(0, Op::Checkout(order.to_string().into()));
         }
-        // What a checkpoint takes away follows with the next ones, and they with what is written.
+        // Replaced orders are deleted over several checkpoints, so write enough to trigger those.
         for _ in 0..100 {
             steps.done(0, Op::AddFunds { user: "0".into(), amount: Money::whole(1) });
         }
@@ -84,8 +84,8 @@ fn orders_that_a_batch_has_replaced_leave_nothing() {
     assert!(records.iter().all(|&records| records <= most), "paid orders on a disk: {records:?}");
 }
 
-/// Each kind of change, over and over, for hours of the shards' time. Keys of requests are remembered for up to
-/// twenty minutes: from then on nothing grows.
+/// Repeats each kind of change for two hours of virtual time. Idempotency keys are kept for up to twenty
+/// minutes, and after that nothing may grow.
 fn hours_leave_no_trace(payment: Replication, stock: Replication) {
     const SAMPLE: Span = Span::from_millis(10 * 60 * 1_000);
     const SAMPLES: usize = 12;
@@ -94,7 +94,7 @@ fn hours_leave_no_trace(payment: Replication, stock: Replication) {
     let (user, other) = (steps.user(1_000), steps.user(1_000));
     let (item, cart) = (steps.item(1, 1_000_000), steps.order(&user));
     let bought = filled_order(&mut steps, &user, 3);
-    // Fewer and longer rounds.
+    // Longer rounds make the hours cheaper to simulate.
     steps.round = Span::from_millis(40);
     let mut samples = Vec::new();
     for _ in 0..SAMPLES {
@@ -129,7 +129,7 @@ fn hours_leave_no_trace(payment: Replication, stock: Replication) {
         };
         let flat =
             later_disk < disk * 5 / 4 && later_message < message * 5 / 4 && later_slowest <= 2 * slowest;
-        // Each sample takes longer than the one before if it is not.
+        // Fail at the first sample that has grown, because growth makes each later sample slower to run.
         assert!(
             flat,
             "{payment:?} {stock:?}: bytes on disk, of the largest message, slowest request in ms: {samples:?}"

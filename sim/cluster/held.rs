@@ -1,4 +1,5 @@
-//! Answers wait until what they rest on is durable: those about orders, and whatever needs a majority of disks. Driven by hand, since a run that loses just the messages that matter is rare.
+//! Tests that an answer waits until the writes that it depends on are durable. The tests drop chosen
+//! messages, because a random run rarely loses just those.
 
 use crate::adapter::Outcome;
 use crate::scenario::{LONG_LOG, Replication, Scenario};
@@ -51,7 +52,7 @@ fn no_answer_rests_on_disks_that_are_not_done() {
             asked.push(steps.ask(pod, Op::AddStock { item: item.clone(), units: 1 }));
             asked.push(steps.ask(pod, Op::AddItem { order: order.clone(), item: item.clone(), units: 1 }));
         }
-        // Nobody is given up yet after that long.
+        // 100 ms is too short for any pod to be suspected as dead.
         steps.run(100);
         assert_eq!(steps.replies, BTreeMap::new(), "it is on the disk of p{quick} alone, if at all");
 
@@ -72,7 +73,7 @@ fn without_checkpoints() -> Steps {
     steps
 }
 
-/// How many of the requests succeed within 5 s. No more time passes than their answers take.
+/// Sends all requests to `pod`, waits up to 5 s for their answers, and returns how many succeeded.
 fn done(steps: &mut Steps, pod: usize, requests: impl Iterator<Item = Op>) -> usize {
     let asked: Vec<_> = requests.map(|op| steps.ask(pod, op)).collect();
     for _ in 0..5_000 {
@@ -83,8 +84,8 @@ fn done(steps: &mut Steps, pod: usize, requests: impl Iterator<Item = Op>) -> us
     asked.iter().filter(|client| matches!(steps.replies.get(client), Some(Outcome::Done(_)))).count()
 }
 
-/// A pod whose link comes up again, and the orders that it has missed. They are more than its peers' journals keep, so
-/// it has to fetch them.
+/// Returns a cluster, a pod that has just reconnected, and the orders that the pod missed. The peers'
+/// journals of recent edits cannot hold that many, so the pod has to fetch the orders.
 fn returning() -> (Steps, usize, Vec<OrderId>) {
     let mut steps = without_checkpoints();
     let user = steps.user(0);
@@ -95,7 +96,7 @@ fn returning() -> (Steps, usize, Vec<OrderId>) {
     (steps, away, orders)
 }
 
-/// How many of the orders a pod shows that reaches no other.
+/// Cuts `pod` off from its peers, and returns how many of `orders` it can still show.
 fn shown_alone(steps: &mut Steps, pod: usize, orders: &[OrderId]) -> usize {
     steps.link(pod, false);
     done(steps, pod, orders.iter().cloned().map(Op::FindOrder))
@@ -136,7 +137,7 @@ fn an_owner_writes_fetched_orders_before_it_takes_money_for_them() {
     };
     let orders: Vec<OrderId> = asked.iter().map(created).collect();
     steps.link(away, true);
-    // The pages of a pod that is not the owner come after a wait of 2 s.
+    // Fetching orders from a pod that is not their owner begins after 2 s. Stop just after it has begun.
     steps.run(2_200);
     steps.link(away, false);
     let status = |order: &OrderId| Op::PaymentStatus { user: user.clone(), order: order.clone() };

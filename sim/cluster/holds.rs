@@ -1,4 +1,4 @@
-//! What the runs about holds ask of pods in lockstep.
+//! Helpers for the tests of holds that run pods in lockstep.
 
 use crate::scenario::{Commit, LONG_LOG, Replication, Scenario};
 use crate::steps::Steps;
@@ -7,10 +7,10 @@ use kassa_contract::orders::{Locator, Order, OrderName, Purchase, PurchaseLine, 
 use kassa_contract::request::{Answer, ItemId, Op};
 use kassa_contract::v1::{ItemRow, Recount, StockAdjustment, V1Answer, V1Op};
 
-/// Of each item.
+/// The initial stock of each item.
 pub const UNITS: u64 = 10_000;
 
-/// So many pods, all of which hold both modules, with the limits of a real pod.
+/// A scenario in which all `pods` hold both payment and stock, with logs of a realistic length.
 pub fn scenario(pods: usize) -> Scenario {
     Scenario {
         pods,

@@ -1,4 +1,5 @@
-//! What a replica knows of itself when it begins, or begins again: driven by hand, since few runs crash at just that moment.
+//! Tests of what a new or restarted replica knows about its own membership. They drive one node directly,
+//! because random runs rarely crash at the right moment.
 
 use crate::adapter::{self, Input, Message, Node};
 use crate::disk::Disk;
@@ -27,7 +28,8 @@ fn scenario() -> Scenario {
     Scenario { shards: 1, pods: 4, formed: 3, ..steady }
 }
 
-/// A pod that has the newest plan in its tables, and all else in its log, if anywhere.
+/// Starts a pod whose disk has only the plan of which pods hold which shard. Stock begins on pods 0 to 2, and
+/// `change` then edits the plan.
 fn start(
     pod: usize,
     replaced: BTreeMap<PodId, Replacement>,
@@ -70,7 +72,8 @@ fn a_pod_that_comes_back_deletes_the_shards_that_have_left_it() {
     assert!(is_empty(STOCK) && is_empty(PAYMENT));
 }
 
-/// Whether a command is done depends on the pods that there are. A pod that comes reads all of them again.
+/// The outcome of a cluster command depends on which pods exist. A joining pod replays all those commands, so
+/// it must begin with only the founding pods.
 #[test]
 fn a_pod_that_comes_reads_in_the_log_who_came_before() {
     let replaced = BTreeMap::from([(pod_id(3), Replacement { disk: DiskId(40), count: 1 })]);
@@ -134,7 +137,8 @@ fn a_new_disk_is_not_whole_while_its_shard_lacks_a_member() {
     assert_eq!(whole_shards(true), (1, 1));
 }
 
-/// It may be a member without knowing it. Then the leader's `Lead` is not chosen without it, and nobody owns the orders.
+/// A new replica normally fetches orders before payments. But it may already be a member whose vote the
+/// leader needs, and until the leader has that vote, no owner sends any orders.
 #[test]
 fn a_new_replica_fetches_payments_if_no_orders_come() {
     let new = DiskId(40);
@@ -161,7 +165,8 @@ fn a_new_replica_fetches_payments_if_no_orders_come() {
     assert!(asks_after_ms >= 1_000, "orders come first, and it asks after {asks_after_ms} ms");
 }
 
-/// It came back to a shard that it had left, and is another member than before.
+/// A pod returns to a shard that it had left. It is then a new member, and must answer under its new
+/// identity.
 #[test]
 fn an_answer_names_the_replica_that_gives_it() {
     let mut node = start(2, BTreeMap::new(), |plan, view| {

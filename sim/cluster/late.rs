@@ -1,5 +1,5 @@
-//! What a leader proposed while it was cut off, and a later one finds, has no effect any more: its successor has
-//! answered the same requests meanwhile.
+//! Tests that a refusal stays true. An attempt that was stuck at a cut-off or paused pod must have no effect
+//! after another pod has refused the same request.
 
 use crate::adapter::{ClientId, Message, Outcome};
 use crate::scenario::Replication;
@@ -10,8 +10,9 @@ use kassa_contract::request::{Answer, Op, Refusal, UserId};
 /// The key of the request that is made twice.
 const KEY: u128 = 7;
 
-/// Cuts the leader of payments off, and asks it something behind more entries than its successor will have by the
-/// time that it is asked the same. Its clients give up, and it may hear of that. The leader that was, and another pod.
+/// Cuts off payment's leader, and sends it 30 writes and then `op`. So `op` lies beyond the end of the next
+/// leader's log. The clients give up, which the old leader learns only if `hears` is set. Returns the old
+/// leader and another pod.
 fn ask_cut_off_leader(steps: &mut Steps, op: &Op, hears: bool) -> (usize, usize) {
     let old = steps.payment_leader();
     steps.cut_off = Some(old);
@@ -30,7 +31,7 @@ fn ask_cut_off_leader(steps: &mut Steps, op: &Op, hears: bool) -> (usize, usize)
     (old, (old + 1) % PODS)
 }
 
-/// The leader that was comes back, and leads again.
+/// Reconnects the old leader, and waits until it leads again.
 fn come_back(steps: &mut Steps, old: usize) {
     steps.cut_off = None;
     steps.run(6_000);
@@ -56,7 +57,7 @@ fn refused_pay(hears: bool) {
     assert_eq!(steps.credit(other, &user), Money::whole(25), "its client was told that it is refused");
 }
 
-/// A pod takes a request in that was sent to it before another one answered it.
+/// A delayed attempt reaches one pod after another pod has already refused the same request.
 #[test]
 fn a_refused_pay_is_not_made_when_it_arrives_late() {
     let mut steps = Steps::new(Replication::Paxos, Replication::Quorum);
@@ -70,7 +71,8 @@ fn a_refused_pay_is_not_made_when_it_arrives_late() {
     assert_eq!(steps.credit(1, &user), Money::whole(25), "its client was told that it is refused");
 }
 
-/// A payment that is refused while a pod stands still that was asked for it first. The leader that refused it forgets that.
+/// A payment is first sent to the paused pod `still`, and then to `other`, where it is refused. The `leader`
+/// then restarts, and so forgets the refusal.
 struct Refused {
     steps: Steps,
     pay: Op,
@@ -104,7 +106,7 @@ impl Refused {
         self.steps.run(10);
     }
 
-    /// The pod reads the request as it goes on, and no earlier.
+    /// Delivers the first attempt to the pod that was paused, and checks that the payment is not made.
     fn reads_it_late(mut self) {
         self.steps.ask_as(self.still, self.pay, KEY);
         self.steps.run(4_000);
@@ -120,7 +122,7 @@ fn a_refused_pay_is_not_made_by_a_pod_that_stood_still() {
     refused.steps.run(2_000);
     refused.refuse();
     refused.goes_on();
-    // It reads the request only after a stall of its disk.
+    // A second pause, as from a stalled disk, delays the request further.
     refused.steps.paused[refused.still] = 800;
     refused.reads_it_late();
 }
@@ -147,7 +149,8 @@ fn a_refused_pay_is_not_made_by_a_pod_that_stood_still_from_its_start() {
     refused.reads_it_late();
 }
 
-/// A pod that is cut off keeps a removal that the order's owner has refused. Then the item is added.
+/// A request to remove an item waits at a cut-off pod, while the order's owner refuses its retry. Then the
+/// item is added, and the waiting request must not remove it.
 #[test]
 fn a_refused_removal_is_not_taken_by_another_replica() {
     let mut steps = Steps::new(Replication::Paxos, Replication::Quorum);
@@ -156,7 +159,8 @@ fn a_refused_removal_is_not_taken_by_another_replica() {
     let owner = steps.payment_leader();
     let (alone, other) = ((owner + 1) % PODS, (owner + 2) % PODS);
     steps.cut_off = Some(alone);
-    // The owner's answer would end the request before this pod tries its own replica again.
+    // Drop the cut-off pod's calls. Otherwise the owner's answer would end the request before the pod retries
+    // it on its own replica.
     steps.loses = Box::new(move |from, to, message| {
         from == alone && to != alone && matches!(message, Message::Call(_) | Message::Relay { .. })
     });

@@ -1,4 +1,5 @@
-//! A fourth pod leaves while one kind of message is lost. Driven by hand, since a seed seldom loses just those for so long.
+//! Tests in which a fourth pod leaves while one kind of message is lost. A random run rarely loses just those
+//! messages for so long.
 
 use crate::adapter::{Message, Outcome};
 use crate::scenario::{Commit, LONG_LOG, Replication, Scenario};
@@ -8,9 +9,9 @@ use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, Op, UserId};
 
 const LEAVES: usize = 3;
-/// Enough for each shard to have some.
+/// Enough users that each shard has some.
 const USERS: usize = 16;
-/// Moves that lose nothing end long before.
+/// Ample time for all shards to move, if no message is lost.
 const MOVES_MS: u64 = 10_000;
 
 fn steady() -> Scenario {
@@ -36,7 +37,8 @@ fn may_stop(steps: &mut Steps) -> bool {
     })
 }
 
-/// The pod stops as soon as it may. Messages arrive again only if it waits for them.
+/// Disconnects the leaving pod as soon as it says that it may stop. The loss of messages ends at that moment,
+/// or after [`MOVES_MS`] if the pod is still waiting.
 fn stop(steps: &mut Steps) {
     let is_early = may_stop(steps);
     steps.loses = Box::new(steps::nothing);
@@ -88,13 +90,14 @@ fn a_pod_stays_until_others_know_its_blocking_decisions() {
     steps.link(LEAVES, true);
     stop(&mut steps);
     for user in users {
-        // This waits while the user is locked.
+        // This request would hang if an unresolved checkout still locked the user.
         steps.done(0, Op::AddFunds { user: user.clone(), amount: Money::whole(1) });
         assert_eq!(steps.credit(0, &user), Money::whole(10));
     }
 }
 
-/// No checkpoint becomes due by itself here. A pod that starts deletes the shards that the plan in its tables does not give it.
+/// A starting pod deletes the shards that its checkpointed plan does not assign to it. So receiving a shard
+/// must checkpoint the plan. The long log rules out any other checkpoint.
 #[test]
 fn a_pod_that_restarts_keeps_the_shards_that_came_to_it() {
     let mut steps = four_pods(Scenario { log_bytes_max: LONG_LOG, ..steady() });
@@ -124,7 +127,8 @@ fn members(steps: &Steps, module: &str) -> Vec<(u16, Vec<u8>)> {
     members
 }
 
-/// The module keeps its members while messages are lost, and the pod leaves afterwards.
+/// Scales down, and asserts that the module's shards gain no member while messages are lost. Then lets the
+/// pod leave.
 fn assert_nobody_joins(mut steps: Steps, module: &str) {
     let before = members(&steps, module);
     steps.done(0, Op::Scale(3.into()));
@@ -136,7 +140,7 @@ fn assert_nobody_joins(mut steps: Steps, module: &str) {
 #[test]
 fn a_replica_is_no_member_until_it_has_its_copy() {
     let mut steps = four_pods(steady());
-    // The logs are cut, so that new replicas need copies.
+    // Write until the logs are truncated, so that new replicas need snapshots.
     for _ in 0..2_000 {
         steps.ask(0, Op::CreateItem(Money::whole(1)));
         steps.step();

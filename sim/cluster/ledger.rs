@@ -1,5 +1,6 @@
-//! What is checked of the ledger. While the faults last, one reader follows the feed, another audits again and again, and a third
-//! takes backups. In the end the feed has to agree with every account and with what clients were told, and a last audit has to pass.
+//! Checks the ledger. While the faults last, one reader follows the feed, another audits repeatedly, and a
+//! third takes backups. In the end the feed must agree with every account and with the clients' answers, and
+//! a last audit must pass.
 
 use crate::backup::{self, Bucket};
 use crate::expected::Books;
@@ -24,20 +25,21 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-/// How often it is looked whether the cluster has a ledger yet.
+/// How often the simulator checks whether the cluster has a ledger yet.
 const LOOK_US: u64 = 200_000;
-/// Once nothing is broken, readers end within that long.
+/// After the faults, the ledger's readers must finish within this time.
 const READ_WITHIN_US: u64 = 40_000_000;
-/// A pod ages a peer's reading for up to ten seconds, by a clock that may run twice too fast.
+/// How far an entry's time may be ahead of the true time. A pod extrapolates a peer's clock reading for up to
+/// ten seconds, with its own clock, which may run at twice the true rate.
 const AHEAD_MS_MAX: u64 = 10_000;
-/// Each seed restores its backup to so many times.
+/// The number of restores that each seed checks.
 const RESTORES: u64 = 5;
 
-/// What the readers have seen.
+/// The state that the ledger's readers share, and their results for the final checks.
 #[derive(Default)]
 pub struct Seen {
     is_stopping: Cell<bool>,
-    /// Of each part of the feed.
+    /// The current cursor in each part of the feed.
     cursors: RefCell<BTreeMap<u16, String>>,
     events: RefCell<Vec<(Shard, Entry)>>,
     cuts: RefCell<Vec<Cut>>,
@@ -45,7 +47,7 @@ pub struct Seen {
     trimmed_bytes: Cell<u64>,
 }
 
-/// A patient port that keeps the cuts that it closes.
+/// The audit's connection to the cluster. It records each ledger cut that the audit takes, for a later check.
 struct Auditor(Port, Rc<Seen>);
 
 impl Cluster for Auditor {
@@ -70,7 +72,7 @@ impl Auditor {
     }
 }
 
-/// Reads the next page of a part of the feed. Whether it has more.
+/// Reads the next page of one part of the feed. Returns whether more pages follow.
 async fn follow(port: &Port, seen: &Seen, part: Part, limit: u16) -> Result<bool, String> {
     let start = seen.cursors.borrow().get(&part.i).cloned().map_or(Start::Beginning, Start::Cursor);
     let page = feed::page(port, &start, Some(part), limit)
@@ -140,7 +142,7 @@ impl World {
         if !self.has_ledger() {
             return Ok(());
         }
-        // One read of a ledger may be larger than the little that some tests let a link queue.
+        // Lift the limit on link queues, which some tests set below the size of one ledger read.
         self.net.backlog_bytes_max = None;
         let (auditor, parts) = (Auditor(self.port(true), Rc::clone(&self.seen)), self.parts());
         self.spawn(async move {
@@ -194,7 +196,8 @@ impl World {
     }
 }
 
-/// Each account is as its last event says, unless a later batch has replaced it. Its statement has the same entries.
+/// Checks that each account matches its last event, unless a later batch has replaced the account. Also
+/// checks that its statement lists the same entries as the feed.
 async fn check_accounts(port: &Port, seen: &Seen) -> Result<(), String> {
     let events = seen.events.borrow().clone();
     for module in [Module::Stock, Module::Payment] {
@@ -249,7 +252,7 @@ fn check_account<'a>(
     }
 }
 
-/// No entry has joined a cut after it was closed.
+/// Checks that no shard added an entry stamped at or before a cut's time after that cut was closed.
 async fn check_cuts(port: &Port, seen: &Seen) -> Result<(), String> {
     let cuts = seen.cuts.borrow().clone();
     for (time, (shard, closed)) in cuts.iter().flat_map(|cut| cut.shards.iter().map(|it| (cut.time, it))) {
@@ -264,7 +267,8 @@ async fn check_cuts(port: &Port, seen: &Seen) -> Result<(), String> {
     Ok(())
 }
 
-/// No sale is stamped before its checkout, and no entry far after the true time `now`, if most clocks show that.
+/// Checks that no sale is stamped before its checkout, and no entry far after the true time `now`. `now` is
+/// `None` if most clocks are wrong.
 fn check_times(events: &[(Shard, Entry)], now: Option<LedgerTime>) -> Result<(), String> {
     let decision = |(_, entry): &(Shard, Entry)| Some((entry.posting()?.change.decision()?.txn, entry.time));
     let decided: BTreeMap<_, _> = events.iter().filter_map(decision).collect();

@@ -1,4 +1,5 @@
-//! The longest carts that there are, bought and given back while the pod that decides dies.
+//! A cart of the maximum length is checked out and cancelled repeatedly. Payment's leader dies during each
+//! checkout.
 
 use crate::adapter::Outcome;
 use crate::scenario::Replication;
@@ -8,7 +9,7 @@ use kassa_contract::request::{Answer, Op};
 use kassa_shop::order::ITEMS_MAX;
 
 const STOCK: u64 = 100;
-/// The leader dies so long after a checkout was asked for, in milliseconds.
+/// The delays from a checkout's request to the leader's death, in milliseconds.
 const DIES_AFTER: [u64; 6] = [0, 2, 4, 7, 12, 40];
 
 fn a_cart_of_two_thousand_lines_is_bought_as_a_whole(payment: Replication, stock: Replication) {
@@ -33,7 +34,7 @@ fn a_cart_of_two_thousand_lines_is_bought_as_a_whole(payment: Replication, stock
         assert!(matches!(outcome, Outcome::Done(_)), "the leader died after {ms} ms: {outcome:?}");
         steps.done(leader, Op::CancelPayment { user: user.clone(), order: order.clone() });
     }
-    // What reservations of dead leaders held is back.
+    // Wait until the reservations of the dead leaders are released.
     steps.run(10_000);
     assert_eq!(steps.credit(0, &user), Money::whole(1_000_000));
     for item in 0..lines {

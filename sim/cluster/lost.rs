@@ -1,8 +1,8 @@
-//! Lost disks: a pod comes back empty, waits, and is refilled from the others once an operator says so, or once it
-//! has waited for long enough.
+//! Lost disks. A pod restarts with an empty disk, and waits. The other pods refill it when an operator says
+//! so, or after a time-out.
 //!
-//! What the binary's fabric and `kassa replace` do around the node is played here: who introduces itself under
-//! which disk, whom an empty pod believes, and who is asked to replace it.
+//! This module stands in for the fabric and for `kassa replace`: it checks disk ids when pods connect, lets
+//! an empty pod poll its peers, and sends the operator's request.
 
 use crate::adapter::{ClientId, Input, Replace, Request, Waiting, first_disks};
 use crate::pod::State;
@@ -11,13 +11,13 @@ use kassa_protocols::ids::{DiskId, OpId, PodId};
 use kassa_protocols::time::Span;
 use rand::RngExt;
 
-/// How soon an operator types it after the empty pod has started, at the most.
+/// The longest time from an empty pod's start until the operator runs `kassa replace`.
 const NOTICED_US: u64 = 2_000_000;
-/// And again, if it was not done.
+/// The operator repeats the command at this interval until the disk is replaced.
 const AGAIN_US: u64 = 700_000;
-/// What the operator's command waits for an answer.
+/// How long the operator's command waits for an answer.
 const PATIENCE: Span = Span::from_millis(5_000);
-/// How often an empty pod asks the others who it is.
+/// How often an empty pod asks its peers whether the cluster has accepted its new disk.
 const ASKS_EVERY_US: u64 = 50_000;
 /// The operator's requests are numbered from here on: no client's number is as high.
 pub const OPERATOR: u64 = 1 << 60;
@@ -25,10 +25,10 @@ pub const OPERATOR: u64 = 1 << 60;
 const NEW_DISKS: u128 = 1_000;
 
 impl World {
-    /// A pod's disk is gone with its process. It starts again, empty, a while later.
+    /// Kills a pod and erases its disk. The pod restarts after `down_us`.
     pub fn lose_disk(&mut self, pod: usize, down_us: u64) {
         let lost = (0..self.pods.len()).filter(|&other| other != pod && !self.is_whole(other)).count();
-        // A majority of each shard has to be left that remembers.
+        // Skip the fault unless a majority of each shard's replicas would keep its data.
         let too_many = lost > 0 && 2 * (lost + 1) >= self.scenario.replicas();
         if too_many || self.pods[pod].state == State::Dead || self.pods[pod].is_lost() {
             return;
@@ -41,7 +41,8 @@ impl World {
         self.pods[pod].lose_disk(disk);
     }
 
-    /// Whether the cluster knows the pod's disk as whole, as far as any pod does.
+    /// Whether the pod needs no refill: it is outside the cluster, has its original disk intact, or has a new
+    /// disk that some pod reports as refilled.
     pub fn is_whole(&self, pod: usize) -> bool {
         let it = &self.pods[pod];
         if it.is_out {
@@ -57,7 +58,8 @@ impl World {
             })
     }
 
-    /// An empty pod has started: it asks around, and somebody will notice.
+    /// Schedules the events for a pod that started empty: its first poll of the peers, and the operator's
+    /// command.
     pub fn waits(&mut self, pod: usize) {
         let life = self.pods[pod].life;
         self.at(self.now_us, Event::AsksWho { pod, life, waited_us: 0 });
@@ -87,8 +89,8 @@ impl World {
         self.at(self.now_us + AGAIN_US, Event::Operator { pod, life });
     }
 
-    /// An empty pod asks the others who it is; one that knows its disk tells it which were replaced. The others
-    /// take note of how long it has waited: where no operator is quick enough, they refill it unasked.
+    /// An empty pod polls its peers. If one has accepted its new disk, the pod joins. Otherwise the peers
+    /// learn how long it has waited, so that they can replace the disk without an operator.
     pub fn asks_who(&mut self, pod: usize, life: u32, waited_us: u64) {
         let it = &self.pods[pod];
         if it.state != State::Waiting || it.life != life {

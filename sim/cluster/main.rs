@@ -1,16 +1,28 @@
-//! The simulator: the node's own code under virtual time, network and disk, from one seed.
+//! The simulator runs a whole cluster in one thread, injects faults, and checks that kassa keeps its
+//! promises.
 //!
-//! `cargo test --test sim` runs a few seeds, `SEEDS=2000` that many, `SEED=n` one of them again, exactly
-//! as it was, and `TALK=1` has it say what happens. `BREAK=name` breaks the
-//! code in one known way and the run passes if some seed notices; `README.md` has the list.
+//! The nodes are the product's own code. Time, the network, the disks and the clients are simulated, and
+//! every random choice comes from one seed, so a failure replays exactly. In a run, clients first shop while
+//! faults happen. Then the faults end, and all open work must finish. Last, the clients read everything back,
+//! and [`kassa_histories`] checks all answers that they got.
+//!
+//! `cargo test --test sim` runs a few seeds. `SEEDS=2000` runs that many, `SEED=n` replays one, and `TALK=1`
+//! prints its events. `BREAK=name` turns on a deliberate bug, and the test passes if some seed finds it.
+//! `README.md` lists these bugs.
 //!
 //! # Layout
-//! A [`scenario`] is drawn from the seed, but for what a [`setting`] fixes. The [`world`] is the queue of events in which [`pod`]s (a node,
-//! a [`disk`], a clock), the [`net`], the [`clients`], and the [`faults`] (with [`lost`] disks and an [`upgrade`]) take turns. [`run`] leads it from
-//! the first start through the faults to the rest after them. What clients ask, and the books that judge
-//! what they were told, are those of [`kassa_histories`]; [`replicas`] are compared on the way.
-//! [`readers`] check the [`ledger`], whose times come from [`wall`] clocks, and take a [`backup`] that has to restore what is [`expected`].
-//! [`adapter`] is the only part that makes a node. [`steps`] drives pods by hand instead, also as [`scripted`].
+//! - [`run`] takes one seed through the three phases, and is the place to start reading. [`seeds`] runs many.
+//! - A [`scenario`] has the parameters that a seed draws. A [`setting`] can fix some of them.
+//! - The [`world`] is the event queue. It drives the [`pod`]s, the [`net`] and the [`clients`].
+//! - A pod has a node that [`adapter`] builds, a [`disk`], and a [`wall`] clock.
+//! - [`faults`] schedules the failures. An operator replaces [`lost`] disks, changes [`sizes`], and runs an
+//!   [`upgrade`].
+//! - [`replicas`] compares the copies of each shard during the run.
+//! - [`readers`] check the [`ledger`], and take a [`backup`] that must restore the [`expected`] state.
+//! - [`steps`] runs pods in lockstep under a test's control, without randomness. [`scripted`] uses it for
+//!   golden scripts.
+//!
+//! Most other modules each test one situation that random runs rarely reach.
 
 #![allow(clippy::wildcard_enum_match_arm, reason = "tests look for a few of many messages and answers")]
 

@@ -1,16 +1,17 @@
-//! The links between pods: one for each ordered pair, FIFO and at most once within a link's life.
+//! The links between pods. Each direction has its own link, which delivers frames in order and at most once.
 //!
-//! A cut holds frames back, as TCP does; a reset loses those that have not arrived. The sender learns
-//! of a reset by `Link { up: false }`, and of the new link by `Link { up: true }`. Whoever calls schedules
-//! the events: a [`Ticket`] names the state of the link that an event was made for, and is void once
-//! that has changed.
+//! A cut delays frames, as TCP does. A reset loses the frames in flight. The sender learns of a reset by
+//! `Link { up: false }`, and of the new link by `Link { up: true }`.
+//!
+//! The caller schedules each frame's arrival, with a [`Ticket`]. Any later change of the link's state
+//! invalidates the ticket, and so cancels that arrival.
 
 use crate::adapter::Message;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use std::collections::VecDeque;
 
-/// Frames in flight on one link; the fabric drops a link whose queue is full, and so does this.
+/// The most frames in flight on one link. A link with a full queue is reset, as in the real fabric.
 const QUEUE_FRAMES_MAX: usize = 4_096;
 
 /// One direction between two pods, by number.
@@ -34,7 +35,7 @@ struct Link {
     up: bool,
     cut: bool,
     queue: VecDeque<(usize, Vec<Message>)>,
-    /// What is queued, if it is counted.
+    /// The encoded size of the queued frames. It is counted only if `backlog_bytes_max` is set.
     bytes: usize,
     /// When the last frame in the queue arrives; a later one never arrives before it.
     last_due_us: u64,
@@ -48,14 +49,14 @@ pub struct Net {
     pub backlog_bytes_max: Option<usize>,
 }
 
-/// What became of a frame handed to a link.
+/// The result of sending a frame.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Sent {
-    /// Arrives at that time, if the ticket still holds.
+    /// The frame arrives at this time, unless the link is cut or reset first.
     Due(u64, Ticket),
-    /// Waits for the cut to end.
+    /// The link is cut, and the frame stays queued until the cut ends.
     Held,
-    /// The link is down: lost.
+    /// The link is down, and the frame is dropped.
     Lost,
     /// The queue is full: the link has to be reset.
     Full,
@@ -102,7 +103,7 @@ impl Net {
         Sent::Due(link.next_due(now_us, rng), Ticket(link.ticket))
     }
 
-    /// The frame that arrives now, unless the link has changed since.
+    /// Takes the link's next frame. `None` if the link's state has changed since `ticket` was issued.
     pub fn arrive(&mut self, pair: Pair, ticket: Ticket) -> Option<Vec<Message>> {
         let link = self.link(pair);
         if ticket.0 != link.ticket {
@@ -113,7 +114,7 @@ impl Net {
         Some(frame)
     }
 
-    /// Loses what has not arrived; says whether the link was up.
+    /// Takes the link down, and drops its queued frames. Returns whether the link was up.
     pub fn reset(&mut self, pair: Pair) -> bool {
         let link = self.link(pair);
         link.queue.clear();
@@ -122,7 +123,8 @@ impl Net {
         std::mem::replace(&mut link.up, false)
     }
 
-    /// A new link. The handshake needs both directions; says whether it came about.
+    /// Brings the link up. Returns `false` if it was up already, or if a cut in either direction blocks the
+    /// handshake.
     pub fn connect(&mut self, pair: Pair) -> bool {
         let back = Pair { from: pair.to, to: pair.from };
         let cut = self.link(back).cut || self.link(pair).cut;
@@ -136,7 +138,7 @@ impl Net {
         true
     }
 
-    /// Whether a handshake between two pods would come about.
+    /// Whether neither direction between the two pods is cut.
     pub fn is_open(&self, one: usize, other: usize) -> bool {
         let cut = |from: usize, to: usize| self.links[from * self.pods + to].cut;
         !cut(one, other) && !cut(other, one)
@@ -152,7 +154,7 @@ impl Net {
         link.ticket += 1;
     }
 
-    /// Ends a cut; the times at which the frames that were held arrive.
+    /// Ends a cut. Returns the arrival times of the queued frames, and the ticket for those arrivals.
     pub fn heal(&mut self, now_us: u64, rng: &mut ChaCha8Rng, pair: Pair) -> (Vec<u64>, Ticket) {
         let link = self.link(pair);
         if !std::mem::replace(&mut link.cut, false) {

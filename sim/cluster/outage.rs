@@ -10,19 +10,20 @@ use kassa_protocols::time::Span;
 use std::collections::BTreeMap;
 
 const OUTAGE_MINUTES: u64 = 40;
-/// Each collection reaches its size within this time. Later it may have twice as many elements, and a few more.
+/// Each collection in a pod's backlog reaches its usual size within this time. Later it may have at most
+/// twice that size, plus `ELEMENTS_SPARE`.
 const SETTLED_MINUTES: u64 = 10;
 const ELEMENTS_SPARE: usize = 50;
-/// A client comes so often, and waits for half a minute.
+/// The time between two new clients. Each waits up to half a minute for its answers.
 const CLIENT_EVERY_MS: u64 = 2_000;
-/// Fewer and longer rounds than usual.
+/// Rounds are longer than usual, which makes the outage cheaper to simulate.
 const ROUND: Span = Span::from_millis(40);
 const MESSAGE_BYTES_MAX: usize = 16 << 10;
 
 const ORDERS: u64 = 1_000_000;
 const ITEMS: u64 = 40;
 const USERS: u64 = 40;
-/// Of each item and each user. A unit costs 1.
+/// The initial stock of each item, and the initial credit of each user. A unit costs 1.
 const PLENTY: u32 = 1_000_000;
 
 struct Shop {
@@ -59,7 +60,7 @@ impl Shop {
         self.steps.ask(pod, other);
     }
 
-    /// Kills pods while many charges are confirmed at no stock shard.
+    /// Kills the `dead` pods while many checkouts are charged but not yet confirmed to stock.
     fn kill_amid_sales(&mut self, dead: &[usize]) {
         self.steps.loses = Box::new(|_, _, message| matches!(message, Message::Resolve { .. }));
         for pod in (0..5).cycle().take(30) {
@@ -113,7 +114,8 @@ fn an_outage_leaves_no_backlog(scenario: Scenario, dead: &[usize]) {
         std::env::var("OUTAGE_MINUTES").map_or(OUTAGE_MINUTES, |text| text.parse().expect("a number"));
     let (mut sold, mut failed, mut settled) = (0, 0, BTreeMap::new());
     for minute in 1..=minutes {
-        // Measuring takes longer than the rounds do.
+        // Measure message sizes only in every tenth minute, because that costs more than the rounds
+        // themselves.
         shop.steps.largest_message = (minute % 10 == 0).then_some(0);
         let (more_sold, more_failed) = shop.sell(&alive);
         (sold, failed) = (sold + more_sold, failed + more_failed);

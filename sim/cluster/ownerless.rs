@@ -1,4 +1,5 @@
-//! What a replica says of an order whose owner it cannot reach: nothing if the order may be paid, and else that its answer is stale.
+//! Tests of a replica that cannot reach an order's owner, the leader of its payment shard. If a charge may be
+//! under way, the replica answers "unavailable". Otherwise it answers, and marks the answer as stale.
 
 use crate::adapter::{Message, Outcome};
 use crate::scenario::{Commit, Replication, Scenario};
@@ -9,7 +10,7 @@ use kassa_protocols::paxos;
 struct Shop {
     steps: Steps,
     item: ItemId,
-    /// Each has two units of the item, and all replicas know it.
+    /// Two orders with two units of the item each. All replicas have both orders.
     orders: [OrderId; 2],
     owner: usize,
     survivor: usize,
@@ -45,7 +46,8 @@ impl Shop {
         Op::RemoveItem { order: self.orders[order].clone(), item: self.item.clone(), units: 1 }
     }
 
-    /// Whether the survivor shows the order as paid, with how many units, and whether that is marked as stale.
+    /// Sends `op` to the surviving pod. Returns whether the order is paid, its units, and whether the answer
+    /// is stale.
     fn shown(&mut self, op: Op) -> Result<(bool, u64, bool), Outcome> {
         let client = self.steps.ask(self.survivor, op);
         match self.steps.outcome(client) {
@@ -61,7 +63,7 @@ impl Shop {
 fn a_replica_that_has_accepted_a_charge_says_nothing_of_the_order() {
     for commit in [Commit::Reserve, Commit::Blocking] {
         let mut shop = Shop::new(commit);
-        // Followers are to hear as late as can be that the charge is chosen.
+        // Drop heartbeats, so that followers learn as late as possible that the charge is chosen.
         shop.steps.loses = Box::new(|_, _, message| {
             matches!(message, Message::Paxos { message: paxos::Message::Heartbeat { .. }, .. })
         });
@@ -94,7 +96,7 @@ fn an_answer_without_the_owner_is_stale() {
 
 #[test]
 fn an_owner_that_is_cut_off_marks_its_answers_as_stale() {
-    // It loses its links before it takes the edit, or while the edit is on its way to the others.
+    // The owner loses its links before it takes the edit, or while it replicates the edit.
     for rounds_before in [0, 1] {
         let mut shop = Shop::new(Commit::Reserve);
         let (owner, removal) = (shop.owner, shop.remove(0));
@@ -110,7 +112,7 @@ fn an_owner_that_is_cut_off_marks_its_answers_as_stale() {
     }
 }
 
-/// "Unavailable" promises that nothing has changed.
+/// The outcome must not be "unavailable", which would promise that nothing has changed.
 #[test]
 fn an_edit_that_was_taken_and_not_answered_has_an_unknown_outcome() {
     let mut shop = Shop::new(Commit::Reserve);

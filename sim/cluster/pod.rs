@@ -1,8 +1,8 @@
-//! One pod: the node, its disk, its inbox and its clock, and the runtime's event loop in miniature.
+//! One simulated pod: a node with its disk, inbox and clock, and a small version of the runtime's event loop.
 //!
-//! A round is three moments: the inbox is drained and the node stepped; a little later the early
-//! frames leave; once the commit is durable the late frames and the replies do. A pod can be stopped
-//! at each of them. What the loop may overlap or delay in the binary can only lie between these.
+//! A round has three stages. First the node handles its inbox. A little later the replies and the *early*
+//! frames leave, which need not wait for the disk. Once the round's commit is written, the *late* frames
+//! leave. A pod can be paused or killed at each stage.
 
 use crate::adapter::{self, ClientId, Commit, Held, Input, Message, Node, Outcome, Replace, Status};
 use crate::disk::Disk;
@@ -22,14 +22,14 @@ use std::collections::{BTreeMap, VecDeque};
 /// The CPU time of a round, and of each input in it, in microseconds.
 const ROUND_US: u64 = 20;
 const INPUT_US: u64 = 5;
-/// Tables that are written in the background take up to so many rounds.
+/// A background write to the tables finishes within this many rounds.
 const TABLES_ROUNDS: u64 = 32;
 /// How often the loop reads the wall clock.
 const WALL_US: u64 = 100_000;
-/// Inputs waiting at a pod; past it the pod is as good as dead and something is badly wrong.
+/// The most inputs that may wait at a pod. More mean that the pod is stuck, and fail the run.
 const INBOX_MAX: usize = 100_000;
 
-/// A pod's monotonic clock: its own start and its own rate.
+/// A pod's monotonic clock, with a random origin and rate. A `per_mille` of 1,000 is the true rate.
 #[derive(Clone, Copy, Debug)]
 pub struct Clock {
     started_us: u64,
@@ -48,7 +48,7 @@ impl Clock {
         Time(self.shows_us + (now_us - self.started_us) * self.per_mille / 1_000)
     }
 
-    /// When this clock shows `time` at the earliest; the past is now.
+    /// The virtual time at which this clock reaches `time`, or `now_us` if it already has.
     fn when(&self, time: Time, now_us: u64) -> u64 {
         let Some(ahead) = time.0.checked_sub(self.shows_us) else { return now_us };
         let at = ahead.saturating_mul(1_000).div_ceil(self.per_mille);
@@ -60,20 +60,20 @@ impl Clock {
 pub enum State {
     Up,
     Down,
-    /// Its disk was found broken: it is never replaced.
+    /// The pod found its disk corrupt, and never starts again.
     Dead,
-    /// Its disk was lost: it runs no node, and waits for an operator's word.
+    /// The pod has an empty disk, and runs no node until the cluster accepts that disk.
     Waiting,
 }
 
-/// Where around the persist of a round a pod is to be killed.
+/// When a pod crashes, relative to the write of a round's commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CrashPoint {
-    /// The early frames have left, nothing is written.
+    /// Nothing is written yet. Only the frames and replies that do not wait for the disk have left.
     Before,
-    /// Some of it is written, some not.
+    /// A random prefix of the commit is written.
     Amid,
-    /// All is durable, no late frame and no reply has left.
+    /// The commit is written, but the frames that waited for it have not left.
     After,
 }
 
@@ -95,47 +95,48 @@ pub struct Pod {
     pub state: State,
     pub disk: Disk,
     pub disk_id: DiskId,
-    /// The highest level of the build that it runs, and the level that its disk is marked with.
+    /// The highest cluster level that the pod's binary supports. `mark` is the level recorded on its disk.
     pub build: Level,
     pub mark: Level,
-    /// What was replaced when its disk took the place of a lost one: part of its identity.
+    /// The disk replacements that were known when this disk joined the cluster. Empty for a founding disk.
     pub joined: BTreeMap<PodId, Replacement>,
     lost: bool,
-    /// It is not part of the cluster: it has not come yet, or has left.
+    /// Whether the pod is outside the cluster, because it has not joined yet or has left.
     pub is_out: bool,
-    /// What its disk held when it was copied; and whether that has been put back.
+    /// An earlier copy of the disk. `restored` is set when that copy has replaced the disk.
     pub backup: Option<Disk>,
     pub restored: bool,
     pub clock: Clock,
     pub wall: WallClock,
     wall_due_us: u64,
-    /// Counts starts, so that events of an earlier life are void.
+    /// The number of starts. Events carry this number, so that those from before a restart are ignored.
     pub life: u32,
     pub paused_until_us: u64,
     pub crash_at: Option<CrashPoint>,
     pub fail_persist: bool,
-    /// It was told to stop, and takes no new clients any more.
+    /// Whether the pod is shutting down, and refuses new clients.
     pub is_closed: bool,
-    /// A slow disk takes that many times as long.
+    /// The factor by which disk writes are slowed. Normally 1.
     pub slow: u64,
-    /// When the loop is next due to look at the clock, if it is waiting.
+    /// When the next round begins, if the pod is between rounds.
     pub wake_at_us: Option<u64>,
-    /// When the next moment of its round is.
+    /// When the next stage of the current round is due.
     pub stage_at_us: Option<u64>,
     /// Rounds since the first start.
     pub rounds: u64,
-    /// Counted only if a test sets it: the clock costs a quarter of a seed's time.
+    /// The real CPU time spent in rounds. It is measured only if a test sets `Some`, because measuring costs
+    /// a quarter of a seed's time.
     pub cpu: Option<std::time::Duration>,
     node: Option<Node>,
     inbox: VecDeque<Input>,
-    /// Frames to oneself: the first inputs of the next round, in the order in which they were sent.
+    /// Frames that the pod sent to itself. The next round handles them first, in order.
     own: VecDeque<Input>,
     round: Option<Round>,
-    /// They are carried out before the next round, on the disk as it is by then.
+    /// Disk reads that the node has requested. They run at the start of the next round.
     reads: Vec<DiskRead>,
 }
 
-/// What a stage of a round leaves for the world to do.
+/// The output of one stage of a round, which the world carries out.
 #[derive(Default)]
 pub struct Leaves {
     pub frames: Vec<(PodId, Vec<Message>)>,
@@ -181,7 +182,8 @@ impl Pod {
         }
     }
 
-    /// Starts the process on what its disk holds, or finds that it must not: others know that it is not whole.
+    /// Starts the process from its disk. No node runs if the disk is corrupt or empty, or if the timelines of
+    /// the `others` show that it is an old copy.
     pub fn start(
         &mut self,
         now_us: u64,
@@ -202,7 +204,7 @@ impl Pod {
             return;
         }
         let (joined, now) = (self.joined.clone(), self.clock.read(now_us));
-        // The pod knows the proxy's time-out as its own clock measures it.
+        // Convert the proxy's time-out to this pod's clock, which may run fast or slow.
         let proxy_timeout_us = scenario.proxy_timeout_us * self.clock.per_mille / 1_000;
         let scenario = &Scenario { proxy_timeout_us, ..scenario.clone() };
         let mut node = adapter::recover(self.id, joined, scenario, &self.disk, now);
@@ -222,7 +224,7 @@ impl Pod {
         self.node = Some(node);
     }
 
-    /// Its disk is gone, and the next start finds a new one, empty.
+    /// Replaces the pod's disk with an empty one that has the id `new`.
     pub fn lose_disk(&mut self, new: DiskId) {
         self.disk = Disk::default();
         (self.backup, self.restored) = (None, false);
@@ -240,12 +242,12 @@ impl Pod {
         self.state == State::Dead
     }
 
-    /// It has learnt that its new disk is the one that the cluster knows: the next start joins.
+    /// Records that the cluster has accepted the pod's new disk, so that the next start runs a node.
     pub fn join(&mut self, replaced: BTreeMap<PodId, Replacement>) {
         (self.joined, self.lost, self.state) = (replaced, false, State::Down);
     }
 
-    /// What the node would have asked for to replace the disk of `pod`, if it runs.
+    /// Asks this pod's node how to replace the disk of `pod` with the `waiting` one. `None` if no node runs.
     pub fn replace(&self, pod: PodId, waiting: DiskId) -> Option<Result<Replace, NotReplaced>> {
         self.node.as_ref().map(|node| node.replace(pod, Some(waiting)))
     }
@@ -258,7 +260,7 @@ impl Pod {
         self.node.as_ref().map(|node| node.replaced_disks().clone()).unwrap_or_default()
     }
 
-    /// Kills the process, with what was under way on its disk; `power` also takes what was not synced.
+    /// Kills the process, and interrupts its disk writes. With `power`, unsynced log records may be lost too.
     pub fn crash(&mut self, power: bool, rng: &mut ChaCha8Rng) {
         self.state = State::Down;
         self.node = None;
@@ -306,13 +308,13 @@ impl Pod {
         self.node.as_ref().is_some_and(Node::has_handed_over)
     }
 
-    /// When the node wants to be called though nothing came in.
+    /// The virtual time of the node's next timer.
     pub fn next_wakeup_us(&self, now_us: u64) -> u64 {
         let node = self.node.as_ref().expect("only a running pod is asked");
         self.clock.when(node.next_wakeup(), now_us)
     }
 
-    /// Drains the inbox and steps the node; when the early frames leave.
+    /// Begins a round by passing all waiting inputs to the node. Returns when the round's next stage is due.
     pub fn begin_round(&mut self, now_us: u64) -> u64 {
         let node = self.node.as_mut().expect("only a running pod has rounds");
         self.wake_at_us = None;
@@ -329,7 +331,7 @@ impl Pod {
             busy_us += INPUT_US;
             node.step(now, input);
             for (pod, _) in node.take_replaced() {
-                // The fabric hands over nothing more of a disk that was replaced.
+                // Drop the queued frames from a pod whose disk was just replaced, as the real fabric does.
                 self.inbox.retain(|input| !matches!(input, Input::Frame { from, .. } if *from == pod));
             }
         }
@@ -360,7 +362,7 @@ impl Pod {
         now_us + busy_us
     }
 
-    /// Takes the round in progress to its next moment.
+    /// Advances the current round by one stage.
     pub fn next_stage(&mut self, now_us: u64, scenario: &Scenario, rng: &mut ChaCha8Rng) -> Leaves {
         let round = self.round.as_mut().expect("a stage belongs to a round");
         match round.stage {
@@ -392,7 +394,8 @@ impl Pod {
         }
     }
 
-    /// What it holds, if it runs and is between two rounds.
+    /// The position and digest of each of the pod's replicas. Empty if the pod is down or in the middle of a
+    /// round.
     pub fn held(&self) -> Vec<Held> {
         match &self.node {
             Some(node) if self.round.is_none() => node.held(),

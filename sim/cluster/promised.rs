@@ -1,4 +1,4 @@
-//! A pod has promised a ballot in which nobody leads, since who stood in it died.
+//! Tests in which a pod has promised a high ballot that has no leader, because its candidate died.
 
 use crate::adapter::{Input, Message};
 use crate::scenario::Replication;
@@ -11,7 +11,7 @@ use kassa_protocols::{eventual, paxos};
 
 const ROUND: u64 = 1_000;
 
-/// It said so only of the orders, and died too.
+/// A pod reports its higher promise only in a message about orders, not through Paxos, and then dies.
 #[test]
 fn the_owner_answers_for_its_orders_though_a_dead_pod_has_promised_more() {
     let mut steps = Steps::new(Replication::Paxos, Replication::Quorum);
@@ -27,11 +27,12 @@ fn the_owner_answers_for_its_orders_though_a_dead_pod_has_promised_more() {
     let asked = steps.now;
     let answer = steps.done(leader, Op::FindOrder(order));
     assert!(matches!(answer, Answer::Order(_)), "{answer:?}");
-    // nginx asks nobody for longer.
+    // The answer must come before nginx's time-out of 2 s.
     assert!(steps.now.since(asked) < Span::from_millis(2_000), "after {:?}", steps.now.since(asked));
 }
 
-/// It is to become a member, and does not reject what it does not heed.
+/// A joining pod ignores lower ballots without rejecting them. The leader must learn of the higher promise
+/// from the pod's `CatchUp`.
 #[test]
 fn a_leader_stands_above_what_a_pod_that_comes_has_promised() {
     let mut steps = Steps::new(Replication::Paxos, Replication::Quorum);

@@ -1,4 +1,5 @@
-//! Idle shards go quiet, and wake in time: for a request, and when their leader dies or hangs.
+//! An idle shard goes *quiet*: it stops its heartbeats. These tests check that it wakes in time for a
+//! request, and when its leader dies or hangs.
 
 use crate::adapter::{ClientId, Input, Outcome, Request};
 use crate::net::Pair;
@@ -19,14 +20,15 @@ use rand_chacha::ChaCha8Rng;
 const BUYER: u64 = 1 << 59;
 const SHARDS: u16 = 12;
 const USERS: u64 = 40;
-/// By then leaders have gone to where they belong, and have nothing to do.
+/// Within this time, all leaders have moved to their preferred pods and are idle.
 const SETTLED_US: u64 = 9_000_000;
 const SECOND_US: u64 = 1_000_000;
-/// The beat on which a leader renews the quiet.
+/// How often the leader of a quiet shard repeats its `Quiet` message.
 const RENEW_US: u64 = 5 * SECOND_US;
-/// Less than an election time-out: a broken link tells of a process that has died.
+/// The time allowed to replace a dead leader. It is below the election time-out, because broken links reveal
+/// the death at once.
 const DEAD_US: u64 = 100_000;
-/// An election time-out, and an election with its syncs.
+/// The time allowed to replace a hung leader: an election time-out, plus an election with its syncs.
 const HUNG_US: u64 = 350_000;
 
 /// A cluster that has users, and has been idle for some seconds.
@@ -54,7 +56,8 @@ fn run(world: &mut World, for_us: u64) {
     until(world, world.now_us + for_us, |_| false).expect("nothing spins");
 }
 
-/// Asks a pod for all of it at once. Gives how long the last answer took, on the slowest clock of the cluster.
+/// Sends all `ops` to `pod` at once. Returns the microseconds until the last answer, on the cluster's slowest
+/// clock.
 fn ask(world: &mut World, pod: usize, ops: Vec<Op>) -> u64 {
     let (began_us, count) = (world.now_us, ops.len());
     for (number, op) in (0..).zip(ops) {
@@ -73,12 +76,12 @@ fn ask(world: &mut World, pod: usize, ops: Vec<Op>) -> u64 {
     passed.min().expect("there are pods")
 }
 
-/// Writes to all payment shards.
+/// One `AddFunds` for each user, which together write to all payment shards.
 fn top_ups() -> Vec<Op> {
     (0..USERS).map(|user| Op::AddFunds { user: user.to_string().into(), amount: Money::whole(1) }).collect()
 }
 
-/// Frames of each pod in each second, and the kinds of their messages.
+/// Runs for 10 s. Returns the frames sent per pod and second, and the kinds of their messages.
 fn traffic(world: &mut World) -> (u64, Vec<String>) {
     world.traffic = Some(Traffic::default());
     run(world, 10 * SECOND_US);
@@ -101,7 +104,8 @@ fn idle_shards_have_no_heartbeats_before_and_after_work() {
     }
 }
 
-/// Each pod in turn meets that end, in a cluster that rests. At once the next pod is asked for all shards.
+/// For each pod, lets `end` kill or hang that pod in an idle cluster. Writes to all payment shards through
+/// the next pod must then finish within `limit_us`.
 fn assert_replaced_within(limit_us: u64, end: impl Fn(&mut World, usize)) {
     for pods in [3, 7] {
         for gone in 0..pods {
@@ -123,7 +127,8 @@ fn the_hung_leader_of_a_quiet_shard_costs_one_time_out() {
     assert_replaced_within(HUNG_US, |world, pod| world.pods[pod].paused_until_us = 100 * SECOND_US);
 }
 
-/// One request wakes no other shard, so the replicas rest on until the pod that was asked tells them.
+/// A single request goes to a pod without a replica of its shard. The followers stay quiet until that pod
+/// alerts them.
 #[test]
 fn a_pod_without_a_replica_has_a_hung_leader_replaced() {
     for user in 0..4 {
@@ -148,7 +153,8 @@ fn a_hung_leader_is_replaced_though_nobody_asks() {
     assert!(shards.iter().all(|shard| matches!(shard.leader, Some(1 | 2))), "{shards:?}");
 }
 
-/// A follower wakes because its own link to the other follower breaks. It must not take the leader's silence for its end.
+/// A follower wakes because its link to the other follower breaks. It must not mistake the quiet leader for a
+/// dead one.
 #[test]
 fn a_follower_that_wakes_keeps_its_leader() {
     let mut world = idle(3, 1, Level::HIGHEST);

@@ -1,4 +1,5 @@
-//! Runs the product's readers of the ledger on virtual time. They are futures, and ask the pods as clients do.
+//! Runs the product's readers of the ledger (feed, audit and backup) on virtual time. Each reader is a future
+//! that sends requests to the pods as a client does.
 
 use crate::adapter::{ClientId, Input, Outcome, Request};
 use crate::world::{Event, World};
@@ -16,27 +17,29 @@ use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 use tokio::sync::oneshot;
 
-/// Readers' calls have numbers from here on.
+/// Readers' requests use client ids from this number upwards.
 const FIRST_CALL: u64 = 1 << 61;
-/// As long as a pod waits for a shard.
+/// How long a reader waits for an answer. A real pod waits equally long for a shard.
 const CALL_WAIT: Span = Span::from_millis(1_200);
 const PAUSE_US: u64 = 50_000;
 
 type Task = Pin<Box<dyn Future<Output = Result<(), String>>>>;
 
-/// What a reader waits for. The sender gets the answer, and is dropped when the time is over.
+/// A reader's pending request, or a sleep if `call` is `None`. `sender` passes the answer on, or is dropped
+/// after `for_us`.
 struct Wait {
     call: Option<Op>,
     for_us: u64,
     sender: oneshot::Sender<LedgerAnswer>,
 }
 
-/// A reader's way to the cluster.
+/// A reader's connection to the simulated cluster.
 #[derive(Clone)]
 pub struct Port {
     waits: Rc<RefCell<Vec<Wait>>>,
     shards: u16,
-    /// Whether it asks until it has an answer, as the commands do. A route gives a silent shard up.
+    /// Whether the port retries until a shard answers, as the command-line tools do. Otherwise it gives up on
+    /// a silent shard, as an HTTP route does.
     is_patient: bool,
 }
 
@@ -73,7 +76,7 @@ impl Cluster for Port {
 }
 
 pub struct Readers {
-    /// Their own, so that a reader's draws change nothing else.
+    /// A separate generator, so that the readers' draws do not shift the run's other random choices.
     pub rng: ChaCha8Rng,
     tasks: Vec<Task>,
     new: Rc<RefCell<Vec<Wait>>>,

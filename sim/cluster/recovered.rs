@@ -1,5 +1,6 @@
-//! A forced recovery from shards of different moments. The shop then sells all that is left, and the old holds are captured, released
-//! or expire. No hold may lose its units, and no unit may be sold twice.
+//! Tests of `kassa recover` with shards that were copied at different times. After the recovery, the shop
+//! sells all remaining units, and the old holds are captured, released or expire. No hold may lose its units,
+//! and no unit may be sold twice.
 
 use crate::adapter::{self, Commit, Message, Node, Outcome};
 use crate::disk::Disk;
@@ -35,9 +36,9 @@ use std::sync::Arc;
 const SEEDS: u64 = 8;
 const ITEMS: [&str; 3] = ["mug", "pen", "hat"];
 const CUSTOMERS: [&str; 4] = ["ann", "bob", "cem", "dee"];
-/// So few of each item that a unit is often held, released and taken again.
+/// The stock of each item. It is small, so that a unit is often held, released and taken again.
 const UNITS: u64 = 6;
-/// The old holds outlast the recovery, and the new ones the whole run.
+/// Holds from before the recovery expire soon after it. Holds from after the recovery outlast the test.
 const OLD_HOLD_SECONDS: u32 = 5;
 const NEW_HOLD_SECONDS: u32 = 900;
 
@@ -141,7 +142,7 @@ impl Shop {
         (0..10).map(copy).collect()
     }
 
-    /// Gives a copy of a disk on which holds have all units. Those holds are then released.
+    /// Puts all units on hold, copies a disk, and releases the holds. Returns the copy.
     fn copy_while_all_is_held(&mut self) -> Disk {
         let holds = self.buy_all(&Terms::Hold { seconds: OLD_HOLD_SECONDS });
         let copy = self.steps.get_mut().disks[0].copy();
@@ -151,8 +152,9 @@ impl Shop {
         copy
     }
 
-    /// Does what `kassa recover` does, with each shard from the copy that `source` names, and starts new pods. Also gives how many
-    /// confirmations and deliveries the copies of payment had not finished.
+    /// Does what `kassa recover` does, taking each shard from `copies[source(shard)]`, and starts new pods.
+    /// Returns the repairs, and the numbers of confirmations and deliveries that were pending in the payment
+    /// shards.
     fn recover(&mut self, copies: &[Disk], source: impl Fn(Shard) -> usize) -> (Repairs, [usize; 2]) {
         let now = self.steps.get_mut().now;
         let stopped = |disk: &Disk| {
@@ -194,7 +196,7 @@ impl Shop {
         (repairs, unfinished)
     }
 
-    /// The order of the answer, unless the request is refused.
+    /// Sends a request, and returns the order in its answer. `None` if the request is refused.
     fn send(&self, request: V1Op) -> Option<Order> {
         let mut steps = self.steps.borrow_mut();
         let client = steps.ask(0, request.into());
@@ -219,7 +221,7 @@ impl Shop {
         (u64::try_from(found[0].balance.value()).expect("a few"), found[0].balance.held())
     }
 
-    /// Compares held units with open holds, both here and in the audit. Gives all that the audit finds.
+    /// Asserts that each item's held units equal those of its open holds. Returns the audit's other findings.
     fn check_held_units(&self) -> Vec<String> {
         let verdict = at_once(audit(self, |_, _| {})).expect("the shards answer");
         let holds = self.orders(OrderState::Held);
@@ -272,7 +274,7 @@ fn at_once<T>(future: impl Future<Output = T>) -> T {
     future.now_or_never().expect("these pods are driven by hand")
 }
 
-/// The units of an item that these orders have, less those that came back.
+/// The units of `item` in these orders, minus those that refunds restocked.
 fn sum(orders: &[Order], item: &str) -> u64 {
     let item = ItemId::from(item);
     let of = |units: BTreeMap<ItemId, u64>| units.get(&item).copied().unwrap_or_default();
@@ -318,11 +320,12 @@ fn shards_of_any_moments_sell_no_unit_twice() {
     let (mut uncovered, mut corrected) = (0, 0);
     for seed in 0..SEEDS {
         let mut shop = Shop::new(seed);
-        // A restock that payment has lost would look like a unit that is sold twice.
+        // Do not restock: if payment's copy lacked the refund, the unit would seem to be sold twice.
         let copies = [vec![shop.copy_while_all_is_held()], shop.sell_and_copy(false)].concat();
         let shards = kassa_books::all_shards(&shop).into_iter().chain([Shard::CLUSTER]);
         let sources: BTreeMap<_, _> = shards.map(|it| (it, shop.rng.random_range(0..copies.len()))).collect();
-        // In the first copy of payment, holds have units that stock has sold since.
+        // Every third seed takes payment from the first copy, whose holds claim units that stock has since
+        // sold.
         let is_first = |shard: Shard| shard.module == Module::Payment && seed.is_multiple_of(3);
         let source = |shard| if is_first(shard) { 0 } else { sources[&shard] };
         let (repairs, _) = shop.recover(&copies, source);
@@ -346,7 +349,7 @@ fn shards_of_any_moments_sell_no_unit_twice() {
 }
 
 impl Shop {
-    /// Lets so many seconds pass, in long rounds.
+    /// Lets `seconds` pass, in long rounds that are cheaper to simulate.
     fn wait(&mut self, seconds: u64) {
         let steps = self.steps.get_mut();
         let round = std::mem::replace(&mut steps.round, Span::from_millis(20));
@@ -370,7 +373,8 @@ fn a_copy_of_stock_from_just_after_an_outage_gets_the_decisions_of_the_outage() 
         Box::new(|_, _, message| matches!(message, Message::Deliver { .. } | Message::Relay { .. }));
     shop.steps.get_mut().ask(0, V1Op::Capture(order, None).into());
     shop.wait(70);
-    // The stock shard that another pod leads has the new time, and not yet the capture.
+    // Taking a cut advances the time of all ledgers, including that of the stock shard that still lacks the
+    // capture.
     at_once(shop.cut()).expect("the shards answer");
     let behind = shop.copy();
     assert!(ITEMS.iter().any(|item| shop.units(item) == (UNITS, 1)), "no delivery was lost");

@@ -1,4 +1,4 @@
-//! What others have paid for an order outlives its removal, and can be had back.
+//! Tests that users who paid for another user's order can cancel their payments after the order is removed.
 
 use crate::adapter::Outcome;
 use crate::scenario::{Replication, Scenario};
@@ -6,7 +6,7 @@ use crate::steps::Steps;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, Op, Refusal};
 
-/// So many that some of their users are of the order's own shard, and some of another.
+/// Enough payers that some are on the order's shard, and some on the other shard.
 const PAYERS: usize = 6;
 
 fn payments_of_a_removed_order_are_cancelled(payment: Replication) {

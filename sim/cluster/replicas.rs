@@ -1,28 +1,29 @@
-//! Replicas of a shard that stand at one position hold the same records, whichever way they came there: by
-//! the log, by a restart, by a copy.
+//! Checks that replicas at the same log position have the same records, whether they got there through the
+//! log, a restart or a snapshot.
 
 use crate::world::World;
 use kassa_protocols::ids::{PodId, Shard};
 use std::collections::BTreeMap;
 
-/// Events between two comparisons: often enough to meet every state that lasts, and no more work than the
-/// rest of a run.
+/// The number of events between two comparisons. This catches any lasting difference, and at most doubles a
+/// run's cost.
 const COMPARE_EVERY: u64 = 2_000;
 
-/// What was found at each position so far, and where.
+/// Remembers the first digest seen at each position of each shard, and the pod that had it.
 #[derive(Default)]
 pub struct Replicas {
     seen: BTreeMap<(Shard, u64), (u64, PodId)>,
     compared_at: u64,
-    /// A copy has left a pod or was taken in: its two ends are compared now, while they are level.
+    /// Set when a snapshot was sent or acknowledged. This forces a comparison while sender and receiver are
+    /// at the same position.
     pub copied: bool,
 }
 
 impl World {
-    /// Compares what the pods hold, if that is due.
+    /// Compares the replicas of all pods, if a comparison is due.
     ///
     /// # Panics
-    /// If two replicas differ: a finding of the seed.
+    /// If two replicas differ at the same position, which fails the seed.
     pub fn compare_replicas(&mut self) {
         let replicas = &mut self.replicas;
         if !replicas.copied && self.counts.events - replicas.compared_at < COMPARE_EVERY {

@@ -13,7 +13,8 @@ const PODS: usize = 5;
 const FORMED_US: u64 = 1_500_000;
 const DOWN_US: u64 = 1_000_000;
 const READY_WITHIN_US: u64 = 20_000_000;
-/// A message that is lost goes again after 300 ms or more. So no request below this has waited for one.
+/// The limit on a request's latency. A lost message is resent after 300 ms or more, so a request within the
+/// limit waited for no resend.
 const LONGEST_US: u64 = 250_000;
 
 /// A cluster that has five pods, or begins to grow to five.
@@ -46,7 +47,8 @@ fn run(world: &mut World, for_us: u64) {
     until(world, world.now_us + for_us, |_| false).expect("nothing spins");
 }
 
-/// Ends each pod in turn, the highest first, once all are ready.
+/// Lets `end` take down each pod in turn, the highest first, whenever all pods are ready. Asserts that no
+/// request was slow.
 fn assert_hardly_noticed(formed: usize, end: impl Fn(&mut World, usize)) {
     for seed in 1..=3 {
         let mut world = five_pods(seed, formed);

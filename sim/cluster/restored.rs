@@ -1,4 +1,5 @@
-//! Disks that go back in time: a pod returns with a copy that was made while it ran. The others remember more of it.
+//! A pod restarts from an old copy of its disk. Its peers have seen a later state of that disk, so the pod
+//! must be refused.
 
 use crate::faults::{Fault, Kind};
 use crate::net::Pair;
@@ -11,7 +12,7 @@ use kassa_protocols::timeline::{Speaker, Timelines};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-/// Copies are numbered from here on.
+/// The empty disks that replace refused ones get ids from this number upwards.
 const REFILLED_DISKS: u128 = 2_000;
 /// How soon somebody empties the directory of a pod that is refused.
 const EMPTIED_US: u64 = 500_000;
@@ -32,13 +33,15 @@ impl World {
         self.pods[pod].restored = true;
     }
 
-    /// What all other pods know that run and can be reached.
+    /// The timelines of each peer that `pod` can reach. They tell how far that peer has seen each disk
+    /// advance.
     pub fn others(&self, pod: usize) -> Vec<(PodId, Timelines)> {
         let others = (0..self.pods.len()).filter(|&other| self.answers(pod, other));
         others.filter_map(|other| Some((pod_id(other), self.pods[other].timelines()?))).collect()
     }
 
-    /// Its directory is emptied, so that it is refilled as after a lost disk.
+    /// Handles a pod that was refused for an old disk: empties the disk, so that the pod is refilled as after
+    /// a loss.
     pub fn refused(&mut self, pod: usize) {
         self.say(|| format!("p{pod} is refused: its disk is old"));
         self.counts.refused_disks += 1;
@@ -48,7 +51,7 @@ impl World {
         self.at(self.now_us + EMPTIED_US, Event::Start { pod });
     }
 
-    /// Nobody who runs has anything against another one.
+    /// Asserts that two running pods find no conflict between their timelines, such as an outdated disk.
     pub fn assert_no_conflict(&self, Pair { from, to }: Pair) {
         let (Some(ours), Some(theirs)) = (self.pods[from].timelines(), self.pods[to].timelines()) else {
             return;
@@ -59,7 +62,7 @@ impl World {
     }
 }
 
-/// Runs a cluster under load in which that goes wrong; how many disks were refused.
+/// Runs a cluster under load with these faults, and returns how many disks were refused.
 fn refused_with(seed: u64, faults: Vec<Fault>) -> u32 {
     let replication = if seed.is_multiple_of(2) { Replication::Paxos } else { Replication::Quorum };
     let scenario =
@@ -106,7 +109,8 @@ fn what_an_old_disk_forgot_is_not_lost() {
     assert!(refused >= 4, "only {refused} old disks were noticed");
 }
 
-/// Its files were copied one after the other while it ran: the log first, the tables behind a checkpoint.
+/// Simulates a copy of a running pod's files: the log was copied first, and the tables after a later
+/// checkpoint.
 #[test]
 #[should_panic(expected = "the stores of p0 hold less than it has told")]
 fn a_log_that_is_older_than_the_tables_is_refused() {

@@ -1,4 +1,5 @@
-//! One seed from start to end: faults and load, then mending, rest, and the books.
+//! Runs one seed: applies load and faults, ends the faults, waits until the cluster is idle, and checks the
+//! results.
 
 use crate::adapter::Status;
 use crate::counts::Counts;
@@ -11,28 +12,28 @@ use kassa_histories::findings::Report;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-/// After the faults have ended every request ends within that long, on any pod's clock.
+/// After the faults, every request must end within this time. It allows for pods with slow clocks.
 const ENDS_WITHIN_US: u64 = 40_000_000;
-/// And then all that is open is resolved within that long.
+/// After the last request, all background work must finish within this time.
 const RESTS_WITHIN_US: u64 = 40_000_000;
-/// How often the harness looks whether all is at rest.
+/// How often the simulator checks whether the cluster is idle.
 const LOOK_US: u64 = 100_000;
-/// Events of one seed: many times what any needs, so that a loop without end is a failure.
+/// The most events of one seed. This is far above normal, so only an endless loop reaches it.
 const EVENTS_MAX: u64 = 3_000_000;
 
-/// What a seed did, if it did no wrong.
+/// The statistics of a seed that passed.
 #[derive(Debug, Default)]
 pub struct Ran {
     pub counts: Counts,
     pub report: Report,
-    /// Until the clients had read everything back.
+    /// The virtual time at which the final reads had ended.
     pub virtual_us: u64,
 }
 
-/// Runs one seed, of which `setting` fixes a part.
+/// Runs one seed. `setting` overrides parts of the scenario that the seed draws.
 ///
 /// # Errors
-/// What was found wrong, for people.
+/// Describes the check that failed.
 pub fn run(seed: u64, setting: &Setting, talks: bool) -> Result<Ran, String> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let mut scenario = Scenario::of(&mut rng);
@@ -43,10 +44,10 @@ pub fn run(seed: u64, setting: &Setting, talks: bool) -> Result<Ran, String> {
     lead(&mut World::new(scenario, rng, talks))
 }
 
-/// Leads a world through its faults to the rest after them, and checks its books.
+/// Runs a world through its faults until it is idle, and checks the clients' answers and the ledger.
 ///
 /// # Errors
-/// What was found wrong, for people.
+/// Describes the check that failed.
 pub fn lead(world: &mut World) -> Result<Ran, String> {
     let faults_end_us = world.scenario.faults_end_us;
     until(world, faults_end_us, |_| false)?;
@@ -73,7 +74,7 @@ pub fn lead(world: &mut World) -> Result<Ran, String> {
         let next = world.now_us + LOOK_US;
         until(world, next, |_| false)?;
     }
-    // Twice, of whichever pods: all say the same.
+    // Read everything twice, from random pods, to check that the pods agree.
     for _ in 0..2 {
         world.read_everything();
         let by_us = world.now_us + ENDS_WITHIN_US;
@@ -96,7 +97,7 @@ pub fn lead(world: &mut World) -> Result<Ran, String> {
     Ok(Ran { counts: world.counts, report, virtual_us })
 }
 
-/// Steps the world up to a time, or until something holds.
+/// Steps the world until the time `until_us`, or until `holds` returns true.
 pub fn until(world: &mut World, until_us: u64, holds: impl Fn(&World) -> bool) -> Result<(), String> {
     while !holds(world) && world.step(until_us) {
         if world.counts.events > EVENTS_MAX {
@@ -107,7 +108,7 @@ pub fn until(world: &mut World, until_us: u64, holds: impl Fn(&World) -> bool) -
 }
 
 impl World {
-    /// What is still open on some pod; nothing if all is resolved and finished.
+    /// Describes all unfinished work in the cluster. `None` if the cluster is idle.
     fn open(&self) -> Option<Vec<String>> {
         let mut open = self.moves();
         open.extend(self.unraised());
@@ -115,7 +116,7 @@ impl World {
             let id = pod.id;
             match pod.state {
                 State::Waiting => open.push(format!("{id} waits to be replaced")),
-                // Not started again yet: it has yet to say what is open.
+                // A pod that is down may have unfinished work on its disk, unless it is outside the cluster.
                 State::Down if pod.is_out => {}
                 State::Down => open.push(format!("{id} is down")),
                 State::Up | State::Dead => {}

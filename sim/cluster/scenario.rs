@@ -1,4 +1,5 @@
-//! What a seed decides once, before anything happens: the size and the character of its run.
+//! The parameters of a run, which are drawn from the seed before it starts: cluster size, load, delays and
+//! limits.
 
 use crate::net::Delay;
 use crate::setting::commit;
@@ -12,16 +13,17 @@ use rand_chacha::ChaCha8Rng;
 
 /// The usual number of copies of each shard.
 pub const REPLICAS: usize = 3;
-/// Most orders that clients fill have more.
+/// A limit on an order's edits that most simulated orders exceed, so that their edits are often compacted.
 const FEW_EDITS: usize = 2;
-/// Log bytes with which checkpoints and cuts happen all the time, and such with which most shards have none.
+/// A log size in bytes that causes constant checkpoints and truncation. With `LONG_LOG`, most shards are
+/// never checkpointed.
 pub const SHORT_LOG: usize = 8 << 10;
 pub const LONG_LOG: usize = 4 << 20;
-/// A replica that was away for a second needs a copy.
+/// A shard keeps so few bytes of its log that a replica needs a snapshot after one second away.
 const SHORT_HISTORY: usize = 1_536;
-/// As in a real pod.
+/// How long a real pod's shard is idle before it stops its heartbeats.
 const QUIET_AFTER_US: u64 = 500_000;
-/// nginx gives a pod up after that.
+/// How long the real nginx waits for a pod before it tries another.
 pub const NGINX_TIMEOUT_US: u64 = 2_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,7 +35,7 @@ pub enum Replication {
 /// How much goes wrong.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trouble {
-    /// Nothing: the strictest checks hold throughout.
+    /// No faults happen, so the strictest checks apply throughout.
     None,
     Some,
     Much,
@@ -42,15 +44,15 @@ pub enum Trouble {
 #[derive(Clone, Debug)]
 pub struct Scenario {
     pub pods: usize,
-    /// So many of them form the cluster; the others come when they are wanted.
+    /// The number of pods that found the cluster. The others join when it is scaled up.
     pub formed: usize,
     pub founding_level: Level,
     /// When an operator begins to give all pods the new build and to raise the level. Until then pods run either build.
     pub upgrade_from_us: Option<u64>,
-    /// So many of them hold each module.
+    /// The number of pods that hold payment shards. `stock_pods` is the same for stock.
     pub payment_pods: usize,
     pub stock_pods: usize,
-    /// Copies of each shard, if there are as many pods.
+    /// The number of replicas of each shard. A cluster with fewer pods has one replica on each pod.
     pub copies: usize,
     pub shards: u16,
     pub payment: Replication,
@@ -58,11 +60,12 @@ pub struct Scenario {
     pub commit: Commit,
     /// Whether leaders gather on one pod.
     pub gathered: bool,
-    /// An operator changes the number of pods for certain, if there are pods to spare.
+    /// Whether an operator resizes the cluster in every seed that has more pods than replicas, instead of in
+    /// half of them.
     pub size_changes: bool,
     /// Whether all replicas must accept a write, where a module runs on read and write quorums.
     pub write_all: bool,
-    /// Edits of an order after which only its owner takes more, and folds them.
+    /// Once an order has this many edits, only its owner pod accepts more, and compacts them.
     pub order_edits_max: usize,
     pub trouble: Trouble,
     pub wrong_clocks: WrongClocks,
@@ -70,41 +73,43 @@ pub struct Scenario {
     pub has_readers: bool,
     /// Whether clients also use `/v1`, once there is a ledger.
     pub uses_v1: bool,
-    /// Clients send all at once, to one pod, and not each in its own time.
+    /// Whether all clients send at the same moment to the same pod, instead of independently.
     pub bursts: bool,
     pub clients: usize,
-    /// Operations of the whole run, the last reads not counted.
+    /// The number of operations in the run, without the final reads.
     pub operations: usize,
     pub users: usize,
     pub items: usize,
-    /// Entities of each batch; 0 for none.
+    /// The number of users, items or orders in each batch of test data. With 0, no batch is loaded.
     pub batch: u64,
-    /// Batches loaded over the first ones in the middle of the run.
+    /// How often a new batch replaces an earlier one during the run.
     pub reloads: u32,
-    /// Users get this many items' worth of credit at a time, and items that many units.
+    /// The most units in one addition of stock. One addition of funds is at most this many times an item's
+    /// price.
     pub plenty: u64,
     pub delay: Delay,
-    /// What a commit takes, with and without an fsync, in microseconds.
+    /// A synced commit takes between this time and twice as long. An unsynced one takes `write_us`.
     pub fsync_us: u64,
     pub write_us: u64,
     /// When nginx gives up on a pod and asks another, in microseconds.
     pub proxy_timeout_us: u64,
     pub think_us: u64,
-    /// How long a shard is idle before it goes quiet. Where that is short, shards go quiet and wake between any two requests.
+    /// How long a shard is idle before it stops its heartbeats. With a small value, that happens between any
+    /// two requests.
     pub quiet_after_us: u64,
     /// When faults end and all is mended.
     pub faults_end_us: u64,
-    /// How long a pod's log gets before a shard is checkpointed: where it is long, few ever are.
+    /// The size of a pod's log that triggers a checkpoint.
     pub log_bytes_max: usize,
-    /// What a shard keeps of its log for replicas that lag.
+    /// How many bytes of its log a shard keeps for replicas that lag.
     pub history_bytes_max: usize,
-    /// Bytes that a link may have queued, if they are counted: one that is owed more is reset.
+    /// The most bytes that a link may queue before it is reset. `None` means no limit.
     pub backlog_bytes_max: Option<usize>,
 }
 
 impl Scenario {
-    /// Whether a disk may be gone for good: in the blocking commit its pod's decisions would be gone with it, and
-    /// what waits for them would wait for ever; and where there are fewer than three copies nobody has it all.
+    /// Whether the cluster survives a lost disk. That needs at least three replicas. It also rules out the
+    /// blocking commit, whose participants would wait for ever for the decisions on the lost disk.
     pub fn may_lose_disks(&self) -> bool {
         self.commit == Commit::Reserve && self.replicas() >= REPLICAS
     }
@@ -126,12 +131,13 @@ impl Scenario {
         self.copies.min(self.pods)
     }
 
-    /// Whether all goes on once a pod is gone for good, and nobody replaces it.
+    /// Whether the cluster keeps working if a pod is gone for good and is never replaced.
     pub fn bears_a_loss(&self) -> bool {
         self.may_lose_disks() && !self.write_all
     }
 
-    /// Three pods with plenty to sell and steady load, and nothing drawn: runs of one purpose say where they differ.
+    /// A fixed scenario with three pods, ample stock, steady load and no faults. Tests override the fields
+    /// that they need.
     pub fn steady(payment: Replication, stock: Replication) -> Self {
         Self {
             pods: 3,
@@ -183,7 +189,7 @@ impl Scenario {
             _ => Delay { base_us: 50, jitter_us: 400 },
         };
         let batch = if rng.random_bool(0.5) { rng.random_range(2..8) } else { 0 };
-        // Drawn apart, so that all else is as it would be without.
+        // `apart` is a separate random stream, so that its draws do not shift those of `rng`.
         let mut apart = rng.clone();
         apart.set_stream(2);
         let mut some = || if apart.random_bool(0.5) { pods } else { apart.random_range(REPLICAS..=pods) };

@@ -1,8 +1,8 @@
-//! Checkouts as their logs tell them: each script in `scripts/` plays one case. `UPDATE_GOLDENFILES=1` writes the outputs
-//! anew.
+//! Golden scripts of checkouts. Each file in `scripts/` plays one case, and `UPDATE_GOLDENFILES=1` rewrites
+//! the expected outputs.
 //!
-//! All that a checkout decides is an entry in the log of a stock or a payment shard. So a script shows the commands that
-//! the leaders have their replicas accept, in order, and what clients are told.
+//! Every decision of a checkout is an entry in the log of a stock or payment shard. So a script's output
+//! shows the commands that leaders propose, in order, and the answers that clients get.
 
 use crate::adapter::{ClientId, Outcome as Told};
 use crate::scenario::{Replication, Scenario};
@@ -21,20 +21,20 @@ use std::fmt::Write as _;
 
 type Outcome<T> = Result<T, Box<dyn Error>>;
 
-/// Rounds until something happens that a script waits for.
+/// The most rounds that a script's `until` command waits.
 const ROUNDS_MAX: usize = 5_000;
 
 #[derive(Default)]
 struct Script {
     steps: Option<Steps>,
-    /// What users, items and orders are called in the script, by their ids.
+    /// Maps the id of each user, item and order to its name in the script.
     names: BTreeMap<String, String>,
     users: Vec<UserId>,
     items: Vec<ItemId>,
     txns: Vec<TxnId>,
-    /// Requests without an answer so far, as the script has them.
+    /// The unanswered requests, each with the text that describes it in the output.
     asked: BTreeMap<ClientId, String>,
-    /// Not shown yet.
+    /// The output lines of the current script command.
     lines: Vec<String>,
 }
 
@@ -59,7 +59,7 @@ impl Script {
         self.names.get(id).cloned().unwrap_or_else(|| id.to_owned())
     }
 
-    /// Checkouts are numbered as they come up.
+    /// Names a transaction `t1`, `t2` and so on, in the order of first appearance.
     fn txn(&mut self, txn: TxnId) -> String {
         let known = self.txns.iter().position(|known| *known == txn);
         let at = known.unwrap_or_else(|| {
@@ -73,7 +73,7 @@ impl Script {
         txns.iter().map(|txn| self.txn(*txn)).collect::<Vec<_>>().join(" ")
     }
 
-    /// What an entry of a stock shard says of checkouts.
+    /// Formats a stock command for the output. `None` for commands that scripts do not show.
     fn stock(&mut self, command: stock::Command) -> Option<String> {
         let (verb, txn, lines) = match command {
             stock::Command::Reserve { txn, lines, .. } | stock::Command::ReserveFor { txn, lines, .. } => {
@@ -118,7 +118,7 @@ impl Script {
         })
     }
 
-    /// Lets a round pass, and notes what comes of it.
+    /// Runs one round, and adds its new log entries and answers to the output.
     fn step(&mut self) -> Outcome<()> {
         let steps = self.steps.as_mut().ok_or("form a cluster first")?;
         steps.step();
@@ -156,7 +156,7 @@ impl Script {
         Ok(())
     }
 
-    /// The answer to a request that is only there to set the scene.
+    /// Runs a request to its answer, and keeps its log entries out of the output.
     fn done(&mut self, op: Op) -> Outcome<Answer> {
         let steps = self.steps.as_mut().ok_or("form a cluster first")?;
         let answer = steps.done(0, op);
@@ -166,7 +166,7 @@ impl Script {
 
     fn ask(&mut self, asked: String, op: Op) -> Outcome<()> {
         let steps = self.steps.as_mut().ok_or("form a cluster first")?;
-        // Of a pod that no script kills.
+        // Send the request to a pod that does not lead payment, because `kill` kills the leader.
         let pod = (steps.payment_leader() + 1) % PODS;
         let client = steps.ask(pod, op);
         self.asked.insert(client, asked);
@@ -176,7 +176,7 @@ impl Script {
     #[expect(clippy::too_many_lines, reason = "a line for each case")]
     fn command(&mut self, name: &str, args: &mut ArgumentConsumer) -> Outcome<()> {
         match name {
-            // `commit=blocking`: the textbook's commit.
+            // Forms a cluster. `commit=blocking` selects the classic two-phase commit.
             "form" => {
                 let blocking = args.take_key("commit").is_some_and(|commit| commit == "blocking");
                 let commit = if blocking { Commit::Blocking } else { Commit::Reserve };
@@ -201,7 +201,7 @@ impl Script {
                 self.names.insert(item.to_string(), name);
                 self.items.push(item);
             }
-            // `name user units item`: an order with one line.
+            // `order NAME USER UNITS ITEM` creates an order with one line.
             "order" => {
                 let (name, user) = (word(args)?, UserId::from(self.id(&word(args)?)?));
                 let (units, item) = (word(args)?.parse()?, ItemId::from(self.id(&word(args)?)?));
@@ -210,7 +210,7 @@ impl Script {
                 self.done(Op::AddItem { order: order.clone(), item, units })?;
                 self.names.insert(order.to_string(), name);
             }
-            // These are asked, and go on with `run` and `until`.
+            // `add`, `checkout` and `cancel` only send their request. `run` and `until` then let time pass.
             "add" => {
                 let (name, units, item) = (word(args)?, word(args)?, word(args)?);
                 let (order, id) = (OrderId::from(self.id(&name)?), ItemId::from(self.id(&item)?));
@@ -232,7 +232,7 @@ impl Script {
                     self.step()?;
                 }
             }
-            // Until an entry begins so.
+            // Runs until the text of some log entry starts with the given word.
             "until" => {
                 let beginning = word(args)?;
                 let is_it = |line: &String| line.get(9..).is_some_and(|entry| entry.starts_with(&beginning));
@@ -244,7 +244,7 @@ impl Script {
                 }
                 return Err(format!("never: {beginning}").into());
             }
-            // The pod that leads payments dies, and is away until it is `back`.
+            // Kills payment's leader, which stays disconnected until the command `back`.
             "kill" => {
                 let steps = self.steps.as_mut().ok_or("form a cluster first")?;
                 let leader = steps.payment_leader();
@@ -257,7 +257,7 @@ impl Script {
                 let away = steps.cut_off.ok_or("nobody is away")?;
                 steps.link(away, true);
             }
-            // What is left of each item, and what each user has.
+            // Prints each item's stock and each user's credit.
             "books" => {
                 for item in self.items.clone() {
                     if let Answer::Item { stock, .. } = self.done(Op::FindItem(item.clone()))? {

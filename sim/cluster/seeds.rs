@@ -1,4 +1,4 @@
-//! The driver: many seeds over the machine's cores, and what they found.
+//! Runs many seeds in parallel, and reports their totals and failures.
 
 use crate::run::{Ran, run};
 use crate::setting::{MATRIX, Setting, settings, talks};
@@ -12,20 +12,22 @@ use std::time::{Duration, Instant};
 
 /// Seeds of a plain `cargo test`: about a minute on two cores.
 const SEEDS_DEFAULT: u64 = 60;
-/// And of each configuration, besides.
+/// The number of further seeds that run in each configuration of [`MATRIX`].
 const SEEDS_EACH: u64 = 3;
-/// They are others than those above.
+/// The first seed for those configurations. It is high, so that they do not repeat the default seeds.
 const FIRST_EACH: u64 = 10_000;
-/// Failures after which a run stops, unless `FAILURES` says another number: the rest would say the same.
+/// A run stops after this many failed seeds, since more would mostly show the same bug. `FAILURES=n`
+/// overrides it.
 const FAILURES_MAX: u64 = 5;
-/// Seeds in which a deliberate break has to be found.
+/// A deliberate bug (`BREAK=name`) must be found within this many seeds.
 const BREAK_SEEDS_DEFAULT: u64 = 2_000;
 
 thread_local! {
     static PANIC: RefCell<Option<String>> = const { RefCell::new(None) };
 }
 
-/// Notes where a pod panicked instead of printing it: that is a finding of its seed.
+/// Installs a hook that stores the panic message of a seed's thread, so that it is reported as that seed's
+/// failure.
 fn note_panics() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
@@ -52,8 +54,8 @@ fn number(name: &str) -> Option<u64> {
     Some(text.parse().unwrap_or_else(|_| panic!("{name} is a number, not {text:?}")))
 }
 
-/// A seed takes a few seconds at most on a machine with better things to do: after that many it spins
-/// inside one step of a node, where nothing can stop it but the end of the process.
+/// A seed takes a few seconds, even on a busy machine. One that exceeds this limit is looping inside a step
+/// of a node, and only ending the process can stop it.
 const SPINS_AFTER_S: u64 = 120;
 
 /// The seeds under way and when they began.
@@ -71,7 +73,7 @@ impl Running {
         self.0.lock().expect("no panic under it").remove(&seed);
     }
 
-    /// Ends the process if a seed spins, until `done`.
+    /// Exits the process if a seed runs for too long. Returns when the channel `done` closes.
     fn watch(&self, setting: &Setting, done: &Receiver<()>) {
         while done.recv_timeout(Duration::from_secs(1)) == Err(RecvTimeoutError::Timeout) {
             let running = self.0.lock().expect("no panic under it");
@@ -101,7 +103,8 @@ struct Totals {
     restores: u64,
     trims: u64,
     events: u64,
-    /// Of all seeds: see [`crate::counts::Counts::trace`].
+    /// The sum of all seeds' [traces](crate::counts::Counts::trace), which are hashes of their events and
+    /// answers.
     trace: u64,
     virtual_us: u64,
     slowest: (u128, u64),
@@ -163,7 +166,7 @@ impl Totals {
         );
     }
 
-    /// A run that does nothing finds nothing: enough has to have happened.
+    /// Asserts that the seeds exercised each feature often enough, since a run that does nothing also passes.
     fn assert_enough(&self, setting: &Setting) {
         assert!(self.checked.operations > self.seeds * 100, "hardly an operation");
         assert!(self.checked.charged > self.seeds * 10, "hardly a checkout");
@@ -252,7 +255,7 @@ fn complain(found: &[Found], setting: &Setting) -> ! {
     panic!("{} of the seeds failed, the first is {}", found.len(), found[0].seed);
 }
 
-/// Runs seeds until one notices that the process is broken at the site called `name`.
+/// Runs seeds until one fails because of the deliberate bug `name`.
 fn find_break(name: &str, setting: &Setting, first: u64) {
     let (totals, found) = run_seeds(setting, first, number("SEEDS").unwrap_or(BREAK_SEEDS_DEFAULT), 1);
     let is_met = kassa_protocols::breaks::met() || kassa_storage::breaks::met();

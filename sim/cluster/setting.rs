@@ -1,13 +1,13 @@
-//! What `CONFIG` fixes of every scenario, so that a run is of one configuration; the seed draws the rest.
+//! The environment variable `CONFIG` fixes some parameters of every scenario. The seed draws the rest.
 //!
-//! `CONFIG=payment=quorum,stock=write-all,pods=5,payment-pods=3`: each part is optional. `CONFIG=all` runs
-//! the seeds of every configuration of [`MATRIX`], one after the other.
+//! An example is `CONFIG=payment=quorum,stock=write-all,pods=5,payment-pods=3`, in which each part is
+//! optional. `CONFIG=all` runs the seeds in each configuration of [`MATRIX`] in turn.
 
 use crate::scenario::{Commit, REPLICAS, Replication, Scenario};
 use std::fmt;
 
-/// Every way in which the modules can be replicated, clusters whose modules have fewer pods than there are, and
-/// such as bear no loss.
+/// The tested configurations. They cover each kind of replication and commit, modules on only some of the
+/// pods, and clusters too small to survive the loss of a pod.
 pub const MATRIX: [&str; 22] = [
     "payment=paxos,stock=quorum",
     "payment=paxos,stock=paxos",
@@ -33,10 +33,10 @@ pub const MATRIX: [&str; 22] = [
     "leaders=gathered,pods=5,formed=3",
 ];
 
-/// The seeds of every configuration, one after the other.
+/// The value of `CONFIG` that selects every configuration of [`MATRIX`].
 const ALL: &str = "all";
 
-/// What the environment says: usually one that leaves all to the seeds.
+/// The settings that `CONFIG` selects. Without it, there is one setting that fixes nothing.
 pub fn settings() -> Vec<Setting> {
     assert!(std::env::var_os("COMMIT").is_none(), "COMMIT is a part of CONFIG: CONFIG=commit=blocking");
     match std::env::var("CONFIG").as_deref() {
@@ -46,7 +46,7 @@ pub fn settings() -> Vec<Setting> {
     }
 }
 
-/// How checkouts commit where a test sets all else itself.
+/// The commit protocol that `CONFIG` selects, for tests that fix the rest of their scenario themselves.
 pub fn commit() -> Commit {
     settings()[0].commit.unwrap_or(Commit::Reserve)
 }
@@ -67,8 +67,10 @@ pub struct Setting {
 }
 
 impl Setting {
+    /// Parses a value of `CONFIG`.
+    ///
     /// # Panics
-    /// If a part is not understood: a run of something else would say nothing.
+    /// If a part is unknown or malformed, since the run would otherwise test the wrong configuration.
     pub fn parse(text: &str) -> Self {
         let mut setting = Self { text: text.to_owned(), ..Self::default() };
         for part in text.split(',').filter(|part| !part.is_empty()) {
@@ -122,17 +124,18 @@ impl Setting {
         assert!(bounds.contains(&scenario.stock_pods), "CONFIG: stock-pods of {bounds:?}");
     }
 
-    /// Whether it leaves everything to the seed.
+    /// Whether this setting fixes nothing, so that the seed draws every parameter.
     pub fn is_free(&self) -> bool {
         self.text.is_empty()
     }
 
-    /// Whether a run of it has reads of a quorum, copies of shards, and disks that are replaced.
+    /// Whether runs with this setting are expected to have reads that a quorum of replicas answers.
     pub fn reads_by_quorum(&self) -> bool {
         self.stock != Some(Replication::Paxos)
     }
     pub fn has_copies(&self) -> bool {
-        // Where each write waits for all, and no disk is lost, hardly a replica is ever far behind.
+        // If each write waits for all replicas and no disk is lost, a replica rarely lags enough to need a
+        // snapshot.
         let waits_for_all = self.write_all == Some(true) && self.commit == Some(Commit::Blocking);
         self.pods.is_none_or(|pods| pods >= REPLICAS) && !waits_for_all
     }
@@ -150,7 +153,7 @@ impl fmt::Display for Setting {
     }
 }
 
-/// Whether the environment asks to be told what happens.
+/// Whether `TALK` is set, which makes a run print its events.
 pub fn talks() -> bool {
     std::env::var_os("TALK").is_some()
 }

@@ -1,4 +1,5 @@
-//! How many pods hold data: an operator changes it, and after the faults all has to be where it should.
+//! Resizing. An operator changes the number of pods, and after the faults all shards must be spread evenly
+//! over them.
 
 use crate::adapter::{ClientId, Input, Request, Status};
 use crate::lost::OPERATOR;
@@ -11,29 +12,31 @@ use kassa_protocols::time::Span;
 use rand::RngExt;
 use std::collections::BTreeMap;
 
-/// What the operator's command waits for an answer.
+/// How long the operator's command waits for an answer.
 const PATIENCE: Span = Span::from_millis(5_000);
 
-/// How often whoever starts and stops pods looks how many there should be.
+/// How often the simulated orchestrator compares the running pods with the wanted number.
 const LOOK_US: u64 = 200_000;
-/// Disks of pods that come are numbered from here on.
+/// The disks of joining pods get ids from this number upwards.
 const COMING: u128 = 1 << 40;
 
-/// Whether the pod has the newest plan: one that has just started has an old one, or none.
+/// Whether the pod's plan of which pods hold which shard is up to date. A pod that just started may have an
+/// old one.
 fn knows_plan(status: &Status) -> bool {
     let mut cluster = status.shards.iter().filter(|shard| shard.module == "cluster");
     cluster.any(|shard| shard.leader.is_some() && shard.applied == shard.committed)
 }
 
 impl World {
-    /// The pod is not part of the cluster, and has an empty disk when it comes.
+    /// Marks the pod as outside the cluster, and gives it an empty disk for when it joins.
     pub fn leaves(&mut self, pod: usize) {
         self.counts.left += 1;
         self.pods[pod].lose_disk(DiskId(COMING + u128::from(self.counts.left)));
         self.pods[pod].is_out = true;
     }
 
-    /// Does what a StatefulSet does: pods that are wanted run. One that is not, and holds nothing any more, ends.
+    /// Acts like a Kubernetes `StatefulSet`: starts the wanted pods, and stops a surplus pod once it holds no
+    /// shard.
     pub fn follow_size(&mut self) {
         self.at(self.now_us + LOOK_US, Event::FollowSize);
         let Some(Scale { pods: size, .. }) = self.size else { return };
@@ -46,7 +49,8 @@ impl World {
                     self.start(pod);
                 }
             } else if it.state == State::Waiting && !self.is_needed(number) {
-                // One whose disk is lost stays, and is refilled: others may wait for what it is sent.
+                // An empty pod leaves only if the cluster does not need it. Otherwise it stays to be
+                // refilled, because other pods may be waiting for its replicas.
                 self.pods[pod].crash(false, &mut self.rng);
                 self.leaves(pod);
             } else if let Some(status) = it.status().filter(|it| knows_plan(it) && !it.plan.is_needed(number))
@@ -58,7 +62,7 @@ impl World {
         }
     }
 
-    /// Whether any pod says that this one has a part in the cluster, or none can tell: all may be down.
+    /// Whether some running pod's plan still needs `pod`. Also true if no pod has an up-to-date plan.
     fn is_needed(&self, pod: u8) -> bool {
         let statuses: Vec<Status> = self.pods.iter().filter_map(|it| it.status()).collect();
         !statuses.iter().any(knows_plan) || statuses.iter().any(|status| status.plan.is_needed(pod))
@@ -79,7 +83,8 @@ impl World {
         self.input(asked, Input::Request { client, request, deadline });
     }
 
-    /// Nobody may have heard the operator, who looks.
+    /// Repeats the operator's request unless all running pods show the wanted size, since the request may
+    /// have been lost.
     pub fn scale_again(&mut self) {
         if !self.pods.iter().filter_map(|pod| pod.status()).all(|status| self.is_as_asked(&status.plan)) {
             self.scale();
@@ -94,7 +99,7 @@ impl World {
         })
     }
 
-    /// What is yet to move, as the pods say.
+    /// Describes each way in which the shards' placement still differs from the wanted one.
     pub fn moves(&self) -> Vec<String> {
         let statuses: Vec<Status> = self.pods.iter().filter_map(|pod| pod.status()).collect();
         let mut open = Vec::new();

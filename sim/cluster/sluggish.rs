@@ -1,5 +1,5 @@
-//! All disks are slow at once: an fsync takes longer than half the election time-out, so that nobody's
-//! candidacy ends within it. Leaders are found nevertheless, stay, and everything asked for ends.
+//! All disks are so slow that an election takes longer than the election time-out. Shards must still elect
+//! stable leaders, and every request must end.
 
 use crate::run::lead;
 use crate::scenario::{Replication, Scenario};
@@ -10,7 +10,8 @@ use rand_chacha::ChaCha8Rng;
 
 /// An fsync takes between this and twice as much; the election time-out is 250 ms.
 const FSYNC_US: u64 = 150_000;
-/// With leaders that stay all is over about then; with some that go it takes up to a minute, or for ever.
+/// With stable leaders, a run ends by this time. With leaders that keep changing, it takes up to a minute or
+/// never ends.
 const ENDS_BY_US: u64 = 32_000_000;
 
 fn scenario(payment: Replication, stock: Replication) -> Scenario {
@@ -26,7 +27,8 @@ fn serves(payment: Replication, stock: Replication) {
     for seed in 0..8 {
         let rng = ChaCha8Rng::seed_from_u64(seed);
         let mut world = World::new(scenario(payment, stock), rng, talks());
-        // Until then an order may be edited without its owner, and a checkout may miss that.
+        // Relax the checks while leaders may be missing: a replica then accepts cart edits alone, and a
+        // checkout may miss them.
         world.weather.settles_by(ENDS_BY_US);
         let ran = lead(&mut world).unwrap_or_else(|wrong| panic!("seed {seed}: {wrong}"));
         println!("{payment:?} {stock:?} {seed}: {} ms {:?}", ran.virtual_us / 1_000, ran.counts);

@@ -1,5 +1,5 @@
-//! Pods in lockstep: a round each, and what they said arrives in the next. Driven by hand, for what a run that is
-//! drawn from a seed seldom comes to.
+//! Runs pods in lockstep: in each step every pod does one round, and its messages arrive in the next step.
+//! Tests use this to set up situations that random runs rarely reach.
 
 use crate::adapter::{self, ClientId, Input, Message, Node, Outcome, Reply, Request};
 use crate::disk::{Disk, LOGGED};
@@ -15,11 +15,11 @@ use kassa_protocols::time::{Span, Time};
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 pub const PODS: usize = 3;
-/// Keys that requests get by themselves; those that a test names are lower.
+/// Automatic idempotency keys start here. Keys that a test chooses must be lower.
 const FIRST_KEY: u128 = 1 << 64;
 /// The first payment shard.
 const PAYMENT: Shard = Shard { module: Module::Payment, no: ShardNo(0) };
-/// What a client waits for an answer at the most.
+/// The longest time that a client waits for an answer.
 const PATIENCE: Span = Span::from_millis(30_000);
 
 type Frame = (usize, PodId, Vec<Message>);
@@ -48,24 +48,25 @@ pub struct Steps {
     asked: u64,
     /// Pods whose processes are dead until [`Self::restart`].
     dead: BTreeSet<usize>,
-    /// Reaches no other pod. What it says, and what is said to it, arrives when that is over.
+    /// A pod that reaches no other. Messages from and to it are delayed until this is `None` again.
     pub cut_off: Option<usize>,
     on_the_way: Vec<Frame>,
-    /// For so many rounds a pod does nothing.
+    /// For each pod, the number of rounds that it still skips.
     pub paused: Vec<u32>,
     /// By how many milliseconds each pod's wall clock is ahead.
     pub clocks_ahead_ms: Vec<i64>,
     pub loses: Box<Loses>,
-    /// Pods whose disks are not done with anything: what is to leave after that is held back.
+    /// Pods whose disks finish no write. Their messages that must wait for the disk are held back.
     pub stalled: Vec<usize>,
     held_back: Vec<Frame>,
-    /// Each pod crashes in the middle of every other checkpoint of payment: how many it has begun. `None`: it does not.
+    /// If set, each pod crashes during every other checkpoint of payment. The array counts the checkpoints
+    /// that each pod has begun.
     pub crashes: Option<[u32; PODS]>,
     /// Whether the tables of a background checkpoint stay unwritten until the next checkpoint needs them.
     pub tables_are_slow: bool,
-    /// Bytes of the largest message between pods since a test set it to 0; `None`: not measured.
+    /// The size in bytes of the largest message between pods. Measured only after a test sets `Some(0)`.
     pub largest_message: Option<usize>,
-    /// What leaders have had others accept since a test set it to nothing, each entry once; `None`: not noted.
+    /// The log entries that leaders have proposed, each once. Recorded only after a test sets `Some`.
     pub accepted: Option<Vec<(Shard, Body)>>,
     seen: HashSet<(Shard, u64, Body)>,
 }
@@ -76,12 +77,13 @@ impl Steps {
         Self::of(&Scenario { shards: 1, ..Scenario::steady(payment, stock) })
     }
 
-    /// A cluster that is up, and has elected its leaders. Pods that have not formed it are dead.
+    /// Starts a cluster on empty disks, and lets it elect leaders. Pods beyond `scenario.formed` stay dead.
     pub fn of(scenario: &Scenario) -> Self {
         Self::on(scenario, (0..scenario.pods).map(|_| Disk::default()).collect(), &BTreeMap::new(), Time(0))
     }
 
-    /// The same on disks that have records, and that have `replaced` others.
+    /// Starts a cluster on the given disks, and lets it elect leaders. `replaced` lists the disks that took
+    /// the place of earlier ones.
     pub fn on(
         scenario: &Scenario,
         disks: Vec<Disk>,
@@ -172,7 +174,7 @@ impl Steps {
         }
     }
 
-    /// One round of a pod; whether it crashed in it.
+    /// Runs one round of pod `n`, and adds its frames to `said`. Returns whether the pod crashed.
     fn step_pod(&mut self, n: usize, said: &mut Vec<Frame>) -> bool {
         let (node, disk) = (&mut self.nodes[n], &mut self.disks[n]);
         let wall = wall::time_at(self.now.0).0.saturating_add_signed(self.clocks_ahead_ms[n]);
@@ -185,7 +187,8 @@ impl Steps {
         if let Some(commit) = &round.commit {
             let mut written = commit.tables.iter().flat_map(|(_, changes)| changes);
             if written.clone().any(|(_, change)| *change == kassa_node::CLEAR) {
-                // A start has to succeed wherever a crash ends this commit.
+                // This commit clears a shard. Check that the pod could start after a crash before any of its
+                // table writes.
                 for steps in LOGGED..Disk::steps(commit) {
                     let torn = disk.copy();
                     torn.apply_partly(commit, steps);
@@ -234,7 +237,8 @@ impl Steps {
         }
     }
 
-    /// A pod's process dies between two rounds, and starts again. Its clients are gone, and so is what was on its way.
+    /// Restarts pod `n` from its disk, between two rounds. Its open requests and its messages in flight are
+    /// lost.
     pub fn restart(&mut self, n: usize) {
         let it = pod_id(n);
         self.nodes[n] = adapter::start(it, BTreeMap::new(), &self.scenario, &self.disks[n], self.now);
@@ -248,8 +252,8 @@ impl Steps {
         }
     }
 
-    /// Breaks the links of one pod, or mends them. Unlike with `cut_off` alone, pods notice, and what was on its way is
-    /// lost.
+    /// Takes all links of pod `n` down or up. Unlike with `cut_off` alone, the pods are told, and delayed
+    /// messages are dropped.
     pub fn link(&mut self, n: usize, up: bool) {
         self.cut_off = (!up).then_some(n);
         self.on_the_way.clear();
@@ -259,7 +263,7 @@ impl Steps {
         }
     }
 
-    /// Asks a pod, under a key of its own.
+    /// Sends a request to a pod, with a fresh idempotency key.
     pub fn ask(&mut self, pod: usize, op: Op) -> ClientId {
         let key = FIRST_KEY + u128::from(self.asked);
         self.ask_as(pod, op, key)
@@ -273,7 +277,7 @@ impl Steps {
         client
     }
 
-    /// The client has gone, as nginx does that asks another pod.
+    /// Tells the pod that the client has closed its connection, as nginx does before it tries another pod.
     pub fn gone(&mut self, pod: usize, client: ClientId) {
         self.arriving[pod].push(Input::Gone { client });
     }

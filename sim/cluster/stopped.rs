@@ -1,5 +1,5 @@
-//! Planned stops: a pod is told to, has others take over what it leads, finishes what it was asked, and ends. So a
-//! restart of all pods, each once the one before it is ready again, is hardly noticed.
+//! Graceful stops. A pod hands over its leaderships, finishes its requests, and exits. The tests check that
+//! clients hardly notice a rolling restart.
 
 use crate::adapter::Input;
 use crate::faults::Fault;
@@ -10,9 +10,9 @@ use crate::world::{Event, World};
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 
-/// How often it is looked whether a pod may end.
+/// How often the simulator checks whether a stopping pod may exit.
 const LOOK_US: u64 = 5_000;
-/// As long as `serve` waits for others to take over, and then for the requests in flight.
+/// How long `serve` waits for other pods to take over. It then waits `DRAIN_US` for the requests in flight.
 const HAND_OVER_US: u64 = 1_000_000;
 const DRAIN_US: u64 = 3_000_000;
 
@@ -49,8 +49,8 @@ impl World {
 /// Each pod is away for long enough to need copies of its shards.
 const DOWN_US: u64 = 2_000_000;
 const READY_BY_US: u64 = 20_000_000;
-/// What people may wait. A client whose pod closes its port is sent on at once, so that most runs stay below a tenth of
-/// it, and some come to half.
+/// The limit on a request's latency. A client whose pod closes its port retries elsewhere at once, so most
+/// runs stay below a tenth of the limit, and some reach half.
 const LONGEST_US: u64 = 1_000_000;
 
 fn restarts_all(payment: Replication, stock: Replication) {
@@ -92,14 +92,14 @@ fn restarts_all_with(seed: u64, payment: Replication, stock: Replication) {
     }
     let history = &world.clients.workload.shop.history;
     let took = |record: &kassa_histories::shop::Record| Some(record.ret_us? - record.call_us);
-    // The first moments are those of a cluster that forms.
+    // Ignore the first second, in which the cluster is still forming.
     let formed = history.iter().filter(|record| record.call_us > 1_000_000);
     let longest = formed.filter_map(took).max().expect("requests were answered");
     println!("{payment:?} {stock:?}: {} requests, the longest took {longest} µs", history.len());
     assert!(longest < LONGEST_US, "a request took {longest} µs");
 }
 
-/// The shards of which `pod` lacks more than a few entries that some other has applied.
+/// Describes the shards in which `pod` is more than 128 applied entries behind another pod.
 fn behind(world: &World, pod: usize) -> Vec<String> {
     let statuses: Vec<_> = world.pods.iter().filter_map(|pod| pod.status()).collect();
     let own = &statuses[pod].shards;

@@ -5,15 +5,16 @@ use crate::steps::{PODS, Steps};
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, Op, Outcome, UserId};
 
-/// So many that each pod writes several checkpoints.
+/// Enough payments that each pod writes several checkpoints.
 const PAYMENTS: u32 = 600;
-/// What a client waits before it asks another pod, in rounds.
+/// How many rounds a client waits before it asks another pod.
 const ROUNDS: u32 = 2_000;
 const TRIES: usize = 30;
-/// Edits before a crash, at most: with so many the log grows from one checkpoint to the next.
+/// The most edits before a crash. They fill the log from one checkpoint to the next.
 const EDITS_MAX: u64 = 60;
 
-/// Asks one pod after the other until one answers: those that crash lose their clients.
+/// Adds 1 to the user's credit. Tries the pods in turn until one answers, because a pod that crashes drops
+/// its requests.
 fn add_one(steps: &mut Steps, user: &UserId, key: u128) {
     for pod in (0..PODS).cycle().take(TRIES) {
         let client = steps.ask_as(pod, Op::AddFunds { user: user.clone(), amount: Money::whole(1) }, key);
@@ -42,7 +43,7 @@ fn a_checkpoint_that_is_half_written_loses_nothing() {
     }
 }
 
-/// With one replica, no other pod can give back what a crash takes.
+/// The shard has only one replica, so no peer can hide an edit that the crash loses.
 #[test]
 fn an_edit_is_in_the_log_though_its_round_begins_a_checkpoint() {
     let steady = Scenario::steady(Replication::Paxos, Replication::Paxos);
@@ -51,7 +52,7 @@ fn an_edit_is_in_the_log_though_its_round_begins_a_checkpoint() {
     for edits in 1..=EDITS_MAX {
         let order = steps.order(&user);
         steps.tables_are_slow = true;
-        // An edit in each round, since a checkpoint follows the round that has made the log too long.
+        // Send one edit in each round, so that some edit falls into the very round that begins a checkpoint.
         let mut clients = Vec::new();
         for _ in 0..edits {
             clients.push(steps.ask(0, Op::AddItem { order: order.clone(), item: item.clone(), units: 1 }));

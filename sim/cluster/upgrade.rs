@@ -1,7 +1,9 @@
-//! Clusters that begin at an earlier level: pods run the old build or the new one, and an operator raises the level.
+//! Upgrades. A cluster forms at an earlier level, its pods run the old build or the new one, and an operator
+//! raises the level.
 //!
-//! What `kassa upgrade` and the handshake do around the node is played here. An old build is the same node, of which it
-//! is asserted that it is sent and stores nothing but its own level. No disk may get more than the level that it is marked with.
+//! This module stands in for `kassa upgrade` and for the pods' handshake. Both builds are really today's
+//! node. Each disk is *marked* with a level, and the simulator asserts that its pod sends, receives and
+//! stores only formats of that level.
 
 use crate::adapter::{Input, Message, Status};
 use crate::faults::{Fault, Kind};
@@ -22,12 +24,14 @@ const PAUSE_US_MAX: u64 = 600_000;
 pub enum Step {
     /// Finds out whether all pods run the new build, and gives it to one that does not.
     Survey,
-    /// Marks the last of the pods that are `left`, or has the level raised if none is.
+    /// Marks the disk of one more pod from `left` with the new level. When none is left, asks the cluster to
+    /// raise its level.
     Mark { left: Vec<usize>, marked: BTreeMap<PodId, DiskId> },
 }
 
 impl World {
-    /// Gives a starting pod its build. Until its disk is marked with the new level, it may well be the old one.
+    /// Chooses the build of a starting pod. Until its disk is marked with the new level, the pod may get the
+    /// old build.
     pub fn choose_build(&mut self, pod: usize) {
         let may_be_old = self.scenario.upgrade_from_us.is_some() && self.pods[pod].mark < Level::HIGHEST;
         if may_be_old && self.rng.random_bool(0.5) {
@@ -38,7 +42,9 @@ impl World {
         }
     }
 
-    /// A new build takes over the marks that it hears in its roll call, which reaches a majority of the first pods.
+    /// Gives a pod the new build. A starting pod asks its peers for their marks, and hears at least a
+    /// majority of the lowest-numbered pods. If any that it hears has the new level, the pod marks its own
+    /// disk too.
     fn install_new_build(&mut self, pod: usize) {
         let is_marked = |other: &usize| self.pods[*other].mark == Level::HIGHEST;
         let stay = self.scenario.replicas();
@@ -81,7 +87,8 @@ impl World {
         if let Some(&old) = running.iter().find(|&&pod| self.pods[pod].build < Level::HIGHEST) {
             self.say(|| format!("p{old} gets the new build"));
             self.install_new_build(old);
-            // A real pod restarts for a new build. If its disk is marked now, it links with no old build again.
+            // A real pod would restart and shake hands again. So break the links to pods with which it no
+            // longer shares a level.
             for pair in self.net.pairs() {
                 if [pair.from, pair.to].contains(&old) && !self.have_a_common_level(pair.from, pair.to) {
                     self.reset(pair, 0);
@@ -103,7 +110,8 @@ impl World {
 
     fn raise(&mut self, marked: &BTreeMap<PodId, DiskId>) {
         self.say(|| format!("the level is to be raised: {marked:?}"));
-        // A pod that has left and is cut off from the leader holds nothing. An upgrade does not protect its build.
+        // An upgrade does not wait for a pod that was scaled away and that the leader no longer counts as a
+        // peer. Such a pod holds no data, so exempt it from the format checks by giving it the new level.
         let leaders: Vec<Status> =
             self.pods.iter().filter_map(|pod| pod.status()).filter(Status::leads_cluster).collect();
         let counts =
@@ -120,7 +128,8 @@ impl World {
         }
     }
 
-    /// A pod sends and gets only what a build of its disk's level understands.
+    /// Asserts that the messages that `pod` sends or receives use only formats of the level that its disk is
+    /// marked with.
     pub fn assert_level(&self, pod: usize, messages: &[Message]) {
         let mark = self.pods[pod].mark;
         if let Some(formats) = Formats::of(mark)

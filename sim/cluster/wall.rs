@@ -10,17 +10,18 @@ use rand_chacha::ChaCha8Rng;
 
 /// Five seconds before a midnight in 2026, so that runs cross the end of a day.
 const START_MS: u64 = 20_500 * 86_400_000 - 5_000;
-/// Clocks that are right differ by up to twice this.
+/// The largest offset of a correct clock from the true time, in either direction.
 const SKEW_MS: i64 = 300;
 const YEAR_MS: i64 = 365 * 86_400_000;
-/// How early a hold may expire although most clocks are right. A frame may be late by the length of a fault, and its reading is aged
-/// for up to ten seconds by a monotonic clock at half or twice the rate. That can happen when the hold is placed, and when it expires.
+/// How early a hold may expire although most clocks are right. A fault may delay a peer's clock reading,
+/// which a pod then extrapolates for up to ten seconds at half or twice the true rate. This error can occur
+/// both when the hold is placed and when it expires.
 const EARLY_US_MAX: u64 = 60_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WrongClocks {
     None,
-    /// That of the first pod. No ledger may follow it into the future, and no hold may expire by it.
+    /// Only pod 0's clock is wrong. It must not cause entries stamped in the future, or early expiries.
     One,
     All,
 }
@@ -30,7 +31,8 @@ pub const fn time_at(now_us: u64) -> LedgerTime {
     LedgerTime(START_MS + now_us / 1_000)
 }
 
-/// No client was told that a hold had expired before its time was up, counted in true time from the first request for it.
+/// Checks that no client saw a hold expire early. The hold's duration counts in true time from its first
+/// request.
 pub fn check_expiries(shop: &Shop) -> Result<(), String> {
     for Timed { effect, call_us, ret_us, .. } in effects::all(shop) {
         if let Effect::EndHold(Purchase { name, terms: Terms::Hold { seconds }, .. }, OrderState::Expired, _) =
@@ -47,7 +49,8 @@ pub fn check_expiries(shop: &Shop) -> Result<(), String> {
     Ok(())
 }
 
-/// By how many milliseconds a clock is ahead, from each of these moments on.
+/// A pod's wall clock, as a list of jumps. Each has its virtual time in µs, and the clock's offset in ms from
+/// then on.
 #[derive(Default)]
 pub struct WallClock(Vec<(u64, i64)>);
 

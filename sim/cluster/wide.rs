@@ -1,4 +1,4 @@
-//! Clusters of many pods: what a checkout costs each pod does not grow with their number.
+//! Tests that each pod's share of the work for a checkout does not grow with the number of pods.
 
 use crate::adapter::{ClientId, Input, Message, Outcome, Request};
 use crate::faults::Fault;
@@ -14,19 +14,19 @@ use rand_chacha::ChaCha8Rng;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Clients that the tests of a world make themselves.
+/// This test's client ids start here, far above those of the simulated clients.
 const BUYER: u64 = 1 << 59;
 const PATIENCE: Span = Span::from_millis(30_000);
-/// As many shards of each module as a pod needs for an even share.
+/// The shards of each module per pod, which is enough to spread the load evenly.
 const SHARDS_EACH: u16 = 4;
 const BUYERS_EACH: usize = 8;
-/// By then leaders have gone to where they belong.
+/// By this time, all leaders have moved to their preferred pods.
 const QUIET_US: u64 = 9_000_000;
 const SPAN_US: u64 = 100_000;
-/// So many times what it is in a small cluster.
+/// The factor by which a pod's cost in a large cluster may exceed its cost in a small one.
 const MORE_MAX: f64 = 1.25;
 
-/// What pods have sent each other, by kind of message: how many, and their bytes.
+/// The traffic between pods. `kinds` has the count and the bytes of each kind of message.
 #[derive(Debug, Default)]
 pub struct Traffic {
     pub frames: u64,
@@ -55,7 +55,7 @@ fn variant(message: &impl std::fmt::Debug) -> String {
     format!("{message:?}").chars().take_while(|c| c.is_alphanumeric()).collect()
 }
 
-/// Buyers who ask any pod.
+/// A cluster to which the test sends requests, each to a random pod.
 struct Shop {
     world: World,
     asked: u64,
@@ -83,21 +83,22 @@ impl Shop {
     }
 }
 
-/// What a cluster of so many pods does for a checkout, and for nothing.
+/// The measured costs of a cluster of one size, per checkout and while idle.
 #[derive(Debug)]
 struct Cost {
     pods: f64,
-    /// Of a checkout.
+    /// Frames per checkout, summed over all pods. `bytes` and `cpu_us` are per checkout too.
     frames: f64,
     bytes: f64,
     cpu_us: f64,
-    /// Of each pod in each second, while nobody asks for anything: with heartbeats, as at level 1, and at rest.
+    /// Frames per pod and second in an idle cluster at level 1, which sends heartbeats. `rest_frames` is the
+    /// same at the highest level, where idle shards send none.
     idle_frames: f64,
     idle_bytes: f64,
     rest_frames: f64,
 }
 
-/// A cluster that nobody has asked for anything, and what it sends in a second.
+/// Returns an idle cluster, and its traffic during one second.
 fn idle(pods: usize, founding_level: Level) -> (World, Traffic) {
     let scenario = Scenario {
         founding_level,
@@ -169,7 +170,7 @@ fn measure(pods: usize) -> Cost {
     cost
 }
 
-/// `PODS=100` measures so many beside three.
+/// Compares clusters of 3, 16 and 32 pods. `PODS=100` sets the size of the largest.
 #[test]
 fn a_pod_has_no_more_to_do_for_a_checkout_where_there_are_many() {
     let pods = std::env::var("PODS").map_or(32, |pods| pods.parse().expect("PODS is a number"));
@@ -182,6 +183,6 @@ fn a_pod_has_no_more_to_do_for_a_checkout_where_there_are_many() {
     }
     assert!(many.idle_frames <= MORE_MAX * some.idle_frames, "{many:?} {some:?}");
     assert!(many.idle_bytes <= MORE_MAX * some.idle_bytes, "{many:?} {some:?}");
-    // A pod that rests pings all others, but rarely.
+    // An idle pod still pings all others now and then, so this cost grows with the cluster.
     assert!(many.rest_frames <= 3.0 * many.pods, "{many:?}");
 }

@@ -25,20 +25,20 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// A pod tries a link that is down again after that long.
+/// The pause before a pod tries again to connect a link that is down.
 const RECONNECT_US: u64 = 50_000;
-/// When the kernel tells a pod that its peer's process has died, at the latest.
+/// The longest time until the kernel tells a pod that its peer's process has died.
 const BROKEN_LINK_US: u64 = 1_000;
-/// When it learns of a peer that vanished without a word.
+/// The time until a pod notices a peer that vanished without closing its connections.
 const SILENT_LINK_US: u64 = 1_500_000;
 
 pub enum Event {
-    /// The pod's loop looks at its inbox and clock.
+    /// The pod begins a round of its event loop.
     Wake {
         pod: usize,
         life: u32,
     },
-    /// The next moment of its round.
+    /// The pod's current round advances to its next stage.
     Stage {
         pod: usize,
         life: u32,
@@ -61,36 +61,36 @@ pub enum Event {
         pod: usize,
         client: ClientId,
     },
-    /// Something for the clients to deal with.
+    /// A client's timer fires.
     Client(crate::clients::Wake),
     Fault(usize),
     FaultEnds(usize),
     Start {
         pod: usize,
     },
-    /// A pod that was told to stop, `since_us`, may end.
+    /// Checks whether a pod that was told to stop at `since_us` may exit now.
     Ends {
         pod: usize,
         life: u32,
         since_us: u64,
         down_us: u64,
     },
-    /// An empty pod that has waited for so long asks the others who it is.
+    /// A pod with an empty disk asks its peers whether the cluster has accepted that disk.
     AsksWho {
         pod: usize,
         life: u32,
         waited_us: u64,
     },
-    /// An operator has a lost disk replaced.
+    /// An operator asks the cluster to replace the pod's lost disk.
     Operator {
         pod: usize,
         life: u32,
     },
-    /// Whoever starts and stops pods looks how many there should be.
+    /// The orchestrator starts or stops pods to match the wanted cluster size.
     FollowSize,
     Upgrade(upgrade::Step),
     BeginReaders,
-    /// A reader has waited long enough.
+    /// A ledger reader's sleep ends, or its request times out.
     Reader(ClientId),
 }
 
@@ -106,16 +106,16 @@ pub struct World {
     pub weather: Weather,
     pub counts: Counts,
     pub replicas: Replicas,
-    /// Requests that operators have made.
+    /// The number of requests that operators have made.
     pub operators: u64,
     /// How many pods are to hold data, if an operator has said so.
     pub size: Option<Scale>,
-    /// What nobody of the clients had asked.
+    /// Answers that no simulated client waits for, such as those to requests that a test sent directly.
     pub answers: Vec<(ClientId, Outcome)>,
-    /// What pods send each other, if it is measured.
+    /// The traffic between pods. Measured only after a test sets `Some`.
     pub traffic: Option<Traffic>,
     faults: Vec<Fault>,
-    /// By when it happens, and then by when it was put here.
+    /// The pending events, ordered by time and then by insertion.
     queue: BTreeMap<(u64, u64), Event>,
     seq: u64,
     mended: bool,
@@ -128,7 +128,7 @@ impl World {
         Self::with_faults(scenario, faults, rng, talks)
     }
 
-    /// A world in which just that goes wrong; `faults` are in the order of their times.
+    /// A world with the given faults instead of random ones. `faults` must be sorted by time.
     pub fn with_faults(scenario: Scenario, faults: Vec<Fault>, mut rng: ChaCha8Rng, talks: bool) -> Self {
         let pods =
             (0..scenario.pods).map(|n| Pod::new(pod_id(n), scenario.founding_level, &mut rng)).collect();
@@ -183,7 +183,7 @@ impl World {
         self.queue.insert((at_us.max(self.now_us), self.seq), event);
     }
 
-    /// Says what happens, if the run was asked to talk.
+    /// Prints a line with the virtual time, if the run prints its events (`TALK=1`).
     pub fn say(&self, what: impl FnOnce() -> String) {
         if self.talks {
             eprintln!("{:>11} {}", self.now_us, what());
@@ -228,7 +228,7 @@ impl World {
         true
     }
 
-    /// Whether `pod` takes part now: running and not stopped.
+    /// Whether `pod` runs a node. A paused pod counts as up.
     pub fn is_up(&self, pod: usize) -> bool {
         self.pods[pod].state == State::Up
     }
@@ -412,7 +412,8 @@ impl World {
         }
         self.say(|| format!("p{pod} dies (power {power})"));
         self.pods[pod].crash(power, &mut self.rng);
-        // A machine that loses its power says no goodbye.
+        // A machine that loses power may not close its connections, so its peers notice only after a
+        // time-out.
         let silent = power && self.rng.random_bool(0.3);
         for other in (0..self.pods.len()).filter(|&other| other != pod) {
             let after = if silent { SILENT_LINK_US } else { self.rng.random_range(0..BROKEN_LINK_US) };
@@ -505,7 +506,7 @@ impl World {
         }
     }
 
-    /// Ends all faults: what is stopped goes on, what is down starts, what is cut is joined.
+    /// Ends all faults: heals the links, resumes paused pods, and starts the pods that are down.
     pub fn mend(&mut self) {
         self.say(|| "all faults end".to_owned());
         self.mended = true;
@@ -520,7 +521,7 @@ impl World {
             it.fail_persist = false;
             it.paused_until_us = it.paused_until_us.min(self.now_us);
             if it.state == State::Up {
-                // What was put off to the end of a pause goes on now.
+                // A paused pod's next event was postponed to the end of the pause, so schedule it for now.
                 if it.is_busy() {
                     self.stage_at(pod, self.now_us);
                 } else {

@@ -1,15 +1,15 @@
-//! Breadth-first search over all states that a model can be in, with the shortest way to a violation.
+//! Searches all reachable states of a model breadth first, and so finds the shortest path to a violation.
 //!
-//! A state is known by a fingerprint of 128 bits: that two of some hundred million would share one has
-//! a chance of less than 10⁻²⁰. States that are expanded are forgotten; the step that led to each is kept,
-//! so that a way is walked again from the start to be shown.
+//! A visited state is stored only as a 128-bit fingerprint. Among some hundred million states, the chance of
+//! a collision is below 10⁻²⁰. The step that led to each state is kept too, so that a path can be replayed
+//! for printing.
 
 use std::collections::{HashSet, VecDeque};
 use std::fmt::Write as _;
 use std::hash::{BuildHasherDefault, Hasher};
 use std::time::Instant;
 
-/// What can be searched.
+/// A state machine whose states the search can enumerate.
 pub trait Model {
     type State: Clone;
     type Step: Copy;
@@ -17,17 +17,17 @@ pub trait Model {
     fn fingerprint(&self, state: &Self::State) -> u128;
     /// The steps that may be taken in a state.
     fn steps(&mut self, state: &Self::State, steps: &mut Vec<Self::Step>);
-    /// Takes a step; `None` if it changes nothing.
+    /// Returns the state after `step`, or `None` if the step changes nothing.
     ///
     /// # Errors
-    /// If a property is violated: says which.
+    /// Names the property that the step violates.
     fn take(&mut self, state: &Self::State, step: Self::Step) -> Result<Option<Self::State>, String>;
-    /// A property of a state alone, with the way on that violates it if it is one of what comes of it.
+    /// Checks the properties of one state. A liveness check may run on from a copy of that state.
     ///
     /// # Errors
-    /// If it is violated: says which.
+    /// Names the property that the state violates.
     fn check(&mut self, state: &Self::State) -> Result<(), String>;
-    /// The step in words, with what comes of it.
+    /// Describes a step and its effects, for the path to a violation.
     fn show(&mut self, state: &Self::State, step: Self::Step) -> String;
 }
 
@@ -44,11 +44,11 @@ pub struct Outcome {
 #[derive(Debug)]
 pub struct Violation {
     pub what: String,
-    /// The shortest way there, a step a line.
+    /// The shortest path to the violation, as numbered steps.
     pub way: String,
 }
 
-/// Passes a fingerprint on as it is: it is a hash already.
+/// A hasher that passes a fingerprint through, because a fingerprint is already a hash.
 #[derive(Default)]
 pub struct Fingerprint(u64);
 
@@ -66,7 +66,7 @@ impl Hasher for Fingerprint {
 
 pub type Fingerprints = HashSet<u128, BuildHasherDefault<Fingerprint>>;
 
-/// How each state was first reached: from which, by which step.
+/// For each state, the index of its predecessor and the step that first led to it.
 type Ways<M> = Vec<(u32, <M as Model>::Step)>;
 
 /// Visits every state that can be reached, up to the first violation.
@@ -80,7 +80,7 @@ pub fn explore<M: Model>(model: &mut M, states_max: usize) -> Outcome {
     seen.insert(model.fingerprint(&first));
     let mut ways: Ways<M> = Vec::new();
     let mut queue = VecDeque::from([(0, first.clone())]);
-    // Index 0 is the first state, so that of `ways[i]` is i + 1.
+    // The initial state has index 0, so `ways[i]` belongs to the state with index `i + 1`.
     let (mut transitions, mut depth, mut level_ends) = (0, 0, 1);
     let (mut expanded, mut steps) = (0, Vec::new());
     let mut violation = None;
@@ -118,7 +118,7 @@ pub fn explore<M: Model>(model: &mut M, states_max: usize) -> Outcome {
     Outcome { states: ways.len() + 1, transitions, depth, seconds: begun.elapsed().as_secs_f64(), violation }
 }
 
-/// The way to the state of that index, and one step beyond, in words.
+/// Describes the path from the initial state to state `at`, followed by the step `last`, if any.
 fn walk<M: Model>(
     model: &mut M,
     first: &M::State,

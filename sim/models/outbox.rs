@@ -1,6 +1,8 @@
-//! The outbox: the product's payment shard, its courier and two stock shards, from the moment when two holds are placed.
+//! A model of the outbox, through which payment's decisions reach stock. It runs the product's payment shard
+//! (the "till"), its courier and two stock shards (the "shelves"), starting with two placed holds.
 //!
-//! Each order has items of its own, of which it holds all units. So an item shows how far stock has followed its order.
+//! Each order holds all units of its own items. So an item's counts show which of that order's decisions
+//! stock has applied.
 
 use crate::records::{Records, on};
 use crate::report::{self, Size};
@@ -54,22 +56,25 @@ enum Message {
 enum Input {
     Capture(usize),
     Release(usize),
-    /// Of one unit, with restock. It always has the same id.
+    /// Refunds and restocks one unit of each line of this order. Every refund has the same id, so a second
+    /// one is a repeat.
     Refund(usize),
     /// Both holds are due.
     Expire,
-    /// The leader sends what is due. A message that is sent again is one that the network delivers twice.
+    /// The leader sends the deliveries that are due. Resends need no input, because the network may deliver a
+    /// message twice.
     Send,
-    /// A proposed `Delivered` is applied.
+    /// A proposed `Delivered` command is applied, which drops the acknowledged deliveries from the outbox.
     Shorten(ShardNo, DeliveryNo),
-    /// Another leader takes over, and knows only the records. What the last one proposed was applied before, or never is.
+    /// A new leader takes over, and knows only the records. The old leader's pending proposals are dropped.
     Lead,
 }
 
 #[derive(Clone, Hash)]
 struct Till {
     records: Records,
-    /// An answer is an order, and its version then.
+    /// Holds back each client's answer until stock has the decision. An answer here is an order's index and
+    /// version.
     courier: Courier<(usize, u64)>,
     proposed: BTreeSet<(ShardNo, DeliveryNo)>,
     /// The highest version of each order that a client was told.
@@ -177,7 +182,7 @@ impl Till {
     }
 }
 
-/// The payment shard is pod 0.
+/// The pod of a stock shard. Stock's pods start at 1, because the payment shard is pod 0.
 fn pod_of(shard: u16) -> u8 {
     u8::try_from(shard + 1).expect("there are two shards")
 }
@@ -219,7 +224,8 @@ impl Shelf {
         if let stock::Outcome::Delivered(mark) = outcome { Some(mark) } else { None }
     }
 
-    /// The version of its order that this shard's item stands for: 0 until the order's `Confirm`.
+    /// Derives from the item's counts which version of order `no` this shard has applied. It is 0 before the
+    /// order's `Confirm`.
     fn version(&self, no: usize, order: &Order) -> Result<u64, String> {
         let find = |stock: &mut Stock, state: &mut State| stock.item(state, &item(no, self.0));
         let it = on(Module::Stock, ShardNo(self.0), &mut self.1.clone(), find).expect("it was created");
@@ -295,11 +301,12 @@ impl Pod for Part {
 #[derive(Clone, Copy, Debug)]
 struct Bounds {
     name: &'static str,
-    /// The inputs of clients and of the clock that may come, and how many of them come in all.
+    /// The client requests and expiries that may happen. At most `decisions` of them happen in one execution.
     asked: &'static [Input],
     decisions: u8,
     takeovers: u8,
-    /// With 1, each message has one delivery. With [`WHOLE`], it has all of its queue.
+    /// The size limit of a message. With 1, each message has one delivery. With [`WHOLE`], it has the shard's
+    /// whole queue.
     message_bytes: usize,
 }
 
@@ -351,7 +358,7 @@ impl Rules for Bounds {
     }
 }
 
-/// An order of which some item stands for less than that `version`.
+/// Finds an order of which some stock shard has not yet applied `version(order)`.
 fn behind(
     shelves: &[Shelf],
     orders: &[Order],
@@ -365,7 +372,8 @@ fn behind(
     Ok(None)
 }
 
-/// What was on its way is lost, and from here on nothing goes wrong: then stock has every decision, and nothing waits.
+/// Checks liveness: if the messages in flight are lost and no more faults happen, stock gets every decision,
+/// and no delivery or answer is left waiting.
 fn comes_to_rest(mut till: Till, mut shelves: Vec<Shelf>, orders: &[Order]) -> Result<(), String> {
     (0..SHARDS).for_each(|shard| till.courier.resend(ShardNo(shard)));
     let mut before = None;
@@ -395,7 +403,7 @@ const SMALL: &[Bounds] = &[
     Bounds { name: "queue", asked: QUEUE, decisions: 2, takeovers: 1, message_bytes: WHOLE },
 ];
 
-/// Beyond the small bounds.
+/// Larger searches, which `MODEL_BOUNDS=full` adds.
 const FULL: &[Bounds] = &[
     Bounds { name: "queue in parts", asked: QUEUE, decisions: 2, takeovers: 1, message_bytes: 1 },
     Bounds { name: "race, takeover", asked: RACE, decisions: 3, takeovers: 1, message_bytes: WHOLE },

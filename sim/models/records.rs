@@ -1,4 +1,4 @@
-//! A shard's records as a value, and its machine made anew from them for each command.
+//! Holds a shard's records as a plain value. The shard's state machine is rebuilt from them for each command.
 
 use bytes::Bytes;
 use kassa_protocols::ids::{Module, Shard, ShardNo};
@@ -22,7 +22,7 @@ impl Disk for OnDisk {
     }
 }
 
-/// Runs something on a machine made of the records, and keeps what it changes.
+/// Builds a state machine from `records`, calls `run` on it, and writes its changes back.
 pub fn on<M: Machine + std::fmt::Debug, T>(
     module: Module,
     no: ShardNo,

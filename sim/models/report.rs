@@ -4,10 +4,10 @@ use crate::explore::{Model, explore};
 use crate::world::{Rules, World};
 use std::sync::Once;
 
-/// Past so many the bounds are too wide for the memory of a small machine.
+/// The most states of a search. More would not fit into a small machine's memory.
 const STATES_MAX: usize = 150_000_000;
 
-/// The parts that states are made of.
+/// How many distinct pod states and messages a search has met.
 pub struct Size {
     pods: usize,
     messages: usize,
@@ -19,8 +19,8 @@ impl Size {
     }
 }
 
-/// The bounds to search: the small ones; with `MODEL_BOUNDS=full` these and the others; or only the one that
-/// it names.
+/// Selects the bounds to search. The default is `small`. `MODEL_BOUNDS=full` adds `full`, and any other value
+/// selects bounds by name.
 pub fn of_size<'a, B>(small: &'a [B], full: &'a [B], name: impl Fn(&B) -> &str) -> Vec<&'a B> {
     let asked = std::env::var("MODEL_BOUNDS").unwrap_or_default();
     let found: Vec<&B> = match asked.as_str() {

@@ -1,19 +1,18 @@
-//! A handful of pods and the messages between them, as a model to be searched.
+//! Combines a few pods and the messages between them into a model that can be searched.
 //!
 //! # The network
-//! A message once sent stays: it may be delivered at any time, in any order, any number of times, or never. A
-//! link of the fabric is FIFO and delivers at most once, and a new one drops what was queued on the old one:
-//! whatever that can do to messages, this can. Nor need pods that are down be modelled: they are pods to which
-//! nothing is delivered, and to crash is to lose what is not on disk, and to be started again at once.
+//! A sent message stays in the network. It may be delivered at any time, in any order, any number of times,
+//! or never. That covers everything that the real links can do. A pod that is down is simply one to which
+//! nothing is delivered. So a crash only loses what is not on disk, and the pod restarts at once.
 //!
-//! A message is forgotten once it cannot matter any more, whatever else its receiver hears: see
-//! [`Pod::is_over`]. Should its receiver crash and forget, it would matter again; but then its link is a new
-//! one, and it would have been lost.
+//! A message is dropped once it can no longer affect its receiver (see [`Pod::is_over`]). After a crash of
+//! the receiver it might matter again, but a real crash would have lost the message with the connection.
 //!
 //! # Compression
-//! A pod's states are few, and the world's are combinations of them (the collapse of Holzmann's SPIN,
-//! 1997). So pods, messages and books are kept once each and known by number, a state of the world is a
-//! row of numbers, and a step of a pod is taken once per state of that pod and looked up from then on.
+//! Each pod has few states, and the world's states are combinations of them (the collapse compression of
+//! Holzmann's SPIN, 1997). So each pod state, message and value of [`Rules::Books`] is stored once and
+//! numbered, and a world state is a list of such numbers. Each step of a pod is computed once per pod state,
+//! and then cached.
 
 use crate::explore::Model;
 use std::any::Any;
@@ -24,34 +23,36 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::rc::Rc;
 use xxhash_rust::xxh3::{Xxh3, xxh3_128};
 
-/// One pod: a machine of the product, its disk, and what its user keeps. Asserts what must be true of it.
+/// One pod of a model: a state machine of the product, with its disk. A failed assertion in a pod counts as a
+/// violation.
 pub trait Pod: Clone + Hash {
     type Message: Clone + Eq + Hash + Debug;
     type Input: Copy + Eq + Hash + Debug;
-    /// What it tells the books.
+    /// An observation that the pod reports to [`Rules::note`]. It is also printed in the path to a violation.
     type Note: fmt::Display;
     fn deliver(&mut self, from: u8, message: &Self::Message, out: &mut Out<Self>);
     fn input(&mut self, input: Self::Input, out: &mut Out<Self>);
-    /// What it could tell others at any moment, and is heard at once or not at all: see [`Step::Hear`].
+    /// The messages, such as heartbeats, that the pod could send at any moment, each with its receiver. They
+    /// arrive at once or never.
     fn says(&self) -> Vec<(u8, Self::Message)>;
-    /// Whether a message cannot matter to this pod any more, whatever else it and its sender hear.
+    /// Whether `message` can never affect this pod again, so that the search may drop it.
     fn is_over(&self, from: u8, sender: &Self, message: &Self::Message) -> bool;
 }
 
-/// What came of a pod's step.
+/// The messages and notes that one step of a pod produces.
 pub struct Out<P: Pod> {
     pub send: Vec<(u8, P::Message)>,
     pub notes: Vec<P::Note>,
 }
 
-/// What a model adds to its pods: bounds, books and properties.
+/// Defines a model: its initial pods, the inputs that its bounds allow, and the properties to check.
 pub trait Rules {
     type Pod: Pod;
-    /// What is counted or remembered over all pods.
+    /// Global bookkeeping that belongs to no pod, such as the number of crashes so far.
     type Books: Clone + Eq + Hash + Debug;
     fn pods(&self) -> Vec<Self::Pod>;
     fn books(&self) -> Self::Books;
-    /// The inputs that may come now, within bounds, besides messages.
+    /// Adds to `inputs` each input that the bounds allow now, with the pod that gets it.
     fn inputs(
         &self,
         pods: &[&Self::Pod],
@@ -60,15 +61,15 @@ pub trait Rules {
     );
     /// Counts an input that changed something.
     fn count(&self, books: &mut Self::Books, pod: u8, input: <Self::Pod as Pod>::Input);
-    /// Takes down what a pod told.
+    /// Records a pod's note in `books`.
     ///
     /// # Errors
-    /// If that must not be.
+    /// If the note shows that a property is violated.
     fn note(&self, books: &mut Self::Books, pod: u8, note: &<Self::Pod as Pod>::Note) -> Result<(), String>;
-    /// What must be true of every state, whatever is on its way.
+    /// Checks the properties that must hold in every state, whichever messages are in flight.
     ///
     /// # Errors
-    /// If it is not.
+    /// Names the property that is violated.
     fn check(&self, pods: &[&Self::Pod], books: &Self::Books) -> Result<(), String>;
 }
 
@@ -78,14 +79,14 @@ enum Cause<I> {
     Input(I),
 }
 
-/// What a step of a pod does, once and for all.
+/// The cached result of one step of a pod: no change, a new state, or a panic.
 enum Known<N> {
     Same,
     To { pod: u32, send: Vec<u32>, notes: Vec<N> },
     Broken(String),
 }
 
-/// Things kept once and known by number.
+/// An interner: it stores each distinct value once, and identifies it by a number.
 struct Kept<T> {
     things: Vec<T>,
     numbers: HashMap<u128, u32>,
@@ -108,14 +109,15 @@ impl<T: Hash> Kept<T> {
     }
 }
 
-/// What a panic says: what a machine asserts is a property too.
+/// Extracts the message of a panic, so that a failed assertion can be reported as a violation.
 fn words(panic: &(dyn Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().cloned();
     let text = text.or_else(|| panic.downcast_ref::<&str>().map(|&text| text.to_owned()));
     text.unwrap_or_else(|| "a panic without words".to_owned())
 }
 
-/// Whether a step of a machine changes nothing and says nothing; a panic is for the search to find.
+/// Whether `step` leaves a copy of `machine` unchanged and returns true, which means that it sent nothing. A
+/// panic gives `false`, so that the search takes the step and reports it.
 pub fn is_idle<M: Clone + Hash>(machine: &M, step: impl FnOnce(&mut M) -> bool) -> bool {
     let mut again = machine.clone();
     let silent = catch_unwind(AssertUnwindSafe(|| step(&mut again)));
@@ -138,14 +140,15 @@ pub fn digest(thing: &impl Hash) -> u128 {
     hasher.0.digest128()
 }
 
-/// The pods' numbers, the books' number, and the numbers of the messages that may be delivered, in order.
+/// A world state as interned numbers: one for each pod, one for the bookkeeping, then the messages in flight,
+/// sorted.
 pub type State = Box<[u32]>;
 
 #[derive(Clone, Copy, Debug)]
 pub enum Step<I> {
     Deliver(u32),
-    /// A pod hears what another one says. For what says no more when it is late than it said before, and
-    /// does not depend on what else is on its way.
+    /// Delivers a message from [`Pod::says`] at once, without storing it in the network. This is valid only
+    /// for a message whose delay adds no behaviour, and that does not depend on other messages in flight.
     Hear(u32),
     Input(u8, I),
 }
@@ -160,14 +163,14 @@ pub struct World<R: Rules> {
     rules: R,
     size: usize,
     pods: Kept<R::Pod>,
-    /// Sender, receiver, and what is said.
+    /// Each distinct message, as its sender, its receiver and its content.
     messages: Kept<(u8, u8, MessageOf<R>)>,
     books: Kept<R::Books>,
-    /// By pod, its state, and what happens to it.
+    /// Caches the result of each step, by the pod, its state, and the message or input.
     known: HashMap<StepOf<R>, KnownOf<R>>,
-    /// By receiver, sender and message, whether the message is over.
+    /// Caches [`Pod::is_over`], by the receiver's state, the sender's state and the message.
     over: HashMap<(u32, u32, u32), bool>,
-    /// By pod, what it says.
+    /// Caches [`Pod::says`], by the pod and its state.
     says: HashMap<(u8, u32), Vec<u32>>,
     checked: HashMap<Box<[u32]>, Result<(), String>>,
 }
@@ -221,14 +224,15 @@ impl<R: Rules> World<R> {
         self.known.insert((at, pod, cause), Rc::new(known));
     }
 
-    /// Puts what was sent on its way.
+    /// Adds message `number` to the messages in flight in `state`, unless it is there already.
     fn send(&self, state: &mut Vec<u32>, number: u32) {
         if let Err(place) = state[self.size + 1..].binary_search(&number) {
             state.insert(self.size + 1 + place, number);
         }
     }
 
-    /// Drops what is over: for the pod that took a step, and of what was sent.
+    /// Drops the messages that can no longer have an effect. Only those from or to the pod that `stepped`,
+    /// and those just `sent`, need a new check.
     fn forget(&mut self, state: &mut Vec<u32>, stepped: u8, sent: &[u32]) {
         let Self { messages, pods, over, size, .. } = self;
         let first = *size + 1;

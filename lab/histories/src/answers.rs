@@ -1,14 +1,15 @@
-//! What an answer must be on its own: it fits its question, and what it says of an order is what clients put into it.
+//! Checks each answer without a model: the answer must fit its request, and an order may show only the units
+//! that clients put into it.
 
 use super::shop::{Record, Shop, Target};
 use super::v1;
 use kassa_contract::request::{Answer, Op, Outcome, Refusal};
 use std::collections::BTreeMap;
 
-/// Checks one answer, whatever the others were.
+/// Checks the outcome of one request.
 ///
 /// # Errors
-/// What is wrong with it.
+/// Returns the reason why the outcome cannot be right.
 pub fn check(shop: &Shop, record: &Record) -> Result<(), &'static str> {
     match &record.outcome {
         None => Err("has no end"),
@@ -32,18 +33,19 @@ pub fn check(shop: &Shop, record: &Record) -> Result<(), &'static str> {
     }
 }
 
-/// Whether it changes the lines of an order.
+/// Whether `op` changes the lines of an order.
 #[must_use]
 pub const fn edits(op: &Op) -> bool {
     matches!(op, Op::AddItem { .. } | Op::RemoveItem { .. })
 }
 
-/// Whether what it asks about never existed.
+/// Whether the request names a user, item or order that never existed.
 fn is_about_nothing(record: &Record) -> bool {
     record.target == Target::default() && !matches!(record.op, Op::CreateUser | Op::CreateItem(_))
 }
 
-/// A repeat gets the first answer again; for edits the order as it now stands.
+/// Checks that a repeated request got the first answer again. An edit answers with the order's current lines,
+/// so only the order's id is compared.
 fn repeated(first: &Record, answer: &Answer) -> Result<(), &'static str> {
     let is_same = match (&first.outcome, answer) {
         (Some(Outcome::Done(Answer::Order(before))), Answer::Order(now)) => before.order == now.order,
@@ -109,14 +111,14 @@ fn done(shop: &Shop, record: &Record, answer: &Answer) -> Result<(), &'static st
     }
 }
 
-/// Whether somebody asked to remove the order that `record` is about, in such a way.
+/// Whether the history has a request that removes the order of `record` and satisfies `is_such`.
 fn has_removal(shop: &Shop, record: &Record, is_such: impl Fn(&Record) -> bool) -> bool {
     let removes = |other: &&Record| matches!(other.op, Op::RemoveOrder(_));
     let removals = shop.history.iter().filter(removes);
     removals.filter(|other| other.target.order == record.target.order).any(is_such)
 }
 
-/// Refusals that need no history to be seen false.
+/// Rejects a refusal that is false in whatever order concurrent requests took effect.
 fn refused(shop: &Shop, record: &Record, refusal: &Refusal) -> Result<(), &'static str> {
     let ends_us = record.ret_us.unwrap_or(u64::MAX);
     let (may_be, otherwise) = match refusal {
@@ -126,7 +128,8 @@ fn refused(shop: &Shop, record: &Record, refusal: &Refusal) -> Result<(), &'stat
             return Ok(());
         }
         _ if is_about_nothing(record) => (false, "another refusal than that it does not exist"),
-        // The histories judge the others, and whether an owner's order is there.
+        // These refusals depend on the account's state, so the linearizability check judges them. It also
+        // judges an `OrderNotFound` that the order's own user gets.
         Refusal::OutOfStock(_)
         | Refusal::InsufficientCredit
         | Refusal::PaymentMismatch
@@ -146,7 +149,7 @@ fn refused(shop: &Shop, record: &Record, refusal: &Refusal) -> Result<(), &'stat
             });
             (has_paid, "refused as paid, and nobody ever paid")
         }
-        // More units, or an item, that are not in the order.
+        // A client may try to remove an item that the order lacks, or more units than it has.
         Refusal::ItemNotFound(_) | Refusal::BadAmount(_) if matches!(record.op, Op::RemoveItem { .. }) => {
             return Ok(());
         }
@@ -164,10 +167,10 @@ fn refused(shop: &Shop, record: &Record, refusal: &Refusal) -> Result<(), &'stat
 
 /// Checks the lines that a checkout charged, or that an order shows.
 ///
-/// An edit that was acknowledged while nothing was broken is in every checkout asked for after it, and in
-/// any at all of an order that nobody ever cancelled: it was taken, so the order was not charged yet. One
-/// that was under way may be; no unit is there that nobody added. What an order shows while nothing is broken is
-/// likewise never behind what was acknowledged before.
+/// No line may have units that nobody added. An edit that was acknowledged without faults must be in every
+/// later checkout, and in every later read without faults. If the order was never cancelled, such an edit
+/// must be in all of its checkouts, because a charged order accepts no edit. An edit that was still in flight
+/// may or may not be included.
 fn lines(shop: &Shop, record: &Record, answer: &Answer) -> Result<(), &'static str> {
     let Some(order) = record.target.order else { return Ok(()) };
     let (lines, is_charged) = match answer {
@@ -198,7 +201,7 @@ fn lines(shop: &Shop, record: &Record, answer: &Answer) -> Result<(), &'static s
     Ok(())
 }
 
-/// The units of `item` that a checkout may have charged, or that the order may show.
+/// The fewest and the most units of `item` that the answer in `record` may charge or show for the order.
 fn bounds(shop: &Shop, order: usize, item: usize, record: &Record, is_charged: bool) -> (u64, u64) {
     let told_us = record.ret_us.unwrap_or(u64::MAX);
     let cancels =
@@ -210,8 +213,8 @@ fn bounds(shop: &Shop, order: usize, item: usize, record: &Record, is_charged: b
         let is_of_item = edit.target.order == Some(order) && edit.target.item == Some(item);
         let took_effect = match &edit.outcome {
             Some(Outcome::Done(_)) => true,
-            // It was asked again behind a removal, of which it is told; the first attempt may have counted
-            // before: a removed order is not found, whoever asks.
+            // During faults, a first attempt of the edit may have taken effect although its retry was
+            // refused, because the order was removed in between.
             Some(Outcome::Refused(Refusal::OrderNotFound(_))) => !edit.calm,
             _ => false,
         };

@@ -1,8 +1,8 @@
-//! The harness's own books, against what the shop says.
+//! Checks everything that the clients of a run were told.
 //!
-//! Each answer is right on its own ([`super::answers`]), and so are all of them together: the requests that touched a
-//! user or an item are its history, up to and with the last reads, which is checked for linearizability. The simple
-//! sums are checked once more without any model.
+//! First each answer is checked by itself ([`super::answers`]). Then the history of each user and item, which
+//! is all requests that touched it, is checked for linearizability. Last, the final balances are compared
+//! with the sums of what came in and went out.
 
 use super::answers::{self, edits};
 use super::findings::{Book, Report};
@@ -15,8 +15,8 @@ use kassa_contract::orders::OrderState;
 use kassa_contract::request::{Answer, Op, Outcome, Refusal};
 use kassa_contract::v1::V1Op;
 
-/// After a charge, an attempt that another one overtook may hold its units that much longer: it is in
-/// doubt for two seconds at most while nothing is broken.
+/// How long a duplicate attempt of a sale may keep units reserved after the sale was answered. Without
+/// faults, such a reservation is resolved within two seconds.
 const DOUBT_US: u64 = 3_000_000;
 
 /// Checks a run that has come to rest and was read back. `faults` bounds how often a leader can have been
@@ -39,7 +39,7 @@ fn check_answers(shop: &Shop, faults: u64) -> Report {
             report.wrong(Book::of(&record.op, false), format!("{why}: {record}"));
         }
     }
-    // Whichever pod is asked, it says the same when all is quiet.
+    // The final reads happen when the cluster is idle, so equal reads must get equal answers from all pods.
     let reads: Vec<&Record> = shop.history.iter().filter(|record| record.last).collect();
     for (no, read) in reads.iter().enumerate() {
         let differs = |other: &&&Record| other.op == read.op && other.outcome != read.outcome;
@@ -86,8 +86,11 @@ fn is_sale(record: &Record) -> bool {
     matches!(record.op, Op::Checkout(_)) || matches!(record.v1(), Some(V1Op::Purchase(_)))
 }
 
-/// Every request that took effect or was refused and that `touches` the object, with its units and its slack. And the object's
-/// `effects` of `/v1`, with their units.
+/// Builds the history of one user or item, sorted by call time.
+///
+/// The history has the account's `effects` of `/v1`, and each request that succeeded or was refused and that
+/// concerns the account. For such a request, `touches` returns its units and its slack: the most units that
+/// other requests' reservations may have hidden from it.
 fn history<'a>(
     shop: &'a Shop,
     item: Option<usize>,
@@ -136,7 +139,7 @@ where
     }
 }
 
-/// The units of `item` that a request moved, asked for, or was refused for; nothing if it does not touch that one.
+/// The units of `item` that a request moved or asked for. `None` if the request does not touch that item.
 fn units(shop: &Shop, record: &Record, item: usize) -> Option<u64> {
     let id = &shop.items[item].id;
     let most = record.target.order.map_or(0, |order| shop.most_units(order, item));
@@ -156,8 +159,8 @@ fn units(shop: &Shop, record: &Record, item: usize) -> Option<u64> {
     }
 }
 
-/// Whether `record` may have cancelled what was paid without a checkout: then it says nothing of what was sold. A
-/// checkout that has taken its units and is not charged yet goes on behind it.
+/// Whether `record` is a cancel that may have refunded a `PayOrder` instead of a checkout. Such a cancel need
+/// not have undone a sale, and a concurrent checkout may still be charged after it.
 fn may_be_of_a_pay(shop: &Shop, record: &Record) -> bool {
     let is_before = |other: &Record| other.call_us <= record.ret_us.unwrap_or(u64::MAX);
     let pays = |other: &Record| other.target == record.target && matches!(other.op, Op::PayOrder { .. });
@@ -165,12 +168,14 @@ fn may_be_of_a_pay(shop: &Shop, record: &Record) -> bool {
         && shop.history.iter().any(|other| pays(other) && is_before(other))
 }
 
-/// How many units reservations that came to nothing may have held while record `no` was under way.
+/// The most units of `item` that may have been reserved, and later released, while request `no` was in
+/// flight. That request may see the stock lower by this much.
 fn slack(shop: &Shop, item: usize, no: usize, faults: u64) -> u64 {
     let (from, to) = (shop.history[no].call_us, shop.history[no].ret_us.unwrap_or(u64::MAX));
     let held = |record: &Record| {
         let ret = record.ret_us.unwrap_or(u64::MAX);
-        // A refusal follows the release of what it held; a deposed leader's attempts are others' to end.
+        // Without faults, a refused sale releases its units before the answer. With faults, each attempt and
+        // each deposed leader may leave a reservation behind for an unknown time.
         let (end, times) = match (record.calm, &record.outcome) {
             (true, Some(Outcome::Refused(_))) => (ret, 1),
             (true, _) => (ret.saturating_add(DOUBT_US), 1),

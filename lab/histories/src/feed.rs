@@ -38,7 +38,7 @@ struct OrderVersion {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
     balance: i128,
-    /// How often units or funds were added or taken by themselves, and the sum of that.
+    /// The number of direct adjustments of the stock or the wallet, and the sum of their deltas.
     adjusted: (u64, i128),
     carts_paid: BTreeSet<String>,
     /// How many events each order of a customer has.
@@ -95,8 +95,8 @@ impl Mirror {
         }
     }
 
-    /// What is wrong with the feed, once it is read to its end. Unless the ledger `is_whole`, it began after the first requests, so
-    /// only the balances of its accounts are compared.
+    /// Returns all errors of a feed that was read to its end, including its differences from `told`. If
+    /// `is_whole` is false, the ledger began after the first requests, so only balances are compared.
     #[must_use]
     pub fn compare(&self, told: &Summaries, is_whole: bool) -> Vec<Wrong> {
         let differs = |(subject, told): (&String, &Summary)| {
@@ -117,7 +117,8 @@ impl Summary {
     }
 }
 
-/// What the clients of a shop that was read back were told. It leaves out the accounts of batches, which the next batch resets.
+/// Summarizes each account from the answers that clients got, including the final reads. Accounts that a
+/// batch of test data made are left out, because the next batch resets them.
 #[must_use]
 pub fn told(shop: &Shop) -> Summaries {
     let mut accounts = Summaries::new();
@@ -169,7 +170,7 @@ pub fn told(shop: &Shop) -> Summaries {
 mod tests {
     use super::*;
 
-    /// What is wrong with a feed of adjustments of one item, if clients added 5 units and took 2.
+    /// Returns the errors in a feed of one item's adjustments, given that clients added 5 units and took 2.
     fn judge(events: &[(u64, &str, &str)]) -> Vec<String> {
         let mut mirror = Mirror::default();
         for &(version, delta, balance) in events {

@@ -1,30 +1,30 @@
-//! What was checked, and what was found wrong.
+//! The report of a check: counts of the checked requests, and the inconsistencies found.
 
 use kassa_contract::request::Op;
 use kassa_contract::v1::V1Op;
 use serde::Serialize;
 
-/// What was checked of a shop, and what was found wrong with it.
+/// The result of checking one run.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Report {
     pub operations: u64,
     pub charged: u64,
     pub refused: u64,
     pub repeats: u64,
-    /// What the writes of `/v1` have done, and the holds among that which expired.
+    /// The number of distinct changes made through `/v1`. Expired holds are included.
     pub effects: u64,
     pub expiries: u64,
     pub histories: u64,
-    /// Histories too tangled to decide.
+    /// The number of histories for which the linearizability search gave up.
     pub undecided: u64,
-    /// Users and items of which the plain sums were compared.
+    /// The number of users and items whose final balance was compared with the sum of their changes.
     pub sums: u64,
     #[serde(skip)]
     pub wrong: Vec<Wrong>,
 }
 
-/// Which book disagrees: what clients were told of stock and of payment (orders are paid, and so count there),
-/// or what the stores hold.
+/// The category of an inconsistency. `Told` means a wrong answer to a client, and `Held` means wrong stored
+/// data. Orders count under payment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Book {
@@ -34,11 +34,11 @@ pub enum Book {
     PaymentHeld,
 }
 
-/// Something that cannot be true.
+/// One inconsistency that a check found.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wrong {
     pub book: Book,
-    /// The first line says what; more of them show from what.
+    /// The first line states the inconsistency. Any further lines give the evidence.
     pub text: String,
 }
 
@@ -47,7 +47,7 @@ impl Report {
         self.wrong.push(Wrong { book, text });
     }
 
-    /// Counts what another one has checked.
+    /// Adds the counts of `other` to this report, but not its inconsistencies.
     pub fn add(&mut self, other: &Self) {
         self.operations += other.operations;
         self.charged += other.charged;
@@ -61,7 +61,7 @@ impl Report {
     }
 }
 
-/// How many findings there are in each book, as every verification ends with them.
+/// Counts the inconsistencies in each category, with the labels that a verification prints at its end.
 #[must_use]
 pub fn by_book(found: impl Iterator<Item = Book> + Clone) -> [(&'static str, usize); 4] {
     let count = |book: Book| found.clone().filter(|other| *other == book).count();
@@ -74,7 +74,8 @@ pub fn by_book(found: impl Iterator<Item = Book> + Clone) -> [(&'static str, usi
 }
 
 impl Book {
-    /// Where the answer to a request stands, and what a read of it shows in the end.
+    /// The category of an inconsistency about `op`. `is_held` means that stored data is wrong, not just an
+    /// answer.
     #[must_use]
     pub fn of(op: &Op, is_held: bool) -> Self {
         let is_stock = matches!(

@@ -1,12 +1,23 @@
-//! A shop under test: what clients ask of it, what they are told, and whether that can be true.
+//! Generates requests for a shop under test, and checks that a correct shop could have given the answers.
 //!
-//! The simulator and `kassa torture` share it: the one on virtual time, network and disks, the other with
-//! real processes and real faults.
+//! The crate does no IO. Its caller takes each request from the workload, sends it, and records the outcome.
+//! After the faults, the caller reads all data back (the *final reads*) and calls [`books::check`]. The
+//! simulator does this on virtual time, and `kassa torture` with real processes.
+//!
+//! The main check is linearizability. The *history* of a user or an item is all requests that touched it,
+//! with the times of their calls and returns. Some sequential order of these requests must explain every
+//! answer, with each request taking effect between its call and its return.
 //!
 //! # Layout
-//! A [`workload`] chooses what clients ask, of the few users, items and orders of a [`shop`], which keeps
-//! every request with its end. The [`books`] judge it: each of the [`answers`] by itself, the [`sums`], and with
-//! the [`models`] that [`linear`] checks the history of each user and item against. The [`feed`] has to tell the same story. [`v1`] adds purchases, holds and refunds to all of these.
+//! - [`workload`] chooses the requests. It uses few users, items and orders, so that requests race.
+//! - [`shop`] records those users, items and orders, and every request with its outcome.
+//! - [`books`] runs the checks, and reports its [`findings`].
+//! - [`answers`] checks that each answer fits its request.
+//! - [`linear`] searches for a sequential order that the [`models`] of a user and an item allow.
+//! - `sums` checks that no money and no units appeared or vanished.
+//! - [`feed`] checks that the ledger's events agree with the answers.
+//! - [`v1`] extends the checks to purchases, holds and refunds. Elsewhere, an "order" is mostly a cart of the
+//!   older routes.
 
 #![allow(clippy::wildcard_enum_match_arm, reason = "the books look for a few of many operations and answers")]
 

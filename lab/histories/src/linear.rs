@@ -9,21 +9,22 @@
 use std::collections::HashSet;
 use std::hash::Hash;
 
-/// Configurations tried before the search gives up: a second or so, a thousand times what is usual.
+/// The search gives up after this many configurations (a state, with the set of operations that led to it).
+/// That takes about a second, and is a thousand times the usual number.
 pub const CONFIGURATIONS_MAX: usize = 200_000;
 
-/// A state of the object, which operations with the answers that they got lead from one to the next.
+/// The sequential model of an object. Each operation `O` includes the answer that its caller got.
 pub trait State<O>: Clone + Eq + Hash {
-    /// The state after `op`, or nothing if it could not have answered so.
+    /// The state after `op`. `None` if the answer in `op` is impossible in this state.
     fn after(&self, op: &O) -> Option<Self>;
 }
 
 #[derive(Clone, Copy, Debug)]
 pub struct Entry<O> {
     pub call: u64,
-    /// `None` if the caller never heard.
+    /// When the operation returned. `None` if its caller got no answer.
     pub ret: Option<u64>,
-    /// Whether `op`, wherever it is possible, leaves the state as it is: a read or a refusal.
+    /// Whether `op` is a *look*: an operation that never changes the state, such as a read or a refusal.
     pub is_look: bool,
     pub op: O,
 }
@@ -31,12 +32,13 @@ pub struct Entry<O> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     Linearizable,
-    /// No order explains it.
+    /// No sequential order of the operations explains their answers.
     Wrong,
     Undecided,
 }
 
-/// The operations that may come next: each was called before any other that is left has returned.
+/// The operations that may take effect next: those not yet `taken` that were called before any remaining
+/// operation returned.
 fn open<'a, O>(history: &'a [Entry<O>], taken: &'a [bool]) -> impl Iterator<Item = usize> + 'a {
     let mut first_return = u64::MAX;
     (0..history.len()).filter(|&no| !taken[no]).take_while(move |&no| {
@@ -46,10 +48,11 @@ fn open<'a, O>(history: &'a [Entry<O>], taken: &'a [bool]) -> impl Iterator<Item
     })
 }
 
-/// Searches for an order of `history`, which is sorted by call, that explains it from `initial` on.
+/// Searches for a sequential order of `history` that explains all answers, starting in state `initial`.
+/// `history` must be sorted by call time.
 ///
-/// A look that is possible is taken at once and never put off: it changes nothing, so whatever order explains the
-/// rest does so behind it too. Only among changes is there a choice.
+/// A read or a refusal is taken as soon as its answer fits. It changes no state, so delaying it cannot help.
+/// The search therefore backtracks only over changes.
 pub fn check<S: State<O>, O>(initial: &S, history: &[Entry<O>]) -> Verdict {
     assert!(
         history.is_sorted_by_key(|entry| entry.call),
@@ -59,9 +62,9 @@ pub fn check<S: State<O>, O>(initial: &S, history: &[Entry<O>]) -> Verdict {
     let mut taken = vec![false; history.len()];
     let mut returns_left = history.iter().filter(|entry| entry.ret.is_some()).count();
     let mut tried: HashSet<(Vec<bool>, S)> = HashSet::new();
-    // What was taken, and for a change the state before it.
+    // The operations taken so far, in order. A change carries the state before it, for backtracking.
     let mut path: Vec<(usize, Option<S>)> = Vec::new();
-    // The change that was taken back last: all before it have been tried from this state.
+    // The change that was just undone. Changes up to this index have already been tried from this state.
     let mut tried_up_to = None;
     while returns_left > 0 {
         let is_possible = |&no: &usize| history[no].is_look && state.after(&history[no].op).is_some();
@@ -85,7 +88,7 @@ pub fn check<S: State<O>, O>(initial: &S, history: &[Entry<O>]) -> Verdict {
             tried_up_to = None;
             continue;
         }
-        // Nothing that could come next makes the rest possible: the last change was wrong.
+        // The search is at a dead end, so backtrack to before the last change.
         loop {
             let Some((no, before)) = path.pop() else { return Verdict::Wrong };
             taken[no] = false;
@@ -99,14 +102,15 @@ pub fn check<S: State<O>, O>(initial: &S, history: &[Entry<O>]) -> Verdict {
     Verdict::Linearizable
 }
 
-/// The part of a history that is wrong on its own: it ends with the first return that nothing explains, and
-/// of what changes nothing only that is left without which it would be right.
+/// Shrinks a history that is not linearizable, for the error report. The result ends at the first return that
+/// cannot be explained, and keeps only the reads and refusals that make it wrong.
 ///
-/// Each step down stays wrong for a reason: whoever is without a return may never have happened, and a look
-/// that is taken out of a history never spoils an order that explains it.
+/// Shrinking cannot make a correct history wrong: an operation without a return may never have happened, and
+/// a read or a refusal changes no state.
 pub fn smallest<S: State<O>, O: Copy>(initial: &S, history: &[Entry<O>]) -> Vec<Entry<O>> {
     let is_wrong = |part: &[Entry<O>]| check(initial, part) == Verdict::Wrong;
-    // What is called before the end and returns after it may explain more, so it is kept while the end is sought.
+    // Cuts the history at `end`. Operations in flight stay, without a return, as they may explain other
+    // answers.
     let until = |end: u64| -> Vec<Entry<O>> {
         let called = history.iter().filter(|entry| entry.call <= end);
         called.map(|entry| Entry { ret: entry.ret.filter(|&ret| ret <= end), ..*entry }).collect()
@@ -211,7 +215,8 @@ mod tests {
         assert!(matches!(kept[..], [(1, Write(1)), (5, Write(2)), (9, Read(1))]), "{kept:?}");
     }
 
-    /// Histories that a real register made, then the same with one answer changed to what no write wrote.
+    /// Histories of a correct register must pass, and must fail once a read returns a value that nobody
+    /// wrote.
     #[test]
     fn tells_made_histories_from_spoilt_ones() {
         let mut rng = rand_chacha::ChaCha8Rng::seed_from_u64(5);

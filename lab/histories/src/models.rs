@@ -1,10 +1,11 @@
-//! What a user and an item do, one request after the other: the yardstick of the histories.
+//! Sequential models of a user and an item, against which histories are checked for linearizability.
 //!
-//! A user is its credit and what stands paid for each of its orders. An item is what can be sold of it
-//! and which orders have taken their units. A reservation that comes to nothing is a take and a give by
-//! nobody in particular: it may make the stock that others see smaller for a while, by up to the `slack`
-//! that an observation is given, and never larger. So an oversold unit, a lost one and a refusal with
-//! plenty in stock are found, and a lawful reservation is no false alarm.
+//! A user has credit, and a payment state for each order. An item has units for sale, and the orders that
+//! have bought some.
+//!
+//! Reservations that end without a sale are not modelled. Instead, each request has a `slack`: it may see the
+//! stock lower by up to that many units, but never higher. So oversold units, lost units and false refusals
+//! are found, and a reservation causes no false alarm.
 
 mod customer;
 pub mod item;
@@ -24,21 +25,21 @@ use std::sync::Arc;
 pub struct Seen<'a> {
     pub shop: &'a Shop,
     pub record: &'a Record,
-    /// Of `/v1`: what the request did. Without it, the entry is the request's answer.
+    /// The change that a `/v1` write made. If `None`, this entry stands for the request's answer.
     pub effect: Option<Effect<'a>>,
-    /// The item, by number, and the units of it that the request asked for or moved.
+    /// The item's index in `shop.items`, of which the request asked for or moved `units`. `None` for a user.
     pub item: Option<usize>,
     pub units: u64,
     pub slack: u64,
 }
 
-/// What stands paid for an order.
+/// The state of one user's payment for an order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Standing {
     /// Paid through `pay`, and not checked out.
     Bare(Money),
     Charged(Money),
-    /// Charged before a batch reset its user: stays paid, cannot be cancelled.
+    /// Charged before a batch of test data reset the user. The order stays paid, and cannot be cancelled.
     Kept,
     Removed,
 }
@@ -47,7 +48,8 @@ use Standing::{Bare, Charged, Kept, Removed};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct User {
     pub credit: Money,
-    /// By number; absent if nothing stands paid.
+    /// The payment state of each order, by its index in the shop. An unpaid order that still exists has no
+    /// entry.
     pub orders: BTreeMap<usize, Standing>,
     pub placed: BTreeMap<Ref, Arc<Placed>>,
 }
@@ -62,7 +64,7 @@ impl User {
         Self { credit, orders, placed: self.placed.clone() }
     }
 
-    /// A batch sets the credit anew; what was bought stays bought.
+    /// The user after a batch of test data has reset the credit. Orders that were checked out stay paid.
     fn reset(&self, credit: Money) -> Self {
         let mut orders = self.orders.clone();
         orders.retain(|_, standing| !matches!(standing, Bare(_)));
@@ -82,7 +84,8 @@ impl User {
         }
     }
 
-    /// The state after a payment or a cancel, which tells the credit.
+    /// The state after a successful `PayOrder` or `CancelPayment`. `None` if `op` cannot succeed in this
+    /// state.
     fn pay(&self, op: &Op, order: usize) -> Option<Self> {
         match (op, self.orders.get(&order)) {
             (Op::PayOrder { amount, .. }, None) => {
@@ -99,16 +102,17 @@ impl User {
         }
     }
 
-    /// Whether a request about an order can be refused so now.
+    /// Whether `refusal` is a possible answer, in this state, to a request about `order`.
     fn refuses(&self, seen: &Seen<'_>, order: usize, refusal: &Refusal) -> bool {
         let Seen { shop, record, .. } = seen;
         let standing = self.orders.get(&order).copied();
         let can_cancel = matches!(standing, Some(Bare(_) | Charged(_)));
         match (&record.op, refusal) {
-            // Who paid for another's order can have that back though the order is gone.
+            // A user who paid for another user's order can cancel that payment even after the order is
+            // removed.
             (Op::CancelPayment { .. }, Refusal::OrderNotFound(_)) if !shop.is_by_owner(record) => !can_cancel,
             (Op::CancelPayment { .. }, Refusal::PaymentNotFound) => !can_cancel,
-            // What was acknowledged amid a partition may not have spread yet.
+            // An order that was written during a partition may not have reached every pod yet.
             (_, Refusal::OrderNotFound(_)) => {
                 let may_lack = !shop.orders[order].sure && (!record.last || shop.disk_lost);
                 may_lack || !shop.is_by_owner(record) || standing == Some(Removed)
@@ -163,7 +167,7 @@ impl State<Seen<'_>> for User {
             (Op::Pay { amount, .. }, ..) => with_credit(self.credit.checked_sub(*amount)?),
             _ => self.clone(),
         };
-        // Whoever is told a credit is told what it is now.
+        // An answer that includes the credit must show the credit after this request.
         match record.outcome {
             Some(Outcome::Done(
                 Answer::Funds { credit, .. } | Answer::Credit { credit, .. } | Answer::User { credit, .. },
@@ -175,13 +179,13 @@ impl State<Seen<'_>> for User {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Item {
-    /// What could be sold if no reservation came to nothing.
+    /// The units for sale, ignoring reservations that end without a sale.
     pub stock: u64,
-    /// The orders whose charge stands.
+    /// The orders that bought this item and have not been cancelled since.
     pub sold_to: BTreeSet<usize>,
     /// The units of each hold, which are not in `stock`.
     pub held: BTreeMap<Ref, u64>,
-    /// As `/v1` has set it.
+    /// The last price that was set through `/v1`, if any.
     pub price: Option<Money>,
 }
 

@@ -1,4 +1,4 @@
-//! What the harness knows of the shop: every entity it has been told of, and every request with its end.
+//! The record of a run: all users, items and orders that clients know of, and every request with its outcome.
 
 use kassa_contract::money::Money;
 use kassa_contract::request::{ItemId, Op, OrderId, Outcome, UserId};
@@ -7,9 +7,10 @@ use kassa_protocols::ids::OpId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// Made items cost `1, BASE, BASE², …` times a unit, so that a total tells the units of each item.
+/// The items that clients create cost `1, BASE, BASE², …` times a unit price. The digits of an order's total
+/// in this base therefore give the quantity of each item.
 pub const BASE: u64 = 64;
-/// The items that were made one by one, at most: `BASE`^5 units still fit an amount.
+/// The most items that clients create one by one. `BASE`^5 times the unit price still fits in `Money`.
 pub const MADE_ITEMS_MAX: usize = 5;
 
 #[derive(Clone, Debug)]
@@ -17,12 +18,13 @@ pub struct ItemInfo {
     pub id: ItemId,
     /// If the item `is_repriced`, this is the most that it costs.
     pub price: Money,
-    /// The shop has made it under its own id. It is in no cart, since a total would not tell its units.
+    /// Whether the item was created through `/v1` and changes its price. Such an item is put in no cart,
+    /// because its quantity could not be derived from the cart's total.
     pub is_repriced: bool,
 }
 
 impl ItemInfo {
-    /// Whether clients put it into the orders that they fill.
+    /// Whether clients may add this item to carts. Items from a batch and repriced items are excluded.
     #[must_use]
     pub fn is_for_carts(&self) -> bool {
         self.id.index().is_none() && !self.is_repriced
@@ -32,17 +34,17 @@ impl ItemInfo {
 #[derive(Clone, Debug)]
 pub struct OrderInfo {
     pub id: OrderId,
-    /// By number; of a batch order as `find` told.
+    /// The index of the order's user in `Shop::users`.
     pub user: usize,
-    /// Units of each item that were ever asked to be added: no more can be charged.
+    /// For each item, the sum of all units that clients tried to add. No checkout may charge more.
     pub most: BTreeMap<usize, u64>,
-    /// Its lines change no more.
+    /// Whether clients have stopped editing the order.
     pub sealed: bool,
-    /// All of its lines were acknowledged while nothing was broken: no pod may be without them.
+    /// Whether the order and its edits were acknowledged without faults, so that every pod must have them.
     pub sure: bool,
-    /// Made anew by a later batch: the id means another order now.
+    /// Whether a later batch of test data has reused the id for another order.
     pub replaced: bool,
-    /// The amount that `pay` offers for it.
+    /// The amount that every `PayOrder` request for this order pays. The first such request chooses it.
     pub offer: Option<Money>,
 }
 
@@ -53,17 +55,17 @@ impl OrderInfo {
     }
 }
 
-/// Whom a request is about, by number.
+/// The user, item and order that a request is about, as indexes into the lists of [`Shop`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Target {
     pub user: Option<usize>,
     pub item: Option<usize>,
     pub order: Option<usize>,
-    /// It touches what a batch made.
+    /// Whether the request loads a batch of test data, or touches something that a batch created.
     pub batch: bool,
 }
 
-/// One request from its first sending to its end, whatever number of times it was sent.
+/// One request, from its first attempt to its final outcome.
 #[derive(Clone, Debug)]
 pub struct Record {
     pub client: usize,
@@ -74,13 +76,13 @@ pub struct Record {
     pub ret_us: Option<u64>,
     pub outcome: Option<Outcome>,
     pub attempts: u32,
-    /// Nothing was broken from shortly before the call up to the end.
+    /// Whether no fault was active from shortly before the call until the return.
     pub calm: bool,
-    /// No pod was behind: what a read shows is not what an overwritten order was.
+    /// Whether all live pods were in contact, so that a read cannot show an order that a batch has replaced.
     pub connected: bool,
-    /// The record whose effect this one repeats, by key.
+    /// The index of an earlier record that succeeded with the same idempotency key.
     pub repeats: Option<usize>,
-    /// One of the reads at the very end, when all is quiet.
+    /// Whether this is one of the final reads, which are made when the cluster is idle.
     pub last: bool,
 }
 
@@ -96,9 +98,9 @@ impl fmt::Display for Record {
 #[derive(Clone, Debug)]
 pub struct Key {
     pub id: OpId,
-    /// The record that it was made for.
+    /// The index in the history of the first request with this key.
     pub first: usize,
-    /// The record under which it took effect.
+    /// The index in the history of the first request that succeeded with this key.
     pub done: Option<usize>,
     pub busy: bool,
 }
@@ -110,9 +112,10 @@ pub struct Shop {
     pub orders: Vec<OrderInfo>,
     pub history: Vec<Record>,
     pub keys: Vec<Key>,
-    /// Orders of a batch stood under its ids before this shop was: a pod that was cut off may show them.
+    /// Whether a batch of orders was loaded before this run. A pod that was cut off may still show those old
+    /// orders under the same ids.
     pub batch_before: bool,
-    /// A disk is gone for good: what it alone had acknowledged, with no majority in reach, may be too.
+    /// Whether a disk was lost for good. Cart edits that its pod acknowledged alone may be lost with it.
     pub disk_lost: bool,
 }
 
@@ -127,7 +130,7 @@ impl Shop {
         self.items.iter().position(|item| item.id == *id)
     }
 
-    /// Whom an operation is about.
+    /// Looks up the user, item and order that `op` is about.
     #[must_use]
     pub fn target(&self, op: &Op) -> Target {
         if let Op::V1(op) = op {
@@ -161,13 +164,13 @@ impl Shop {
         Target { user, item, order, batch }
     }
 
-    /// Whether `record` is not another user's payment for somebody's order.
+    /// Whether the request acts for the user who owns its order. Also true if the request names no order.
     #[must_use]
     pub fn is_by_owner(&self, record: &Record) -> bool {
         record.target.order.is_none_or(|order| record.target.user == Some(self.orders[order].user))
     }
 
-    /// The own user of an order, and all others that have tried to pay for it.
+    /// The order's owner, and all other users who have tried to pay for the order.
     #[must_use]
     pub fn payers(&self, order: usize) -> BTreeSet<usize> {
         let pays =
@@ -189,7 +192,9 @@ impl Shop {
         self.orders[order].most.get(&item).copied().unwrap_or(0)
     }
 
-    /// The lines behind a total. Of a batch order they are fixed; else the prices tell them.
+    /// Derives the units of each item from an order's total. `None` if no lines give that total. An order
+    /// from a batch has fixed lines. For other orders, the prices are powers of [`BASE`], so the result is
+    /// unique.
     #[must_use]
     pub fn lines(&self, order: usize, total: Money) -> Option<BTreeMap<usize, u64>> {
         let info = &self.orders[order];

@@ -1,12 +1,12 @@
-//! The plain sums, without any model: what came in less what went out is what is there.
+//! Checks that each final balance equals the money or units that came in, minus those that went out.
 
 use super::findings::{Book, Report};
 use super::shop::{Record, Shop};
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, Op, Outcome};
 
-/// Checks every user and item that was made by itself: a batch sets the others anew. The sums of a shop that uses `/v1` are left
-/// to the audit.
+/// Checks the sums of all users and items, except those from a batch, which the next batch resets. A run that
+/// uses `/v1` is skipped, because the ledger's audit checks its sums.
 pub fn check(shop: &Shop, report: &mut Report) {
     if shop.history.iter().any(|record| record.v1().is_some()) {
         return;
@@ -38,7 +38,7 @@ fn answers(shop: &Shop) -> impl DoubleEndedIterator<Item = (&Record, &Answer)> {
     })
 }
 
-/// What the last of the last reads shows of it.
+/// The value that `pick` extracts from the latest final read that it matches.
 fn last<T>(shop: &Shop, pick: impl Fn(&Record, &Answer) -> Option<T>) -> Option<T> {
     answers(shop).rev().filter(|(record, _)| record.last).find_map(|(record, answer)| pick(record, answer))
 }
@@ -47,7 +47,8 @@ fn sum(one: Money, other: Money) -> Money {
     one.checked_add(other).expect("a few small amounts")
 }
 
-/// What a user was given, and what the user has and has paid. Nothing if the answers do not tell.
+/// Returns two sums that must be equal: the user's added funds, and the user's final credit plus payments.
+/// `None` if the answers do not determine them.
 fn credit(shop: &Shop, user: usize) -> Option<(Money, Money)> {
     let (mut came, mut went) = (Money::ZERO, Money::ZERO);
     for (record, _) in answers(shop).filter(|(record, _)| record.target.user == Some(user)) {
@@ -67,7 +68,8 @@ fn credit(shop: &Shop, user: usize) -> Option<(Money, Money)> {
     Some((came, sum(went, has?)))
 }
 
-/// What a user has paid for an order in the end. Nothing if that cannot be known: it was another's, and was removed.
+/// The amount that `user` has paid for `order` at the end of the run. `None` if the order was another user's
+/// and was removed, so that its payment status cannot be read.
 fn paid(shop: &Shop, user: usize, order: usize) -> Option<Money> {
     let info = &shop.orders[order];
     let is_paid = last(shop, |record, answer| match answer {
@@ -83,12 +85,14 @@ fn paid(shop: &Shop, user: usize, order: usize) -> Option<Money> {
     match is_paid {
         None if info.user != user => None,
         None | Some(false) => Some(Money::ZERO),
-        // Who pays for another's order pays what was offered for it, whatever its owner was charged.
+        // The owner of a checked-out order paid its total. Any other payment was a `PayOrder` of the amount
+        // `offer`.
         Some(true) => Some(total.filter(|_| info.user == user).or(info.offer).unwrap_or_default()),
     }
 }
 
-/// The units of an item that came in, and those that are there and that were sold. Nothing if the answers do not tell.
+/// Returns two sums that must be equal: the item's added units, and its final stock plus the subtracted and
+/// sold units. `None` if the answers do not determine them.
 fn stock(shop: &Shop, item: usize) -> Option<(u64, u64)> {
     let has = last(shop, |record, answer| match answer {
         Answer::Item { stock, .. } if record.target.item == Some(item) => Some(*stock),
@@ -108,13 +112,15 @@ fn stock(shop: &Shop, item: usize) -> Option<(u64, u64)> {
     Some((came, went))
 }
 
-/// The units that all charges of an order took: a cancel gives back none. Nothing if the answers do not tell.
+/// The units of `item` that all charges of `order` took. Cancelled charges count too, because a cancel does
+/// not restock. `None` if the answers do not determine the number.
 fn sold(shop: &Shop, order: usize, item: usize) -> Option<u64> {
     let (mut charges, mut totals) = (0, Vec::new());
     let is_of_owner = |record: &Record| record.target.order == Some(order) && shop.is_by_owner(record);
     for (record, answer) in answers(shop).filter(|(record, _)| is_of_owner(record)) {
         match (&record.op, answer) {
-            // Whether a cancel refunds a payment or a charge is not told.
+            // After a `PayOrder`, a cancel may have refunded that payment, so cancels no longer count the
+            // charges.
             (Op::PayOrder { .. }, _) => return None,
             (Op::CancelPayment { .. }, _) => charges += 1,
             (_, Answer::CheckedOut { total_cost, .. }) => totals.push(*total_cost),

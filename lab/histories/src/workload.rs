@@ -1,8 +1,8 @@
-//! What the clients want: all operations of the contract, on few entities, so that they meet.
+//! Chooses the clients' requests. They share few users, items and orders, so that they race.
 //!
-//! A client either runs an errand (set up the shop, load a batch), fills an order of its own line by
-//! line, or does something at random to what is there: checks out an order that others check out too,
-//! edits it meanwhile, pays, cancels, removes, repeats an old request under its old key.
+//! A client first takes any *errand*, which is a queued request such as creating a user or loading a batch of
+//! test data. Otherwise the client adds the next line to its own order, or picks a random request: a
+//! checkout, an edit, a payment, a cancel, a removal, or a repeat with an old idempotency key.
 
 mod learn;
 mod v1;
@@ -15,26 +15,26 @@ use kassa_protocols::ids::OpId;
 use rand::{Rng, RngExt};
 use std::collections::VecDeque;
 
-/// Units of one line that a client asks for at once, and lines it adds to an order: their product
-/// stays below [`BASE`].
+/// The most units in one `AddItem`. Multiplied by `ADDS_PER_ORDER_MAX`, it stays below [`BASE`].
 const UNITS_AT_ONCE_MAX: u64 = 4;
 const ADDS_PER_ORDER_MAX: u8 = 6;
-/// The orders that random actions fall on: few, so that they race.
+/// Random requests choose among this many of the newest orders. The number is small, so that requests race.
 const ORDERS_IN_PLAY: usize = 6;
 
 /// The size of a shop and how much is asked of it.
 #[derive(Clone, Copy, Debug)]
 pub struct Plan {
     pub clients: usize,
-    /// Operations in all, the last reads not counted.
+    /// The number of operations in the run, without the final reads.
     pub operations: usize,
     pub users: usize,
     pub items: usize,
-    /// Entities of each batch; 0 for none.
+    /// The number of users, items or orders in each batch of test data. With 0, no batch is loaded.
     pub batch: u64,
-    /// Batches loaded over the first ones in the middle of the run.
+    /// How often a new batch replaces an earlier one during the run.
     pub reloads: u32,
-    /// Users get this many items' worth of credit at a time, and items that many units.
+    /// The most units in one addition of stock. One addition of funds is at most this many times an item's
+    /// price.
     pub plenty: u64,
     /// Half of the random operations are of `/v1`, once [`Workload::open_v1`] is called.
     pub uses_v1: bool,
@@ -48,12 +48,12 @@ struct Filling {
     edited: bool,
 }
 
-/// A batch is to be loaded over one that is in use: what of it is left alone until it is.
+/// The test data that clients must not touch while a new batch replaces it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Frozen {
     Nothing,
-    /// The items by name: an addition that is asked again behind the batch would count twice. Orders with
-    /// them are checked out all the while, so that reservations outlive their items.
+    /// No request may name a batch item, because an addition that is retried after the load would count
+    /// twice. Checkouts go on, so that some reservations outlive their items.
     Items,
     Everything,
 }
@@ -64,16 +64,16 @@ pub struct Workload {
     plan: Plan,
     errands: VecDeque<Op>,
     filling: Vec<Option<Filling>>,
-    /// Operations and reloads that are left, and the operations left when the next reload comes.
+    /// The operations still to send. The next reload is due when this falls to `reload_after`.
     left: usize,
     reloads_left: u32,
     reload_after: usize,
     frozen: Frozen,
-    /// Requests under way about what a batch made, and those of them that name an item.
+    /// The requests in flight that touch a batch's data. `items_in_flight` counts those that name an item.
     batch_in_flight: usize,
     items_in_flight: usize,
     unit: Money,
-    /// What is asked from now on are the last reads.
+    /// Whether the final reads have begun.
     is_closing: bool,
     is_v1_open: bool,
 }
@@ -121,7 +121,7 @@ impl Workload {
         self.unit.checked_mul(7).expect("a small price")
     }
 
-    /// Enough for some orders and not for many.
+    /// A random amount of credit, small enough that users sometimes run out.
     fn some_credit(&self, rng: &mut impl Rng) -> Money {
         let item = rng.random_range(0..MADE_ITEMS_MAX);
         self.price(item).checked_mul(rng.random_range(1..=self.plan.plenty)).expect("a small amount")
@@ -131,8 +131,8 @@ impl Workload {
         self.reload_after = self.left.saturating_sub(self.left / (self.reloads_left as usize + 1));
     }
 
-    /// Writes down what `client` asks next, and gives its record; nothing once enough has been asked.
-    /// Orders are loaded anew only while it is `quiet`.
+    /// Chooses the next request of `client`, and returns its index in the history. `None` when the workload
+    /// is done. A batch of orders is reloaded only if `quiet` says that no fault is active.
     pub fn next(&mut self, client: usize, quiet: bool, now_us: u64, rng: &mut impl Rng) -> Option<usize> {
         let (op, old_key) = self.pick(client, quiet, rng)?;
         self.left = self.left.saturating_sub(1);
@@ -163,7 +163,7 @@ impl Workload {
         Some(no)
     }
 
-    /// An operation, and an old key to use again.
+    /// Chooses an operation. For a repeat, also returns the index of the idempotency key to reuse.
     fn pick(&mut self, client: usize, quiet: bool, rng: &mut impl Rng) -> Option<(Op, Option<usize>)> {
         if self.errands.front().is_some_and(|first| self.is_idle() || !first.is_load()) {
             return self.errands.pop_front().map(|op| (op, None));
@@ -178,12 +178,12 @@ impl Workload {
         if is_due && self.frozen == Frozen::Nothing && self.batch_is_there() {
             self.reload(quiet, rng);
         }
-        // If nothing is there yet to ask about, it asks about nothing.
+        // Early in a run there may be nothing to pick. The client then asks about an id that does not exist.
         let picked = (0..20).find_map(|_| self.at_random(rng));
         Some(picked.unwrap_or_else(|| (about_nothing(rng), None)))
     }
 
-    /// Whether nothing is under way that a batch must not meet.
+    /// Whether a batch may be loaded now, because no request in flight touches the frozen data.
     const fn is_idle(&self) -> bool {
         match self.frozen {
             Frozen::Nothing => true,
@@ -218,14 +218,14 @@ impl Workload {
         Op::LoadOrders { n, n_items: n, n_users: n, item_price: self.batch_price() }
     }
 
-    /// The next line of the order that a client fills, and behind the last one its checkout.
+    /// The next request for the order that `client` is filling: an added line or, at the end, the checkout.
     fn fill(&mut self, client: usize, rng: &mut impl Rng) -> Option<Op> {
         let Filling { order, left, edited } = self.filling[client].take()?;
         if left == 0 {
             self.shop.orders[order].sealed |= !edited;
             return Some(Op::Checkout(self.order_id(order)));
         }
-        // It leaves its order half filled: others may still check it out.
+        // Sometimes the client abandons its half-filled order. Other clients may still check it out.
         if rng.random_ratio(1, 20) {
             return None;
         }
@@ -353,12 +353,13 @@ impl Workload {
         })
     }
 
-    /// The same key, method and path again. A batch over its subject may have taken the key away.
+    /// Picks an earlier write to send again with its idempotency key. Writes to a batch's data are excluded,
+    /// because a reload may have erased their keys.
     fn repeat(&self, rng: &mut impl Rng) -> Option<(Op, Option<usize>)> {
         let Shop { keys, history, .. } = &self.shop;
         let is_fit = |key: usize| {
             let first = &history[keys[key].first];
-            // Of `/v1` only a price has no id of its own.
+            // All `/v1` writes but `PutItem` are deduplicated by an id in the request, and not by the key.
             let has_own_id = first.v1().is_some_and(|op| !matches!(op, V1Op::PutItem(_)));
             !(keys[key].busy || has_own_id || first.op.is_read() || first.op.is_load() || first.target.batch)
         };
@@ -366,10 +367,10 @@ impl Workload {
         Some((history[keys[key].first].op.clone(), Some(key)))
     }
 
-    /// Reads everything back, once for each time it is called.
+    /// Queues one final read of every user, item, order and payment.
     pub fn read_everything(&mut self) {
         (self.left, self.is_closing) = (0, true);
-        // Whoever stopped in the middle of something does not go on with it now.
+        // Clients stop filling their orders, so that only reads follow.
         self.filling.fill(None);
         let Shop { users, items, orders, .. } = &self.shop;
         let found_users = users.iter().map(|user| Op::FindUser(user.clone()));
@@ -384,7 +385,7 @@ impl Workload {
         }
     }
 
-    /// Has a read asked once more, before all others.
+    /// Queues the read in `record` again, ahead of all other requests.
     pub fn again(&mut self, record: usize) {
         self.errands.push_front(self.shop.history[record].op.clone());
     }

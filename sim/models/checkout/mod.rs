@@ -1,4 +1,5 @@
-//! Checkouts over two stock shards: the product's coordinator, and its transitions of stock and payments.
+//! A model of checkouts, with the product's coordinator and state machines. It has one payment shard (the
+//! "till") and two stock shards (the "shelves").
 
 mod shelf;
 mod till;
@@ -35,15 +36,15 @@ enum Message {
     Fate { txn: TxnId, fate: Fate },
 }
 
-/// How far a search goes.
+/// The limits of one search.
 #[derive(Clone, Copy, Debug)]
 struct Bounds {
     name: &'static str,
     /// How often each order is checked out.
     checkouts: [u8; ORDERS as usize],
-    /// How often another coordinates, the first time included.
+    /// The most leaders that the payment shard has in turn, including the first.
     leads: u8,
-    /// Of each item.
+    /// The initial stock of each item.
     units: u64,
     /// Whether the second stock shard may go down for good, and clients may stop waiting.
     outage: bool,
@@ -51,7 +52,7 @@ struct Bounds {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Input {
-    /// Another takes over; the last one does not know yet.
+    /// A new leader takes over the payment shard. The old leader does not know yet.
     Lead,
     /// The oldest leader hears that there is a newer one.
     Leave,
@@ -61,9 +62,9 @@ enum Input {
     },
     /// The deadlines of a leader's clients pass.
     Expire(u8),
-    /// One of the proposals is applied, by its place among them.
+    /// The pending proposal with this index is applied.
     Apply(u8),
-    /// A stock shard asks what became of what it holds.
+    /// A stock shard asks the coordinator for the outcome of each reservation that it holds.
     Doubt,
 }
 
@@ -125,7 +126,7 @@ impl Pod for Part {
 
     fn is_over(&self, _from: u8, _sender: &Self, message: &Message) -> bool {
         match (self, message) {
-            // Once it changes nothing it never will: an attempt does not begin anew.
+            // A reply that has no effect now never will, because a transaction never starts over.
             (Self::Till(till), Message::Vote { .. } | Message::Resolved { .. }) => {
                 is_idle(till, |till| till.deliver(message).is_empty())
             }
@@ -207,7 +208,8 @@ fn parts<'a>(pods: &[&'a Part]) -> (&'a Till, Vec<&'a Shelf>) {
     (till, pods.iter().filter_map(shelf).collect())
 }
 
-/// An order is charged once, credit fell by what was charged, and what was charged is not on sale.
+/// Checks that no order is charged twice, that the credit fell by exactly the charges, and that no sold unit
+/// is on sale.
 fn balances(till: &Till, shelves: &[&Shelf], units: u64) -> Result<(), String> {
     let (credit, receipts) = till.books();
     if let Some(order) = receipts.iter().position(|receipts| receipts.len() > 1) {
@@ -232,11 +234,13 @@ fn balances(till: &Till, shelves: &[&Shelf], units: u64) -> Result<(), String> {
     Ok(())
 }
 
-/// From here on the second stock shard is down, and clients stop waiting. The first shard remembers nothing in the end, and the
-/// coordinator only the charges that it has to confirm.
+/// Checks that nothing piles up if the second stock shard goes down now and clients stop waiting. In the end
+/// the healthy shard must remember no transaction, and the coordinator only the charges that it still has to
+/// confirm.
 fn bears_an_outage(mut till: Till, healthy: Shelf) -> Result<(), String> {
     let mut shelves = [healthy];
-    // The first deadline releases, and the second one abandons.
+    // At the first deadline the coordinator sends releases. At the second it stops waiting for their
+    // acknowledgements.
     for _ in 0..2 {
         run_until_idle(&mut till, &mut shelves);
         till.expire(0);
@@ -257,7 +261,8 @@ fn bears_an_outage(mut till: Till, healthy: Shelf) -> Result<(), String> {
     Ok(())
 }
 
-/// What was on its way is lost. One leader goes on with these stock shards, the first ones, until nothing changes.
+/// Runs the newest leader and the given stock shards until nothing changes. Messages that were in flight are
+/// lost, and so are messages to a stock shard beyond `shelves`.
 fn run_until_idle(till: &mut Till, shelves: &mut [Shelf]) {
     if till.leaders.is_empty() {
         till.take_over();
@@ -287,7 +292,8 @@ fn run_until_idle(till: &mut Till, shelves: &mut [Shelf]) {
     }
 }
 
-/// From here on nothing goes wrong any more, and what was on its way is lost: then all is resolved.
+/// Checks liveness: if the messages in flight are lost and no more faults happen, every transaction is
+/// resolved.
 fn comes_to_rest(mut till: Till, mut shelves: Vec<Shelf>, units: u64) -> Result<(), String> {
     run_until_idle(&mut till, &mut shelves);
     balances(&till, &shelves.iter().collect::<Vec<_>>(), units)?;
@@ -322,7 +328,7 @@ const SMALL: &[Bounds] = &[
     Bounds { name: "outage", checkouts: [1, 0], leads: 2, units: 1, outage: true },
 ];
 
-/// Beyond the small bounds.
+/// Larger searches, which `MODEL_BOUNDS=full` adds.
 const FULL: &[Bounds] = &[
     Bounds { name: "again", checkouts: [2, 0], leads: 2, units: 1, outage: false },
     Bounds { name: "three leads", checkouts: [1, 0], leads: 3, units: 2, outage: false },

@@ -1,8 +1,8 @@
-//! A stock shard: its records, and the product's transitions on them.
+//! A stock shard in the checkout model: its records, and the product's state machine on them.
 //!
-//! The shard is one log that is durable and linearizable, as the model of `paxos` shows of it:
-//! a command takes effect at once or never. A takeover then loses what is in memory, and so nothing: before
-//! each command the machine is made anew from the records.
+//! The `paxos` model checks replication, so here the shard is one durable log in which a command takes effect
+//! at once or never. The state machine is rebuilt from the records before each command, which covers every
+//! possible takeover.
 
 use super::{Fate, Message, SHELVES, TILL};
 use crate::records::{Records, on};
@@ -21,7 +21,7 @@ pub struct Shelf {
     pub records: Records,
 }
 
-/// The one item of a shelf.
+/// The id of the only item on stock shard `no`.
 pub fn item(no: ShardNo) -> ItemId {
     let shards = u16::try_from(SHELVES.len()).expect("few shards");
     let mut names = (0..).map(|n| format!("item-{n}"));
@@ -40,7 +40,7 @@ impl Shelf {
         on(Module::Stock, self.no, &mut self.records, |stock: &mut Stock, view| stock.execute(command, view))
     }
 
-    /// How many units are on sale, how many set aside.
+    /// The item's available units and its reserved units.
     pub fn units(&self) -> (u64, u64) {
         let mut records = self.records.clone();
         on(Module::Stock, self.no, &mut records, |stock: &mut Stock, view| {
@@ -49,7 +49,7 @@ impl Shelf {
         })
     }
 
-    /// The reservations that are held, and how many are remembered in all.
+    /// The transactions that hold a reservation, and the number of all transactions that the shard remembers.
     pub fn held(&self) -> (Vec<TxnId>, usize) {
         let mut records = self.records.clone();
         on(Module::Stock, self.no, &mut records, |stock: &mut Stock, _| {
@@ -105,7 +105,7 @@ impl Shelf {
         }
     }
 
-    /// It asks what became of what it holds.
+    /// One message for each held reservation, which asks the coordinator for its outcome.
     pub fn doubts(&self) -> Vec<(u8, Message)> {
         let doubt = |txn| (TILL, Message::Doubt { shard: self.no, txn });
         self.held().0.into_iter().map(doubt).collect()

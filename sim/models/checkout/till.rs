@@ -1,10 +1,13 @@
-//! A payment shard: its records, the proposals that may still be applied, and whoever coordinates, the
-//! deposed included.
+//! The payment shard in the checkout model: its records, its pending proposals, and its current and deposed
+//! leaders.
 //!
-//! The shard is one log. What a leader proposes may be applied at any time, also behind the `Lead` of a
-//! successor, where it has no effect, or never; what a deposed one still says may be heard at any time. Around the product's
-//! machine for checkouts and its transitions of payments there is what a node does between them: a grant by
-//! all is a proposal, an applied charge a confirmation.
+//! The shard is one log. A proposal may be applied at any time, or never. It has no effect after a
+//! successor's `Lead`, the entry with which a leader takes over. A deposed leader's messages may still arrive
+//! at any time.
+//!
+//! The coordinator and the payment state machine are the product's. This file connects them as a node does:
+//! it proposes a charge when all stock shards have granted their units, and confirms when the charge is
+//! applied.
 
 use super::shelf::item;
 use super::{Fate, Message, ORDERS, SHELVES};
@@ -26,10 +29,10 @@ const NOW: Time = Time(0);
 /// The deadline of every client. It passes only in [`Till::expire`].
 const DEADLINE: Time = Time(1);
 pub const SHARD: ShardNo = ShardNo(0);
-/// Of the one user, in whole units of money: for every order once.
+/// The only user's initial credit, which is enough to pay each order once.
 pub const FUNDS: u32 = 4;
 
-/// Somebody who leads or led, and does not know better.
+/// A leader of the payment shard, which may have been deposed without knowing it.
 #[derive(Clone, Hash)]
 pub struct Leader {
     pub ballot: Ballot,
@@ -45,9 +48,9 @@ pub enum Proposal {
 #[derive(Clone, Hash)]
 pub struct Till {
     pub records: Records,
-    /// The highest `Lead` applied.
+    /// The ballot of the newest leader that has taken over.
     pub lead: Ballot,
-    /// In order of ballot; only the last may have the highest `Lead`.
+    /// The leaders that still act, sorted by ballot. All but the last are deposed.
     pub leaders: Vec<Leader>,
     pub proposals: BTreeSet<Proposal>,
 }
@@ -57,7 +60,7 @@ fn order_ref(order: u8) -> CartRef {
     CartRef { user: "user".into(), order: id.as_str().into(), incarnation: Incarnation(0) }
 }
 
-/// What an order wants: the first of both items, the second one that the first wants too.
+/// The lines of an order. Order 0 has one unit of both items. Order 1 competes with it for the first item.
 fn lines(order: &OrderId) -> CheckoutLines {
     let shards = if *order == order_ref(0).order { &SHELVES[..] } else { &SHELVES[..1] };
     let line = |shard: &ShardNo| Line { item: item(*shard), units: 1, price: Money::whole(1) };
@@ -95,7 +98,7 @@ impl Till {
         self.look(|payments: &mut Payments, _| payments.unfinished().clone())
     }
 
-    /// The credit, and of each order what was charged for it.
+    /// The user's credit, and the receipts of each order.
     pub fn books(&self) -> (Money, Vec<Vec<Receipt>>) {
         self.look(|payments, view| {
             let credit = payments.user(view, &"user".into()).expect("created").credit;
@@ -107,7 +110,7 @@ impl Till {
         })
     }
 
-    /// A `Lead` is applied: another coordinates. The last one does not know yet.
+    /// Lets a new leader take over, and returns its first messages. The old leader does not know yet.
     pub fn take_over(&mut self) -> Vec<(u8, Message)> {
         self.lead = self.lead.max(Ballot::new(0, PodId(0))).next(PodId(0).into());
         let stock_shards = u16::try_from(SHELVES.len()).expect("few shards");
@@ -116,7 +119,7 @@ impl Till {
         self.carry_out(self.leaders.len() - 1, steps)
     }
 
-    /// One of these leaders is asked to check an order out.
+    /// Asks the leader with index `leader` to check out `order`.
     pub fn checkout(&mut self, leader: usize, order: u8) -> Vec<(u8, Message)> {
         let coordinator = &mut self.leaders[leader].coordinator;
         let order = order_ref(order);
@@ -160,16 +163,16 @@ impl Till {
                 Step::Finished(txn) => {
                     self.proposals.insert(Proposal::Finished { ballot: leader.ballot, txn });
                 }
-                // A leader says its watermarks at any time.
+                // Nothing is sent here, because `says` lets stock hear the current watermarks at any time.
                 Step::Watermark(_) => {}
-                // Its client is told, or told to come again.
+                // These steps answer or retry a client's request, and the model has no clients.
                 Step::Begin { .. } | Step::Refuse { .. } | Step::Paid { .. } | Step::Respond { .. } => {}
             }
         }
         sent
     }
 
-    /// A proposal is applied: of a charge that is the decision, which its leader hears if it leads.
+    /// Applies a proposal, and tells its leader the result. The proposal of a deposed leader has no effect.
     pub fn apply(&mut self, proposal: &Proposal) -> Vec<(u8, Message)> {
         if !self.proposals.remove(proposal) {
             return Vec::new();
@@ -205,23 +208,25 @@ impl Till {
         }
     }
 
-    /// The leader of that ballot, if no newer `Lead` is applied.
+    /// The index of the leader with this ballot. `None` if a newer leader has taken over.
     fn leadership_of(&self, ballot: Ballot) -> Option<usize> {
         (ballot == self.lead).then(|| self.leaders.iter().position(|leader| leader.ballot == ballot))?
     }
 
-    /// The clients of a leader stop waiting: it releases what they have reserved, and abandons earlier releases.
+    /// Lets the deadlines of a leader's clients pass. The leader releases their reservations, and stops
+    /// waiting for earlier releases.
     pub fn expire(&mut self, leader: usize) -> Vec<(u8, Message)> {
         let steps = self.leaders[leader].coordinator.expire(Time(DEADLINE.0 + 1), |_| false);
         self.carry_out(leader, steps)
     }
 
-    /// A leader gives up, which is when it hears of the next.
+    /// Removes a leader that has learned of its successor.
     pub fn leave(&mut self, leader: usize) {
         self.leaders.remove(leader);
     }
 
-    /// What is heard by the leader that the message is for; a vote is for the one that began.
+    /// Passes a stock shard's message to all leaders. A vote affects only the leader that began its
+    /// transaction.
     pub fn deliver(&mut self, message: &Message) -> Vec<(u8, Message)> {
         let mut sent = Vec::new();
         for at in 0..self.leaders.len() {
@@ -236,7 +241,8 @@ impl Till {
             sent.extend(self.carry_out(at, steps));
         }
         if let Message::Doubt { shard, txn } = message {
-            // Behind a round of its own ballot, which only the newest gets.
+            // A leader must confirm its ballot with a quorum before it answers, and only the newest leader
+            // can.
             let leader = self.leaders.last().filter(|leader| leader.ballot == self.lead);
             if let Some(fate) = leader.and_then(|leader| self.fate(leader, *txn)) {
                 let to = u8::try_from(shard.0 + 1).expect("few shards");
@@ -256,7 +262,7 @@ impl Till {
         }
     }
 
-    /// The watermarks that its leaders send, with everything they say and by themselves.
+    /// Each leader's current watermark for each of these stock shards. A leader may send these at any time.
     pub fn says(&self, shards: &[ShardNo]) -> Vec<(u8, Message)> {
         let of = |leader: &Leader| {
             let coordinator = leader.coordinator.clone();
@@ -269,7 +275,7 @@ impl Till {
         self.leaders.iter().flat_map(of).collect()
     }
 
-    /// All that the newest leader still waits for, sent again.
+    /// Resends every message for which the newest leader still awaits a reply.
     pub fn resend(&mut self) -> Vec<(u8, Message)> {
         let Some(at) = self.leaders.len().checked_sub(1) else { return Vec::new() };
         let steps = self.leaders[at].coordinator.resend(NOW, None, true);

@@ -1,4 +1,5 @@
-//! The Paxos machine itself, three replicas of it: elections, crashes, and a network that does anything.
+//! A model of three of the product's Paxos replicas, with elections, crashes, and a network that loses,
+//! duplicates and reorders messages.
 
 mod progress;
 mod voter;
@@ -11,26 +12,30 @@ use kassa_protocols::paxos::{Body, Entry, ReadState, Record, Verdict, judge};
 use std::collections::BTreeMap;
 use voter::{Input, Note, Voter, first_members};
 
-/// How far a search goes.
+/// The limits of one search.
 #[derive(Clone, Copy, Debug, Hash)]
 struct Bounds {
     name: &'static str,
-    /// Pods that may stand: the first so many. The first one stands once at the start by itself.
+    /// How many pods, counted from pod 0, may start an election. Pod 0 always starts the first election by
+    /// itself.
     standing: u8,
-    /// How often any of them may stand after that.
+    /// The most elections after the first one.
     stands: u8,
     commands: u8,
     crashes: u8,
     reads: u8,
-    /// Steps that may wait for one fsync. 0: each fsync follows at once, which without crashes only decides
-    /// when a leader counts its own vote. 1: it follows at once where nothing was sent early, for a crash
-    /// before it would be as if the step had not been. More: it may follow later after any step.
+    /// How many steps of a pod may wait for one fsync.
+    ///
+    /// With 0, each write is synced at once. Without crashes, that only affects when a leader counts its own
+    /// vote. With 1, a sync is delayed only if the step sent a message ahead of it, since otherwise a crash
+    /// would just undo the step. With more, any step's sync may be delayed.
     unsynced: u8,
     /// Whether followers learn what is chosen; if not, only candidates do.
     learning: bool,
-    /// The search begins behind a leader, the first pod, that was cut off with so many commands of its own.
+    /// If not 0, the search starts after pod 0 has led and was cut off, with this many commands that only pod
+    /// 0 has accepted.
     cut_off_with: u8,
-    /// How often members may change: a fourth pod comes, and then another one goes.
+    /// The most changes of members. The first adds a fourth pod, and the second removes another pod.
     changes: u8,
 }
 
@@ -41,7 +46,8 @@ struct Books {
     crashes: u8,
     reads: u8,
     changes: u8,
-    /// What a client may have seen: a read that begins now must see it.
+    /// The highest log index that a client may have seen. A read that begins now must see at least that
+    /// index.
     shown: u8,
 }
 
@@ -152,7 +158,8 @@ impl Rules for Bounds {
     }
 }
 
-/// What any majority of the replicas shows to a read that every entry may change: all that anybody may have seen.
+/// Checks quorum reads: whichever majority answers, a read that returns must include the `shown` entries that
+/// clients may have seen. Every entry is assumed to affect the read.
 fn read_by_majorities(pods: &[&Voter], shown: u8) -> Result<(), String> {
     let state = |pod: &&Voter| (pod.me.into(), pod.replica.read_state(Some(pod.replica.newest().1)));
     let states: Vec<(Member, ReadState)> = pods.iter().map(state).collect();
@@ -171,10 +178,11 @@ fn read_by_majorities(pods: &[&Voter], shown: u8) -> Result<(), String> {
     Ok(())
 }
 
-/// What a majority's disks have accepted in one ballot: in which first, and what.
+/// Computes the chosen entries from the pods' disks: for each index, the first ballot in which a majority
+/// accepted an entry, and that entry. Fails if two different entries are chosen at one index.
 ///
-/// Of whom it is a majority is said by the log of that ballot, by any of its members from that index on: a leader counts by
-/// the last ones that it has.
+/// A majority of any set of members that was ever proposed counts, because a leader counts votes by the
+/// newest members in its log.
 fn chosen<'a>(pods: &[&'a Voter]) -> Result<BTreeMap<u64, (Ballot, &'a Entry)>, String> {
     let mut votes: BTreeMap<(u64, Ballot), (&Entry, Vec<Member>)> = BTreeMap::new();
     let mut changes: Vec<(u64, Members)> = vec![(0, first_members())];
@@ -246,11 +254,12 @@ const SMALL: &[Bounds] = &[
     CHANGE,
     Bounds { name: "change, command", commands: 1, ..CHANGE },
     Bounds { name: "change, crash", crashes: 1, unsynced: 1, ..CHANGE },
-    // The successor's `Lead` takes the place of the first command; the second one lies beyond it.
+    // The next leader's first entry replaces the first cut-off command. The second command lies beyond the
+    // new log's end.
     Bounds { name: "cut off", commands: 0, stands: 2, cut_off_with: 2, ..TAKEOVER },
 ];
 
-/// Beyond the small bounds.
+/// Larger searches, which `MODEL_BOUNDS=full` adds.
 const FULL: &[Bounds] = &[
     Bounds { name: "two commands", commands: 2, ..ALONE },
     Bounds { name: "takeover, two", commands: 2, ..TAKEOVER },

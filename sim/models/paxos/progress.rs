@@ -1,14 +1,14 @@
-//! Whether a new command can still be chosen, whichever one pod is down: some other pod stands, and all that is said
-//! arrives.
+//! The liveness check. Whichever single pod is down, some other pod must be able to lead and get a new
+//! command chosen, if all messages arrive.
 
 use super::voter::{Input, Voter};
 use crate::world::{Out, Pod};
 use kassa_protocols::paxos::{Body, Message};
 use std::collections::VecDeque;
 
-/// No state needs more before a pod leads, or none will.
+/// The most elections that a candidate tries. If it has not won by then, it never will.
 const ELECTIONS_MAX: usize = 4;
-/// Nor more messages until all is said.
+/// The most messages until the pods fall silent. More mean an endless exchange.
 const MESSAGES_MAX: usize = 10_000;
 /// The command that is proposed. No other one has its number.
 const COMMAND: u8 = 99;
@@ -25,7 +25,7 @@ pub fn check(pods: &[&Voter]) -> Result<(), String> {
     Ok(())
 }
 
-/// Those that are up, and what is on its way between them.
+/// A copy of the pods on a reliable network, with the messages in flight. The pod `down` receives nothing.
 struct Calm {
     pods: Vec<Voter>,
     down: usize,
@@ -39,7 +39,7 @@ impl Calm {
         self.sent.extend(out.send.into_iter().map(|(to, message)| (at, to, message)));
     }
 
-    /// Until all is said and heard.
+    /// Delivers messages until none is left.
     fn settle(&mut self) {
         for _ in 0..MESSAGES_MAX {
             let Some((from, to, message)) = self.sent.pop_front() else { return };

@@ -1,4 +1,5 @@
-//! One voter: the machine, its disk, and what its user would keep.
+//! One pod of the Paxos model: the product's replica, its disk, and the state that a node keeps beside the
+//! replica.
 
 use super::Bounds;
 use crate::world::{Out, Pod, is_idle};
@@ -14,12 +15,12 @@ use kassa_protocols::time::{ShardTime, Span, Time};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The members at first.
+/// The initial number of members.
 const REPLICAS: u8 = 3;
 
-/// Time stands still, so that it tells no two states apart: what a time-out would bring about is an input.
+/// Time stands still, so that states do not differ only by their time. Time-outs are modelled as inputs.
 const NOW: Time = Time(0);
-/// When what waits for a time-out is due.
+/// A time at which the replica's timers have expired.
 const LATER: Time = Time(1);
 const TIMING: Timing = Timing {
     heartbeat: Span(1),
@@ -35,17 +36,17 @@ const TIMING: Timing = Timing {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Input {
     Start,
-    /// The time-out of an election, and whoever is asked would stand behind it.
+    /// The pod's election timer fires, and its peers grant the pre-vote.
     Stand,
-    /// Another has promised this ballot, and refuses a message of this one's.
+    /// A peer that has promised this higher ballot rejects one of the pod's messages.
     Rejected(Ballot),
     Propose(u8),
-    /// A member comes, or another one goes.
+    /// The leader adds the fourth pod as a member or, if it is one already, removes another member.
     Change,
     /// A read that must see all up to this index.
     Read(u8),
     Sync,
-    /// Ends, and starts again with what is on disk.
+    /// The pod crashes, and restarts from its disk.
     Crash,
 }
 
@@ -53,7 +54,7 @@ pub enum Input {
 pub enum Note {
     /// A client may have seen all up to this index.
     Shown(u8),
-    /// For whoever reads the way to a violation.
+    /// Text that is printed in the path to a violation.
     Said(String),
 }
 
@@ -72,18 +73,20 @@ pub struct Voter {
     bounds: Bounds,
     pub replica: Replica,
     pub disk: Vec<Record>,
-    /// What is not on disk yet, and what waits for that.
+    /// The records that are not synced yet. `late` has the messages that wait for their sync.
     records: Vec<Record>,
     late: Vec<(PodId, Message)>,
     batches: u8,
     pub applied: Vec<Entry>,
     pub leading: Option<Ballot>,
-    /// Reads that wait for their round, with the index they must see.
+    /// Reads that wait for a quorum to confirm the leader, each with the log index that it must see.
     tickets: BTreeMap<u64, u8>,
-    /// The highest ballot that others were told it promised.
+    /// The highest promise that this pod has sent to a peer. Its ballot must never fall below this, even
+    /// after a crash.
     told: Ballot,
     pub started: bool,
-    /// Nothing more goes wrong: it says all that it has to say.
+    /// Set during the liveness check. The pod then sends all messages unchanged, including those that the
+    /// search leaves out.
     is_calm: bool,
 }
 
@@ -103,7 +106,8 @@ fn config(me: PodId) -> Config {
     }
 }
 
-/// Nothing; or all pods have the first one's `Lead`, and it alone has the commands that it proposed next.
+/// A pod's initial disk, which is empty if `cut_off_with` is 0. Otherwise all pods have pod 0's `Lead` entry,
+/// and pod 0 alone has that many commands after it.
 fn first_disk(me: PodId, cut_off_with: u8) -> Vec<Record> {
     if cut_off_with == 0 {
         return Vec::new();
@@ -142,7 +146,7 @@ impl Voter {
         }
     }
 
-    /// Reads what is on disk.
+    /// Recovers the replica from the disk, and asserts that no promise was forgotten.
     fn start(&mut self, out: &mut Out<Self>) {
         self.started = true;
         for record in self.disk.clone() {
@@ -180,7 +184,7 @@ impl Voter {
         let persists = !fx.persist.is_empty();
         self.batches += u8::from(persists);
         self.records.extend(fx.persist);
-        // Said twice before it leaves, it is said once: nothing on this network is lost.
+        // Queue each message only once, since the model's network can deliver it any number of times.
         for late in fx.send {
             if !self.late.contains(&late) {
                 self.late.push(late);
@@ -208,7 +212,7 @@ impl Voter {
         }
     }
 
-    /// From here on nothing goes wrong. What was on its way is lost with the old links.
+    /// Prepares the pod for the liveness check: syncs its disk, and reconnects all its links.
     pub fn calm(&mut self, out: &mut Out<Self>) {
         (self.is_calm, self.bounds.learning, self.bounds.unsynced) = (true, true, 0);
         self.sync(out);
@@ -221,7 +225,9 @@ impl Voter {
     fn send(&mut self, to: PodId, mut message: Message, out: &mut Out<Self>) {
         match &mut message {
             _ if self.is_calm => {}
-            // Inputs; heard at once; and what is said when something was lost, and here nothing ever is.
+            // Omit these to keep the search small. `Reject` is modelled as an input, and `says` offers the
+            // answer to a `CatchUp`. `Missing` asks for a resend, but here the original message can still be
+            // delivered.
             Message::Reject { .. } | Message::CatchUp { .. } | Message::Missing { .. } => return,
             Message::Accepted { applied, .. } => *applied = 0,
             Message::Accept { committed, .. } => *committed = 0,
@@ -269,7 +275,7 @@ impl Voter {
         !self.records.is_empty() || !self.late.is_empty()
     }
 
-    /// Whether it waits for its disk before it takes anything more.
+    /// Whether the pod has as many unsynced steps as the bounds allow, and must sync before its next step.
     fn is_busy(&self) -> bool {
         self.batches > 0 && self.batches >= self.bounds.unsynced
     }
@@ -278,7 +284,8 @@ impl Voter {
         u8::try_from(self.applied.len()).expect("a short log")
     }
 
-    /// Wins the pre-vote, and stands; one that leads or stands already gives that up first.
+    /// Starts an election whose pre-vote the peers grant. A leader or candidate needs one more tick, to step
+    /// down first.
     fn stand(&mut self, out: &mut Out<Self>) {
         for _ in 0..2 {
             self.replica.tick(LATER);
@@ -378,7 +385,7 @@ impl Pod for Voter {
             }
             Input::Change => {
                 let members = *self.replica.members();
-                // A leader cannot go.
+                // A leader cannot remove itself, so pod 0 removes pod 1, and any other leader removes pod 0.
                 let (comes, goes) = (PodId(REPLICAS).into(), PodId(u8::from(self.me.0 == 0)).into());
                 let next = if members.contains(comes) { members.without(goes) } else { members.with(comes) };
                 let next = if breaks::is("two-at-once") { next.without(goes) } else { next };
@@ -406,7 +413,7 @@ impl Pod for Voter {
         replica.handle(NOW, peer, Message::CatchUp { ballot, from: 1 });
         replica.link(NOW, peer, true);
         let said = replica.out.send_early.into_iter().filter_map(|(_, message)| match message {
-            // It says the same in every ballot.
+            // Chosen entries are the same in every ballot, so use one fixed ballot to save states.
             Message::Chosen { from, entries, applied, .. } => {
                 Some(Message::Chosen { ballot, from, entries, applied })
             }
@@ -421,7 +428,8 @@ impl Pod for Voter {
     fn is_over(&self, from: u8, _sender: &Self, message: &Message) -> bool {
         let promised = self.replica.ballot();
         if ballot_of(message) < promised {
-            // Refused, which is an input; or an answer to what this pod is no longer.
+            // A message of a lower ballot is either rejected, which `Input::Rejected` models, or is an
+            // obsolete reply.
             return true;
         }
         let applied = self.replica.applied();

@@ -1,4 +1,4 @@
-//! The books find what is wrong, alone or together with the rest.
+//! Tests that wrong answers are found, both single ones and those that contradict others.
 
 use super::*;
 use crate::shop::{ItemInfo, Key, OrderInfo};
@@ -10,10 +10,10 @@ use std::collections::BTreeMap;
 const HAS: Money = Money::whole(10);
 const PRICE: Money = Money::whole(4);
 const STOCK: u64 = 5;
-/// Reads asked from then on are the last ones.
+/// A request that is sent at this time or later counts as a final read.
 const LAST: u64 = 100;
 
-/// What was asked from when to when, and what was answered.
+/// A request: the time of its call, the time of its return, its operation and its outcome.
 type Asked = (u64, u64, Op, Outcome);
 
 fn wrongs(asked: &[Asked]) -> usize {

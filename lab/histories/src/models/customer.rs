@@ -1,4 +1,4 @@
-//! What `/v1` does to a customer: to the wallet, which the old routes share, and to the customer's orders.
+//! The model of a customer under `/v1`: the orders, and the wallet that the older routes also use.
 
 use super::{Seen, User};
 use crate::v1::effects::Effect;
@@ -16,12 +16,13 @@ use std::sync::Arc;
 pub struct Placed {
     state: OrderState,
     version: u64,
-    /// `None` of a tombstone.
+    /// The purchase's fingerprint and terms. `None` for a tombstone, which is an order that was released
+    /// before its purchase arrived.
     purchase: Option<(Fingerprint, Terms)>,
     reference: Option<String>,
     /// The unit price of each line, and its units that are not refunded.
     lines: Vec<(Money, u64)>,
-    /// What is not refunded of the total.
+    /// The part of the total that is not yet refunded.
     left: Money,
     refunds: Vec<(RefundId, Fingerprint)>,
 }
@@ -147,7 +148,7 @@ impl User {
         Some(after)
     }
 
-    /// Whether a request can be answered so now, when its effect is there.
+    /// Whether the request's answer fits this state. The request's own effect must already be applied.
     fn explains(&self, Seen { shop, record, .. }: &Seen<'_>) -> bool {
         let Some(op) = record.v1() else { return false };
         let order = order_of(op).and_then(|order| self.placed.get(&order));

@@ -1,4 +1,5 @@
-//! What `/v1` does to an item. Its answers wait for stock, so each effect has reached the item by its answer.
+//! The model of an item under `/v1`. A write is answered only after stock has applied it, so each effect
+//! reaches the item before its answer.
 
 use super::{Item, Seen};
 use crate::shop::{Record, Shop};
@@ -78,7 +79,7 @@ impl Item {
             Effect::AdjustStock(recount, entry) => {
                 after.stock = match recount {
                     Recount::By(delta) => self.stock.checked_add_signed(delta)?,
-                    // A count meets no reservation, so it has no slack.
+                    // Stock refuses a count while units are reserved, so only held units are subtracted.
                     Recount::To(count) => count.checked_sub(held)?,
                 };
                 if entry

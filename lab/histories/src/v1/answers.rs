@@ -1,4 +1,4 @@
-//! What an answer of `/v1` must be, whatever the state of its account.
+//! The checks of a `/v1` answer that do not depend on the state of its account.
 
 use super::order_of;
 use crate::shop::{Record, Shop};
@@ -11,7 +11,7 @@ use kassa_contract::v1::{Declined, V1Answer, V1Op};
 /// Checks a request that was answered or refused.
 ///
 /// # Errors
-/// What is wrong with it.
+/// Returns the reason why the outcome cannot be right.
 pub fn check(shop: &Shop, record: &Record, op: &V1Op) -> Result<(), &'static str> {
     let fits = match (op, record.v1_answer()) {
         (V1Op::PutItem(row), Some(V1Answer::Account(it))) => {
@@ -24,7 +24,7 @@ pub fn check(shop: &Shop, record: &Record, op: &V1Op) -> Result<(), &'static str
             adjustment(op).is_some_and(|(name, _)| name == (&it.account, &it.adjustment.id))
         }
         (_, Some(V1Answer::Account(_) | V1Answer::LargeOrder(_))) => false,
-        // The histories judge these refusals.
+        // The linearizability check judges whether these refusals were justified.
         (_, None) => {
             matches!(record.outcome, Some(Outcome::Refused(Refusal::V1(_) | Refusal::InsufficientCredit)))
         }
@@ -47,7 +47,7 @@ fn is_made_of(shop: &Shop, purchase: &Purchase, order: &Order) -> bool {
 
 type Name<'a> = (&'a smol_str::SmolStr, &'a smol_str::SmolStr);
 
-/// The account and the id of the adjustment that an operation is about. A write also has a body.
+/// The account and id of the adjustment that `op` names and, if `op` is a write, the fingerprint of its body.
 fn adjustment(op: &V1Op) -> Option<(Name<'_>, Option<Fingerprint>)> {
     Some(match op {
         V1Op::AdjustStock(item, it) => ((&item.0, &it.id), Some(Fingerprint::of(it))),
@@ -63,7 +63,7 @@ fn adjustment(op: &V1Op) -> Option<(Name<'_>, Option<Fingerprint>)> {
     })
 }
 
-/// An id belongs to the first adjustment that was made under it, for good.
+/// Checks that an adjustment's id stays bound to the first adjustment that was made with it.
 fn check_adjustment(shop: &Shop, record: &Record, op: &V1Op) -> Result<(), &'static str> {
     let Some((name, body)) = adjustment(op) else { return Ok(()) };
     let made: Vec<(&Record, Fingerprint)> = (shop.history.iter().filter(|other| other.v1_answer().is_some()))

@@ -1,4 +1,4 @@
-//! What the answered writes of `/v1` have done, each once.
+//! Derives from the answers which changes the `/v1` writes made. A repeated write gives only one effect.
 
 use super::order_of;
 use crate::shop::{Record, Shop};
@@ -9,20 +9,22 @@ use std::collections::BTreeMap;
 
 #[derive(Clone, Copy, Debug)]
 pub enum Effect<'a> {
-    /// The order tells the prices.
+    /// A purchase is placed. The order from its answer supplies the prices.
     Place(&'a Purchase, &'a Order),
     /// A hold becomes paid, released or expired. A capture may have a reference.
     EndHold(&'a Purchase, OrderState, Option<&'a String>),
     /// An order is released before its purchase.
     Tombstone(Ref),
     Refund(&'a RefundRequest, &'a Order),
-    /// The row of a bulk request is not told its entry.
+    /// A wallet changes by this delta. The ledger entry is `None` for a row of a bulk request, whose answer
+    /// omits it.
     AdjustWallet(i128, Option<&'a Adjusted>),
     AdjustStock(Recount, Option<&'a Adjusted>),
     Reprice(Money),
 }
 
-/// An effect came after the first call that asked for it, and before the first answer that told of it.
+/// An effect, and the interval in which it happened: from the first call that asked for it to the first
+/// answer that reported it.
 #[derive(Clone, Copy, Debug)]
 pub struct Timed<'a> {
     pub effect: Effect<'a>,
@@ -41,7 +43,7 @@ pub fn all(shop: &Shop) -> Vec<Timed<'_>> {
     for record in shop.history.iter().filter(|record| record.repeats.is_none()) {
         let hold = record.v1().and_then(order_of).and_then(|order| holds.get(&order).copied());
         for (identity, effect) in of_record(record, hold.map(|(_, purchase)| purchase)) {
-            // Nobody asks for an expiry.
+            // No request causes an expiry, so its interval begins when the hold was requested.
             let is_expiry = matches!(effect, Effect::EndHold(_, OrderState::Expired, _));
             let call_us = hold.filter(|_| is_expiry).map_or(record.call_us, |(placed_us, _)| placed_us);
             let known =
@@ -52,7 +54,7 @@ pub fn all(shop: &Shop) -> Vec<Timed<'_>> {
     effects.into_values().collect()
 }
 
-/// The effects that one request was told of, each with what makes it the same as that of another request.
+/// The effects that one answer reports. Each has a fingerprint, which is equal in all reports of that effect.
 fn of_record<'a>(record: &'a Record, hold: Option<&'a Purchase>) -> Vec<(Fingerprint, Effect<'a>)> {
     let Some(op) = record.v1() else { return Vec::new() };
     let end = |state, reference| {

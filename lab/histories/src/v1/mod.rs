@@ -1,7 +1,8 @@
-//! The books of `/v1`.
+//! Extends the checks to the `/v1` routes.
 //!
-//! A write of `/v1` takes effect once, however many requests ask for it, and its answer may show what happened later. So a history
-//! has each of the [`effects`] once, and each answer as a look. The [models](super::models) say what both mean for one account.
+//! A `/v1` write takes effect once, however often it is repeated, and its answer may show later changes. So a
+//! history has one entry for each of the [`effects`], and a separate read-only entry for each answer. The
+//! [models](super::models) check both against the state of one account.
 
 pub mod answers;
 pub mod effects;
@@ -60,7 +61,7 @@ impl Shop {
         }
     }
 
-    /// Each request that was answered with the order of its purchase, by the time of its call.
+    /// All successful purchase requests, in the order of their calls.
     pub(super) fn placed(&self) -> impl Iterator<Item = (&Record, &Purchase)> {
         self.history.iter().filter_map(|record| match (record.v1()?, record.v1_answer()?) {
             (V1Op::Purchase(purchase), _) => Some((record, &**purchase)),

@@ -1,4 +1,4 @@
-//! What the clients learn from how a request ended.
+//! Records the outcome of each request, and the users, items and orders that its answer reveals.
 
 use super::{ADDS_PER_ORDER_MAX, Filling, Frozen, Workload};
 use crate::shop::{ItemInfo, OrderInfo};
@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 impl Workload {
-    /// Writes down how a request ended, and learns from it. Whether it was calm stands in its record by then.
+    /// Records the outcome of a request, and updates the known users, items and orders. The caller must first
+    /// set the record's `calm` and `connected`.
     pub fn ended(&mut self, record: usize, outcome: Outcome, now_us: u64, rng: &mut impl Rng) {
         let entry = &mut self.shop.history[record];
         (entry.ret_us, entry.outcome) = (Some(now_us), Some(outcome.clone()));
@@ -61,7 +62,8 @@ impl Workload {
         }
     }
 
-    /// A batch order shows its user and its lines; one that clients made shows nothing new.
+    /// Handles an answer that shows an order. An unknown order comes from a batch, and is recorded with its
+    /// user and lines. A known order stops being `sure` if it was edited during faults.
     fn order_seen(&mut self, record: usize, view: OrderView) {
         let shop = &mut self.shop;
         let record = &shop.history[record];
@@ -72,7 +74,7 @@ impl Workload {
         let id = view.order;
         let is_anew = shop.batch_before || shop.orders.iter().any(|order| order.id == id);
         if is_anew && !record.connected {
-            // A pod that was cut off may show what the order was before.
+            // A pod that was cut off may show the previous batch's order under this id, so read it again.
             return self.errands.push_back(Op::FindOrder(id));
         }
         let Some(user) = shop.user_named(&view.user) else { return };

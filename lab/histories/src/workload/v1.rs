@@ -1,6 +1,7 @@
-//! What the clients want of `/v1`, on the accounts that the old routes use too.
+//! Generates `/v1` requests, on the same accounts that the older routes use.
 //!
-//! Ids are drawn from few, and earlier requests are sent again. So repeats and reused ids meet the first request under way.
+//! Ids come from a small set, and recent requests are sent again. So repeats and reused ids race with the
+//! original request.
 
 use super::{Workload, some_of};
 use crate::shop::{ItemInfo, Record};
@@ -18,15 +19,16 @@ use smol_str::{SmolStr, format_smolstr};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Captures, releases and refunds fall on so many of the newest purchases.
+/// Captures, releases and refunds choose among this many of the newest purchases.
 const PURCHASES_IN_PLAY: usize = 4;
-/// Of the shop's own items, in the workload's unit.
+/// The highest price of an item that was created through `/v1`, as a multiple of the workload's unit price.
 const PRICE_MAX: u64 = 9;
-/// Short holds expire in the race for them, and the long one outlasts a run.
+/// Durations of holds. The short ones expire while captures and releases race for them. The long one outlasts
+/// a run.
 const HOLD_SECONDS: [u32; 4] = [1, 1, 2, 3_600];
 
 impl Workload {
-    /// The cluster has a ledger, so from now on clients also use `/v1`, if the plan says so.
+    /// Lets clients use `/v1` from now on, if the plan allows it. Call this once the cluster has a ledger.
     pub fn open_v1(&mut self, rng: &mut impl Rng) {
         if self.plan.uses_v1 && !self.is_closing && !std::mem::replace(&mut self.is_v1_open, true) {
             let row =
@@ -36,7 +38,7 @@ impl Workload {
         }
     }
 
-    /// Learns of an item or a customer under the shop's own id.
+    /// Records an item or a customer that `op` created, and queues a request that gives it stock or funds.
     pub(super) fn learn_v1(&mut self, record: usize, op: &V1Op, rng: &mut impl Rng) {
         match op {
             V1Op::PutItem(ItemRow { sku, .. }) if self.shop.item_named(sku).is_none() => {
@@ -57,7 +59,8 @@ impl Workload {
         self.shop.history[record].target = self.shop.target(&self.shop.history[record].op);
     }
 
-    /// Has each hold released of which no capture or release has told the end. `false` if there is none.
+    /// Stops the random requests, and queues a release for each hold that is not known to have ended. Returns
+    /// `false` if there is no such hold.
     pub fn end_holds(&mut self) -> bool {
         self.left = 0;
         self.filling.fill(None);
@@ -133,7 +136,8 @@ impl Workload {
         some_of(rng, self.shop.items.len(), |item| self.shop.items[item].id.index().is_none())
     }
 
-    /// One of the newest purchases, which may be under way or refused, by its name or its ref.
+    /// Picks one of the newest purchases, even one in flight or refused. The locator is randomly its name or
+    /// its ref.
     fn in_play(&self, rng: &mut impl Rng) -> Option<(Locator, &Purchase)> {
         let asked = self.shop.history.iter().rev().filter_map(Record::v1);
         let mut purchases =
@@ -146,7 +150,8 @@ impl Workload {
         ))
     }
 
-    /// Every order has a line 0, also one that another purchase has made under the same id.
+    /// A random refund of a recent purchase. It returns units only of line 0, which exists even if another
+    /// purchase has taken the order's id.
     fn refund(&self, rng: &mut impl Rng) -> Option<V1Op> {
         let (order, _) = self.in_play(rng)?;
         let returned = Returned { quantity: rng.random_range(1..3), restock: rng.random_ratio(3, 4) };
@@ -194,7 +199,7 @@ impl Workload {
         })
     }
 
-    /// The last reads of all orders that were asked for.
+    /// One final read for each `/v1` order that any request has named.
     pub(super) fn order_reads(&self) -> impl Iterator<Item = Op> + use<> {
         let orders: BTreeSet<Ref> =
             self.shop.history.iter().filter_map(Record::v1).filter_map(order_of).collect_tree();
@@ -202,12 +207,13 @@ impl Workload {
     }
 }
 
-/// Whether an operation may be the one that makes its account known. A second one beside it would be in no history.
+/// Whether `op` may be the request that creates its account. Such a request is never repeated: a repeat that
+/// is sent before the account is known would be missing from the account's history.
 const fn is_opening(op: &V1Op) -> bool {
     matches!(op, V1Op::PutItem(ItemRow { adjustment: None, .. }) | V1Op::PutCustomer(_, None))
 }
 
-/// Several shops may share a cluster.
+/// A random id, so that workloads that share a cluster do not collide.
 fn own_id(rng: &mut impl Rng) -> SmolStr {
     format_smolstr!("own-{:016x}", rng.random::<u64>())
 }

@@ -33,7 +33,8 @@ pub struct Outcome {
 }
 
 impl Import {
-    /// The body of an adjustment, whose `field` is `count` or `delta`.
+    /// The JSON body of an adjustment. `field` is `count` to set an item's stock, or `delta` to add to a customer's
+    /// balance.
     pub fn adjustment(field: &str, value: Value) -> Value {
         json!({field: value, "reason": REASON})
     }

@@ -1,4 +1,4 @@
-//! The requests of an import, on one connection to the shops' port.
+//! The HTTP requests of an import, sent over one connection to the cluster's `/v1` API.
 
 use super::rows::Row;
 use anyhow::{Context, anyhow, bail};
@@ -109,7 +109,8 @@ impl Client {
         Ok(accounts)
     }
 
-    /// Fetches the delta of the account's adjustment `id`. `None` if there is no such adjustment.
+    /// Fetches the amount by which the adjustment `id` changed an item's stock or a customer's balance. `None` if there
+    /// is no such adjustment.
     pub async fn adjustment(
         &mut self,
         path: &str,
@@ -138,7 +139,7 @@ impl Client {
         Refusal::new(account.to_owned(), &problem).map(Some)
     }
 
-    /// Repeats the same request, with the same key, until an answer is final.
+    /// Repeats the same request, with the same idempotency key, until an answer is final.
     async fn ask(&mut self, request: &Request) -> anyhow::Result<Reply> {
         let answer = self.repeater.ask(request).await;
         answer

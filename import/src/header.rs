@@ -54,13 +54,14 @@ pub enum Format {
 struct Layout {
     format: Format,
     kind: Kind,
-    /// A header is of this layout only if it has all of these columns.
+    /// The column names by which this layout is recognized. A header must have all of them.
     marks: &'static [&'static str],
     /// The column name for each field, in the order of [`Kind::fields`].
     names: &'static [&'static str],
 }
 
-/// The known layouts. The layout that matches the most columns is used, and the earlier one wins a tie.
+/// The known sets of column names, for plain tables and for the exports of kassa, Shopify and WooCommerce. The layout
+/// that matches the most columns is used, and the earlier one wins a tie.
 const LAYOUTS: [Layout; 9] = {
     use Format::{Kassa, Plain, Shopify, WooCommerce};
     use Kind::{Customers, Items};
@@ -88,7 +89,8 @@ const LAYOUTS: [Layout; 9] = {
         Layout { format: Plain, kind: Items, marks: &[], names: &["sku", "price", "stock"] },
         Layout { format: Plain, kind: Items, marks: &["on_hand"], names: &["sku", "price", "on_hand"] },
         Layout { format: Plain, kind: Customers, marks: &[], names: &["customer", "balance"] },
-        // A Shopify file may have no column of SKUs, so also recognize it by its handle and its price.
+        // A Shopify file may have no column of SKUs, so also recognize it by its columns for the price and the handle
+        // (the product's name in URLs).
         Layout {
             format: Shopify,
             kind: Items,
@@ -223,7 +225,8 @@ impl<'a> Candidate<'a> {
         candidate
     }
 
-    /// Ranks by known columns, then by width. So if no row has a known column, the error message shows the widest row.
+    /// How likely this row is to be the header: first by its number of known column names, then by its number of filled
+    /// cells. So if no row has a known name, the error message shows the fullest row.
     fn rank(&self) -> (usize, usize) {
         (self.known_columns(self.layout), self.keys.iter().filter(|key| !key.is_empty()).count())
     }
@@ -269,8 +272,9 @@ impl<'a> Candidate<'a> {
         let columns: Vec<Column> = self.record.cells.iter().enumerate().map(name).collect();
         let handle = find_column(&columns, HANDLE).filter(|_| kind == Kind::Items);
         let (id, amount, stock) = self.field_columns(handle.as_ref())?;
-        // Look for these two columns in any format, since an edited kassa export may no longer be recognized as one.
-        // But match them strictly, since "ID check" or "version" may mean something else in a user's own table.
+        // Look for the columns `id_check` and `version`, which `kassa export` writes, in any format, since an edited
+        // kassa export may no longer be recognized as one. But match them strictly, since "ID check" or "version" may
+        // mean something else in a user's own table.
         let id_check = find_column(&columns, &[csv::ID_CHECK])
             .filter(|column| format == Format::Kassa || column.name.eq_ignore_ascii_case(csv::ID_CHECK));
         let version = find_column(&columns, &["version"]).filter(|_| id_check.is_some() || has(&"on_hand"));

@@ -77,7 +77,8 @@ impl<'a> IdReader<'a> {
         Ok(id)
     }
 
-    /// Whether the row's id is in a cell of its own, as opposed to being made from the handle.
+    /// Whether the row has an id in the id column. Otherwise an id can only be made from Shopify's handle, the
+    /// product's name in URLs.
     pub fn has_own_id(&self, record: &Record) -> bool {
         let Header { id, handle, .. } = self.header;
         let is_handle = self.options.ids_from_handles.is_some()
@@ -85,12 +86,14 @@ impl<'a> IdReader<'a> {
         !is_handle && !id.is_empty(record)
     }
 
-    /// Reads an id that has a checksum in the `id_check` column. Tries the cell with and without escapes and spaces,
-    /// and returns the form that matches the checksum. Such an id needs no plausibility checks.
+    /// Reads an id for which `kassa export` wrote a checksum into the `id_check` column, to detect changes by a
+    /// spreadsheet. Tries the cell with and without escapes and spaces, and returns the form that matches the checksum.
+    /// Such an id needs no plausibility checks.
     fn read_checked(&self, record: &Record, check: &str) -> Result<String, Fault> {
         let cell = record.cell(self.header.id.index);
         let is_right = |id: &str| csv::id_check(id).eq_ignore_ascii_case(check) && check_id(id).is_ok();
-        // Some spreadsheets remove the export's apostrophe, and others keep it.
+        // `kassa export` puts an apostrophe before an id that a spreadsheet would misread. Some spreadsheets remove the
+        // apostrophe and others keep it, so try both forms.
         let readings = [csv::unescape(cell), cell, csv::unescape(trim(cell)), trim(cell)];
         let restored = std::iter::once_with(|| spelling::restore(readings[2]));
         if let Some(id) = readings.into_iter().map(str::to_owned).chain(restored).find(|id| is_right(id)) {
@@ -128,7 +131,8 @@ impl<'a> IdReader<'a> {
         Ok(id)
     }
 
-    /// Makes an id from Shopify's handle and the variant's option values, as in `mug:Blue:XL`.
+    /// Makes an id from Shopify's handle (the product's name in URLs) and the variant's option values, as in
+    /// `mug:Blue:XL`.
     fn make_from_handle(&self, record: &Record, handle: &Column) -> Result<String, Fault> {
         if handle.is_empty(record) {
             let text = "the item has no handle to make its id from; fill it in, or delete the row";
@@ -143,7 +147,8 @@ impl<'a> IdReader<'a> {
         Ok(id)
     }
 
-    /// Refuses an id that is invalid or looks like a mistake. The message is meant to follow the quoted id.
+    /// Refuses an id that is invalid or looks like a mistake. The error is the rest of a sentence that the caller
+    /// begins with the quoted id.
     fn check_plausible(&self, id: &str, column: &Column, is_verbatim: bool) -> Result<(), String> {
         if self.is_encoding_guessed && !spelling::is_western(id) {
             return Err("may be misread, since the file is not Unicode; \

@@ -53,14 +53,16 @@ pub async fn write(import: &Import, client: &mut Client, batch: &[Row]) -> anyho
     Ok(outcome)
 }
 
-/// The request body for a row's first attempt, guarded by `if_version`. `None` for a new item without a price.
+/// The request body for the first attempt to write a row. Its `if_version`, if set, makes the write fail if the item
+/// has changed. `item` is the item as the cluster has it. Returns `None` for a new item without a price.
 fn guarded_body(import: &Import, row: &Row, item: Option<&Account>) -> Option<Value> {
     let (price, if_version) = match (row.amount, item) {
         (Some(price), Some(_)) => (price.to_string(), row.version),
         // The item does not exist here, so any version in the row comes from another cluster. Require version 0
         // instead, so that the write fails if somebody creates the item meanwhile.
         (Some(price), None) => (price.to_string(), row.version.map(|_| 0)),
-        // The route needs a price, so send the current one. The version keeps that price from overwriting a newer one.
+        // The row has no price, but the route needs one, so send the item's current price. `if_version` makes the write
+        // fail if somebody changes the price meanwhile.
         (None, Some(item)) => (item.amount.clone(), row.version.or(Some(item.version))),
         (None, None) => return None,
     };
@@ -68,8 +70,9 @@ fn guarded_body(import: &Import, row: &Row, item: Option<&Account>) -> Option<Va
     Some(import.with_adjustment(body, "count", row.stock.map(Value::from)))
 }
 
-/// Retries the rows that were refused with `version_mismatch`, leaving out counts that are out of date. Returns the
-/// rows whose counts were left out, and the refusals of the retry.
+/// Retries the rows that were refused because their items have changed (`version_mismatch`). A stock count from
+/// `kassa export` is then left out, since it would undo the changes. Returns the rows whose counts were left out, and
+/// the refusals of the retry.
 async fn write_changed<'r>(
     import: &Import,
     client: &mut Client,
@@ -77,8 +80,9 @@ async fn write_changed<'r>(
 ) -> anyhow::Result<(Vec<&'r Row>, Vec<Refusal>)> {
     let (mut stale, mut refusals, mut bodies) = (Vec::new(), Vec::new(), Vec::new());
     for &row in rows {
-        // An exported count is out of date, unless an earlier run of this import has already set the count. In that
-        // case, send the count again: the cluster changes nothing, but refuses a count that differs from the first.
+        // A row with a version comes from `kassa export`, and its item has changed since, so its stock count is out of
+        // date. The exception is a count that an earlier run of this import has already set. Send that count again: the
+        // cluster changes nothing, but refuses a count that differs from the first.
         let is_stale =
             row.version.is_some() && client.adjustment(PATH, &row.id, &import.name).await?.is_none();
         stale.extend(is_stale.then_some(row));

@@ -80,12 +80,14 @@ pub struct ImportArgs {
     data: Option<PathBuf>,
 }
 
-/// Checks that an import's name is a valid id, because the name becomes the id of each adjustment.
+/// Checks that an import's name (`--id`) is a valid id. Each row's stock or balance is sent as an adjustment with this
+/// name as its id.
 fn parse_name(name: &str) -> Result<String, String> {
     check_id(name).map(|()| name.to_owned()).map_err(|why| format!("it {why}"))
 }
 
-/// Runs `kassa import`. Returns [`Exit::Wrong`] if the file has a fault, or if a row or its count was not imported.
+/// Runs `kassa import`. Returns [`Exit::Wrong`] if the file has a fault, or if a row or its stock count was not
+/// imported.
 ///
 /// # Errors
 /// If the file cannot be opened, or the cluster does not take the rows.

@@ -35,11 +35,12 @@ pub enum Note {
     Windows1252,
 }
 
-/// The notes and the caveats of a file, with the rows that they concern.
+/// The warnings about a file, with the rows that they concern. A note says how a row was read or why it was skipped. A
+/// caveat names a setting of Shopify or WooCommerce that kassa lacks.
 #[derive(Default)]
 pub struct Notes {
     notes: BTreeMap<Note, RowList>,
-    /// Each caveat is kept with the name of its column.
+    /// The rows that have each caveat, by the caveat and the name of the column that caused it.
     caveats: BTreeMap<(Caveat, String), RowList>,
 }
 

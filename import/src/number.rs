@@ -47,8 +47,8 @@ pub enum Unit {
 pub struct Number {
     pub magnitude: Money,
     pub is_negative: bool,
-    /// For an ambiguous number, the decimal mark that was assumed, and an error message. The message is shown unless
-    /// the whole file [confirms](Notation::confirms) that mark.
+    /// For an ambiguous number such as `1.234`: the decimal mark (point or comma) that was assumed, and an error
+    /// message. The message is shown unless the whole file [confirms](Notation::confirms) that mark.
     pub assumption: Option<(Mark, String)>,
 }
 
@@ -70,7 +70,8 @@ impl Notation {
     }
 
     /// # Errors
-    /// If the text is not a number, or is ambiguous. The message is meant to follow the quoted text.
+    /// If the text is not a number, or is ambiguous. The error is the rest of a sentence that the caller begins with
+    /// the quoted text.
     pub fn read(&mut self, text: &str, unit: Unit) -> Result<Number, String> {
         let (minus_before, text) = split_sign(text);
         let text = if unit == Unit::Money { self.strip_currency(text)? } else { text };
@@ -123,9 +124,9 @@ impl Notation {
         Ok((value, None))
     }
 
-    /// Chooses between the two readings of an ambiguous number. A count takes the reading that is a whole number, if
-    /// only one is. In an export, a point in an amount of money is taken as the decimal mark. Any other case is an
-    /// error.
+    /// Chooses between the two readings of an ambiguous number such as `1.234`. A stock count takes the reading that is
+    /// a whole number, if only one is. In a file from kassa, Shopify or WooCommerce, a point in an amount of money is
+    /// taken as the decimal mark. Any other case is an error.
     fn assume(
         &self,
         point: Money,

@@ -24,10 +24,11 @@ pub struct Row {
     pub version: Option<u64>,
 }
 
-/// Facts that are known only after a pass over the whole file. With them, a later pass can judge each row at once.
+/// Facts that are known only after a pass over the whole file, such as which ids occur twice. With them, a later pass
+/// can judge each row at once.
 pub struct Hindsight {
     repeats: Repeats,
-    /// For each decimal mark, whether the file uses it and no other.
+    /// For the decimal point and the decimal comma, whether the file uses that mark and not the other.
     confirmed_marks: [bool; 2],
     has_row_without_surplus: bool,
 }
@@ -59,16 +60,17 @@ pub struct RowReader<'a> {
     caveats: CaveatFinder,
     sale: Option<SaleColumns>,
     notation: Notation,
-    /// For each decimal mark, the faults of the ambiguous numbers that were read with that mark. These faults are
-    /// dropped if the whole file turns out to use the mark.
+    /// Provisional faults for ambiguous numbers such as `1.234`, listed under the decimal mark (point or comma) that
+    /// was assumed for them. These faults are dropped if the whole file turns out to use that mark.
     assumptions: [Faults; 2],
-    /// The faults of rows that end in surplus empty cells. These faults are dropped if every row ends that way.
+    /// Provisional faults for rows that have more cells than the header, where the extra cells are empty. An unquoted
+    /// comma may have shifted such a row's values. These faults are dropped if every row has extra cells.
     surplus: Faults,
     has_row_without_surplus: bool,
     notes: Notes,
 }
 
-/// The notes and the caveats of one row. They are reported only if the row is imported.
+/// The warnings about one row, collected while the row is read. They are dropped if the row turns out to have a fault.
 struct Remarks {
     notes: Vec<Note>,
     caveats: Vec<(Caveat, String)>,
@@ -109,7 +111,8 @@ impl<'a> RowReader<'a> {
             return Ok(None);
         }
         self.check_width(record).map_err(|fault| vec![fault])?;
-        // Look for caveats before skipping the row: a skipped parent product may pass a caveat on to its variants.
+        // Look for caveats, such as "unpublished", before skipping the row. A parent product's row may be skipped, but
+        // its variants in later rows inherit its caveats.
         let mut remarks = Remarks { notes: Vec::new(), caveats: self.caveats.find(record) };
         if let Some(reason) = self.reason_to_skip(record) {
             self.notes.add(reason, record.row);
@@ -251,8 +254,9 @@ impl<'a> RowReader<'a> {
         Ok(price)
     }
 
-    /// Reads the row's stock, and applies `--stock-status`. Drops the caveats that make no difference to the row, such
-    /// as "out of stock" with a count of 0.
+    /// Reads the row's stock count. With `--stock-status`, a count that Shopify does not track is left out, and an item
+    /// marked as out of stock gets 0. Drops the warnings that make no difference to the row, such as "out of stock"
+    /// with a count of 0.
     fn read_stock(&mut self, record: &Record, remarks: &mut Remarks) -> Result<Option<u64>, Fault> {
         let column = self.header.stock.as_ref();
         if column.is_none_or(|column| column.is_empty(record)) {

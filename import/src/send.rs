@@ -17,15 +17,15 @@ const REQUESTS_IN_FLIGHT: usize = 8;
 
 #[derive(Debug, Default)]
 pub struct Tally {
-    /// The number of items that now match the file, even if an earlier run wrote them, or of customers that this run
-    /// created.
+    /// For items: the number that now match the file, even if an earlier run wrote them. For customers: the number that
+    /// this run has created.
     written: u64,
     /// How many of the `written` accounts did not exist before this run.
     new: u64,
     /// The number of customers that already existed and agree with the file.
     existing: u64,
-    /// The number of items whose counts were not imported, because the items have changed since the export. Their
-    /// prices were imported.
+    /// The number of items whose stock counts were not imported, because the items have changed since `kassa export`
+    /// wrote the file, and the old counts would undo those changes. Their prices were imported.
     counts_left_out: u64,
     refused: u64,
 }
@@ -42,7 +42,7 @@ impl Tally {
         parts.join("; ")
     }
 
-    /// Whether each row that was sent is imported whole.
+    /// Whether the cluster has refused no row, and no row's stock count was left out as outdated.
     pub const fn is_complete(&self) -> bool {
         self.counts_left_out + self.refused == 0
     }

@@ -83,7 +83,8 @@ impl Caveat {
     }
 }
 
-/// A column that gives its rows a caveat.
+/// A rule that recognizes, by one column, the rows with a caveat: a setting of Shopify or WooCommerce that kassa lacks,
+/// and that the user is warned about.
 struct Rule {
     format: Format,
     /// The names that the column may have. Shopify has renamed its columns, and both old and new names are in use.
@@ -138,12 +139,12 @@ fn whole_number(cell: &str) -> Option<u64> {
     Money::parse(&cell.replace(',', ".")).ok()?.to_whole()
 }
 
-/// Finds the caveats of a file's rows. Rows must be passed in file order, since variants inherit caveats from their
-/// product's row.
+/// Finds each row's caveats: the settings of Shopify or WooCommerce that kassa lacks, such as a product being a draft.
+/// Rows must be passed in file order, since a product's variants inherit caveats from the product's row.
 pub struct CaveatFinder {
     watched: Vec<Watched>,
-    /// The columns that identify a product: Shopify's handle, or WooCommerce's SKU and ID. A variant's `parent` cell
-    /// refers to one of them.
+    /// The columns that identify a product: Shopify's handle (the product's name in URLs), or WooCommerce's SKU and ID.
+    /// A variant's `parent` cell refers to one of them.
     product_names: [Option<Column>; 2],
     /// The column that names the product of a variant.
     parent: Option<Column>,

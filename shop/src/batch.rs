@@ -1,4 +1,4 @@
-//! Batches: one record stands for up to a million items, users or carts, with the ids "0" to "n-1".
+//! Batches of test data: one record stands for up to a million items, users or carts, with the ids "0" to "n-1".
 //!
 //! A `batch_init` is logged once. Each entity is computed from the batch's record and the entity's id, so an entity
 //! takes no storage until it first changes.
@@ -13,7 +13,7 @@ use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-/// The table of batches, in every shard and in the cluster group.
+/// The table that stores the batches of test data. Every shard has this table, and so has the cluster group.
 pub const BATCHES: u8 = b'b';
 
 /// One `batch_init`, as logged.
@@ -59,8 +59,8 @@ impl BatchRecord {
             || (same_kind && self.incarnation > other.incarnation && self.load.n() >= other.load.n())
     }
 
-    /// The indexes of the user and the two items of cart `i`. The same item twice means a quantity of two. Returns
-    /// `None` if the batch has no such cart.
+    /// Picks the user and the two items of the batch's test cart number `i`, and returns their numeric ids. The same
+    /// item twice means a quantity of two. Returns `None` if the batch has no such cart.
     #[must_use]
     pub fn order(&self, i: u64) -> Option<(u64, [u64; 2])> {
         match &self.load {
@@ -81,7 +81,8 @@ impl BatchRecord {
     }
 }
 
-/// The newest of `batches`, all of one kind, that covers `index`.
+/// The newest of `batches` that creates the test data with the numeric id `index`. The batches must all be of one kind:
+/// items, users or carts.
 #[must_use]
 pub fn newest_covering(batches: &[BatchRecord], index: u64) -> Option<&BatchRecord> {
     batches.iter().filter(|batch| batch.covers(index)).max_by_key(|batch| batch.incarnation)
@@ -112,7 +113,8 @@ pub fn batch_key(incarnation: Incarnation) -> Key {
     key_in(BATCHES, &[&incarnation.0.to_be_bytes()])
 }
 
-/// Adds a batch to the `known` ones of its kind, and to the records. Batches that it wholly covers are dropped.
+/// Stores a batch of test data, and adds it to the `known` batches of its kind (items, users or carts). Drops each
+/// older batch whose ids the new one overwrites completely.
 pub(super) fn store_batch(view: &mut State, known: &mut Vec<BatchRecord>, batch: &BatchRecord) {
     for covered in insert_and_prune(known, batch.clone()) {
         view.delete(batch_key(covered));

@@ -1,5 +1,6 @@
-//! The state machine of the cluster group, whose log orders all that concerns the whole cluster: batches, the placement
-//! of shards ([`super::plan`]), replaced disks ([`super::disks`]), the cluster level and the time of the last backup.
+//! The state machine of the cluster group, whose log orders all that concerns the whole cluster: batches of test data,
+//! the placement of shards ([`super::plan`]), replaced disks ([`super::disks`]), the cluster level and the time of the
+//! last backup.
 //!
 //! A `batch_init` is logged here first, and gets its incarnation. A retry finds the batch by its idempotency key. A
 //! batch is dropped once every shard has logged a newer batch that overwrites all of it. The dropped batch's key
@@ -23,8 +24,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 
-/// The most batches of one kind that are in force at a time. A batch stays in force until a newer one of at least its
-/// size overwrites it. The number is limited because each read of an entity searches all these batches.
+/// The most test-data batches of one kind that are in force at a time. A batch stays in force until a newer one of at
+/// least its size overwrites it. The number is limited because each read of an item, a user or a cart searches all
+/// these batches.
 const BATCHES_MAX: usize = 1_024;
 const COUNTER: &[u8] = b"n";
 const LEVEL: &[u8] = b"l";
@@ -36,7 +38,7 @@ pub enum Command {
         key: OpId,
         load: Load,
     },
-    /// Every shard has logged the batch.
+    /// Every shard has logged the batch of test data.
     Loaded(Incarnation),
     /// Never logged. Removing it would change the encoding of the later variants.
     Nothing,
@@ -46,7 +48,7 @@ pub enum Command {
         old: DiskId,
         new: DiskId,
     },
-    /// A pod holds all of its shards on its new disk.
+    /// A pod that lost its disk has finished copying all of its shards to the new disk.
     Whole {
         pod: PodId,
         disk: DiskId,
@@ -90,7 +92,8 @@ pub enum Command {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Outcome {
     Logged(BatchRecord),
-    /// The answer to a client. A retry of a batch gets this if the batch has been dropped, and only its key remains.
+    /// The answer to a client. A retried `batch_init` also gets this variant if a newer batch has replaced its test
+    /// data, and only the answer under its idempotency key remains.
     Done(Answer),
     #[default]
     Acknowledged,
@@ -106,7 +109,7 @@ impl From<Result<Answer, Refusal>> for Outcome {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LoggedBatch {
     batch: BatchRecord,
-    /// Whether every shard has logged the batch.
+    /// Whether every shard has logged the batch of test data.
     loaded: bool,
 }
 
@@ -120,31 +123,32 @@ pub struct Cluster {
     batches: BTreeMap<Incarnation, LoggedBatch>,
     pub disks: Disks,
     pub plan: Plan,
-    /// The highest level that was logged. The cluster may have formed at a higher one.
+    /// The highest cluster level that a `Level` command has set. The actual level may be higher, since the level at
+    /// which the cluster first started is not logged.
     pub level: Level,
     pub backup: Option<LedgerTime>,
 }
 
 impl Cluster {
-    /// The newest batch of carts that covers `index`.
+    /// The newest batch of test carts that covers `index`.
     #[must_use]
     pub fn order_batch(&self, index: u64) -> Option<&BatchRecord> {
         let mut newest_first = self.batches.values().rev().map(|entry| &entry.batch);
         newest_first.find(|batch| matches!(batch.load, Load::Orders { .. }) && batch.covers(index))
     }
 
-    /// Batches that some shard may not have logged yet.
+    /// Batches of test data that some shard may not have logged yet.
     pub fn loading(&self) -> impl Iterator<Item = &BatchRecord> {
         self.batches.values().filter(|entry| !entry.loaded).map(|entry| &entry.batch)
     }
 
-    /// Stores a batch of a converted or restored cluster. Batches must be imported oldest first.
+    /// Stores a test-data batch of a converted or restored cluster. Batches must be imported oldest first.
     pub fn import(&mut self, view: &mut State, batch: BatchRecord, loaded: bool) {
         Self::count_from(view, batch.incarnation);
         self.save(view, LoggedBatch { batch, loaded });
     }
 
-    /// Sets the batch counter, so that the next batch gets the incarnation after `last`.
+    /// Sets the test-data batch counter, so that the next batch gets the incarnation after `last`.
     pub fn count_from(view: &mut State, last: Incarnation) {
         view.set(Bytes::from_static(COUNTER), encode(&last.0));
     }
@@ -174,7 +178,8 @@ impl Cluster {
 
     fn forget(&mut self, view: &mut State, pod: PodId) -> Result<Answer, Refusal> {
         let shards = self.plan.forget(view, pod).map_err(Refusal::NotForgotten)?;
-        // A forgotten pod's disk no longer needs a refill.
+        // The operator has given this pod up for good. If its new disk was still being refilled, mark the refill as
+        // done.
         if let Some(disk) = self.disks.replaced().get(&pod).map(|known| known.replacement.disk) {
             self.disks.whole(view, pod, disk);
         }

@@ -31,8 +31,8 @@ impl<'a, E> Context<'a, E> {
         self.emitted.push(event);
     }
 
-    /// Runs `rule` at most once for this idempotency key and this incarnation of the record. A repeated request gets
-    /// the stored answer of the first.
+    /// Runs `rule` at most once for this idempotency key and this incarnation of the item or user that the request
+    /// changes. A repeated request gets the stored answer of the first.
     ///
     /// # Errors
     /// The refusal of `rule`, which is not stored.

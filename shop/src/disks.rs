@@ -53,8 +53,8 @@ impl Disks {
     /// request succeeds and changes nothing.
     ///
     /// # Errors
-    /// If the pod's current disk is not `old`, or if a group in which the pod votes has no majority of other pods with
-    /// complete data.
+    /// If the pod's current disk is not `old`. Also if the lost data could not be copied back safely: in one of the
+    /// pod's shards, or in the cluster group, the other pods with complete data are not a majority.
     pub fn replace(
         &mut self,
         view: &mut State,
@@ -104,7 +104,8 @@ impl Disks {
         }
     }
 
-    /// Encodes a record for each replaced disk, and marks the disk as completely refilled.
+    /// Encodes the cluster group's record of each replaced disk, for a recovered, restored or converted cluster. Each disk
+    /// is marked as having all its data.
     pub fn anew(replaced: &BTreeMap<PodId, Replacement>) -> impl Iterator<Item = (Bytes, Bytes)> {
         replaced.iter().map(|(&pod, &replacement)| (key(pod), encode(&NewDisk { replacement, whole: true })))
     }
@@ -175,7 +176,8 @@ mod tests {
         });
     }
 
-    /// If the move's destination has lost its disk too, the two pods would otherwise wait for each other.
+    /// A pod loses its disk while one of its shards moves to a pod that is down. The refill of the new disk must not
+    /// wait for that destination: if the destination has lost its disk too, each pod would wait for the other.
     #[test]
     fn a_refill_does_not_wait_for_a_successor_that_is_away() {
         with_view(|view| {

@@ -1,9 +1,9 @@
 //! The idempotency keys of a shard. Each key maps to its request's answer, and is stored by the command that carries
 //! the request out.
 //!
-//! Keys are grouped into buckets by shard time, and a bucket expires as a whole. So a key is found for at least
-//! [`KEPT`], and for at most twice as long. A key is stored with the incarnation of the entity that its request
-//! changed, so a batch that overwrites the entity also invalidates the key.
+//! Keys are grouped into buckets by the time of their log entries (shard time), and a bucket expires as a whole. So a
+//! key is found for at least [`KEPT`], and for at most twice as long. A key is stored with the incarnation of the
+//! entity that its request changed, so a batch of test data that overwrites the entity also invalidates the key.
 
 use super::record::{Key, decode, key_in, save};
 use kassa_contract::request::Answer;
@@ -13,20 +13,22 @@ use kassa_protocols::tables::{Change, State};
 use kassa_protocols::time::{ShardTime, Span};
 use serde::{Deserialize, Serialize};
 
-/// The minimum lifetime of a key. The contract promises ten minutes between an answer and a retry. The extra minute
-/// allows for network delays, and for a leader whose clock runs fast.
+/// The minimum lifetime of an idempotency key. Clients are promised that a retry is recognized for ten minutes after
+/// the answer. The extra minute allows for network delays, and for a leader whose clock runs fast.
 pub const KEPT: Span = Span::from_millis(11 * 60 * 1_000);
 
-/// The table of keys in a shard's records.
+/// The table of idempotency keys in a shard's records.
 pub const TABLE: u8 = b'k';
 
-/// The bucket that contains `time`. A lookup searches the current bucket and the previous one.
+/// The number of the time slice (bucket) that contains `time`. Idempotency keys are stored by bucket, and expire a
+/// bucket at a time. A lookup searches the current bucket and the previous one.
 #[must_use]
 pub fn bucket(time: ShardTime) -> u64 {
     time.0 / if breaks::is("key-dropped-early") { 250_000 } else { KEPT.0 }
 }
 
-/// The start of the oldest bucket that is still kept at `time`. The key of an earlier request may be forgotten.
+/// The time since which all idempotency keys are still remembered at `time`. The key of an earlier request may be
+/// forgotten.
 #[must_use]
 pub const fn kept_since(time: ShardTime) -> ShardTime {
     ShardTime((time.0 / KEPT.0).saturating_sub(1) * KEPT.0)
@@ -67,8 +69,8 @@ impl Expiry {
             self.deleted_to = last.to_vec();
             changes.extend(expired.iter().map(|(key, _)| (key.clone(), None)));
         }
-        // Move the position back if this checkpoint writes a key below it. Such a key expired before its first
-        // checkpoint, or came with a snapshot.
+        // If this checkpoint writes a key into the range that was already cleared, move `deleted_to` back, so that a
+        // later checkpoint deletes that key too. Such a key expired before it was first saved, or came with a snapshot.
         for (key, value) in &changes[..written] {
             if key.first() == Some(&TABLE) && value.is_some() && key[..] <= self.deleted_to[..] {
                 self.deleted_to = key[..key.len() - 1].to_vec();
@@ -77,7 +79,8 @@ impl Expiry {
     }
 }
 
-/// The stored answer to `op`, if `op` took effect on this incarnation.
+/// The answer that is stored under the idempotency key `op`, if the request took effect on this incarnation of its
+/// item, user or cart.
 pub fn find(view: &mut State, op: OpId, incarnation: Incarnation) -> Option<Answer> {
     let current = bucket(view.time);
     let stored = view

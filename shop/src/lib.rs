@@ -20,8 +20,8 @@
 //! - [`batch`] creates many items, users or carts with one record.
 //!
 //! # The cluster group
-//! One more state machine, [`cluster`], orders the batches and keeps the placement of shards ([`plan`]) and the
-//! replaced [`disks`].
+//! One more state machine, [`cluster`], orders the batches of test data and keeps the placement of shards ([`plan`])
+//! and the replaced [`disks`].
 
 pub mod batch;
 pub mod checkout;

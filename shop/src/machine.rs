@@ -29,9 +29,11 @@ pub trait Machine: Default {
     type Outcome: Clone + Debug + Default;
     /// A notification from a rule to the pod. Every replica emits it.
     type Event;
-    /// A table whose changed records are reported to the node.
+    /// The table, if any, whose changed records are reported to the node. Payment uses this so that the node can copy
+    /// new receipts into the carts.
     const WATCHED: Option<u8> = None;
-    /// The tables of the [`Machine::deferred`] records.
+    /// The tables for the state that commands change only in memory, and that is saved at checkpoints (see
+    /// [`Machine::deferred`]).
     const DEFERRED: &[u8] = &[];
 
     /// Applies one command. All checks come before the first change, so a refusal changes nothing.
@@ -42,8 +44,9 @@ pub trait Machine: Default {
     /// The machine's next timer: a time on the cluster clock, and the command that the leader is to propose then. `now`
     /// is put into that command.
     ///
-    /// Timers use the cluster clock because shard time advances by at most a second per log entry, and the ledger's
-    /// time may be stuck in the future.
+    /// The cluster clock is the time as estimated from all pods' clocks. The shard's two other clocks do not suit a timer.
+    /// The time in the shard's log advances by at most a second per entry, so it lags in an idle shard. The ledger's
+    /// time never goes back, so a wrong clock may have left it in the future.
     fn next_deadline(&self, _now: LedgerTime) -> Option<(LedgerTime, Self::Command)> {
         None
     }
@@ -53,7 +56,7 @@ pub trait Machine: Default {
         None
     }
 
-    /// Applies one command outside of a pod, and drops what the rule emits.
+    /// Applies one command outside of a pod, and drops any events that the command emits.
     fn execute(&mut self, command: &Self::Command, state: &mut State) -> Self::Outcome {
         self.apply(&mut Context::new(state, &mut Vec::new()), command)
     }
@@ -108,19 +111,21 @@ pub fn from_pages<T: DeserializeOwned>(table: u8, view: &State) -> Vec<T> {
     list
 }
 
-/// A machine's deferred records as they were last saved.
+/// The last saved copy of a machine's in-memory state ([`Machine::deferred`]). The next checkpoint compares the state
+/// with this copy, and writes only the differences.
 #[derive(Debug, Default)]
 pub struct Saved(Records);
 
 impl Saved {
-    /// Rebuilds the machine from the state, and remembers its deferred records exactly as they are stored. Encoding
-    /// them again could give other keys, since another release may have split lists into pages differently.
+    /// Rebuilds the machine from `state`, and remembers the records of its in-memory state exactly as they are stored,
+    /// so that the next save can delete the obsolete ones. Encoding the machine again could give other keys, since
+    /// another release may have split lists into pages differently.
     pub fn load<M: Machine>(machine: &mut M, state: &State) -> Self {
         machine.rebuild(state);
         Self(M::DEFERRED.iter().flat_map(|&table| state.scan(&[table])).collect_tree())
     }
 
-    /// Writes the machine's deferred records to the state.
+    /// Writes to `state` what the machine has changed only in memory since the last save.
     pub fn save<M: Machine>(&mut self, machine: &M, state: &mut State) {
         let present = machine.deferred();
         debug_assert!(present.keys().all(|key| M::DEFERRED.contains(&key[0])), "a table is not in DEFERRED");
@@ -148,15 +153,16 @@ pub enum Effect {
 
 /// A module whose records are spread over shards: items or users.
 pub trait Sharded: Machine {
-    /// How the unapplied `command` may affect the answer to `query`, given this replica's current state. Quorum reads
-    /// use this to decide which commands to wait for.
+    /// How the unapplied `command` may affect the answer to `query`, given this replica's current state. A read that a
+    /// majority of replicas answers, in place of the leader, uses this to decide which commands to wait for.
     fn effect(&self, command: &Self::Command, query: &Self::Query) -> Effect;
 
-    /// The command that logs the batch. `None` if this shard already has the batch, or a newer one that overwrites all
-    /// of it.
+    /// The command that logs the batch of test data. `None` if this shard already has the batch, or a newer one that
+    /// overwrites all of it.
     fn load_command(&self, batch: &BatchRecord) -> Option<Self::Command>;
 
-    /// The command that advances the ledger's time. The first one begins the ledger.
+    /// The command that advances the time with which ledger entries are stamped. A shard writes no ledger entries until
+    /// it has applied the first such command.
     fn clock_command(time: LedgerTime) -> Self::Command;
 
     fn trim_command(before: LedgerTime) -> Self::Command;

@@ -25,14 +25,15 @@ pub enum Typed {
     Purchase(ShardNo, Arc<Purchase>),
     Cluster(cluster::Command),
     CreateOrder(UserId),
-    /// An operation on a cart. The cart's shard follows from its id, or from the batch that created the cart.
+    /// An operation on a cart. The cart's shard follows from its id, or from the batch of test data that created the
+    /// cart.
     Order(OrderId, CartOp),
 }
 
 pub enum Access<M: Machine> {
     /// The leader logs the command.
     Write(M::Command),
-    /// The leader answers, once a read-index round has confirmed that it still leads.
+    /// The leader answers, once a majority of the replicas has confirmed that it still leads (a read-index round).
     Query(M::Query),
     /// A query of one record. A quorum of replicas may answer it in place of the leader.
     Lookup(M::Query),

@@ -39,7 +39,8 @@ const CLUSTER_VOTERS_MAX: usize = 5;
 pub struct Holding {
     /// The pods that should hold the shard, the preferred leader first.
     pub wanted: Vec<PodId>,
-    /// The pods that hold the shard or are about to, each with the number of its replica.
+    /// The pods that hold the shard or are about to, each with its replica number. Every new replica gets a higher
+    /// number, so that Paxos can tell it from an earlier replica on the same pod.
     pub held: BTreeMap<PodId, u32>,
     /// Whether the shard's voting members are exactly the wanted pods. Former members may still be in `held`.
     pub is_placed: bool,
@@ -155,7 +156,7 @@ impl Plan {
     pub fn known(&self) -> impl Iterator<Item = PodId> {
         self.pods.iter().copied()
     }
-    /// Whether the pod may hold data.
+    /// Whether the pod may hold data. In a cluster that is scaled to n pods, these are the pods numbered below n.
     #[must_use]
     pub const fn is_wanted(&self, pod: PodId) -> bool {
         pod.0 < self.size.pods
@@ -232,9 +233,10 @@ impl Plan {
         self.formed.get(&shard).copied().unwrap_or_default()
     }
 
-    /// Checks that every replication group in which `pod` votes has a majority without `pod`. Only pods for which
-    /// `count` returns true count towards a majority. Returns `None` if all groups pass. Otherwise returns the
-    /// uncounted pods of the first group that fails. That list is empty if the group is simply too small.
+    /// Checks whether the cluster can do without `pod`: each of the pod's shards, and the cluster group if the pod
+    /// votes there, must have a majority of other pods for which `count` returns true. Returns `None` if so. Otherwise
+    /// returns the other pods that did not count, in the first group without such a majority. That list is empty if the
+    /// group has too few members anyway.
     ///
     /// The destination of a moving shard never counts, since it may not have the data yet.
     pub fn lacks(&self, pod: PodId, count: impl Fn(PodId) -> bool) -> Option<Vec<PodId>> {
@@ -301,7 +303,8 @@ impl Plan {
         self.save(view, shard, holding);
     }
 
-    /// Handles a leader's report of its shard's voting members. The shard is placed if they match the plan.
+    /// Handles a leader's report of its shard's voting members. If they are the members that the plan wants, the shard
+    /// is marked as `is_placed`, and no longer counts as lacking a replica.
     pub fn placed(&mut self, view: &mut State, shard: Shard, members: &Members) {
         let Some(mut holding) = self.shards.get(&shard).cloned() else { return };
         if !holding.is_placed && holding.members().are(members) {
@@ -315,7 +318,7 @@ impl Plan {
     /// Gives up the replicas of a leaving pod that will not return. Returns their number.
     ///
     /// # Errors
-    /// If the pod is wanted, or a shard has not moved away from it yet.
+    /// If the cluster's size still includes the pod, or a shard has not moved away from the pod yet.
     pub fn forget(&mut self, view: &mut State, pod: PodId) -> Result<u16, NotForgotten> {
         if self.is_wanted(pod) {
             return Err(NotForgotten::IsWanted(pod));
@@ -367,8 +370,8 @@ impl Plan {
         self.save_degraded(view);
     }
 
-    /// The records of a plan in which each shard is on exactly its wanted pods, and all replicas have the number
-    /// `replica`.
+    /// Encodes the plan for a recovered, restored or converted cluster. No move is in progress in that plan: each shard is
+    /// on exactly the pods that should hold it, and all replicas have the number `replica`.
     pub fn anew(&self, replica: u32) -> impl Iterator<Item = (Bytes, Bytes)> {
         let holding = move |wanted: &Vec<PodId>| {
             let held = wanted.iter().map(|&pod| (pod, replica)).collect_tree();

@@ -6,14 +6,15 @@ use kassa_contract::request::ItemId;
 use kassa_protocols::ids::{Incarnation, OpId, ShardNo, TxnId};
 use serde::{Deserialize, Serialize};
 
-/// Identifies a round of edits to a cart, by the refunded charge that the round follows. The first round is `None`.
+/// Identifies one cycle of editing, paying and cancelling a cart. The first cycle is `None`. A refund opens the cart
+/// for edits again, and the new cycle is named by the transaction id of the refunded charge.
 pub type Generation = Option<TxnId>;
 
 /// The lines and the total of a cart at the moment of its charge.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Receipt {
     pub txn: TxnId,
-    /// The generation of edits that this receipt closes.
+    /// The cycle of edits that this charge ends. Edits of that cycle that arrive later have no effect.
     pub generation: Generation,
     /// The lines, in the order in which they were added. An item that was added at two prices has two lines.
     pub lines: Vec<ReceiptLine>,
@@ -45,6 +46,7 @@ pub struct CartPayment {
     pub amount: Money,
     pub user_incarnation: Incarnation,
     pub refunded: bool,
-    /// The receipt of the checkout. `None` for a prepayment: a `pay` that no checkout has used yet.
+    /// The receipt of the checkout. `None` for a prepayment: money that the user has paid for the cart with a `pay`
+    /// request, and that no checkout has used yet.
     pub receipt: Option<Receipt>,
 }

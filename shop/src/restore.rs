@@ -19,17 +19,19 @@ pub struct Shape {
 
 pub trait Restorable: Sharded {
     const MODULE: Module;
-    /// The tables that a backup copies, in this order. The table of batches comes first. Open transactions and the
-    /// table of idempotency keys are not copied.
+    /// The tables that a backup copies, in this order. The table of batches of test data comes first. Open transactions
+    /// and the table of idempotency keys are not copied.
     const SCANNED: &[u8];
 
     fn with_ledger(ledger: Ledger) -> Self;
 
-    /// The shard in which a backed-up record belongs. Do not call this for a batch, since every shard stores all
-    /// batches.
+    /// The shard in which a backed-up record belongs. Do not call this for a batch of test data, since every shard
+    /// stores all batches.
     fn home(key: &[u8], shards: u16) -> ShardNo;
 
-    /// Stores a scanned record other than a batch. Returns the highest ballot round of any transaction in the record.
+    /// Stores one record from the backup's copy of the tables. Batches of test data go to [`Self::import_batch`]
+    /// instead. Returns the highest Paxos ballot round in the record's transaction ids, or 0. The restored cluster must
+    /// start above that round, so that new transaction ids sort after the old ones.
     fn import(&mut self, state: &mut State, key: Bytes, stored: Bytes, shape: Shape) -> u64;
 
     /// Stores a batch without appending a ledger entry.
@@ -39,7 +41,7 @@ pub trait Restorable: Sharded {
     /// the entry is older than the backup's copy of the tables, which therefore has the change already.
     fn replay(&mut self, state: &mut State, entry: Entry, is_scanned: bool, shape: Shape);
 
-    /// Carries out `op` outside of a pod.
+    /// Answers a request to the ledger directly from `state`, for tools that work on a shard while no pod runs.
     ///
     /// # Errors
     /// If the answer needs ledger pages from the disk. The caller then runs the returned read.

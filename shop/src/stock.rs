@@ -1,14 +1,15 @@
 //! Stock: items, and the units that are reserved for checkouts in progress.
 //!
 //! A reservation is granted for all of its lines or for none. It does not lock the item: the reserved units leave
-//! `available`, and other checkouts use the rest. Only in the blocking commit do others wait until the item has no
-//! reserved units.
+//! `available`, and other checkouts use the rest. Only in the blocking commit, a textbook two-phase commit that exists
+//! for comparison, do others wait until the item has no reserved units.
 //!
 //! Each payment shard sends a *watermark*, which is a transaction id. Every transaction below the watermark is either
 //! confirmed here already or will never be charged. So stock releases the unconfirmed reservations below the watermark,
 //! and forgets the confirmed ones.
 //!
-//! A reservation records each item's incarnation, and has no effect on an item that a batch has overwritten since.
+//! A reservation records each item's incarnation, and has no effect on an item that a batch of test data has
+//! overwritten since.
 //!
 //! # Layout
 //! - `commands` and `queries`: what a shard logs and answers.
@@ -69,7 +70,7 @@ pub struct Item {
     /// for their release.
     #[serde(skip)]
     pub held: u64,
-    /// Whether `/v1` has used the item. If so, no batch overwrites it.
+    /// Whether `/v1` has used the item. If so, no batch of test data overwrites it.
     #[serde(skip)]
     pub kept: bool,
 }
@@ -112,8 +113,8 @@ impl Item {
         Err(Refusal::BadAmount(text))
     }
 
-    /// Whether `units` can be reserved now. An `exclusive` reservation, which the blocking commit uses, also requires
-    /// that no other checkout has reserved units of the item.
+    /// Whether `units` can be reserved now. An `exclusive` reservation, which the blocking two-phase commit uses, also
+    /// requires that no other checkout has reserved units of the item.
     #[must_use]
     pub fn covers(&self, units: u64, exclusive: bool) -> bool {
         let locked = exclusive && self.reserved > 0 && !breaks::is("item-not-locked");
@@ -134,12 +135,13 @@ pub struct ReservedLine {
 pub struct Stock {
     items: Items,
     open: Reservations,
-    /// For each payment shard, the number of the last delivery that was applied.
+    /// For each payment shard, the number of the last delivery from its outbox that this shard has applied. A resent
+    /// delivery is recognized by its number, and skipped.
     marks: BTreeMap<ShardNo, DeliveryNo>,
     ledger: Ledger,
 }
 
-/// The batches of items in this shard's log.
+/// The batches of test items in this shard's log.
 #[derive(Debug, Default)]
 struct Items(Vec<BatchRecord>);
 
@@ -163,8 +165,8 @@ pub fn item_key(item: &ItemId) -> Key {
     key_in(ITEMS, &[item.0.as_bytes()])
 }
 
-/// Chooses between an item's `own` record and the newest `batch` that covers its id. A newer batch wins, unless `/v1`
-/// has used the item (`kept`).
+/// Returns an item's current state, given its stored record (`own`) and the newest `batch` of test data that includes
+/// its id. A batch that is newer than the record resets the item, unless `/v1` has used the item (`kept`).
 #[must_use]
 pub fn load(own: Option<Item>, batch: Option<&BatchRecord>) -> Option<Item> {
     match (own, batch) {
@@ -180,7 +182,8 @@ pub fn load(own: Option<Item>, batch: Option<&BatchRecord>) -> Option<Item> {
 }
 
 impl Stock {
-    /// The item's current state. It comes from the stored record, unless a newer batch has overwritten the item.
+    /// The item's current state. It comes from the stored record, unless a newer batch of test data has overwritten the
+    /// item.
     pub fn item(&self, view: &mut impl View, item: &ItemId) -> Option<Item> {
         self.items.current(&item.0, view.read(&item_key(item), |stored| decode_account(stored).0))
     }
@@ -189,7 +192,7 @@ impl Stock {
         self.item(view, id).ok_or_else(|| Refusal::ItemNotFound(id.clone()))
     }
 
-    /// Whether this shard has logged the batch, or a newer one that overwrites all of it.
+    /// Whether this shard has logged the batch of test data, or a newer one that overwrites all of it.
     #[must_use]
     pub fn has_batch(&self, batch: &BatchRecord) -> bool {
         self.items.0.iter().any(|known| known.stands_for(batch))
@@ -311,8 +314,9 @@ impl Stock {
         Ok(self.grant(view, reserved, is_order))
     }
 
-    /// The answer to a successful reservation. A cart's checkout gets the items' incarnations, and a purchase gets
-    /// their prices. A purchase needs no incarnations, since no batch can overwrite its items.
+    /// Builds the answer to a successful reservation. A purchase of `/v1` (`is_order`) gets the items' prices. A cart's
+    /// checkout gets the items' incarnations, because a batch of test data may overwrite an item before the sale is
+    /// confirmed. That cannot happen to an item that `/v1` has used.
     fn grant(&self, view: &mut State, lines: Reserved, is_order: bool) -> Outcome {
         if !is_order {
             return Outcome::Granted(lines);
@@ -375,8 +379,8 @@ impl Stock {
         self.resolve(view, &reservation.lines, None);
     }
 
-    /// Ends the payment shard's reservations below `watermark`. The unconfirmed ones can no longer be charged, so their
-    /// units are released.
+    /// Ends one payment shard's reservations whose transaction ids are below `watermark`. By sending the watermark,
+    /// payment has promised never to charge the unconfirmed ones, so their units are released.
     fn raise_watermark(&mut self, view: &mut State, watermark: TxnId) -> Outcome {
         while let Some(reservation) = self.open.pop_below(watermark) {
             if !reservation.sold {

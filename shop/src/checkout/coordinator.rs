@@ -17,7 +17,7 @@
 //! | | the client's deadline has passed | the transaction is forgotten, and the watermark releases its units |
 //! | confirming | all have acknowledged and `Finished` is applied | the transaction is over |
 //!
-//! Everything here is volatile, and valid only under the ballot in which it began.
+//! All this state is only in memory, and is dropped when the leader's term of office (its Paxos ballot) ends.
 
 use super::legs::{Leg, Legs, Open};
 use super::step::{Checkout, Step, Subject, Then};
@@ -72,7 +72,7 @@ impl<R> Txn<R> {
     }
 }
 
-/// The checkouts of one payment shard under one ballot.
+/// Runs the checkouts and purchases of one payment shard, during one leader's term of office (its Paxos ballot).
 #[derive(Clone, Debug, Hash)]
 pub struct Coordinator<R> {
     shard: ShardNo,
@@ -88,7 +88,7 @@ pub struct Coordinator<R> {
 
 impl<R> Coordinator<R> {
     /// Creates the coordinator of a new leader, which has applied the first log entry of its `ballot`. The returned
-    /// steps confirm the charges that earlier leaders left unfinished.
+    /// steps confirm to stock the charges that earlier leaders made, and that stock may not have heard of.
     #[must_use]
     pub fn new(
         now: Time,
@@ -107,8 +107,9 @@ impl<R> Coordinator<R> {
         (this, steps)
     }
 
-    /// Takes over a transaction of the blocking commit whose decision only an earlier coordinator knows. The
-    /// transaction holds the watermark back until [`Self::charged`] or [`Self::release`] is called.
+    /// Takes over a transaction of the blocking two-phase commit whose decision only an earlier coordinator knows.
+    /// Until [`Self::charged`] or [`Self::release`] is called, the watermarks sent to `shards` do not pass the
+    /// transaction, so that stock keeps its units reserved.
     pub fn inherit(&mut self, txn: TxnId, shards: &[ShardNo]) {
         if !breaks::is("watermark-passes-doubt") {
             self.adopt(txn, shards, Phase::Charging, None);
@@ -130,7 +131,8 @@ impl<R> Coordinator<R> {
     pub const fn ballot(&self) -> Ballot {
         self.ballot
     }
-    /// The number of transactions that are in flight or unfinished.
+    /// The number of transactions that the coordinator tracks, including decided ones that are still being confirmed or
+    /// released.
     #[must_use]
     pub fn len(&self) -> usize {
         self.txns.len()
@@ -184,8 +186,8 @@ impl<R> Coordinator<R> {
     pub fn has_open(&self, stock: ShardNo) -> bool {
         self.open.lowest(stock).is_some()
     }
-    /// The watermark for a stock shard. Each transaction below it is either confirmed at that shard or will never be
-    /// charged.
+    /// The watermark for a stock shard: the transaction id below which that shard may drop its reservations. Each
+    /// transaction below the watermark is either confirmed at that shard or will never be charged.
     #[must_use]
     pub fn watermark(&self, stock: ShardNo) -> TxnId {
         self.open.lowest(stock).unwrap_or_else(|| self.upcoming())
@@ -384,8 +386,9 @@ impl<R> Coordinator<R> {
         })
     }
 
-    /// Handles a stock shard's acknowledgement of a release or a confirmation. From now on, that shard's watermark may
-    /// pass the transaction. The watermarks of the other shards wait for their own acknowledgements.
+    /// Handles a stock shard's acknowledgement of a release or a confirmation. From now on, that shard's watermark (the
+    /// id below which it may drop reservations) may pass the transaction. The watermarks of the other shards wait for
+    /// their own acknowledgements.
     ///
     /// A shard releases all unconfirmed reservations below its watermark. So if every watermark passed now, a shard
     /// whose confirmation was lost would put sold units on sale again. The acknowledging shard is safe: it ignores a
@@ -458,10 +461,11 @@ impl<R> Coordinator<R> {
         Some(txn)
     }
 
-    /// Stops waiting for the acknowledgements of a release. The transaction can never be charged, so watermarks may pass it.
+    /// Stops waiting for stock to acknowledge the release of an aborted transaction. The units are freed later, when
+    /// each stock shard learns from its watermark that the transaction has ended.
     ///
-    /// The client gets `Unknown` instead of a refusal. A refused client could otherwise read the item and find too few
-    /// units, since some are still reserved for its own checkout.
+    /// The client gets `Unknown` instead of a refusal. A refusal says that nothing was done, but the client could still
+    /// read the item and find units missing that are reserved for its own checkout.
     fn abandon(&mut self, id: TxnId) -> Vec<Step<R>> {
         let checkout = self.take_checkout(id);
         let Some(txn) = self.forget(id) else { return Vec::new() };

@@ -66,7 +66,8 @@ impl<A> Courier<A> {
         Self { message_bytes, marks: BTreeMap::new(), sent: BTreeMap::new(), waiting: Vec::new() }
     }
 
-    /// The messages to send now. The flag says whether the previous message to that shard went unanswered.
+    /// Returns the messages to send now. Each tuple has the stock shard, its deliveries, and whether the previous
+    /// message to that shard went unanswered.
     pub fn take_due(&mut self, now: Time, queues: &Queues) -> Vec<(ShardNo, Vec<Delivery>, bool)> {
         let mut due = Vec::new();
         for (shard, queue) in queues.each() {
@@ -103,7 +104,8 @@ impl<A> Courier<A> {
         self.sent.remove(&shard);
     }
 
-    /// Resends sooner, because the receiver has replied that it does not serve the stock shard yet.
+    /// Shortens the wait before the message to this stock shard is resent. The pod that got the message has replied
+    /// that it is not ready to act as the shard's leader yet.
     pub fn not_serving(&mut self, shard: ShardNo) {
         if let Some(sent) = self.sent.get_mut(&shard) {
             sent.again_at = sent.at + back_off(SERVES_WITHIN, RESEND_AFTER, sent.repeats);
@@ -152,7 +154,7 @@ impl<A> Courier<A> {
         self.waiting.extract_if(.., |waiting| waiting.deadline < now).map(|waiting| waiting.answer).collect()
     }
 
-    /// How many answers wait.
+    /// The number of answers to clients that are held back until stock acknowledges their deliveries.
     #[must_use]
     pub const fn held(&self) -> usize {
         self.waiting.len()

@@ -20,9 +20,9 @@ pub struct Leg {
     pub granted: Option<Reserved>,
     /// The items' prices, which the shard sends when it grants a purchase.
     pub prices: Prices,
-    /// When the message that waits for its answer was sent.
+    /// When the last request to this stock shard was sent, if that request is still unanswered.
     pub sent: Option<Time>,
-    /// Whether a `Reserve` was ever sent, so that a release must follow.
+    /// Whether a `Reserve` was ever sent to this stock shard. If so, an abort has to send the shard a release.
     pub touched: bool,
 }
 
@@ -41,7 +41,7 @@ impl Leg {
     }
 }
 
-/// The legs of a transaction, in shard order.
+/// The parts of a transaction, one for each stock shard concerned, sorted by shard.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Legs(SmallVec<[Leg; 2]>);
 

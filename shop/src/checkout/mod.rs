@@ -42,7 +42,8 @@ pub enum Vote {
     /// Too few units are available now, but there may be enough once other reservations are released.
     Busy,
     Refused(Refusal),
-    /// The transaction is below a newer leader's watermark, so this coordinator is deposed.
+    /// The stock shard has heard from a newer leader of the payment shard, which has declared this transaction ended.
+    /// So this coordinator no longer leads.
     Fenced,
     /// The units of a purchase are reserved, at these prices. Sent from cluster level 2 on.
     Priced(Prices),

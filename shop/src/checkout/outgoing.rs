@@ -9,19 +9,21 @@ use kassa_protocols::ids::{ShardNo, TxnId};
 use kassa_protocols::time::{Span, Time};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Once this many finished charges are waiting, they are logged without waiting for the timer.
+/// Charges that all their stock shards have acknowledged are collected, and logged together in one `Finished` command.
+/// Once this many are collected, the command is logged without waiting for its timer.
 const FINISH_BATCH_MAX: usize = 1_024;
 /// How often to check for unanswered messages.
 const RESEND_EVERY: Span = Span::from_millis(100);
-/// The wait before retrying a new leader that does not serve yet. Such a leader needs only a few round trips.
+/// The wait before a message is resent to a newly elected stock leader that was not ready for requests. The wait is
+/// short, since such a leader becomes ready within a few round trips.
 pub(super) const SERVES_WITHIN: Span = Span::from_millis(10);
 
 /// The intervals and limits of batching.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Timing {
     /// The interval at which confirmations are sent. All shards of a pod send at the same moments, so that a stock
-    /// shard logs their confirmations in one write. `None` sends at once. The blocking commit needs that, because its
-    /// items stay locked until they are confirmed.
+    /// shard logs their confirmations in one write. `None` sends at once. The blocking two-phase commit needs that,
+    /// because its items stay locked until they are confirmed.
     pub confirm_after: Option<Span>,
     pub finish_after: Span,
     pub watermark_every: Span,
@@ -53,7 +55,7 @@ pub struct Outgoing {
     confirm_at: Option<Time>,
     finished: Vec<TxnId>,
     finish_at: Option<Time>,
-    /// Stock shards whose watermark may have moved since they were last told.
+    /// The stock shards that may need to be sent a newer watermark, the id below which all transactions have ended.
     moved: BTreeSet<ShardNo>,
     /// The watermark that each stock shard has acknowledged.
     acknowledged: BTreeMap<ShardNo, TxnId>,
@@ -69,8 +71,9 @@ impl Outgoing {
         Self { timing, ..Self::default() }
     }
 
-    /// Resets the state for a new leader, and makes a watermark due for every stock shard. The watermarks let stock
-    /// release the reservations that earlier leaders never charged.
+    /// Resets the state when this pod becomes the payment shard's leader. Every stock shard will be sent a watermark,
+    /// the id below which all transactions have ended. Stock then releases the reservations that earlier leaders never
+    /// charged.
     pub fn lead(&mut self, now: Time, stock_shards: u16) {
         *self = Self::new(self.timing);
         self.moved = (0..stock_shards).map(ShardNo).collect_tree();
@@ -109,14 +112,15 @@ impl Outgoing {
         }
     }
 
-    /// Schedules an early resend, because the stock shard's presumed leader does not serve yet.
+    /// Schedules an early resend, because the pod that was taken for the stock shard's leader is not ready for
+    /// requests.
     pub fn not_serving(&mut self, now: Time, shard: ShardNo) {
         self.not_serving.insert(shard);
         self.resend_at = self.resend_at.min(now + SERVES_WITHIN);
     }
 
-    /// Returns `Some` when it is time to check for unanswered messages. The set has the stock shards that were not
-    /// serving and should be tried again.
+    /// Returns `Some` when it is time to check for unanswered messages. The set has the stock shards whose leaders were
+    /// not ready for requests, and should be tried again.
     pub fn look_over(&mut self, now: Time) -> Option<BTreeSet<ShardNo>> {
         (self.resend_at <= now).then(|| {
             self.resend_at = now + RESEND_EVERY;
@@ -149,8 +153,9 @@ impl Outgoing {
         all.map(|(shard, message)| (shard, coordinator.watermark(shard), message))
     }
 
-    /// The transactions that each stock shard is to confirm and to release. An empty message still carries the
-    /// watermark.
+    /// Takes the transactions that each stock shard is now to confirm and to release. A shard gets two empty lists if
+    /// it only needs a newer watermark (the id below which all transactions have ended), since every message carries
+    /// the watermark.
     fn take_resolves<R>(
         &mut self,
         now: Time,
@@ -178,7 +183,8 @@ impl Outgoing {
         due
     }
 
-    /// Takes the charges for which `Finished` is to be logged now.
+    /// Takes the charges that all their stock shards have acknowledged, if it is time to log them in a `Finished`
+    /// command.
     pub fn take_finished(&mut self, now: Time) -> Vec<TxnId> {
         if self.finished.len() < FINISH_BATCH_MAX && self.finish_at.is_none_or(|at| now < at) {
             return Vec::new();

@@ -1,5 +1,5 @@
-//! The in-memory state of a stock shard's leader: the requests that wait for units, and the reservations that are in
-//! doubt.
+//! The in-memory state of a stock shard's leader: the requests that wait for units, and the reservations whose outcome
+//! stock has not heard yet.
 //!
 //! Each shard serves waiting requests first come, first served. Coordinators that wait visit the shards one by one in
 //! shard order, so they cannot deadlock. Obsolete requests do not block the queue: a release or a watermark removes
@@ -38,7 +38,7 @@ pub struct Waiting {
     pub lines: Units,
     pub purpose: Option<Purpose>,
     pub answer_to: PodId,
-    /// Whether the request is being tried, and its outcome is not known yet.
+    /// Whether the leader has begun another attempt to reserve this request's units, and awaits the result.
     trying: bool,
 }
 
@@ -77,7 +77,8 @@ impl Participant {
         self.queue.remove(at)
     }
 
-    /// Drops a payment shard's queued requests below its watermark, since they can no longer be charged.
+    /// Drops a payment shard's queued requests whose transaction ids are below `watermark`. Payment has ended those
+    /// transactions, so they need no units any more.
     pub fn raise(&mut self, watermark: TxnId) {
         self.queue.retain(|waiting| waiting.txn.shard != watermark.shard || waiting.txn >= watermark);
     }

@@ -68,32 +68,35 @@ pub enum Step<R> {
         shard: ShardNo,
         txn: TxnId,
     },
-    /// Send the stock shard its watermark until the shard acknowledges it. The watermark releases units that the shard
-    /// may still have reserved.
+    /// Send the stock shard its watermark, the id below which all transactions have ended, until the shard acknowledges
+    /// it. The shard then releases any units that it still has reserved for those transactions.
     Watermark(ShardNo),
     /// Start a new attempt. For a cart, read its lines and call [`super::coordinator::Coordinator::begin`].
     Begin {
         checkout: Checkout<R>,
         in_turn: bool,
     },
-    /// Every stock shard has granted: read the cart again and call [`super::coordinator::Coordinator::charge`].
+    /// Every stock shard has reserved its units. Read the cart again, since it may have been edited meanwhile, and call
+    /// [`super::coordinator::Coordinator::charge`].
     Granted {
         txn: TxnId,
         order: OrderId,
     },
-    /// Propose the charge. Its outcome is the decision.
+    /// Append the cart's charge to the payment shard's log. Applying that command decides whether the checkout
+    /// succeeds.
     Charge {
         charge: Charge,
         /// How long it took to reserve.
         reserved_in: Span,
     },
-    /// Propose the purchase, after setting `place.now`. The command's outcome is the decision.
+    /// Set `place.now` to the current time, and append the purchase to the payment shard's log. Applying that command
+    /// decides whether the purchase succeeds.
     Place {
         place: ReservedPurchase,
         reserved_in: Span,
     },
-    /// All units are released. Confirm that this pod still leads (a read-index round), and then send the refusal to the
-    /// client if it still applies.
+    /// The checkout was refused, and its reserved units are released. A deposed leader may have refused on stale data,
+    /// so check with a majority that this pod still leads. Then send the refusal to the client if it still applies.
     Refuse {
         checkout: Checkout<R>,
         refusal: Refusal,
@@ -108,7 +111,8 @@ pub enum Step<R> {
         checkout: Checkout<R>,
         outcome: Outcome,
     },
-    /// Every stock shard has confirmed: `Finished` may be proposed.
+    /// Every stock shard has acknowledged the sale. Log the command `Finished`, so that payment forgets the
+    /// transaction.
     Finished(TxnId),
 }
 

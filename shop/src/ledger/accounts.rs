@@ -9,8 +9,9 @@ use kassa_protocols::tables::State;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// The format version in which an account's record is followed by its [`Chain`] and its [`AccountRecord::Added`]
-/// fields.
+/// The version byte of an account's record in a shard that keeps a ledger. In this format, the original fields are
+/// followed by the [`Chain`], which points to the account's newest ledger entry, and by the newer fields
+/// ([`AccountRecord::Added`]).
 const CHAINED: u8 = 2;
 
 /// The record of an item or a user. Serializing the record gives format version 1. The fields that were added later are
@@ -29,8 +30,8 @@ pub trait Accounts {
     /// The table of the records, by id.
     const TABLE: u8;
 
-    /// The account as clients see it. This is its `own` record, unless a newer batch has overwritten the account.
-    /// Batches do not overwrite *kept* accounts, which are those that `/v1` has used.
+    /// The account as clients see it. This is its stored record (`own`), unless a newer batch of test data has
+    /// overwritten the account. Batches do not overwrite *kept* accounts, which are those that `/v1` has used.
     fn current(&self, id: &AccountId, own: Option<Self::Record>) -> Option<Self::Record>;
 
     /// Returns the account's balance and its reserved units. A wallet has no reserved units.
@@ -70,9 +71,9 @@ impl Ledger {
     /// Saves an account's new record, and appends an entry if there is a `change`. Reserving units makes no entry.
     /// Returns the account's chain, which has its version and the position of its newest entry.
     ///
-    /// Accounts are opened lazily: if the account's entries do not explain its previous balance, an `Opened` entry
-    /// comes first. The chain continues even after a batch has overwritten the account. If the version restarted, a
-    /// client that mirrors the account would ignore later events as stale.
+    /// If the ledger does not explain the account's previous balance yet, an `Opened` entry with that balance comes
+    /// first. The account's version keeps rising even after a batch of test data has overwritten the account. If the
+    /// version restarted, a client that mirrors the account would ignore later events as stale.
     pub fn post<A: Accounts>(
         &mut self,
         state: &mut State,

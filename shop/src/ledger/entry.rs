@@ -19,7 +19,7 @@ pub struct Entry {
     pub body: Body,
 }
 
-/// The content of an entry. The event feed shows only postings, batches and forks.
+/// The content of a ledger entry. The feed of events that clients follow shows only `Posting`, `Batch` and `Fork`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Body {
     Posting(Posting),
@@ -27,9 +27,9 @@ pub enum Body {
     /// A cart was removed, or its edits were compacted into lines. The cart's user need not exist, so the entry belongs
     /// to no account.
     Cart(UserId, Cart),
-    /// A batch had replaced the item since its units were reserved, so the sale changed nothing.
+    /// A batch of test data had replaced the item since its units were reserved, so the sale changed nothing.
     VoidedSale(ItemId, Sale),
-    /// A restore or a forced recovery took place. Written from cluster level 3 on.
+    /// A restore or a forced recovery (`kassa recover`) took place. Written from cluster level 3 on.
     Fork(Fork),
 }
 
@@ -37,7 +37,8 @@ pub enum Body {
 /// had after this point are lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fork {
-    /// The ledger's epoch from here on.
+    /// The ledger's new epoch. The epoch changes with each restore or recovery, which tells readers that the positions
+    /// they remember may now name other entries.
     pub epoch: u64,
     pub reason: ForkReason,
 }
@@ -65,8 +66,8 @@ pub struct Posting {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
-    /// The ledger starts or restarts tracking the account. `delta` is the difference from the account's previous entry,
-    /// or from zero.
+    /// The ledger records the account's opening balance, or records it anew, as after a batch of test data has reset
+    /// the account. `delta` is the difference from the balance in the account's previous entry, or from zero.
     Opened {
         reason: Opening,
         delta: i128,
@@ -95,9 +96,9 @@ pub enum Change {
 #[strum(serialize_all = "lowercase")]
 pub enum Opening {
     Created,
-    /// The account's record is older than the ledger.
+    /// The account already existed when an upgrade of the cluster started the ledger.
     Upgrade,
-    /// A batch has made or reset the account.
+    /// A batch of test data has made or reset the account.
     Batch,
     /// `/v1` has used the account for the first time, so no batch resets it any more.
     Kept,
@@ -116,7 +117,8 @@ pub enum Cause {
 pub struct Sale {
     pub txn: TxnId,
     pub units: u64,
-    /// `None` if the units were reserved before the ledger of the cart's shard began.
+    /// The cart that was checked out. `None` if its payment shard kept no ledger yet when the units were reserved, as
+    /// before an upgrade to cluster level 2.
     pub cart: Option<OrderId>,
 }
 
@@ -124,11 +126,11 @@ pub struct Sale {
 pub enum CartEvent {
     Prepaid,
     Paid,
-    /// The checkout used a prepayment, so the wallet did not change.
+    /// The cart was checked out, but the wallet did not change, because the user had paid in advance with `pay`.
     PaidBefore,
     /// A checkout was cancelled.
     Refunded,
-    /// A prepayment that no checkout had used was cancelled.
+    /// Money that was paid in advance for the cart went back to the wallet before any checkout had used it.
     Returned,
 }
 
@@ -182,7 +184,7 @@ impl Change {
         }
     }
 
-    /// The receipt, if this is the decision of a checkout.
+    /// The receipt, if this change records the successful checkout of a cart.
     #[must_use]
     pub fn decision(&self) -> Option<&Receipt> {
         let Self::Cart(CartEvent::Paid | CartEvent::PaidBefore, _, cart) = self else { return None };
@@ -226,8 +228,8 @@ impl Entry {
         if let Body::Posting(posting) = &self.body { Some(posting) } else { None }
     }
 
-    /// The id of the item or user that determines the entry's shard. Batches and forks have none, since every shard
-    /// records them.
+    /// The id of the item or user that determines the entry's shard. Entries about a batch of test data, a restore or a
+    /// recovery have none, since every shard records them.
     #[must_use]
     pub const fn owner(&self) -> Option<&AccountId> {
         match &self.body {

@@ -34,9 +34,11 @@ use kassa_protocols::{breaks, encoding};
 pub const PAGES: u8 = b'l';
 /// The table whose only record has the ledger's head and its open page, to which new entries are appended.
 pub const HEAD: u8 = b'h';
-/// A page is closed once it reaches this size, or once all its slots are used.
+/// Ledger entries are stored in pages. A page is closed once it reaches this size, or has as many entries as a
+/// [`Position`] can number within one page.
 const PAGE_BYTES: usize = 4 << 10;
-/// The most pages that one `Trim` deletes. Each page is first read on the event loop.
+/// The most pages that one `Trim` deletes. The limit keeps the event loop responsive, since each page is first read to
+/// check its age.
 const TRIMMED_MAX: usize = 64;
 
 #[derive(Debug, Default)]
@@ -65,15 +67,16 @@ impl Ledger {
         Self { head, open: open.into(), scratch: Vec::new() }
     }
 
-    /// The record that saves the head and the open page. `None` until the ledger has begun.
+    /// Encodes the ledger's in-memory state for a checkpoint: its [`Head`], and the page that is still being filled.
+    /// `None` if the shard keeps no ledger yet.
     #[must_use]
     pub fn record(&self) -> Option<(Bytes, Bytes)> {
         let value = || encode(&(self.head, Bytes::copy_from_slice(&self.open)));
         self.has_begun().then(|| (Bytes::from_static(&[HEAD]), value()))
     }
 
-    /// Rewrites a stored [`Self::record`] with a new epoch, for a forced recovery at `now`. Entries may have been lost,
-    /// and the epoch tells readers that positions will be reused.
+    /// Rewrites a stored [`Self::record`] with a new epoch, for a forced recovery (`kassa recover`) at `now`. Entries
+    /// may have been lost, and the epoch tells readers that positions will be reused.
     #[must_use]
     pub fn with_new_epoch(stored: &[u8], now: LedgerTime) -> Bytes {
         let mut ledger = Self::decode(stored);
@@ -91,7 +94,8 @@ impl Ledger {
         self.head.began.0 > 0
     }
 
-    /// Advances the ledger's time, which never goes back. The first call begins the ledger.
+    /// Advances the time with which new entries are stamped. That time never goes back. The ledger records nothing
+    /// until the first call.
     pub fn advance(&mut self, time: LedgerTime) {
         if !self.has_begun() {
             (self.head.began, self.head.epoch) = (time, time.0);
@@ -102,7 +106,8 @@ impl Ledger {
         self.head.time = self.head.time.max(time);
     }
 
-    /// Appends an entry, if the ledger has begun. Gives its position.
+    /// Appends an entry, and returns its position. Does nothing and returns `None` if the shard keeps no ledger yet,
+    /// which is so until its first `Clock` command.
     pub fn append(&mut self, state: &mut State, body: Body) -> Option<Position> {
         if !self.has_begun() {
             return None;

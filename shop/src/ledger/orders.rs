@@ -73,7 +73,8 @@ impl Move {
         Self { order, version: 1, kind: if is_hold { MoveKind::Hold } else { MoveKind::Sell } }
     }
 
-    /// A move with which `kassa recover` corrects an item's held units. Its empty id and version 0 match no real order.
+    /// The cause to record when `kassa recover` corrects an item's held units. No order has asked for that change, so
+    /// the order's id is empty and its version is 0.
     #[must_use]
     pub fn recovery(kind: MoveKind) -> Self {
         Self { order: OrderName { customer: "".into(), id: "".into() }, version: 0, kind }

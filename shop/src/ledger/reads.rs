@@ -35,7 +35,8 @@ impl Read {
     }
 }
 
-/// A read of pages that are only on the disk, as of `head`.
+/// A read of ledger pages from the disk, which runs on another thread so that the event loop does not wait. `head` says
+/// where the ledger ended when the read was requested. Later entries are not read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ColdRead {
     op: LedgerOp,
@@ -52,8 +53,9 @@ impl ColdRead {
 }
 
 impl Ledger {
-    /// Answers a read of the ledger. `unfinished` goes into [`LedgerAnswer::Head`]. Lists of orders and carts come back
-    /// empty, because the payment shard answers those itself.
+    /// Answers a read of the ledger. `unfinished` describes the shard's transactions in progress, and is only passed on
+    /// in [`LedgerAnswer::Head`]. Lists of orders and carts come back empty here, because the payment shard answers
+    /// those reads from its own tables.
     pub fn read<A: Accounts>(
         &self,
         view: &mut impl View,
@@ -103,15 +105,16 @@ impl Ledger {
     }
 }
 
-/// One page of a table, as it is stored.
+/// Lists up to `limit` records of `table` whose keys follow `after`, without decoding them.
 #[must_use]
 pub fn list_records(view: &impl View, table: u8, after: &[u8], limit: u16) -> LedgerAnswer {
     let Listed { records, next } = view.list(&[table], after, RECORDS_MAX.min(limit).into());
     LedgerAnswer::Records { records, next }
 }
 
-/// Reads entries until a limit is reached, or until `load` returns no page. A forward read skips trimmed entries. An
-/// account's history is read backwards, and stops where the trimmed entries begin.
+/// Reads ledger entries until a limit is reached, or until `load` returns no page. A trim may have deleted the oldest
+/// entries. A forward read then starts no earlier than the first remaining entry, and an account's history, which is
+/// read backwards, stops there.
 fn read_pages(op: &LedgerOp, head: Head, mut load: impl FnMut(u64) -> Option<Bytes>) -> LedgerAnswer {
     let (from, limit, is_forward) = match *op {
         LedgerOp::Entries { from, limit } => (from.max(head.floor), limit, true),

@@ -24,7 +24,8 @@ pub fn import_account<T: AccountRecord>(
 }
 
 impl Ledger {
-    /// An empty ledger for a restored shard. The times `began` and `trimmed` come from the backed-up ledgers.
+    /// An empty ledger for a restored shard. `began` is when the backed-up ledgers started, and `trimmed` is the time
+    /// up to which their old entries were deleted.
     #[must_use]
     pub fn restored(began: LedgerTime, trimmed: LedgerTime, epoch: u64) -> Self {
         Self { head: Head { began, time: began, trimmed, epoch, ..Head::default() }, ..Self::default() }

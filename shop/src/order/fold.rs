@@ -12,7 +12,8 @@ use std::collections::BTreeMap;
 /// Units of one item that were added together, less those removed since.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Chunk<'a> {
-    /// The id of the addition, or of the line that was carried over from a receipt or a batch.
+    /// The id of the edit that added the units. Units that the cart started with, from its last receipt or from a batch
+    /// of test data, have an id that is derived from their line number.
     pub id: OpId,
     pub position: u32,
     pub item: &'a ItemId,
@@ -26,7 +27,8 @@ pub struct Chunk<'a> {
 pub struct CartState<'a> {
     pub user: &'a UserId,
     pub incarnation: Incarnation,
-    /// The current generation of edits. For a paid cart, this is the generation that was charged.
+    /// The cart's current generation, which is one cycle of editing, paying and cancelling. For a paid cart, this is
+    /// the generation that was charged.
     pub generation: Generation,
     /// The units, in the order in which they were added.
     pub chunks: Vec<Chunk<'a>>,
@@ -34,7 +36,7 @@ pub struct CartState<'a> {
     /// `None` if the total overflows [`Money`]. Only merging concurrent edits can cause that, since a single such edit
     /// is refused.
     pub total: Option<Money>,
-    /// The position of the next addition.
+    /// The sequence number for the next edit that adds units. These numbers put the cart's additions in order.
     pub next_position: u32,
 }
 
@@ -51,7 +53,7 @@ pub struct CheckoutLines {
     pub lines: Vec<Line>,
     /// `None` if the total overflows [`Money`].
     pub total: Option<Money>,
-    /// Whether this replica has an unrefunded receipt. If so, the lines are those of the receipt.
+    /// Whether this replica knows the cart as charged and not refunded. If so, `lines` are the lines that were charged.
     pub paid: bool,
 }
 
@@ -128,7 +130,8 @@ fn take<'a>(chunks: &mut [Chunk<'a>], removals: Vec<(u32, OpId, &ItemId, u64)>) 
     }
 }
 
-/// The cart's lines before its open edits: those of the newest receipt, or else those that a batch gave the cart.
+/// The lines to which the cart's uncharged edits are applied: those of the newest receipt, or else those with which a
+/// batch of test data created the cart. Any other cart starts empty.
 fn base<'a>(set: &'a CartSet) -> Vec<Chunk<'a>> {
     if let Some(receipt) = set.receipt() {
         let chunk = |(&ReceiptLine { ref item, units, price, .. }, position): (&'a ReceiptLine, u32)| {
@@ -153,7 +156,8 @@ pub(super) fn total(chunks: &[Chunk<'_>]) -> Option<Money> {
 }
 
 impl CartState<'_> {
-    /// The cart as `find` shows it. A total that has overflowed through concurrent edits is shown as [`Money::MAX`].
+    /// The cart as the route `/orders/find` shows it. A total that has overflowed through concurrent edits is shown as
+    /// [`Money::MAX`].
     #[must_use]
     pub fn view(&self, order: &OrderId) -> OrderView {
         let mut items: Vec<(ItemId, u64)> = Vec::with_capacity(self.chunks.len());
@@ -185,7 +189,8 @@ pub fn checkout_lines(set: &CartSet, order: &OrderId) -> Result<CheckoutLines, R
     let mut lines: Vec<Line> = Vec::with_capacity(state.chunks.len());
     let mut newest: BTreeMap<&ItemId, usize> = BTreeMap::new();
     for chunk in &state.chunks {
-        // Merge a chunk only into its item's newest line, to preserve the order in which units are removed.
+        // Merge these units only into their item's newest line, even if an older line has the same price. A removal
+        // takes the newest units first, so the lines must keep the order of the additions.
         let line = newest.get(chunk.item).and_then(|&at| lines.get_mut(at));
         match line.filter(|line| line.price == chunk.price) {
             Some(line) => line.units = line.units.saturating_add(chunk.units),

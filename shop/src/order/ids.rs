@@ -14,7 +14,8 @@ const LINE_SEED: u64 = 5;
 /// Hexadecimal digits of a hash in an id.
 const HASH_DIGITS: usize = 32;
 
-/// The id of a new user or item. It is too long to be mistaken for a batch index.
+/// The id of a new user or item. The id is too long to collide with the ids "0", "1", … that `batch_init` gives to test
+/// data.
 #[must_use]
 pub fn mint_id(key: OpId) -> String {
     format!("{:032x}", xxh3_128_with_seed(&key.0.to_be_bytes(), CREATED_SEED))

@@ -30,8 +30,8 @@
 //! edit's id among its idempotency keys.
 //!
 //! # Batches
-//! The user and the two items that a batch gives a cart are never stored. [`CartStore`] computes them when it loads the
-//! cart. Receipts need no ids for those two additions, since no client can retry them.
+//! The user and the two items that a batch of test data gives a cart are never stored. [`CartStore`] computes them when
+//! it loads the cart. Receipts need no ids for those two additions, since no client can retry them.
 //!
 //! # Layout
 //! - `set`: the set of operations, its merge and its record.
@@ -89,7 +89,8 @@ pub enum Operation {
     Void,
 }
 
-/// A change of the lines of one generation.
+/// An addition of units to a cart, or a removal. An edit counts only in its `generation`, the cycle of editing, paying
+/// and cancelling in which it was made.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Edit {
     pub generation: Generation,
@@ -99,8 +100,8 @@ pub struct Edit {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EditKind {
     Added {
-        /// One more than the highest position that the accepting replica had seen. Additions are ordered by position,
-        /// and then by id.
+        /// The addition's sequence number in the cart: one more than the highest that the accepting replica had seen.
+        /// Two replicas may pick the same number, and the edits' ids then decide the order.
         position: u32,
         item: ItemId,
         units: u64,

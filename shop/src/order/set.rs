@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 
 const RECORD_VERSION: u8 = 2;
-/// A record starts with its version and its digest, so that digests can be listed without decoding the sets.
+/// The length of a stored cart's header: a version byte, and the digest, an 8-byte hash of the cart's operations.
+/// Replicas compare digests to find carts that differ, and the header lets them do so without decoding the carts.
 const HEADER_BYTES: usize = 9;
 
 /// The operations on one incarnation of a cart.
@@ -21,13 +22,14 @@ pub struct CartSet {
     pub incarnation: Incarnation,
     created: Option<(OpId, UserId)>,
     closed: bool,
-    /// The newest receipt.
+    /// The receipt of the cart's newest charge, which lists the charged lines. Older receipts are dropped.
     receipt: Option<Receipt>,
     /// The newest charge that was refunded.
     refunded: Option<TxnId>,
-    /// The edits of all generations after the newest receipt, sorted by id.
+    /// The edits that follow the newest receipt, or all edits if the cart has no receipt. They are sorted by id.
     open: Vec<(OpId, Edit)>,
-    /// The cart's initial contents, if a batch created the cart. They are never stored.
+    /// The cart's initial contents, if a batch of test data created the cart. They are computed from the batch, and
+    /// never stored.
     #[serde(skip)]
     pub(super) initial: Option<Box<Initial>>,
 }
@@ -40,7 +42,7 @@ pub struct Line {
     pub price: Money,
 }
 
-/// The user and the lines with which a batch creates a cart.
+/// The user and the lines with which a batch of test data creates a cart.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Initial {
     pub user: UserId,
@@ -73,7 +75,8 @@ impl CartSet {
     pub fn standing(&self) -> Option<&Receipt> {
         self.receipt.as_ref().filter(|receipt| self.refunded < Some(receipt.txn))
     }
-    /// The current generation of edits. For a paid cart, this is the generation that was charged.
+    /// The cart's current generation, which is one cycle of editing, paying and cancelling. For a paid cart, this is
+    /// the generation that was charged.
     #[must_use]
     pub fn generation(&self) -> Generation {
         match (&self.receipt, self.standing()) {
@@ -82,14 +85,15 @@ impl CartSet {
             (None, None) => None,
         }
     }
-    /// The edits of the open generation, sorted by id. A paid cart has none.
+    /// The edits that the next checkout would charge, sorted by id. A paid cart has none.
     pub fn edits(&self) -> impl Iterator<Item = &(OpId, Edit)> {
         let generation = self.receipt.as_ref().map(|receipt| receipt.txn);
         let open = self.standing().is_none();
         self.open.iter().filter(move |(_, edit)| open && edit.generation == generation)
     }
-    /// Whether the set has the edit, either among its open edits or listed in its newest receipt. Only payment
-    /// remembers the edits of older receipts.
+    /// Whether the set has seen the edit `id`: the edit is either not charged yet, or listed in the newest receipt.
+    /// Edits that older receipts listed are not found here. The payment shard remembers those among its idempotency
+    /// keys.
     #[must_use]
     pub fn knows(&self, id: OpId) -> bool {
         self.find_open(id).is_ok() || self.receipt.as_ref().is_some_and(|receipt| receipt.covers(id))
@@ -98,12 +102,14 @@ impl CartSet {
     fn find_open(&self, id: OpId) -> Result<usize, usize> {
         self.open.binary_search_by_key(&id, |(known, _)| *known)
     }
-    /// Whether the generation is closed. The newest receipt closes its own generation and all earlier ones.
+    /// Whether edits of this generation (one cycle of editing, paying and cancelling) come too late to count. That is
+    /// so if the newest receipt belongs to this generation or to a later one.
     fn closes(&self, generation: Generation) -> bool {
         self.receipt.as_ref().is_some_and(|receipt| generation < Some(receipt.txn))
     }
 
-    /// Merges one operation, and returns whether the set has changed. If two edits have the same id, `rank` picks one.
+    /// Merges one operation, and returns whether the set has changed. After a retry, two replicas may have accepted
+    /// different versions of one edit. Every replica then keeps the same version, the one with the higher `rank`.
     pub fn merge(&mut self, id: OpId, operation: Operation) -> bool {
         if self.closed && !matches!(operation, Operation::Created { .. } | Operation::Closed) {
             return false;
@@ -142,7 +148,8 @@ impl CartSet {
         if self.receipt.as_ref().is_some_and(|known| known.txn >= receipt.txn) {
             return false;
         }
-        // A generation is named after the refunded charge that it follows, so the receipt implies that refund.
+        // `receipt.generation` is the id of the cart's previous charge, if any. A cart is charged again only after a
+        // refund, so that charge was refunded, even if this replica has not heard of the refund.
         self.refunded = self.refunded.max(receipt.generation);
         let closed = Some(receipt.txn);
         self.open.retain(|(_, edit)| edit.generation >= closed);

@@ -12,7 +12,8 @@ use kassa_protocols::eventual::{Item, Merged, Sets, bucket_of};
 use kassa_protocols::ids::{Incarnation, OpId};
 use kassa_protocols::tables::State;
 
-/// The table of carts. A key consists of this byte, the cart's bucket and the cart's id.
+/// The table of carts. A key consists of this byte, the cart's bucket and the cart's id. A bucket is a group of carts,
+/// chosen by hash, that replicas compare together.
 pub const CARTS: u8 = b'o';
 
 const BODY_VERSION: u8 = 1;
@@ -20,7 +21,7 @@ const BODY_VERSION: u8 = 1;
 /// The carts of one shard.
 pub struct CartStore<'a> {
     pub records: &'a mut State,
-    /// The batches of carts that the shard has logged.
+    /// The batches of test carts that the shard has logged.
     pub batches: &'a [BatchRecord],
 }
 
@@ -64,8 +65,8 @@ pub fn decode_body(body: &[u8]) -> (Incarnation, Operation) {
 }
 
 impl CartStore<'_> {
-    /// Loads a cart: its stored operations, on top of the initial contents from its batch, if any. A newer batch
-    /// overrides the stored operations. Returns `None` if neither a record nor a batch has the cart.
+    /// Loads a cart: its stored operations, on top of the initial contents from its batch of test data, if any. A newer
+    /// batch overrides the stored operations. Returns `None` if neither a record nor a batch has the cart.
     pub fn load(&mut self, order: &OrderId) -> Option<CartSet> {
         let own = self.records.read(&record_key(order.0.as_bytes()), CartSet::from_record);
         let index = order.index();
@@ -81,7 +82,8 @@ impl CartStore<'_> {
     }
 
     /// Merges operations into a cart. An operation of an older incarnation than the record's is ignored, and one of a
-    /// newer incarnation replaces the record. So the result does not depend on which batches this replica knows.
+    /// newer incarnation replaces the record. So the result does not depend on which batches of test data this replica
+    /// knows.
     pub fn merge_operations(
         &mut self,
         entity: &[u8],

@@ -280,7 +280,7 @@ fn a_batch_order_is_what_its_batch_says_until_it_is_changed() {
     assert_eq!(store.items(b"5"), std::slice::from_ref(&body), "what the batch says is not sent");
     assert_eq!(store.list(kassa_protocols::eventual::bucket_of(b"5")), [(Bytes::from("5"), merged.after)]);
 
-    // A newer batch has overwritten cart 1, so late operations of the older incarnation have no effect.
+    // A newer batch of test data has overwritten cart 1, so late operations of the older incarnation have no effect.
     let older = Item { id: op(2), body: item_of(Incarnation(4), op(2), &Operation::Closed).body };
     store.merge(b"1", std::slice::from_ref(&older));
     assert_eq!(store.load(&one).map(|set| (set.incarnation, set.is_closed())), Some((Incarnation(9), false)));

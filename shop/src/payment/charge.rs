@@ -1,6 +1,6 @@
 //! The charge of a cart's checkout, in two steps: check that the charge is allowed, and then carry it out.
 //!
-//! The reserving commit takes both steps in one command, whose outcome is the decision. In the blocking two-phase
+//! Normally one `Charge` command takes both steps, and its outcome decides the checkout. In the blocking two-phase
 //! commit ([`super::prepared`]), the check is a vote, and the second step follows the coordinator's decision.
 
 use super::records::{CartPayments, CartRef, KeyAnswer, User};
@@ -33,7 +33,8 @@ pub struct Promise {
     pub(super) receipt: Box<Receipt>,
     pub(super) total: Money,
     pub(super) user_incarnation: Incarnation,
-    /// Whether the charge debits the user. It does not if the cart was prepaid.
+    /// Whether the charge debits the user's wallet. It does not if the user has paid for the cart in advance with
+    /// `pay`.
     pub(super) debits: bool,
 }
 
@@ -77,8 +78,12 @@ impl Payments {
         Ok((Promise { key, order, receipt, total, user_incarnation, debits }, user, payments))
     }
 
-    /// Makes the charge. `user` or `payments` is `None` if a batch has overwritten that record since the check. The
-    /// record then stays unchanged, as if the charge had come before the batch.
+    /// Makes a charge that [`Self::check_charge`] has allowed: stores the receipt, and debits the user unless the cart
+    /// was paid in advance.
+    ///
+    /// In the blocking two-phase commit, the check and the charge are separate commands. Between them, `batch_init` may
+    /// overwrite the user or the cart with test data. `user` or `payments` is then `None`, and that record stays
+    /// unchanged, as if the charge had come before the test data.
     pub(super) fn carry_out(
         &mut self,
         view: &mut State,

@@ -37,9 +37,10 @@ pub enum Command {
         key: OpId,
         order: CartRef,
     },
-    /// The decision of a checkout.
+    /// Charges a user for a cart whose units are reserved. Applying this command decides the checkout.
     Charge(Charge),
-    /// A checkout of a cart that seems to be paid already. If the cart is paid, the answer is stored under the key.
+    /// A checkout of a cart that seems to be paid already. If the cart is paid, the answer is stored under the
+    /// idempotency key, so that a retry gets the same answer even after a refund.
     Repeat {
         key: OpId,
         order: CartRef,
@@ -55,7 +56,8 @@ pub enum Command {
     Find(UserId),
     Status(CartRef),
     Nothing,
-    /// Phase one of the blocking commit: votes on a charge. A yes vote locks the user.
+    /// Phase one of the blocking two-phase commit: checks a charge, and votes on it. After a yes vote, no other request
+    /// may change the user until `Commit` or `Abort`.
     Prepare(Charge),
     /// Phase two of the blocking commit: makes the prepared charge.
     Commit(TxnId),
@@ -66,7 +68,8 @@ pub enum Command {
         order: CartRef,
         receipt: Box<Receipt>,
     },
-    /// Advances the ledger's time. This variant and all below it are logged only from cluster level 2 on.
+    /// Advances the time with which new ledger entries are stamped. This variant and all below it are logged only from
+    /// cluster level 2 on.
     Clock(LedgerTime),
     Put {
         user: UserId,
@@ -76,7 +79,7 @@ pub enum Command {
         user: UserId,
         adjustment: WalletAdjustment,
     },
-    /// The decision of a purchase.
+    /// Creates an order of `/v1` whose units are reserved. Applying this command decides the purchase.
     Place(ReservedPurchase),
     Capture {
         order: Locator,
@@ -89,7 +92,7 @@ pub enum Command {
     },
     /// Expires the holds that are due at this time, which the leader has read from its cluster clock.
     Expire(LedgerTime),
-    /// The stock shard has applied the deliveries up to `mark`.
+    /// Removes from the outbox the deliveries that the stock shard has applied: those numbered up to `mark`.
     Delivered {
         shard: ShardNo,
         mark: DeliveryNo,
@@ -99,15 +102,17 @@ pub enum Command {
 }
 
 impl Command {
-    /// The user that the command changes. The command waits while the blocking commit has locked that user, and a quorum
-    /// read of the user waits for the command.
+    /// The user that the command changes. This has two uses. The command has to wait while the blocking two-phase
+    /// commit has locked that user. And a read of the user that a majority of replicas answers, in place of the leader,
+    /// has to wait until the command is applied.
     #[must_use]
     pub fn user(&self) -> Option<&UserId> {
         match self {
             Self::AddFunds { user, .. } | Self::Pay { user, .. } => Some(user),
             Self::Put { user, .. } | Self::Adjust { user, .. } => Some(user),
             Self::Place(place) => Some(&place.purchase.name.customer),
-            // These commands name no user. Only a refund changes a wallet, and it finds the user through its order.
+            // These commands have no user id to return. Among them, only a refund changes a wallet, and the refund
+            // looks the user up in its order.
             Self::Capture { .. }
             | Self::Release(_)
             | Self::Refund { .. }

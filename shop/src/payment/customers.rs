@@ -21,7 +21,8 @@ impl AccountRecord for User {
 }
 
 impl Payments {
-    /// The customer's record, marked as kept so that no batch overwrites it. A new customer starts without credit.
+    /// Loads the customer's record for a write of `/v1`, and sets its `kept` flag, which stops batches of test data
+    /// from overwriting the customer. An unknown customer gets a new record without credit.
     pub(super) fn kept_user(&self, view: &mut State, id: &UserId) -> User {
         User { kept: true, ..self.user(view, id).unwrap_or(User::new(Incarnation(0), Money::ZERO)) }
     }

@@ -16,9 +16,10 @@ use kassa_protocols::ids::ShardNo;
 use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize};
 
-/// The table of the expiry index. A hold's key consists of its expiry time in seconds and its order's ref.
+/// The table of the expiry index, which lists the holds in the order in which they expire. A hold's key consists of its
+/// expiry time in seconds and its order's [`Ref`], a fixed-size id.
 const INDEX: u8 = b'e';
-/// The table of one deferred record, the [`Expiries`].
+/// The table whose only record is the [`Expiries`]. That record changes in memory, and is saved at checkpoints.
 pub const EXPIRIES: u8 = b'x';
 /// The most index keys that one `Expire` deletes.
 const EXPIRED_MAX: usize = 256;
@@ -28,7 +29,8 @@ const EXPIRED_MAX: usize = 256;
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Expiries {
     first: Option<(u64, Ref)>,
-    /// The stock shard whose full outbox queue has kept the earliest hold from expiring, if any.
+    /// The stock shard that keeps the earliest hold from expiring, if any. An expiry has to queue a delivery that gives
+    /// the units back, and the outbox's queue for this shard was full.
     waits_for: Option<ShardNo>,
 }
 
@@ -57,7 +59,8 @@ impl Expiries {
         }
     }
 
-    /// Deletes the index key of a hold that has ended. Only a restore does this.
+    /// Deletes the index key of a hold that has ended. Only a restore does this. In a running shard, the key stays
+    /// until the hold's expiry time, when `Expire` deletes it.
     pub(super) fn remove(view: &mut State, time: LedgerTime, order: Ref) {
         view.delete(index_key((time.0.div_ceil(1_000), order)));
     }
@@ -67,7 +70,8 @@ impl Expiries {
         view.scan(&[INDEX]).iter().filter_map(|(key, _)| Some(hold_of_key(key)?.1)).collect()
     }
 
-    /// The holds that expire first: as many as one `Expire` handles, and one more to become the new `first`.
+    /// Lists the holds that expire first: as many as one `Expire` command handles, and one more, at which the next
+    /// command will start.
     fn list(&self, view: &State) -> Vec<(u64, Ref)> {
         let mut holds: Vec<_> = self.first.into_iter().collect();
         let mut after = self.first.map(|first| Bytes::copy_from_slice(&index_key(first)));

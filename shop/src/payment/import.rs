@@ -17,7 +17,8 @@ pub struct History {
     pub closed: bool,
     /// The cart's idempotency keys, oldest first. Their number is not limited.
     pub keys: Vec<KeyEntry>,
-    /// Whether the shard's table of idempotency keys has checkouts of this cart.
+    /// Whether further idempotency keys of this cart's checkouts are in the shard's table of keys, besides those in
+    /// `keys`.
     pub has_more_keys: bool,
     /// Edits of the cart that arrived too late for a charge. A retry of such an edit must not take effect either.
     pub void_edits: Vec<OpId>,
@@ -33,7 +34,9 @@ impl Payments {
         let mut record =
             CartPayments { incarnation: order.incarnation, closed, has_more_keys, ..CartPayments::default() };
         for payment in payments.into_iter().filter(|_| !closed) {
-            // Drop earlier prepayments: this payment could only be made if none of them was still valid.
+            // Drop any earlier payment that was made in advance with `pay` and never used by a checkout. A cart takes
+            // no second payment while one is valid, so the existence of this payment shows that the earlier one was
+            // refunded or void.
             record.drop_unused();
             if payment.receipt.is_some() {
                 record.supersede(view);

@@ -5,8 +5,9 @@
 //! The transaction stays *unfinished* until every stock shard has acknowledged its confirmation.
 //!
 //! A cart's payment record keeps only the newest receipt, refunded or not. Every replica derives the cart's copy of the
-//! receipt from that record. A batch that overwrites a user voids the user's prepayments, but not the completed
-//! checkouts. A batch that overwrites a cart voids all payments for the cart.
+//! receipt from that record. A batch of test data that overwrites a user voids the user's *prepayments* (money paid for
+//! a cart with `pay`, ahead of its checkout), but not the completed checkouts. A batch that overwrites a cart voids all
+//! payments for the cart.
 //!
 //! # Layout
 //! - `commands`, `queries` and `records`: what a shard logs, answers and stores.
@@ -71,7 +72,7 @@ const USERS: u8 = b'u';
 pub const CARTS: u8 = b'o';
 /// The table of decided transactions that stock has yet to acknowledge.
 pub const UNFINISHED: u8 = b'f';
-/// The table of the blocking commit's yes votes.
+/// The table of the charges for which payment has voted yes in the blocking two-phase commit, and awaits the decision.
 const PREPARED: u8 = b'p';
 
 /// The result of a command or query within the pod. The node turns it into a client's [`kassa_contract::request::Outcome`],
@@ -85,18 +86,20 @@ pub enum Outcome {
     AlreadyPaid(Money),
     /// A `Repeat` found that the cart is not paid.
     NotPaid,
-    /// Nothing has changed: the command is based on a stale copy of the cart, or the user is locked.
+    /// Nothing has changed: the command is based on a stale copy of the cart, or the blocking two-phase commit has
+    /// locked the user for another checkout.
     Aborted,
-    /// A batch has overwritten the cart since the sender looked it up. The sender has to look again.
+    /// A batch of test data has overwritten the cart since the sender looked it up. The sender has to look again.
     Overwritten,
     #[default]
     Acknowledged,
-    /// A yes vote in the blocking commit.
+    /// Payment votes yes in the blocking two-phase commit: the charge is possible, and the user is locked until the
+    /// decision.
     Prepared,
     /// The command has created or changed this order of `/v1`.
     Decided(Box<Order>),
-    /// An earlier command has already decided. This command either repeats that one, or conflicts with it and is
-    /// declined.
+    /// The order of `/v1` is unchanged, because an earlier command has already decided the matter. This command either
+    /// repeats that one (`None`), or conflicts with it and is declined for the given reason.
     Unchanged(Box<Order>, Option<Declined>),
     /// The outbox has no room for this stock shard, and nothing has changed.
     QueueFull(ShardNo),
@@ -106,7 +109,8 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// The amount that a decision about an order of `/v1` has sold: the total of a paid purchase or of a capture.
+    /// The revenue that this outcome adds to the metric of sales: the order's total if a purchase was paid or a hold
+    /// was captured, and otherwise zero.
     #[must_use]
     pub fn sold(&self) -> Money {
         let Self::Decided(order) = self else { return Money::ZERO };
@@ -155,7 +159,7 @@ pub struct Payments {
     ledger: Ledger,
 }
 
-/// The batches of users in this shard's log.
+/// The batches of test users in this shard's log.
 #[derive(Debug, Default)]
 struct Users(Vec<BatchRecord>);
 
@@ -180,7 +184,8 @@ impl Accounts for Users {
 }
 
 impl Payments {
-    /// The user's current state. It comes from the stored record, unless a newer batch has overwritten the user.
+    /// The user's current state. It comes from the stored record, unless a newer batch of test data has overwritten the
+    /// user.
     pub fn user(&self, view: &mut impl View, user: &UserId) -> Option<User> {
         self.users.current(&user.0, view.read(&user_key(user), |stored| decode_account(stored).0))
     }
@@ -189,13 +194,13 @@ impl Payments {
         self.user(view, id).ok_or_else(|| Refusal::UserNotFound(id.clone()))
     }
 
-    /// The batches of carts that this shard has logged.
+    /// The batches of test carts that this shard has logged.
     #[must_use]
     pub fn order_batches(&self) -> &[BatchRecord] {
         &self.cart_batches
     }
 
-    /// The newest batch in this shard's log that covers the cart's id.
+    /// The newest batch of test data in this shard's log that covers the cart's id.
     #[must_use]
     pub fn order_batch(&self, order: &OrderId) -> Option<&BatchRecord> {
         order.index().and_then(|index| newest_covering(&self.cart_batches, index))
@@ -232,7 +237,7 @@ impl Payments {
         &self.outbox
     }
 
-    /// Whether this shard has logged the batch, or a newer one that overwrites all of it.
+    /// Whether this shard has logged the batch of test data, or a newer one that overwrites all of it.
     #[must_use]
     pub fn has_batch(&self, batch: &BatchRecord) -> bool {
         self.users.0.iter().chain(&self.cart_batches).any(|known| known.stands_for(batch))
@@ -376,8 +381,8 @@ impl Payments {
         Ok(removed)
     }
 
-    /// Replaces a cart's edits with the resulting lines, which `receipt` has. Aborts if the cart was charged, folded,
-    /// removed or overwritten since those lines were read.
+    /// Replaces a cart's edits with the resulting lines, which `receipt` has. Aborts if the cart was charged,
+    /// compacted, removed or overwritten since those lines were read.
     fn fold(&mut self, view: &mut State, order: &CartRef, receipt: &Receipt) -> Outcome {
         let Ok(mut payments) = self.order(view, order) else { return Outcome::Aborted };
         if payments.closed || payments.charge().is_some() || payments.generation() != receipt.generation {

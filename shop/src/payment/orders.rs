@@ -21,7 +21,7 @@ use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// The table of orders, by ref.
+/// The table of orders. The key is the order's [`Ref`], a fixed-size id derived from the customer and the order's id.
 pub(super) const ORDERS: u8 = b's';
 /// The most orders in one page of a customer's list. The limit is low because each order is a random read on the event
 /// loop. A scan of all orders reads sequentially, and so has the higher limit `SCANNED_MAX`.
@@ -39,7 +39,8 @@ pub struct ReservedPurchase {
     pub stock_shards: u16,
     /// The unit price of each line.
     pub prices: Vec<Money>,
-    /// An upper bound on the current time, from the leader's cluster clock. A hold's duration counts from this time.
+    /// The latest that the current time can be, by the leader's estimate. A hold's duration counts from this time, so
+    /// that the hold does not expire early.
     pub now: LedgerTime,
 }
 
@@ -133,7 +134,8 @@ impl Payments {
         Ok(order)
     }
 
-    /// An empty, released order. It blocks the id when a release arrives before its purchase.
+    /// Makes an empty order in the state `Released`. Such an order is stored when a release arrives before its
+    /// purchase, so that the late purchase finds its id taken and is refused.
     pub(super) fn tombstone(&self, name: &OrderName) -> Order {
         Order {
             name: name.clone(),
@@ -230,7 +232,7 @@ impl Payments {
     }
 }
 
-/// All orders of the shard, in the order of their refs.
+/// Lists one page of the shard's orders, sorted by [`Ref`], starting after `after`.
 pub(super) fn scan(view: &impl View, after: Option<Ref>, limit: u16) -> LedgerAnswer {
     let page = view.list(&[ORDERS], &after.map(key).unwrap_or_default(), SCANNED_MAX.min(limit).into());
     let orders = page.records.iter().map(|(_, stored)| decode::<OrderRecord>(stored).order).collect();

@@ -4,8 +4,8 @@
 //! no other command changes the user's wallet or payments, or removes the user's carts. Reads see the old credit until
 //! the commit. The vote and its lock are replicated, so they survive a change of leader, and they never time out.
 //!
-//! A batch does not wait for the lock. If a batch overwrites the user or the cart, the prepared charge counts as made
-//! before the batch.
+//! A batch of test data does not wait for the lock. If a batch overwrites the user or the cart, the prepared charge
+//! counts as made before the batch.
 
 use super::charge::{Charge, Promise, stock_shards};
 use super::{Command, Outcome, PREPARED, Payments, RuleResult};
@@ -16,7 +16,8 @@ use kassa_protocols::ids::{ShardNo, TxnId};
 use kassa_protocols::tables::State;
 use std::collections::BTreeMap;
 
-/// The part of a yes vote that is kept in memory.
+/// A summary of a charge for which payment has voted yes in the blocking two-phase commit. The summary stays in memory,
+/// and the full charge is in the shard's records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Prepared {
     pub user: UserId,
@@ -24,7 +25,8 @@ pub struct Prepared {
     pub shards: Vec<ShardNo>,
 }
 
-/// The yes votes that are not decided, and the users that they lock.
+/// The charges for which payment has voted yes and still awaits a commit or an abort, and the users who are locked
+/// until then.
 #[derive(Debug, Default)]
 pub(super) struct Votes {
     prepared: BTreeMap<TxnId, Prepared>,
@@ -46,7 +48,8 @@ impl Votes {
         }
     }
 
-    /// Whether the command would change a locked user. Leaders do not propose such commands.
+    /// Whether the command would change a user who is locked by a prepared charge that awaits its commit or abort.
+    /// Leaders do not propose such commands.
     pub(super) fn forbid(&self, command: &Command) -> bool {
         !self.locked.is_empty() && command.user().is_some_and(|user| self.locked.contains_key(user))
     }
@@ -89,7 +92,8 @@ impl Payments {
         let Promise { order, total, user_incarnation, debits, .. } = &promise;
         let payments = self.order(view, order).ok();
         let mut user = self.user(view, &order.user).filter(|user| user.incarnation == *user_incarnation);
-        // A batch has overwritten the cart. The charge leaves no payment record, but the user is still debited.
+        // If `payments` is `None`, a batch of test data has overwritten the cart since the vote. The charge counts as
+        // made before that batch: it leaves no payment record, but the user is still debited.
         if payments.is_none()
             && *debits
             && let Some(user) = &mut user

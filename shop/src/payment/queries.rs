@@ -18,12 +18,13 @@ pub enum Query {
     Ledger(LedgerOp),
     Adjustment(UserId, AdjustmentId),
     Order(Locator),
-    /// The answer to a purchase whose order id is already in use.
+    /// Asks how to answer a purchase whose order id is known to be in use: with the stored order if the purchase is a
+    /// repeat, and otherwise with a refusal.
     Placed(Arc<Purchase>),
 }
 
 impl Payments {
-    /// Answers a query. The error is a refusal, or says that a batch has overwritten the cart.
+    /// Answers a query. The error is a refusal, or says that a batch of test data has overwritten the cart.
     pub(super) fn answer(&self, view: &mut impl View, query: &Query) -> RuleResult {
         match query {
             Query::User(id) => {

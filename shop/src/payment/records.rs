@@ -20,7 +20,7 @@ use smallvec::SmallVec;
 pub struct User {
     pub incarnation: Incarnation,
     pub credit: Money,
-    /// Whether `/v1` has used the account. If so, no batch overwrites it.
+    /// Whether `/v1` has used the account. If so, no batch of test data overwrites it.
     #[serde(skip)]
     pub kept: bool,
     /// The user's newest order of `/v1`. Each order links to the previous one.
@@ -40,8 +40,8 @@ impl User {
     }
 }
 
-/// Identifies a cart together with the user who pays. The incarnation tells apart carts that batches created under the
-/// same id.
+/// Identifies a cart together with the user who pays. The incarnation tells apart carts that batches of test data
+/// created under the same id.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct CartRef {
     pub user: UserId,
@@ -68,11 +68,12 @@ pub struct KeyEntry {
 /// shard's table of keys.
 const KEYS_MAX: usize = 8;
 
-/// The placeholder answer that is stored under an edit's idempotency key. Clients never see it, since a repeated edit
-/// is answered with the current cart.
+/// A placeholder answer for the table of idempotency keys, where only the presence of a cart edit's key matters.
+/// Clients never see this answer, since a repeated edit is answered with the current cart.
 const EDITED: Answer = Answer::PaymentStatus(false);
 
-/// One user's payments for one cart: the newest charge (refunded or not), an unused prepayment, or both.
+/// One user's payments for one cart. There are at most two: the newest checkout's charge (refunded or not), and a
+/// prepayment, which is money paid with `pay` that no checkout has used yet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CartPayments {
     /// This field must stay first, because [`is_overwritten`] decodes nothing else.
@@ -80,22 +81,26 @@ pub struct CartPayments {
     pub payments: SmallVec<[CartPayment; 1]>,
     /// The cart was removed, and accepts no more payments.
     pub closed: bool,
-    /// Whether the shard's table of idempotency keys has further keys of this cart.
+    /// Whether some of this cart's idempotency keys are in the shard's table of keys instead of in `keys`. If not, a
+    /// lookup can skip that table.
     pub(super) has_more_keys: bool,
     /// The cart's most recent idempotency keys, oldest first.
     pub(super) keys: SmallVec<[KeyEntry; 1]>,
 }
 
 impl CartPayments {
-    /// The payment that is in force, if any. Refunded payments do not count, nor do prepayments by another incarnation
-    /// than `user`.
+    /// The payment that currently pays for the cart, if any. Refunded payments do not count. Money paid in advance of a
+    /// checkout counts only if it came from the user's incarnation `user`, since overwriting a user with test data
+    /// voids such a payment.
     pub(super) fn standing(&mut self, user: Incarnation) -> Option<&mut CartPayment> {
         self.payments
             .iter_mut()
             .rev()
             .find(|p| !p.refunded && (p.receipt.is_some() || p.user_incarnation == user))
     }
-    /// The cart's current generation of edits. For a paid cart, this is the generation that was charged.
+    /// The cart's current generation, which is one cycle of editing, paying and cancelling. A generation is named by
+    /// the refunded charge before it, and the first is `None`. For a paid cart, this is the generation that was
+    /// charged.
     #[must_use]
     pub fn generation(&self) -> Option<TxnId> {
         let charges = self.payments.iter().filter_map(|p| Some((p.receipt.as_ref()?, p.refunded)));
@@ -107,9 +112,10 @@ impl CartPayments {
     pub fn charge(&self) -> Option<&Receipt> {
         self.payments.iter().rev().filter(|p| !p.refunded).find_map(|p| p.receipt.as_ref())
     }
-    /// Whether an edit that arrived at shard time `stamp` may be added to `generation`. The cart must have been unpaid
-    /// ever since `stamp`. Otherwise an earlier attempt of the edit may have been refused, and that refusal must stay
-    /// true.
+    /// Whether an edit that first arrived at time `stamp` may be added to `generation`, the cart's current cycle of
+    /// editing, paying and cancelling. The cart must have been unpaid ever since `stamp`. Otherwise the client may have
+    /// been told that the edit was refused because the cart was paid, and a delayed copy of the edit must not take
+    /// effect after the refund.
     #[must_use]
     pub fn may_edit(&self, generation: Option<TxnId>, stamp: ShardTime, now: ShardTime) -> bool {
         let unpaid_since =
@@ -129,7 +135,8 @@ impl CartPayments {
         answer: KeyAnswer,
     ) {
         let kept_since = keys::kept_since(view.time);
-        // An existing entry with this key belongs to an earlier incarnation of the user, and is obsolete.
+        // Drop the expired entries, and any entry with the same key. Such an entry is obsolete: it dates from before a
+        // batch of test data overwrote the user.
         self.keys.retain(|entry| entry.time >= kept_since && entry.key != key);
         if self.keys.len() >= KEYS_MAX {
             let KeyEntry { key, time, user_incarnation, answer } = self.keys.remove(0);
@@ -140,7 +147,8 @@ impl CartPayments {
         self.keys.push(KeyEntry { key, time: view.time, user_incarnation, answer });
     }
 
-    /// Drops all prepayments. The caller has made sure that none of them is still in force.
+    /// Drops the payments that were made in advance with `pay`, and that no checkout has used. The caller has made sure
+    /// that each of them is refunded or void.
     pub(super) fn drop_unused(&mut self) {
         self.payments.retain(|payment| payment.receipt.is_some());
     }
@@ -158,7 +166,8 @@ impl CartPayments {
         self.payments.retain(|payment| payment.receipt.is_none());
     }
 
-    /// Stores the id of an edit that no receipt covers among the shard's idempotency keys.
+    /// Stores a cart edit's id among the shard's idempotency keys, so that a retry of the edit has no effect. This is
+    /// for an edit that came too late for a charge, and that no receipt therefore lists.
     pub(super) fn remember_edit(&mut self, view: &mut State, edit: OpId) {
         keys::remember(view, edit, self.incarnation, &EDITED);
         self.has_more_keys = true;
@@ -182,9 +191,10 @@ impl Cart {
 }
 
 impl KeyAnswer {
-    /// Returns the incarnation under which to store the answer, and the full answer. A `Credit` uses the newer of the
-    /// cart's and the user's incarnations, so that it becomes invalid when a batch overwrites either one. The other
-    /// answers use the cart's incarnation.
+    /// Expands this short form of an answer for the shard's table of idempotency keys. Returns the incarnation for
+    /// which the key is valid, and the full answer. A `Credit` uses the newer of the cart's and the user's
+    /// incarnations, so that the key becomes invalid when a batch of test data overwrites either one. The other answers
+    /// use the cart's incarnation.
     fn of(self, order: &CartRef, user_incarnation: Incarnation) -> (Incarnation, Answer) {
         match self {
             Self::CheckedOut(total_cost) => {
@@ -221,7 +231,7 @@ pub fn cart_payments(stored: &[u8]) -> CartPayments {
     decode(stored)
 }
 
-/// Whether a record of the [`CARTS`] table belongs to a cart that one of these batches has overwritten.
+/// Whether a record of the [`CARTS`] table belongs to a cart that one of these batches of test data has overwritten.
 #[must_use]
 pub fn is_overwritten(batches: &[BatchRecord], key: &[u8], stored: &[u8]) -> bool {
     let index = cart_of_key(key).and_then(|(_, order)| order.index());

@@ -20,13 +20,14 @@ use kassa_protocols::ids::{Ballot, Module, OpId, ShardNo, TxnId};
 use kassa_protocols::placement::{shard_of, shard_of_hash};
 use kassa_protocols::tables::State;
 
-/// A placeholder for the transaction of each restored order. No leader has this ballot, so no unfinished transaction
-/// has this id.
+/// The placeholder transaction id of every restored order. No leader ever has the Paxos ballot zero, so the id cannot
+/// be mistaken for that of a transaction in progress.
 const FINISHED: TxnId = TxnId { shard: ShardNo(0), ballot: Ballot::ZERO, n: 0 };
 
 impl CartPayments {
-    /// Whether the cart has a payment that no checkout has used. A batch may have voided the payment: see
-    /// [`Payments::is_prepaid`].
+    /// Whether the cart has a prepayment: money that was paid with `pay`, and that no checkout has used. Unlike
+    /// [`Payments::is_prepaid`], this also counts a prepayment that is void because a batch of test data has
+    /// overwritten its user.
     #[must_use]
     pub fn has_prepayment(&self) -> bool {
         self.payments.iter().any(|payment| !payment.refunded && payment.receipt.is_none())
@@ -39,7 +40,7 @@ impl Payments {
         state.peek(&orders::key(Ref::of(name))).map(|stored| decode::<OrderRecord>(&stored).order)
     }
 
-    /// Lets an open hold expire before it is due, for a forced recovery.
+    /// Lets an open hold expire before it is due, for a forced recovery (`kassa recover`).
     ///
     /// # Panics
     /// If the order is not held, or the outbox is full.
@@ -58,8 +59,8 @@ impl Payments {
             .collect()
     }
 
-    /// Whether the cart has a prepayment that is in force: no checkout has used it, and no batch of users has voided
-    /// it.
+    /// Whether money was paid for the cart in advance with `pay`, and still counts: no checkout has used it, and no
+    /// batch of test data has overwritten the user since.
     pub fn is_prepaid(&self, state: &mut State, cart: &CartRef) -> bool {
         let found = self.user(state, &cart.user).zip(self.order(state, cart).ok());
         found.is_some_and(|(user, mut record)| {
@@ -67,8 +68,8 @@ impl Payments {
         })
     }
 
-    /// Refunds the prepayment for a cart that no longer exists, as `cancel` does. Returns whether anything was
-    /// refunded.
+    /// Refunds the money that was paid in advance for a cart that no longer exists, as a client's `cancel` would.
+    /// Returns whether anything was refunded.
     pub fn return_prepayment(&mut self, state: &mut State, cart: &CartRef) -> bool {
         self.is_prepaid(state, cart)
             && matches!(self.cancel(state, OpId(0), cart), Ok(Outcome::Done(_)) | Err(Outcome::Done(_)))
@@ -91,8 +92,9 @@ impl Payments {
     /// one.
     fn replay_order(&mut self, state: &mut State, Posting { account, change, .. }: &Posting, shape: Shape) {
         if let Change::Placed(order) = change {
-            // A backup copies customers before orders. So if the copy lacks this order, the customer's `newest_order`
-            // is still the order before it.
+            // Each order links to its customer's previous order. A backup copies customers before orders. So if the
+            // copy lacks this order, the customer's record is older than the order too, and its `newest_order` is the
+            // right link.
             if orders::find(state, Ref::of(&order.name)).is_none() {
                 let previous = self.user(state, &order.name.customer).and_then(|user| user.newest_order);
                 self.import_order_record(state, Order::clone(order), previous, shape);
@@ -112,8 +114,8 @@ impl Payments {
     }
 }
 
-/// Saves a cart's payments without their idempotency keys. A restore that drops carts saves only records with a
-/// prepayment.
+/// Saves a cart's payments without their idempotency keys. If the restore leaves out carts, the record is kept only if
+/// it has money that was paid in advance of a checkout, since that money has to be refunded.
 fn import_cart(
     state: &mut State,
     user: UserId,

@@ -183,7 +183,8 @@ fn a_vote_changes_nothing_and_its_commit_is_the_charge() {
     assert_eq!(voted.run(&prepare(2, txn(1, 1))), Outcome::Prepared);
     assert_eq!(voted.credit(), Money::whole(10), "nothing is debited before it is decided");
     assert_eq!(voted.payments.prepared()[&txn(1, 1)].shards, [ShardNo(2)]);
-    // The commit names only the transaction, so any later leader can propose it.
+    // `Commit` needs only the transaction id, since `Prepare` has stored the charge. So any later leader can propose
+    // it.
     let outcome = voted.run(&Command::Commit(txn(1, 1)));
     assert_eq!(outcome, charged.run(&charge(2, txn(1, 1), None)));
     assert_eq!(voted.credit(), charged.credit());
@@ -238,7 +239,8 @@ fn what_was_promised_before_a_batch_is_charged_as_if_before_it() {
     shop.run(&load(1, Load::Users { n: 10, credit: Money::whole(20) }));
     let Command::Prepare(charge) = prepare(2, txn(1, 1)) else { unreachable!() };
     let vote = Command::Prepare(Charge { order: order.clone(), ..charge });
-    // A batch overwrites the user between vote and commit. The cart is charged, but the new credit is not debited.
+    // A batch of test data overwrites the user between vote and commit. The cart is charged, but the new credit is not
+    // debited.
     assert_eq!(shop.run(&vote), Outcome::Prepared);
     shop.run(&load(3, Load::Users { n: 10, credit: Money::whole(30) }));
     assert_eq!(shop.run(&Command::Commit(txn(1, 1))), Outcome::Charged(Money::whole(4)));
@@ -287,7 +289,8 @@ fn a_folded_order_goes_on_from_its_lines_and_nobody_is_charged() {
     assert_eq!(shop.run(&fold(1, None)), Outcome::Acknowledged);
     assert_eq!(shop.run(&fold(2, None)), Outcome::Aborted, "its edits are of an earlier generation");
     assert_eq!(shop.credit(), Money::whole(6));
-    // A charge must name the generation that the fold began. It then uses the prepayment, and debits nothing more.
+    // `Fold` has compacted the cart's edits and begun a new generation of edits, so a charge of the old generation is
+    // aborted. A charge of the new one uses the money that was paid in advance, and debits nothing more.
     assert_eq!(shop.run(&charge(3, txn(1, 3), None)), Outcome::Aborted);
     let charged = shop.run(&charge(3, txn(1, 4), Some(txn(1, 1))));
     assert_eq!(charged, Outcome::Charged(Money::whole(4)));

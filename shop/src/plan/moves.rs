@@ -9,7 +9,8 @@ use std::collections::BTreeMap;
 
 /// The most shards that move at a time, including moves that wait for a pod that is down.
 const MOVES_MAX: usize = 4;
-/// A module that is behind schedule may have one concurrent move per this many pods.
+/// Limits how fast a module catches up when a resize of the cluster is behind schedule: the number of its shards that
+/// move at once is at most the number of pods divided by this value.
 const PODS_PER_MOVE: usize = 3;
 
 impl Plan {
@@ -24,8 +25,8 @@ impl Plan {
         self.moving(is_up).next().is_some()
     }
 
-    /// The number of remaining moves, including those in progress. Each wanted pod that has not joined yet counts as
-    /// one move.
+    /// The number of remaining moves, including those in progress. Each pod that the cluster's new size calls for, but
+    /// that has not joined yet, counts as one move.
     pub fn left_to_move(&self, is_up: impl Fn(PodId) -> bool) -> u16 {
         let here = &self.pods_by_module();
         let newest = self.wanted_pods().last().map_or(0, |pod| pod.0 + 1);
@@ -81,8 +82,9 @@ impl Plan {
     /// if it is listed in `late` as behind schedule. `may_take` says which pods may receive a shard. Returns `None`
     /// while a move is stuck, so that the caller falls back on [`Self::next_move`], which redirects that move.
     ///
-    /// `gathered` means that the lowest-numbered pod leads the shards that it holds. If that pod is to hold all shards,
-    /// it receives its copies first. The remaining copies then go to followers, which no customer waits for.
+    /// `gathered` means that leadership is concentrated on the lowest-numbered pod: that pod leads every shard that it
+    /// holds. If that pod is to hold all shards, it receives its replicas first. The remaining moves then only burden
+    /// pods that lead nothing, so customers do not wait for them.
     #[must_use]
     pub fn next_paced_move(
         &self,
@@ -120,9 +122,10 @@ impl Plan {
         self.moving(&is_up).find_map(instead).filter(|_| !breaks::is("stuck-move-kept"))
     }
 
-    /// Returns new wanted pods for a shard whose move is stuck, or `None` if the move can go on or no substitute is up.
-    /// A move is stuck if it waits for a pod that may no longer hold the shard, and that pod is the destination or is
-    /// down. The preferred substitute is a pod that still has a replica of the shard.
+    /// Returns another list of pods to hold a shard whose move is stuck, or `None` if the move can go on or no
+    /// substitute is up. A move is stuck if its list includes a pod that a later resize has excluded from the module,
+    /// and that pod is either the move's destination or down. The preferred substitute is a pod that still has a
+    /// replica of the shard.
     fn redirected(
         &self,
         here: &BTreeMap<Module, Vec<PodId>>,
@@ -133,8 +136,9 @@ impl Plan {
     ) -> Option<Vec<PodId>> {
         let pods = here.get(&shard.module)?;
         let newest = holding.held.iter().max_by_key(|(_, replica)| **replica).map(|(&pod, _)| pod);
-        // If the shard has lost a replica with another pod's disk, also replace a destination that is down. The
-        // destination may need a new disk itself, and each pod would then wait for the other.
+        // Normally a move waits for a destination that is down. Choose another destination if the shard also lacks a
+        // replica because a different pod has lost its disk. The destination may have lost its disk too. It could then
+        // rejoin only once the shard is repaired, while the repair waits for the destination.
         let is_urgent =
             |pod| !self.degraded.contains(&(pod, shard)) && self.degraded.iter().any(|it| it.1 == shard);
         let is_gone = |pod: PodId| {
@@ -216,7 +220,8 @@ impl<'a> Loads<'a> {
         let away = self.settled().filter_map(|(shard, wanted)| {
             let leaves = wanted.iter().copied().filter(|pod| !self.pods.contains(pod)).max()?;
             let to = emptiest(wanted)?;
-            // A shard whose other replicas are on the emptiest pods has few good destinations, so it moves first.
+            // Break ties by the load of the pods that keep the shard. A pod cannot take a second replica, so a shard
+            // that is already on the emptiest pods has few good destinations. Such a shard moves first.
             let beside = wanted.iter().filter(|pod| self.pods.contains(pod)).map(|&pod| self.held(pod));
             Some(((Reverse(leaves), self.held(to), beside.sum::<usize>()), shard, swap(wanted, leaves, to)))
         });

@@ -54,7 +54,8 @@ impl Schedule {
         }
     }
 
-    /// Whether the next move is to wait.
+    /// Whether the next move has to wait for the pause after the previous one. There is no pause while the resize is
+    /// behind schedule, given that the whole resize should take `aim`.
     #[must_use]
     pub fn pauses(&self, now: Time, aim: Span) -> bool {
         now < self.pause_until && !self.changes.is_empty() && self.late(now, aim).is_empty()

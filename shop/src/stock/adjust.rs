@@ -25,7 +25,8 @@ impl Stock {
         let item = before.clone().unwrap_or(Item::new(Incarnation(0), *price, 0));
         cx.once(key, item.incarnation, |cx| {
             let checked = adjustment.as_ref().map(|it| self.check(cx.records, sku, &item, it)).transpose();
-            // A repeated row skips the version check, since its first attempt has raised the version.
+            // Skip the `if_version` check if the request repeats an earlier adjustment with the same price. The first
+            // attempt has raised the item's version, so the repeat would fail the check.
             if !matches!(checked, Ok(Some(Checked::Repeat(_)))) || item.price != *price {
                 self.check_version(cx.records, sku, *if_version)?;
             }
@@ -59,8 +60,9 @@ impl Stock {
         if version == wanted { Ok(()) } else { Err(Declined::VersionMismatch(version).into()) }
     }
 
-    /// Checks an adjustment. A count, which sets the units on hand, is refused while units are reserved. Otherwise the
-    /// warehouse could count 10 units after a sale was answered, and the sale's late `Confirm` would leave 9.
+    /// Checks an adjustment. A count, which sets the units on hand, is refused while units are reserved. Otherwise a
+    /// sale could be subtracted twice: the warehouse ships a sold unit and counts the remaining 10, and then the sale's
+    /// late `Confirm` leaves 9.
     fn check(
         &self,
         view: &mut State,
@@ -102,7 +104,8 @@ impl Stock {
 }
 
 impl Outcome {
-    /// Whether a count was refused because units are reserved. A retry may succeed in a moment.
+    /// Whether a request to set an item's units on hand was refused because a checkout has reserved some of them. A
+    /// retry may succeed in a moment.
     #[must_use]
     pub fn is_item_busy(&self) -> bool {
         matches!(self, Self::Refused(Refusal::V1(why)) if **why == Declined::ItemBusy)

@@ -66,13 +66,15 @@ pub enum Command {
     /// `Find` and `Nothing` are never logged. Removing them would change the encoding of the later variants.
     Find(ItemId),
     Nothing,
-    /// The blocking commit's `Reserve`, which also locks the items.
+    /// Reserves units for the blocking two-phase commit. Unlike `Reserve`, this succeeds only if no other checkout has
+    /// reserved units of the items, so the reservation acts as a lock.
     Lock {
         txn: TxnId,
         lines: Units,
         watermark: TxnId,
     },
-    /// Advances the ledger's time. This variant and all below it are logged only from cluster level 2 on.
+    /// Advances the time with which new ledger entries are stamped. This variant and all below it are logged only from
+    /// cluster level 2 on.
     Clock(LedgerTime),
     /// A `Reserve` that names its cart or order.
     ReserveFor {
@@ -108,7 +110,8 @@ pub enum Outcome {
     Granted(Reserved),
     /// Too few units are available now, but there may be enough once other reservations are released.
     Busy,
-    /// The transaction is below its payment shard's watermark, so its coordinator is out of date.
+    /// Nothing was reserved, because the payment shard has already declared this transaction ended. The request is
+    /// late, or comes from a deposed leader.
     Fenced,
     #[default]
     Acknowledged,
@@ -134,7 +137,8 @@ impl From<Result<Answer, Refusal>> for Outcome {
 }
 
 impl Command {
-    /// The watermark that the command brings.
+    /// The command's watermark, if it has one: the id below which all transactions of the sending payment shard have
+    /// ended.
     pub(super) const fn watermark(&self) -> Option<TxnId> {
         if let Self::Reserve { watermark, .. }
         | Self::Confirm { watermark, .. }
@@ -148,7 +152,8 @@ impl Command {
         None
     }
 
-    /// The item that a client's write changes. A quorum read of that item waits for the command.
+    /// The item that a client's write changes. A read of that item that a majority of replicas answers, in place of the
+    /// leader, waits until the command is applied.
     pub fn item(&self) -> Option<&ItemId> {
         match self {
             Self::Create { item, .. } | Self::Add { item, .. } | Self::Subtract { item, .. } => Some(item),

@@ -19,8 +19,9 @@ impl Stock {
     /// Applies the payment shard's new deliveries. Those up to its mark, the number of the last applied delivery, are
     /// duplicates and are skipped.
     ///
-    /// A delivery first confirms its order's transaction. Otherwise a capture that overtakes the `Confirm` would find
-    /// no held units, and the units would then stay held for ever.
+    /// Applying a delivery first confirms the order's reservation, which turns a hold's reserved units into held ones.
+    /// Otherwise a capture that arrives before the coordinator's `Confirm` would find no held units to sell, and the
+    /// late `Confirm` would then leave the units held for ever.
     pub(super) fn deliver(&mut self, view: &mut State, payment: ShardNo, deliveries: &[Delivery]) -> Outcome {
         let mut mark = self.mark(payment);
         for Delivery { number, confirm, cause, lines } in deliveries {
@@ -38,7 +39,8 @@ impl Stock {
     }
 
     /// Sells, holds, releases or restocks `asked` units of an item. Moves fewer if a restock would exceed the limit of
-    /// stock, or if the item has too few units, which happens only after a forced recovery.
+    /// stock, or if the item has too few units, which happens only after `kassa recover` has rebuilt a cluster that
+    /// lost data.
     pub(super) fn move_units(&mut self, view: &mut State, id: &ItemId, asked: u64, cause: &Move) {
         let Some(mut item) = self.item(view, id) else { return };
         let units = asked.min(match cause.kind {

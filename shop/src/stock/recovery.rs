@@ -1,4 +1,5 @@
-//! The changes that a forced recovery makes to a stock shard. They are made while no pod runs, and bypass the log.
+//! The changes that a forced recovery (`kassa recover`) makes to a stock shard. They are made while no pod runs, and
+//! bypass the log.
 
 use super::{Item, Owed, Stock};
 use crate::ledger::{Change, Move, MoveKind};
@@ -7,7 +8,8 @@ use kassa_protocols::ids::TxnId;
 use kassa_protocols::tables::State;
 
 impl Stock {
-    /// Confirms a reservation as the `Confirm` command does, but leaves the watermark unchanged.
+    /// Confirms one reservation. Unlike the `Confirm` command, this brings no watermark, and so ends no older
+    /// reservations.
     pub fn confirm_offline(&mut self, state: &mut State, txn: TxnId) {
         self.confirm(state, &[txn]);
     }
@@ -34,13 +36,14 @@ impl Stock {
         item.held
     }
 
-    /// Prepares an item for [`Self::complete`] by shifting units between held and available: a capture needs held
-    /// units, and other sales need available ones. Returns how many of the sold units are not on hand at all.
+    /// Prepares an item so that [`Self::complete`] can apply the `owed` sale, although lost data has left the item's
+    /// counts wrong. Shifts units between held and available: a capture needs held units, and other sales need
+    /// available ones. Returns how many of the sold units are not on hand at all.
     pub fn find_units_for(&mut self, state: &mut State, id: &ItemId, owed: &Owed) -> u64 {
         let item = self.item(state, id);
         let (on_hand, held) = item.as_ref().map_or((0, 0), |item| (item.available + item.held, item.held));
         let (units, held) = match owed {
-            // A batch has replaced the item, so the sale is void.
+            // A batch of test data has replaced the item, so the sale is void.
             Owed::Sale(life, _) if item.as_ref().is_some_and(|item| item.incarnation != *life) => return 0,
             Owed::Sale(_, sale) => (sale.units, held.min(on_hand.saturating_sub(sale.units))),
             Owed::Move(cause, units) => match cause.kind {
@@ -53,7 +56,9 @@ impl Stock {
         units.saturating_sub(on_hand)
     }
 
-    /// Records a decision in the ledger without moving any of its units.
+    /// Writes a ledger entry which says that stock has moved none of the `units` that payment's decision asked for. A
+    /// recovery uses this for an order that was released or has expired, so that the decision has its matching entry in
+    /// stock's ledger.
     pub fn pass_over(&mut self, state: &mut State, id: &ItemId, units: u64, cause: Move) {
         if let Some(item) = self.item(state, id) {
             self.save(state, id, &item, Some(Change::Moved { cause, units: 0, left: units }));

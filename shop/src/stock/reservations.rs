@@ -1,4 +1,5 @@
-//! The reservations of a stock shard, and the watermarks that end them.
+//! The reservations of a stock shard, and the watermarks that end them. A watermark is a transaction id by which a
+//! payment shard says that all its older transactions have ended.
 
 use super::{Purpose, Reserved};
 use crate::machine::{Records, from_pages, to_pages};
@@ -12,14 +13,15 @@ use std::fmt;
 
 pub const RESERVATIONS: u8 = b'r';
 pub const WATERMARKS: u8 = b'w';
-/// The table of the reservations' purposes. It is separate, because the released format of a reservation has no such
-/// field.
+/// The table that says which cart or order each reservation is for. The table is separate, because the stored format of
+/// a reservation was released without such a field and must not change.
 pub const PURPOSES: u8 = b'c';
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reservation {
-    /// Whether the reservation is confirmed. It is remembered until the watermark passes it, so that a late copy of its
-    /// `Reserve` takes no units.
+    /// Whether payment has confirmed the reservation. A confirmed reservation is still remembered, so that a late
+    /// duplicate of its `Reserve` takes no units. It is dropped once payment's watermark declares the transaction
+    /// ended.
     pub sold: bool,
     pub lines: Reserved,
     /// The cart or order that the `Reserve` named, if any. Cleared when the reservation is confirmed.
@@ -70,7 +72,7 @@ impl Reservations {
         all
     }
 
-    /// The records that [`Self::read`] reads.
+    /// Encodes the reservations and the watermarks as records for a checkpoint. [`Self::read`] loads them again.
     pub fn records(&self) -> Records {
         let watermarks = self.watermarks().filter(|_| !breaks::is("watermark-volatile"));
         let purposes =
@@ -134,12 +136,13 @@ impl Reservations {
         Some(reservation)
     }
 
-    /// Whether the transaction is below the watermark of its payment shard.
+    /// Whether the transaction may no longer reserve units, because its payment shard has declared it ended by sending
+    /// a higher transaction id as its watermark.
     pub fn is_fenced(&self, txn: TxnId) -> bool {
         self.queue(txn.shard).is_some_and(|queue| Some(txn) < queue.watermark)
     }
 
-    /// The reservations that a watermark would end.
+    /// The reservations of the watermark's payment shard whose transaction ids are below `watermark`.
     pub fn below(&self, watermark: TxnId) -> impl Iterator<Item = &Reservation> {
         let open = self.queue(watermark.shard).into_iter().flat_map(|queue| &queue.open);
         open.take_while(move |(txn, _)| *txn < watermark).map(|(_, reservation)| reservation)

@@ -62,8 +62,8 @@ impl Stock {
     pub fn complete(&mut self, state: &mut State, id: &ItemId, owed: Owed) {
         match owed {
             Owed::Move(cause, units) => {
-                // Protect the item from batches. The order's reservation had set `kept`, but the restored record may be
-                // older than the reservation.
+                // Set `kept`, which stops batches of test data from overwriting an item that `/v1` has used. The
+                // order's reservation had set the flag, but the restored record may be older than the reservation.
                 if let Some(item) = self.item(state, id).filter(|item| !item.kept) {
                     self.save(state, id, &Item { kept: true, ..item }, None);
                 }
@@ -71,8 +71,8 @@ impl Stock {
             }
             Owed::Sale(life, sale) => match self.item(state, id).filter(|item| item.incarnation == life) {
                 Some(item) => {
-                    // Sell no more than is available. Units can be missing only after a forced recovery, and the audit
-                    // then reports the item.
+                    // Sell no more than is available. Units can be missing only after a forced recovery
+                    // (`kassa recover`), and the audit then reports the item.
                     let sale = Sale { units: sale.units.min(item.available), ..sale };
                     let item = Item { available: item.available - sale.units, ..item };
                     self.save(state, id, &item, Some(Change::Sold(sale)));

@@ -81,7 +81,8 @@ fn any_command() -> impl Strategy<Value = Command> {
 enum Fate {
     Held(Reserved),
     Sold(Reserved),
-    /// The watermark has passed the transaction, so it must never be granted units again.
+    /// The transaction's id is below payment's watermark, which declares all older transactions ended. So the
+    /// transaction must never be granted units again.
     Passed,
 }
 

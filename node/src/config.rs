@@ -48,7 +48,7 @@ pub struct Config {
     pub stock_pods: usize,
     pub payment: Protocol,
     pub stock: Protocol,
-    /// Replicas that must accept a write where a module is on [`Protocol::Quorum`].
+    /// How many replicas must accept a write in a module that uses [`Protocol::Quorum`].
     pub write_quorum: usize,
     pub commit: Commit,
     /// Whether leaders are gathered on one pod: the lowest-numbered healthy pod then leads all shards that it holds. Otherwise
@@ -81,16 +81,18 @@ pub struct Timing {
     pub read_patience: Span,
     /// How long a cart's operation waits for a leader before any replica takes it.
     pub anywhere_after: Span,
-    /// For how long after a write arrives its calls may get a new stamp, which the leader needs to admit them. This time plus the
-    /// time in the HTTP queue must be shorter than the proxy's time-out, after which the proxy asks another pod.
+    /// For how long after a write arrives this pod may give it a new stamp. The stamp shows the leader that the write is not a
+    /// delayed copy of a refused one. This time plus the time in the HTTP queue must be shorter than the proxy's time-out, after
+    /// which the proxy asks another pod.
     pub stamp_within: Span,
     /// The age of a request at which the proxy may have timed out and asked another pod.
     pub given_up_after: Span,
-    /// How often the collected confirmations are sent to stock.
+    /// How long a payment shard collects the confirmations of reservations, before it sends them to stock together.
     pub confirm_after: Span,
-    /// How often the finished charges are logged.
+    /// How often a payment shard logs which charges are finished, that is, acknowledged by all of their stock shards.
     pub finish_after: Span,
-    /// How often a changed watermark is sent by itself, when no other message carries it to the stock shard.
+    /// How often a payment shard sends a changed watermark to a stock shard, if no other message carries it. The watermark is the
+    /// transaction id below which nothing can be charged any more.
     pub watermark_every: Span,
     /// How long an empty pod waits before it is refilled without `kassa replace`. `None` turns automatic refills off.
     pub replace_lost_after: Option<Span>,
@@ -101,13 +103,14 @@ pub struct Timing {
 pub struct Limits {
     /// The most open requests on one pod. Further requests get status 429.
     pub requests_max: usize,
-    /// The size limit of the pod's log. From half of this size on, the shard that needs the oldest record is checkpointed.
+    /// The size limit of the pod's log. From half of this size on, the shard that needs the oldest log record is written to the
+    /// tables (checkpointed), so that the log can be shortened.
     pub log_bytes_max: usize,
     /// A shard is checkpointed when it has more records than this in memory.
     pub dirty_max: usize,
     /// When the records of all shards take more memory than this, the shard that takes the most is checkpointed.
     pub records_bytes_max: usize,
-    /// A payment shard sends its confirmations early once it has collected this many.
+    /// A payment shard collects the confirmations of reservations for stock. Once it has this many, it sends them at once.
     pub confirm_batch_max: usize,
     /// The approximate size of a `Deliver` message. Deliveries are added to the message until it reaches this size.
     pub delivery_message_bytes: usize,
@@ -115,16 +118,17 @@ pub struct Limits {
     pub expiry_backlog_bytes: usize,
     /// A busy leader tells a follower about chosen entries in batches of this size: see [`paxos::Timing::untold_max`].
     pub untold_max: u64,
-    /// When a cart has this many edits, its owner folds them into lines.
+    /// When a cart has this many edits, its owner folds the cart: it replaces the edits with the lines that they add up to.
     pub order_edits_max: usize,
     /// The bytes of its log that a shard keeps in memory for lagging replicas. A replica that lags further gets a snapshot.
     pub history_bytes_max: usize,
     /// The most edits that a cart shard keeps in memory, to send them later to a replica that is unreachable.
     pub journal_entries_max: usize,
-    /// How many carts a replica fetches with one request at least. Requests get this small when all cart shards of the pod are
-    /// fetching at once.
+    /// The lower limit on how many carts a replica asks a peer for in one request. The more cart shards of the pod are catching
+    /// up at once, the smaller their requests get.
     pub orders_asked_min: usize,
-    /// Up to this many carts that are fetched together are logged. A larger batch is written only to the tables.
+    /// If a replica fetches up to this many carts from a peer at once, it writes them to the pod's log. If it fetches more, they
+    /// skip the log and are written only to the tables.
     pub orders_logged_max: usize,
     /// A cart shard counts as large if this many of its hash buckets hold carts. To compare itself with a peer, a large shard
     /// probes for differences before it lists its carts.
@@ -182,7 +186,8 @@ impl Default for Limits {
             // This holds a few hundred typical deliveries. A link's queue has room for 24 × 24 such messages, one from each
             // payment shard to each stock shard.
             delivery_message_bytes: 8 << 10,
-            // A purchase may have to wait behind this backlog, which stock applies within tens of milliseconds.
+            // A purchase may have to wait until stock has applied this many bytes of deliveries, which takes tens of
+            // milliseconds.
             expiry_backlog_bytes: 128 << 10,
             untold_max: 32,
             order_edits_max: order::EDITS_MAX,
@@ -193,8 +198,8 @@ impl Default for Limits {
             orders_logged_max: 128,
             orders_large_buckets: eventual::LARGE_BUCKETS,
             copies_bytes_max: 1 << 30,
-            // The window is 2 MiB. That keeps a link of 1 Gbit/s busy for a round trip, delays other messages by at most 20 ms,
-            // and is far below the limit of a link's queue.
+            // Eight chunks of 256 KiB put 2 MiB of a snapshot in flight. That keeps a link of 1 Gbit/s busy for a round trip,
+            // delays other messages by at most 20 ms, and is far below the limit of a link's queue.
             copy_part_bytes: 256 << 10,
             copy_window: 8,
             // A resize then takes less than a minute, including the time to start the new pods.

@@ -73,9 +73,10 @@ pub enum Input {
     Request { client: ClientId, request: Request, deadline: Time },
     /// A client has disconnected. Its request may still take effect.
     Gone { client: ClientId },
-    /// One frame of a peer (or of this pod itself), in the order sent.
+    /// The messages that a peer, or this pod itself, has sent together, in the order sent.
     Frame { from: PodId, messages: Vec<Message> },
-    /// The outgoing link to a peer came up or went down; on down, what was queued on it is lost.
+    /// The connection on which this pod sends to `peer` came up or went down. If it went down, the messages queued on it are
+    /// lost.
     Link { peer: PodId, up: bool },
     /// The pods with an empty disk that wait to join. The runtime gives this input often, even when no pod waits.
     Waiting(BTreeMap<PodId, Waiting>),
@@ -83,7 +84,8 @@ pub enum Input {
     HandOver,
     /// An operator drains this pod (`true`), so that it hands over its leaderships, or ends the drain (`false`).
     Drain(bool),
-    /// An operator has marked these disks with `level`, and wants the cluster raised to it.
+    /// An operator wants the cluster raised to `level`. `marked` lists the disks that have already recorded that level, so that
+    /// older builds refuse to use them.
     Raise { level: Level, marked: BTreeMap<PodId, DiskId> },
     /// The commit at this log position wrote its table changes in the background, and they are now durable.
     Written(u64),
@@ -93,17 +95,17 @@ pub enum Input {
     Read { to: PodId, response: Box<Message> },
 }
 
-/// Changes of records, by store.
+/// The table writes of a round, grouped by the module whose store gets them.
 pub type Tables = Vec<(Module, Vec<(Shard, Change)>)>;
 
 /// A special change that deletes all records of its shard. Its key is empty, which no real key is. A commit that clears a shard
 /// has no other change for that shard. Reads may see the deletion only once it is durable.
 pub const CLEAR: Change = (Bytes::new(), None);
 
-/// What a round has to make durable, in this order.
+/// The disk writes of one round: first a record for the pod's log, then any changes to the tables.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Commit {
-    /// The position of the log record. Each record has the next position.
+    /// The position of `record` in the pod's log. Positions rise by one with each record.
     pub position: u64,
     pub record: Bytes,
     /// Whether the record must be synced now. If not, it may reach the disk with a later record.

@@ -9,7 +9,8 @@ use mimalloc::MiMalloc;
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
-/// Counting is a feature because it is slow: all threads share the counters.
+/// An allocator that also counts allocations. It needs the Cargo feature `count`, because it is slow: all threads share the
+/// counters.
 #[cfg(feature = "count")]
 #[global_allocator]
 static ALLOCATOR: stats_alloc::StatsAlloc<MiMalloc> = stats_alloc::StatsAlloc::new(MiMalloc);

@@ -22,7 +22,7 @@ struct Skew {
 }
 
 const RIGHT_PERCENT: u64 = 100;
-/// How long to wait before reading a stopped clock again.
+/// How long to wait before reading the clock again, when a test has stopped it by setting its rate to zero.
 const LOOK_AGAIN_AFTER: Duration = Duration::from_secs(1);
 /// A hundred years. Longer waits are cut to this, so that `Instant` cannot overflow.
 const FAR: Duration = Duration::from_secs(100 * 365 * 24 * 3_600);
@@ -85,7 +85,7 @@ fn scaled(duration: Duration, times: u64, over: u64) -> Duration {
     Duration::from_micros(u64::try_from(micros).unwrap_or(u64::MAX)).min(FAR)
 }
 
-/// The wall clock, which only stamps ledger entries.
+/// The wall clock, in milliseconds since 1970. The pods' wall clocks together stamp ledger entries, and decide when holds expire.
 #[must_use]
 pub fn wall() -> LedgerTime {
     LedgerTime(wall_us() / 1_000)

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 use tracing::{info, warn};
 
-/// Clients notice a round that takes this long.
+/// A round of the event loop that takes this long causes a warning, since clients notice the delay.
 const LONG_ROUND: Duration = Duration::from_millis(250);
 /// For this time after a warning about a long round, another round is logged only if it takes at least twice as long.
 const LONG_ROUNDS_APART: Duration = Duration::from_secs(10);

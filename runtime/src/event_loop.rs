@@ -41,14 +41,14 @@ use tracing::info;
 const INPUTS_MAX: usize = 4_096;
 /// How often the loop publishes the pod's readiness and metrics.
 const PUBLISH_EVERY: Span = Span::from_millis(50);
-/// How often an idle pod publishes its readiness and metrics. This needs no timer, since the pod's beats wake the loop far more
-/// often.
+/// How often an idle pod publishes its readiness and metrics. This needs no timer of its own, since the heartbeat timer wakes the
+/// loop far more often.
 const PUBLISH_AT_REST_EVERY: Span = Span::from_millis(450);
 /// After a round without inputs, the loop sleeps at least this long, even if the node's next timer is due. Otherwise the loop
 /// could spin.
 const SLEEP_MIN: Span = Span(200);
-/// The shortest time for which a peer's reported failure is shown. By then the failed process is gone, so a peer that answers
-/// must have restarted.
+/// A peer whose disk fails reports the reason and exits. This pod's status shows the reason for at least this long. By then the
+/// failed process is gone, so a peer that answers must have restarted.
 const FAILURE_KEPT_MIN: Duration = Duration::from_secs(3);
 
 /// Says how often this process has allocated memory. The program sets it if its allocator counts.
@@ -65,8 +65,8 @@ pub struct Directory {
 }
 
 impl Recovered {
-    /// Starts the loop over `inbox`, which `handle` fills, on a thread of its own. Replies are handed
-    /// to the clients that wait on the current tokio runtime.
+    /// Starts the event loop on a thread of its own. The loop reads `inbox`, which `handle` fills. Call this inside a tokio
+    /// runtime, since a task there passes the replies to the clients.
     ///
     /// # Errors
     /// If a thread cannot be started.
@@ -110,7 +110,8 @@ impl Recovered {
 
 type Replies = Vec<(oneshot::Sender<Reply>, Reply)>;
 
-/// Passes replies to their clients from within tokio. The loop then wakes another thread once per round, not once per client.
+/// Passes each round's replies to their clients. This runs as a tokio task, so that the event loop wakes another thread only once
+/// per round, and not once per client.
 async fn deliver_replies(mut batches: mpsc::UnboundedReceiver<(Instant, Replies)>, board: Arc<Board>) {
     while let Some((known, batch)) = batches.recv().await {
         let is_checkout =
@@ -257,7 +258,8 @@ impl EventLoop {
                     match self.node.replace(pod, waiting) {
                         Ok(Replace::Ask(op)) => {
                             self.clients.insert(client, reply);
-                            // Any key will do: the command names both disks, so a repeat has no further effect.
+                            // Any idempotency key will do: the command names the old and the new disk, so a repeat has no further
+                            // effect.
                             let request = Request::new(op, OpId(u128::from(client.0)));
                             Input::Request { client, request, deadline }
                         }
@@ -317,8 +319,8 @@ impl EventLoop {
                 if up {
                     hit("link.up");
                 } else {
-                    // Give the links the latest disk histories. If the peer reconnects, the handshake uses them to check that its
-                    // disk has lost nothing that it acknowledged.
+                    // Tell the links how far each pod is known to have synced its log. If the peer reconnects, the handshake uses
+                    // that to check that its disk has lost nothing that it acknowledged.
                     self.links.remember(self.node.timelines().clone());
                 }
                 Some(Input::Link { peer, up })
@@ -334,7 +336,8 @@ impl EventLoop {
         self.follow_disks();
     }
 
-    /// Cuts the links to replaced disks. Ends the process if this pod's own disk was replaced, or if a disk has two histories.
+    /// Cuts the links to replaced disks. Ends the process if this pod's own disk was replaced, or if pods know contradicting
+    /// histories of some disk, as after it was copied or rolled back.
     fn follow_disks(&mut self) {
         for (pod, replacement) in self.node.take_replaced() {
             if pod == self.me {
@@ -360,8 +363,8 @@ impl EventLoop {
         info!(%level, "the disk is marked with a new cluster level: older builds cannot use it any more");
     }
 
-    /// Ends the process, because the cluster has refused this pod. If a disk has two histories, the peers are first sent the
-    /// evidence, so that they stop too.
+    /// Ends the process, because the cluster has refused this pod. If the reason is a copied or rolled-back disk (`Forked`), the
+    /// peers are first sent the `known` disk histories, so that they see the contradiction and stop too.
     fn end(&mut self, why: &refusal::Refusal, known: Timelines) -> ! {
         if matches!(why, refusal::Refusal::Forked { .. }) {
             let known = [Message::Timelines(Box::new(known))];
@@ -386,8 +389,8 @@ impl EventLoop {
 
     /// **Persist before send**: the only place where a round's messages and replies leave the pod.
     ///
-    /// Early frames promise nothing about this pod's disk, and replies depend only on what earlier rounds made durable. Late
-    /// frames leave after the round's commit is on the disk.
+    /// The `early` messages and the replies leave before the round's disk write, since they do not depend on it. The `late`
+    /// messages leave only once that write is durable.
     fn carry_out(&mut self, round: Round) {
         let Round { early, commit, late, replies, reads } = round;
         reads.into_iter().for_each(|read| self.reader.read(read));
@@ -432,7 +435,8 @@ impl EventLoop {
         Status { cost, certificate, refused: refused.collect(), build, disk_level, ..status }
     }
 
-    /// Whether failpoints are enabled, and any of these frames is for another pod.
+    /// Whether sending these frames passes a failpoint, at which a test can crash the process. That needs a build with
+    /// failpoints, and a frame for another pod.
     fn leaves(&self, frames: &[(PodId, Vec<Message>)]) -> bool {
         failpoint::ENABLED && frames.iter().any(|(to, _)| *to != self.me)
     }
@@ -469,7 +473,8 @@ impl EventLoop {
         self.published_at = Some(now);
         self.links.remember(self.node.timelines().clone());
         self.links.expect(&self.node.peers());
-        // An upgrade skips pods that have left the cluster but still run. Such a pod marks its own disk here.
+        // Record the cluster level on this disk, if it is not there yet. `kassa upgrade` normally does that, but skips pods that
+        // have left the cluster and still run.
         self.mark(self.node.level());
         let status = self.status();
         self.event_log.log_changes(&status);

@@ -25,7 +25,8 @@ pub const SITES: [&str; 36] = [
     "start.formed",
     "start.recovered",
     "link.up",
-    // In a round, the pod sends early frames and replies, writes the commit, and sends late frames.
+    // In a round, the pod sends the messages that need no sync (`early`) and the replies, writes to the disk, and then sends the
+    // other messages (`late`).
     "early.before",
     "early.between",
     "early.after",
@@ -43,16 +44,18 @@ pub const SITES: [&str; 36] = [
     "answer.after",
     "journal.before-noted",
     "journal.after-noted",
-    // During an upgrade. Between the first two sites, each pod marks its disk, and so passes the `identity.*` sites again.
+    // `kassa upgrade` passes these sites. Between the first two, each pod writes the new cluster level to its identity file, and
+    // so passes the `identity.*` sites again.
     "upgrade.surveyed",
     "upgrade.marked",
     "upgrade.raised",
-    // During an orderly stop.
+    // An orderly stop passes these sites.
     "close.before",
     "close.after",
 ];
 
-/// The sites of a conversion. Every conversion passes the first three, `kassa convert` the fourth, and `kassa up` the rest.
+/// The crash sites in the conversion of an old release's data. Every conversion passes the first three, `kassa convert` the
+/// fourth, and `kassa up` the rest.
 pub const OF_CONVERT: [&str; 9] = [
     "convert.begun",
     "convert.shard-written",

@@ -45,13 +45,14 @@ pub enum Event {
         done: oneshot::Sender<()>,
     },
     Drain(bool),
-    /// Marks the pod's disk with a cluster level. The reply names the disk, once the mark is durable.
+    /// Records a cluster level on the pod's disk, so that older builds refuse to use the disk. The reply has the disk's id, and
+    /// comes once the level is durable.
     Mark {
         level: Level,
         reply: oneshot::Sender<DiskId>,
     },
-    /// Asks to raise the cluster to `level`, with which the `marked` disks are marked. The reply is the level that the pod knows
-    /// now.
+    /// Asks to raise the cluster to `level`. `marked` lists the disks that have recorded that level through `Mark`. The reply is
+    /// the current level, and does not wait for the rise.
     Raise {
         level: Level,
         marked: BTreeMap<PodId, DiskId>,
@@ -60,7 +61,7 @@ pub enum Event {
     Inspect(Inspection),
     /// The result of a disk read on the reader thread.
     Read(Input),
-    /// A message for the operators' port of another pod.
+    /// A message from this pod's HTTP server for operators to that of the pod `to`.
     Mail {
         to: PodId,
         body: Bytes,
@@ -96,8 +97,9 @@ pub struct Handle {
 }
 
 impl Handle {
-    /// Creates a handle and its inbox of `capacity` events. Clients may fill only half of the inbox, so that a flood of requests
-    /// never resets a link. Requests are rejected until the reader of the inbox calls [`Readiness::open`].
+    /// Creates a handle and its inbox of `capacity` events. Clients may fill only half of the inbox. The rest is kept for peers,
+    /// whose links are reset if their messages find no room. Requests are rejected until the reader of the inbox calls
+    /// [`Readiness::open`].
     #[must_use]
     pub fn channel(capacity: usize, clock: Clock) -> (Self, Receiver<Event>) {
         let (inbox, events) = unbounded();
@@ -209,7 +211,7 @@ impl Handle {
         &self.board
     }
 
-    /// Events that wait for the loop.
+    /// How many events wait in the event loop's inbox.
     #[must_use]
     pub fn queued(&self) -> usize {
         self.inbox.len()
@@ -277,7 +279,7 @@ impl Handle {
 
 /// A client that waits for its answer.
 struct ReplyReceiver {
-    /// `None` once the client has its answer.
+    /// The client to report as disconnected if this value is dropped. `None` once the client has its answer.
     client: Option<ClientId>,
     answer: oneshot::Receiver<Reply>,
     gone: Arc<Mutex<Vec<ClientId>>>,
@@ -286,7 +288,8 @@ struct ReplyReceiver {
 async fn wait_for_reply(asked: Result<ReplyReceiver, Outcome>) -> Reply {
     match asked {
         Ok(mut asked) => {
-            // The loop may have forwarded the request before it ended, so the outcome is unknown.
+            // An error means that the event loop ended without replying. It may have forwarded the request before, so the outcome
+            // is unknown.
             let reply = (&mut asked.answer).await.unwrap_or_else(|_| Outcome::Unknown.into());
             asked.client = None;
             reply

@@ -71,8 +71,8 @@ impl Writer {
         if !tables.is_empty() {
             for (_, changes) in &mut tables {
                 changes.sort();
-                // One commit may both expire an idempotency key and install it from a snapshot. The deletion sorts first and
-                // wins.
+                // Keep one change for each key. A key appears twice if one commit both expires an idempotency key and installs it
+                // from a snapshot. The deletion sorts first and wins.
                 changes.dedup_by(|(shard, (key, _)), (of, (before, _))| shard == of && key == before);
             }
             *self.tables.pending.write() = tables;

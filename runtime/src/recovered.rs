@@ -68,7 +68,8 @@ impl Recovered {
         self.node
     }
 
-    /// The histories of all disks, as this disk has recorded them.
+    /// How far each pod's disk got in each run of its process, as this disk has recorded it. Pods compare these histories to
+    /// detect a disk that was copied or rolled back.
     #[must_use]
     pub fn timelines(&self) -> Timelines {
         self.node.timelines().clone()
@@ -80,7 +81,8 @@ impl Recovered {
         self.node.peers()
     }
 
-    /// Call this once the peers have accepted this disk. Merges the disk histories `heard` from them, and returns the result.
+    /// Records this start in the disk's history, which serves to detect a rollback. Also merges the disk histories `heard` from
+    /// the peers, and returns all histories. Call this once the peers have accepted this disk.
     pub fn take_part(&mut self, now: Time, heard: &Timelines) -> Timelines {
         self.node.take_part(now, heard);
         self.node.timelines().clone()

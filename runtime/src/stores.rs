@@ -14,13 +14,13 @@ use std::time::Duration;
 
 /// The cluster group's shard number in the payment store. No payment shard has this number, and the store reserves `u16::MAX`.
 const CLUSTER_SHARD_NO: u16 = u16::MAX - 1;
-/// The most shards of a module, so that none has the number of the cluster group.
+/// The most shards that a module may have. This keeps all shard numbers below `CLUSTER_SHARD_NO`.
 pub const SHARDS_MAX: u16 = 1024;
 
 /// All that a pod stores.
 pub struct Stores {
     pub log: Log,
-    /// What the log held at the start.
+    /// The records that the log held when it was opened, each with its position.
     pub records: Vec<(u64, Bytes)>,
     pub tables: Arc<Tables>,
 }

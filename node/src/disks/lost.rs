@@ -30,12 +30,13 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Waiting {
     pub disk: DiskId,
-    /// For how long the pod has been heard without a break.
+    /// For how long the empty pod has kept contacting this pod, without a break.
     pub waited: Span,
 }
 
-/// How long a new leader waits before it replaces a disk, and a pod before it reports what blocks a refill. Right after a crash,
-/// a dead pod's links may still seem to be up. After a power failure, other pods may still be starting.
+/// How long the state of the links may be misleading: a dead pod may still seem connected, or other pods may still be starting. A
+/// new leader waits this long before it replaces a disk. The reason why an empty pod cannot be refilled is also shown only after
+/// this time.
 const SETTLED_AFTER: Span = Span::from_millis(2_000);
 
 /// The state of the cluster that decides whether a waiting pod may be refilled.

@@ -44,7 +44,7 @@ pub struct DiskRegistry {
     /// The replacement by which this pod's disk joined the cluster. `None` if the cluster formed with this disk.
     joined_as: Option<Replacement>,
     replaced: Replaced,
-    /// Replacements that the runtime has not taken yet.
+    /// The disk replacements that the event loop has yet to fetch with `take_replaced`, to cut its links to the old disks.
     untaken: Vec<(PodId, Replacement)>,
     lost: LostDisks,
 }
@@ -101,7 +101,8 @@ impl DiskRegistry {
         plan.known().chain(self.replaced.keys().copied()).chain([self.me]).collect_tree()
     }
 
-    /// The other pods that the plan needs, and those that are still connected. The latter must yet learn that they may stop.
+    /// The other pods that hold shards or are meant to, and removed pods that are still connected. A removed pod stays a peer so
+    /// that it can learn that it may stop.
     pub fn peers(&self, plan: &Plan, out: &RoundBuffer) -> Vec<PodId> {
         let is_here = |pod| plan.is_wanted(pod) || plan.holds(pod) || out.is_up(pod);
         self.pods(plan).into_iter().filter(|&pod| pod != self.me && is_here(pod)).collect()
@@ -114,8 +115,9 @@ impl DiskRegistry {
         Holding { wanted: plan.cluster_voters(), held, is_placed: true, plan: 0 }
     }
 
-    /// The number of the replica that this pod should have, if any. A new disk first replays old plans, which list the lost
-    /// disk's replicas. So the pod claims no replica until `agreed` includes its own disk.
+    /// The number of the replica that `holding` assigns to this pod, if any. A pod on a new disk replays the cluster group's log,
+    /// whose old entries assign replicas to its lost disk. So this returns `None` until the `agreed` replacements include the new
+    /// disk.
     pub fn own_replica(&self, agreed: &Disks, holding: &Holding) -> Option<u32> {
         let known = agreed.replaced().get(&self.me).map_or(0, |disk| disk.replacement.count);
         let is_own = known >= self.joined_as.map_or(0, |own| own.count) || breaks::is("lost-replica");

@@ -23,7 +23,7 @@ pub struct Refills {
     me: PodId,
     /// The replacement by which this pod's disk joined the cluster. `None` if the cluster formed with this disk.
     own: Option<Replacement>,
-    /// Records, log entries and edits of carts that have come to refill this pod, and their bytes.
+    /// How many records, log entries and cart edits this pod has received during its refill. `bytes` is their total size.
     records: u64,
     bytes: u64,
     report_at: Time,

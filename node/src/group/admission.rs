@@ -19,9 +19,11 @@ use kassa_protocols::time::{ShardTime, Span};
 use kassa_shop::keys;
 use std::collections::{HashMap, VecDeque};
 
-/// The most refused keys that a leader remembers. A call stamped before the oldest of them needs a new stamp.
+/// The most idempotency keys whose refusals a leader remembers. A call that is older than a forgotten refusal may be a copy of
+/// the refused request, and is sent back as stale.
 const REFUSED_MAX: usize = 16_384;
-/// The longest shard time between admitting a request and applying it. The request's key must not expire in between.
+/// The longest time between admitting a request and applying it, on the shard's replicated clock. A request is admitted only if
+/// the idempotency key of an earlier attempt would still be stored after this time.
 const APPLIED_WITHIN: Span = Span::from_millis(60_000);
 /// The most refused requests that a leader remembers for one key.
 const REPEATS_MAX: usize = 8;
@@ -32,7 +34,8 @@ pub struct Admission {
     refusals: u64,
     refused: HashMap<OpId, Refused>,
     order: VecDeque<OpId>,
-    /// The number of the newest refusal that is no longer remembered. An attempt with an older stamp is stale.
+    /// The leader numbers its refusals, and this is the newest one that it has forgotten. A call that was stamped before that
+    /// refusal may be a copy of the refused request, and is sent back as stale.
     forgotten: u64,
     /// Attempts admitted and not answered yet.
     pending: HashMap<OpId, ((PodId, CallId), RequestId)>,
@@ -40,7 +43,7 @@ pub struct Admission {
 
 #[derive(Debug)]
 struct Refused {
-    /// The number of the last refusal.
+    /// The leader's total count of refusals at the moment when it last refused this key.
     count: u64,
     refusal: Refusal,
     /// The requests that were refused under this key.
@@ -71,7 +74,8 @@ impl Admission {
         Stamp { ballot: self.ballot, refusals: self.refusals, time }
     }
 
-    /// Judges an attempt; one that is admitted is pending until [`Self::answered`].
+    /// Decides whether an attempt of a write may be carried out. An admitted attempt blocks other attempts with the same
+    /// idempotency key until [`Self::answered`] or [`Self::refuse`] is called.
     pub fn judge(
         &mut self,
         stamp: Stamp,
@@ -112,8 +116,9 @@ impl Admission {
         self.pending.remove(&key);
     }
 
-    /// Makes all earlier stamps stale, before a batch of test data is loaded. The batch voids the idempotency keys of the records
-    /// that it replaces, so a delayed copy of an applied request could otherwise take effect twice.
+    /// Makes the leader send back all writes that are already on their way. Call this before loading a batch of test data. The
+    /// batch voids the idempotency keys of the records that it replaces, so a delayed copy of an applied request could otherwise
+    /// take effect twice.
     pub const fn fence(&mut self) {
         self.refusals += 1;
         self.forgotten = self.refusals;

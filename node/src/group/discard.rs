@@ -15,7 +15,7 @@ use kassa_shop::machine::{Machine, Saved};
 
 /// The most records that one step deletes. They take the event loop a millisecond or two.
 const PAGE_RECORDS_MAX: usize = 512;
-/// How long after the last deleted page the replica asks its peers for the shard again.
+/// How long a replica waits after deleting an interrupted snapshot, before it asks its peers for the shard's data again.
 const ASK_AFTER: Span = Span::from_millis(20);
 
 /// Which snapshot chunks are stored in a replica that has applied nothing yet.
@@ -67,8 +67,8 @@ impl<M: Machine, T> Group<M, T> {
         }
     }
 
-    /// Whether the message must be ignored, because it brings entries while chunks are being deleted. The arrival of the log's
-    /// first entry starts that deletion.
+    /// Whether the message must be ignored, because it brings log entries while the chunks of an interrupted snapshot are being
+    /// deleted. A message with the log's first entry starts that deletion, since that entry must be applied to an empty shard.
     ///
     /// This check misses a replica that accepted the first entry before the snapshot began. When such a replica applies that
     /// entry, it deletes all chunks at once.

@@ -46,9 +46,10 @@ pub const META: &[u8] = b"!";
 /// What a checkpoint stores beside the records, in the same batch.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Meta {
-    /// The checkpoint covers the shard's log records up to this position, except those that were logged again with it.
+    /// The position in the pod's log up to which the checkpoint replaces the shard's log records. It does not replace the Paxos
+    /// promise or unapplied entries, so those are written to the log again at this position.
     pub position: u64,
-    /// The number of the replica.
+    /// The replica's number, which tells it from earlier replicas of the same shard on this pod.
     pub replica: u32,
     pub durable: paxos::Durable,
     pub expiry: Expiry,
@@ -64,13 +65,15 @@ pub enum Output<M: Machine, T> {
     Emitted(M::Event),
     /// This pod has become the leader under this ballot, and may serve requests.
     Leading(Ballot),
-    /// This pod has lost leadership. All waiters were abandoned before.
+    /// This pod has lost leadership. Each open command and read has already been reported as `Abandoned`.
     Deposed,
-    /// The log has stalled: call [`Service::withdraw`]. Repeated while commands wait.
+    /// The leader has been unable to propose for a while. The module should call [`Service::withdraw`], so that the queue does
+    /// not keep growing. This event repeats while commands wait.
     Stalled,
 }
 
-/// A read that waits for a read-index round: its query, if it has one, and its waiter.
+/// A read that waits until a majority confirms that this pod still leads (a read-index round). The fields are its query, if it
+/// has one, and who waits for the answer.
 type Reading<M, T> = (Option<<M as Machine>::Query>, T);
 
 /// A replicated shard of module `M`.
@@ -89,18 +92,19 @@ pub struct Group<M: Machine, T> {
     blocked_since: Option<Time>,
     /// For each proposed command, in order: the index of its entry, and who waits for it.
     proposed: VecDeque<(u64, T)>,
-    /// The reads that wait for the next read-index round. `reading` has those whose round has begun, by ticket.
+    /// The reads that wait for the next read-index round, in which a majority confirms that this pod still leads. Once that round
+    /// begins, they move to `reading`, under the round's number.
     reads: Vec<Reading<M, T>>,
     reading: BTreeMap<u64, Vec<Reading<M, T>>>,
     outputs: VecDeque<Output<M, T>>,
     /// Peers that are too far behind to catch up from the log.
     snapshots_wanted: Vec<PodId>,
     coverage: Coverage,
-    /// The effects of this group and of its service.
+    /// The messages and log records that this shard has produced, and that the pod has not collected yet.
     out: Effects,
     /// Which snapshot chunks are stored. This matters only until the replica applies its first entry.
     chunks: Chunks,
-    /// Roughly how many bytes of old chunks one step deletes.
+    /// Roughly how many bytes of an interrupted snapshot are deleted at a time.
     discard_bytes_max: usize,
     /// The accepted but unapplied commands, for reads that do not go through the leader.
     tail: Tail<M::Command>,
@@ -130,10 +134,11 @@ impl<M: Machine, T> Group<M, T> {
         let timing = paxos::Timing {
             heartbeat: config.timing.heartbeat,
             election_timeout: config.timing.election,
-            // Hand gathered leaderships back quickly. nginx returns to its preferred pod as soon as that pod answers, and each
-            // request takes an extra hop until that pod leads again.
+            // If one pod is configured to lead all shards (`gathered`), give them back to that pod soon after it recovers. nginx
+            // returns to that pod as soon as it answers, and each request takes an extra hop until the pod leads again.
             handover: if config.gathered { config.timing.election } else { usual.handover },
-            // The cluster group announces chosen entries at once, since pods repeat their reports until they hear of them.
+            // The cluster group tells its followers of each chosen entry at once. A pod that reports something to this group,
+            // such as a finished move of a shard, repeats the report until it sees the entry.
             untold_max: if shard == Shard::CLUSTER { 0 } else { config.limits.untold_max },
             paces_catch_up: config.gathered,
             quiet_after: config.timing.quiet_after,
@@ -152,7 +157,7 @@ impl<M: Machine, T> Group<M, T> {
         let state = State::new(shard, M::WATCHED, Arc::clone(tables));
         // A replica that has applied nothing may hold a partial snapshot, which must not be loaded.
         let is_whole = durable.applied > 0 || breaks::is("half-copy-read");
-        // The caller has already rebuilt the cluster group's machine, since its plan says who holds the group.
+        // For the cluster group, the caller has already loaded `machine` from the tables, to learn which pods hold the group.
         let must_rebuild = is_whole && shard != Shard::CLUSTER;
         let saved = if must_rebuild { Saved::load(&mut machine, &state) } else { Saved::default() };
         let mut replica = Box::new(Replica::new(config, durable, now));

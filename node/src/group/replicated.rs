@@ -13,7 +13,7 @@ use kassa_shop::plan::Holding;
 /// A replica that lacks at most this many entries counts as caught up, since one round trip brings them.
 const LAG_MAX: u64 = 64;
 
-/// A group of any module.
+/// This pod's replica of a Paxos shard. The trait lets the pod treat stock, payment and the cluster group alike.
 pub trait Replicated: Snapshots {
     fn shard(&self) -> Shard;
     /// The pods that should hold the shard, and the pods that hold it now.
@@ -38,7 +38,7 @@ pub trait Replicated: Snapshots {
     /// When [`Self::tick`] has something to do.
     fn next_wakeup(&self) -> Time;
     fn tick(&mut self, now: Time);
-    /// Ends a round: the commands that it submitted become one entry.
+    /// Proposes the commands that were submitted in this round, usually as one log entry. Called at the end of the round.
     fn flush(&mut self, now: Time);
 
     /// Whether this pod leads and may serve.
@@ -52,8 +52,8 @@ pub trait Replicated: Snapshots {
         self.drain();
     }
 
-    /// Handles a peer's promise to a candidate that may be gone. A leader with a lower ballot must be elected again with a higher
-    /// one, or the peer would ignore that leader for ever.
+    /// Handles the news that the peer `from` has promised the ballot `promised`, perhaps to a candidate that has died since. If
+    /// this pod leads with a lower ballot, it must be elected again with a higher one, or the peer would ignore it for ever.
     fn handle_promise(&mut self, now: Time, from: PodId, promised: Ballot) {
         let ballot = self.replica().ballot();
         if promised > ballot && self.is_leading() && !breaks::is("promise-unheeded") {
@@ -71,7 +71,7 @@ pub trait Replicated: Snapshots {
         replica.members().towards(&self.holding().members(), replica.member(), presence, may_join)
     }
 
-    /// Whether the plan wants this pod as a member, and the pod is not one yet.
+    /// Whether this pod is meant to become a voting member of the shard, and is not one yet.
     fn is_learning(&self) -> bool {
         !self.replica().is_member() && self.holding().wanted.contains(&self.replica().member().pod)
     }
@@ -96,10 +96,11 @@ pub trait Replicated: Snapshots {
 
 /// Operations on all of a group's records at once, for checkpoints and snapshots.
 pub trait Snapshots {
-    /// Writes the changes that the machine has kept only in memory to the shard's records.
+    /// Writes the deferred state to the shard's records. That is the state which commands change only in memory, such as open
+    /// transactions.
     fn save_deferred(&mut self);
 
-    /// All records in key order, deferred ones included.
+    /// All records in key order, including those that [`Self::save_deferred`] has yet to write.
     fn records(&self) -> Vec<(Bytes, Bytes)>;
 
     /// Whether a snapshot's chunks can be written as they arrive. That is safe while the replica has applied nothing, since
@@ -110,11 +111,13 @@ pub trait Snapshots {
     /// that deletion needs more rounds. The snapshot must then be sent again later.
     fn take_chunk(&mut self, first: bool, records: Vec<Change>) -> bool;
 
-    /// Installs a whole snapshot, and says whether it was ahead of this replica. The caller then checkpoints at once, which writes
-    /// records and position as one batch. `difference` is `None` if the chunks are written already.
+    /// Installs a complete snapshot if it is ahead of this replica, and returns whether it was. `difference` has the records in
+    /// which the snapshot differs from this replica, or is `None` if the chunks were written as they arrived. The caller must
+    /// then checkpoint the shard, so that records and log position reach the disk together.
     fn install(&mut self, now: Time, difference: Option<Difference>, position: paxos::Durable) -> bool;
 
-    /// The changes for a checkpoint of the current state, which follows the log record at `position`.
+    /// Returns the table writes that checkpoint the shard's current state. `position` is that of this round's record in the pod's
+    /// log.
     fn checkpoint(&mut self, position: u64) -> Vec<Change>;
 }
 
@@ -141,8 +144,8 @@ pub struct Coverage {
 }
 
 impl Coverage {
-    /// Marks a replica without a checkpoint that was added after the cluster formed. Recovery skips the shard's log records,
-    /// since they may belong to an earlier replica.
+    /// The value of `covered` for a replica that was added after the cluster formed, and has no checkpoint yet. A starting pod
+    /// skips the shard's log records then, since they may belong to an earlier replica of the shard on this pod.
     pub const NONE: u64 = u64::MAX;
 
     pub fn new(replica: u32, checkpoint: Option<u64>) -> Self {

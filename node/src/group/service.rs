@@ -20,9 +20,10 @@ use kassa_shop::batch::BatchRecord;
 use kassa_shop::machine::{Machine, Sharded};
 use kassa_shop::operations::Access;
 
-/// While a leader waits for a deadline, it reads the cluster clock at least this often, since that clock may jump.
+/// While a leader waits for a deadline, such as the expiry of a hold, it reads the cluster clock at least this often. That clock
+/// follows the pods' wall clocks, and so may jump.
 const CLOCK_READ_EVERY_MS: u64 = 1_000;
-/// How soon a leader checks again when a deadline has passed, but its shard must wait for other shards to meet theirs.
+/// The shards of a pod take turns to expire holds. A shard with an overdue hold checks this often whether its turn has come.
 const TURN_AWAITED: Span = Span::from_millis(100);
 
 /// A pod's call that waits for its response.
@@ -58,7 +59,8 @@ pub enum Waiter<W> {
 pub struct Service<M: Machine, W> {
     group: Group<M, Waiter<W>>,
     admission: Admission,
-    /// When the machine's deadline is checked next. [`Time::NEVER`] while the deadline's command is in progress.
+    /// When to check next whether timed work is due, such as the expiry of holds. [`Time::NEVER`] while the command for that work
+    /// is waiting to be applied.
     deadline_at: Option<Time>,
     /// The newest batch of test data that this leader has submitted on its own, in `follow_batch`.
     batch_followed: Incarnation,
@@ -122,7 +124,8 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
         None
     }
 
-    /// Judges an attempt of a request. Gives the requester back if the request is to be carried out, and otherwise responds.
+    /// Checks that a write is neither a delayed nor a concurrent attempt of a request. Reads always pass. Returns the requester
+    /// if the caller should carry the request out. After `None`, the caller need not respond.
     pub fn admit(&mut self, requester: Requester, stamp: Stamp, request: &Request) -> Option<Requester> {
         if request.op.is_read() {
             return Some(requester);
@@ -139,8 +142,8 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
         None
     }
 
-    /// Queues a command for the next log entry. If this pod does not lead, a requester is told to ask again, and a module's
-    /// waiter is returned to the caller.
+    /// Queues a command for the next log entry. If this pod does not lead, the command is dropped: a waiting requester is told to
+    /// ask again, and the value in a `Waiter::Module` is returned for the caller to clean up.
     pub fn submit(&mut self, command: M::Command, waiter: Waiter<W>) -> Option<W> {
         if !self.is_leading() {
             return self.abandon(waiter);
@@ -149,7 +152,8 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
         None
     }
 
-    /// Like [`Self::submit`], but waits for a read-index round, and then answers the query if there is one.
+    /// Queues a read, which is answered once a majority confirms that this pod still leads (a read-index round). Without a
+    /// `query`, the waiter only waits for that confirmation. If this pod does not lead, the waiter goes to [`Self::abandon`].
     pub fn read(&mut self, query: Option<M::Query>, waiter: Waiter<W>) -> Option<W> {
         if !self.is_leading() {
             return self.abandon(waiter);
@@ -170,8 +174,8 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
         None
     }
 
-    /// Withdraws the commands that a stalled log has not proposed. A command of the module is withdrawn only if `is_withdrawn`
-    /// says so.
+    /// Drops queued commands, when the leader has been unable to propose them for a while. A command with a `Waiter::Module` is
+    /// dropped only if `is_withdrawn` returns `true` for it. All other queued commands are dropped.
     pub fn withdraw(&mut self, is_withdrawn: impl Fn(&W) -> bool) {
         self.group.withdraw(|waiter| !matches!(waiter, Waiter::Module(waiter) if !is_withdrawn(waiter)));
     }
@@ -247,15 +251,16 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
         self.deadline_at == Some(Time::NEVER)
     }
 
-    /// The machine's deadline, if it has come by `time` and its command could be proposed at once.
+    /// When the shard's timed work, such as the expiry of a hold, became due. `None` if nothing is due at `time`, or if this pod
+    /// cannot propose the command for it now.
     pub fn due_since(&self, time: LedgerTime) -> Option<LedgerTime> {
         let is_ready = self.is_leading() && self.group.replica.may_propose() && !self.is_meeting_deadline();
         let (due, _) = is_ready.then(|| self.machine().next_deadline(time))??;
         (due <= time).then_some(due)
     }
 
-    /// Submits the command that is due at the machine's next deadline, once the cluster clock's `time` has reached it. The caller
-    /// can postpone the command by passing `false` for `has_turn`.
+    /// Submits the command for the shard's timed work, such as the expiry of holds, if that work is due at `time`. The caller can
+    /// postpone the command by passing `false` for `has_turn`.
     pub fn tick(&mut self, now: Time, time: Option<LedgerTime>, has_turn: bool) {
         if self.is_meeting_deadline() {
             return;
@@ -279,7 +284,8 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
 }
 
 impl<M: Sharded<Outcome: Into<Response>>, W> Service<M, W> {
-    /// Ends a round. If the leader proposes commands, it first advances the ledger's time to `time`. An idle shard logs nothing.
+    /// Ends a round by proposing the queued commands. A clock command goes before them, which advances the ledger's time to
+    /// `time`. An idle shard logs nothing.
     ///
     /// The first such clock command also starts the shard's ledger. A rise of the cluster level must not start it: replicas learn
     /// the level at different log positions, and would number their ledger entries differently.
@@ -310,7 +316,8 @@ impl<M: Sharded<Outcome: Into<Response>>, W> Service<M, W> {
         self.admit(requester, stamp, request)
     }
 
-    /// This replica's answer in a quorum read.
+    /// Answers a lookup from this replica's own records, for a pod that reads from a majority of the replicas instead of the
+    /// leader. `None` if `access` is not such a lookup.
     pub fn show(&mut self, access: Access<M>) -> Option<Shown> {
         let Access::Lookup(query) = access else { return None };
         let state = self.group.read_state(&query);

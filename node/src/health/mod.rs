@@ -1,5 +1,5 @@
-//! Which pods are fit to lead and to serve: `pace` judges all pods, and `readiness` this one. `handover` acts on both.
-//! `rest` lets an idle pod do next to nothing.
+//! Decides which pods are fit to lead and to serve. `pace` finds the pods that are slow, and `handover` moves leaderships away
+//! from them. `readiness` says whether this pod has caught up. `rest` lets an idle pod do next to nothing.
 
 pub mod handover;
 mod pace;

@@ -1,8 +1,8 @@
 //! How fast the pods answer each other, and which of them cannot keep up.
 //!
-//! On each *beat*, a pod pings its peers, a few at a time in a large cluster. A peer answers after the fsync of its current
-//! round, so the latency covers both link and disk, as that of an acknowledgement does. Each ping carries the sender's latest
-//! measurements, so that all pods judge by the same data.
+//! On each *beat*, a tick of the heartbeat timer, a pod pings its peers, a few at a time in a large cluster. A peer answers after
+//! the fsync of its current round, so the latency covers both link and disk. Each ping carries the sender's latest measurements,
+//! so that all pods judge by the same data.
 //!
 //! A pod's *wait* is the lowest latency that any peer measures for it. The pod *lags* if its wait is several times the median of
 //! the other pods. So no pod lags when the whole machine is busy, and a majority never lags.
@@ -20,16 +20,16 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The most peers pinged on one beat. Without this limit, the pods of a large cluster would do little else.
 const PINGED_MAX: usize = 8;
-/// The interval between the beats of an idle pod. It must stay below the gap that `router::pauses` treats as a pause of the
-/// process.
+/// The interval of an idle pod's heartbeat timer. It must stay below `GAP_MIN` in `router::pauses`, or the pod would mistake its
+/// own sleep for a freeze of the process.
 const REST_BEAT: Span = Span::from_millis(80);
-/// How often a resting pod pings each peer. This is a multiple of [`REST_BEAT`].
+/// How often an idle pod pings each peer. This is a multiple of [`REST_BEAT`].
 const REST_PING_EVERY: Span = Span::from_millis(960);
 /// The most latency samples sent in one ping.
 const SAMPLES_MAX: usize = 2 * PINGED_MAX;
 /// A peer's latency is the median of this many answers, so that one slow fsync does not count.
 const ANSWERS: usize = 6;
-/// A peer's measurements expire after this time, since the peer is then down or unreachable.
+/// The latencies that a peer has reported expire after this time. A peer that sends no newer ones is down or unreachable.
 const FRESH: Span = Span::from_millis(1_000);
 /// In a large cluster, measurements last longer: for this many cycles of pinging all peers.
 const FRESH_TURNS: u64 = 3;
@@ -41,10 +41,10 @@ const LAGS_TIMES: u64 = 4;
 /// [`LAGS_TIMES`], or a healthy pod might never recover: a pod whose clock runs at half speed measures all others as twice as
 /// fast as they are.
 const WELL_TIMES: u64 = 3;
-/// An extra factor on [`LAGS_TIMES`] when the load is uneven by design: while shards move to new pods, and for the pod on which
-/// leaders are gathered.
+/// An extra factor on [`LAGS_TIMES`] when the load is uneven by design: while shards move to new pods, and for a pod that is
+/// configured to lead all shards.
 const UNEVEN_TIMES: u64 = 4;
-/// For how long after a move the load counts as uneven.
+/// For how long after a shard's move [`UNEVEN_TIMES`] still applies.
 const UNEVEN_FOR: Span = Span::from_millis(3_000);
 /// A pod is compared with at least this many others. If two pods are slow to answer each other, either may be at fault.
 const OTHERS_MIN: usize = 2;
@@ -66,13 +66,16 @@ pub struct Pace {
     lagging: BTreeSet<PodId>,
     /// Whether each pod, including this one, has announced that it is in full service, drained or stopping.
     duties: BTreeMap<PodId, Duty>,
-    /// The peers whose last ping said that they are stopping. Unlike a duty, this is kept when the link goes down.
+    /// The peers whose last ping said that they are stopping. Unlike `duties`, this is kept when the link goes down, so that an
+    /// orderly stop can be told from a crash.
     said_stopping: BTreeSet<PodId>,
-    /// Whether a duty has changed since the last beat.
+    /// Whether an entry of `duties` has changed since the last heartbeat.
     new_duty: bool,
-    /// The pods that are about to enter or leave `lagging`, each with the time since which its latency has called for that.
+    /// The pods that have become slow, or fast again, each with the time of that change. A pod enters or leaves `lagging` only if
+    /// the change lasts.
     changing: BTreeMap<PodId, Time>,
-    /// Until this time, the load counts as uneven because shards have moved.
+    /// Until this time, a pod must be much slower than usual to count as lagging, because moving shards load some pods more than
+    /// others.
     uneven_until: Time,
     /// The pods that hold payment or stock, and not both.
     only_module: BTreeMap<PodId, Module>,
@@ -80,8 +83,8 @@ pub struct Pace {
 
 #[derive(Debug, Default)]
 struct Peer {
-    /// When the unanswered ping was first sent. The ping is repeated at `again_at`, because the answer travels on the peer's own
-    /// connection, which may break without this pod noticing.
+    /// When the unanswered ping was first sent. The ping is repeated at `again_at`. Two pods have one connection for each
+    /// direction, so the one that carries the answer may break without this pod noticing.
     asked: Option<Time>,
     /// When the latest ping was sent.
     asked_at: Time,
@@ -144,13 +147,13 @@ impl Pace {
         self.next_at
     }
 
-    /// Makes the next beat due at once.
+    /// Makes the next `tick` ping the peers, without waiting for the heartbeat timer.
     pub const fn hurry(&mut self, now: Time) {
         self.next_at = now;
     }
 
-    /// Whether the pods' health is stable. That means that all peers answer, no pod lags or is about to, no duty has just
-    /// changed, and this pod is not stopping.
+    /// Whether the pods' health is stable: all peers answer, no pod lags or is about to, no pod has just begun or ended a drain
+    /// or a stop, and this pod is not stopping.
     pub fn is_settled(&self) -> bool {
         let all_answer = self.peers.values().all(|peer| !peer.is_silent);
         all_answer
@@ -160,7 +163,8 @@ impl Pace {
             && !self.is_stopping()
     }
 
-    /// Marks a peer as silent if its answer to a ping is half a beat later than usual. Returns the newly marked peers.
+    /// Marks a peer as silent if its answer to a ping is half a heartbeat interval later than usual. Returns the newly marked
+    /// peers.
     pub fn find_silent(&mut self, now: Time) -> Vec<PodId> {
         let mut silent = Vec::new();
         for (&pod, peer) in self.peers.iter_mut().filter(|(_, peer)| !peer.is_silent) {
@@ -189,7 +193,8 @@ impl Pace {
         &self.lagging
     }
 
-    /// Changes this pod's duty, and pings the peers at once, even those with an unanswered ping. A stop cannot be taken back.
+    /// Sets whether this pod is in full service, drained or stopping. The peers are pinged at once with the change, even those
+    /// that have not answered the last ping. A stop cannot be taken back.
     pub fn announce(&mut self, now: Time, duty: Duty) {
         if !self.is_stopping() {
             self.note_duty(now, self.me, duty);
@@ -199,7 +204,7 @@ impl Pace {
         }
     }
 
-    /// The duty that the pod has announced.
+    /// Whether `pod` is in full service, drained or stopping, as it last announced.
     pub fn duty(&self, pod: PodId) -> Duty {
         self.duties.get(&pod).copied().unwrap_or_default()
     }
@@ -261,7 +266,8 @@ impl Pace {
         if let Some(peer) = self.peers.get_mut(&peer) {
             *peer = Peer::default();
         }
-        // Reset the peer's duty. If the peer is still drained or stopping, its next ping says so.
+        // The link went down or came up, so the peer may have restarted. Assume that it is in full service. If it is still
+        // drained or stopping, its next ping says so.
         self.note_duty(now, peer, Duty::Full);
     }
 
@@ -289,7 +295,8 @@ impl Pace {
         }
     }
 
-    /// On each beat, pings peers and decides which pods lag. Returns whether any pod's fitness has changed.
+    /// On each heartbeat, pings peers and decides which pods lag. `rests` says that this pod is idle, and so pings less often.
+    /// Returns whether any pod has become more or less fit to lead.
     pub fn tick(&mut self, now: Time, rests: bool, out: &mut RoundBuffer) -> bool {
         if now < self.next_at {
             return false;

@@ -4,8 +4,8 @@
 //! readiness never stops a second replica of a shard while the first is behind. The pod then stays ready until it stops or needs
 //! a snapshot.
 //!
-//! A pod stays ready when a shard loses its leader. That affects all pods alike, so a load balancer would have no pod left. A pod
-//! with a slow disk also stays ready. It turns clients away itself (`pace`), and nginx asks another pod.
+//! A pod stays ready when a shard loses its leader. Otherwise all pods would become unready together, and a load balancer would
+//! have none left. A pod with a slow disk also stays ready. It turns clients away itself (`pace`), and nginx asks another pod.
 //!
 //! While a pod applies what it has missed, its rounds take several times as long. So it refuses clients then, and takes
 //! no leadership that is offered. It also refuses clients until it has heard what it has missed.

@@ -17,11 +17,11 @@ use kassa_protocols::breaks;
 use kassa_protocols::ids::PodId;
 use kassa_protocols::time::{Span, Time};
 
-/// A pod that rests looks at its shards at least this often.
+/// An idle pod runs the timers of its shards at least this often.
 const SLEEP_MAX: Span = Span::from_millis(1_000);
 
 pub struct Rest {
-    /// How long the pod must have had no clients before it rests.
+    /// How long the pod must have had no clients before it rests, that is, slows its pings and skips its shards in most rounds.
     quiet_after: Span,
     /// When a client last waited here.
     asked_at: Time,
@@ -77,7 +77,8 @@ impl Rest {
         self.end(now, pace);
     }
 
-    /// Ends the pod's rest. The next beat becomes due at once, since a resting pod's beats are too far apart to wait for.
+    /// Takes the pod out of its idle mode. The peers are pinged at once, since an idle pod pings rarely and may not have noticed
+    /// that a peer hangs.
     const fn end(&mut self, now: Time, pace: &mut Pace) {
         self.asleep_until = None;
         if std::mem::replace(&mut self.is_resting, false) {
@@ -85,7 +86,8 @@ impl Rest {
         }
     }
 
-    /// On each beat, before the pings: decides whether the shards may be quiet, and whether the pod rests.
+    /// Decides whether idle shards may stop their heartbeats, and whether the whole pod goes into its idle mode. Called on each
+    /// tick of the heartbeat timer, before the peers are pinged.
     pub fn judge(
         &mut self,
         now: Time,

@@ -6,7 +6,8 @@ use super::message::{Message, Record};
 use super::trace::Stage;
 use kassa_protocols::ids::{PodId, Shard};
 
-/// The effects of one shard. A message's route is chosen only when the pod takes the effects.
+/// The messages, log records and disk reads that one shard has produced. Whether a message goes directly or through a third pod
+/// is decided later, when the pod collects them.
 #[derive(Debug, Default)]
 pub struct Effects {
     pub(super) gathered: Vec<Effect>,
@@ -50,7 +51,8 @@ impl Effects {
     pub fn read(&mut self, read: DiskRead) {
         self.gathered.push(Effect::Read(Box::new(read)));
     }
-    /// Logs a record again, because the shard's checkpoint does not cover it.
+    /// Writes an older record, such as a Paxos promise, to the log again. The shard's checkpoint does not replace that record,
+    /// and the part of the log that has the original is about to be deleted.
     pub fn retain(&mut self, shard: Shard, record: Record) {
         self.gathered.push(Effect::Retain(shard, record));
     }

@@ -25,8 +25,8 @@ pub enum Message {
     /// A Paxos message. `replica` is the number of the sender's replica, which tells it from earlier replicas on the same pod.
     /// The receiver ignores the message if it expects another number.
     Paxos { shard: Shard, replica: u32, message: paxos::Message },
-    /// A message of cart replication. `replica` and `to` are the numbers of the sender's and the receiver's replicas. A message
-    /// from or to an earlier replica is ignored.
+    /// A message of cart replication. Replicas are numbered, since a pod may drop a shard and get it again. `replica` is the
+    /// sender's number, and `to` the receiver's. A message with an outdated number is ignored.
     Order { shard: ShardNo, replica: u32, to: u32, message: eventual::Message },
     /// A request to a shard's leader, on behalf of a client of the sender.
     Call(Box<Call>),
@@ -44,7 +44,8 @@ pub enum Message {
     NotCoordinator { shard: ShardNo, payment: ShardNo, leader: Option<PodId> },
     /// Leader of a stock shard → a replica of the payment shard: asks for the outcomes of these transactions.
     Doubt { payment: ShardNo, stock: ShardNo, txns: Vec<TxnId>, asked_by: PodId },
-    /// The answer to `Doubt`. The leader sends it after a read-index round that began after the question arrived.
+    /// The answer to `Doubt`. The payment leader sends it only after a majority has confirmed, since the question arrived, that
+    /// it still leads.
     Fate { stock: ShardNo, fates: Vec<(TxnId, Fate)> },
     /// Asks the receiver to forward a message to `to`, which the sender may not reach directly. A message is relayed only once.
     Relay { to: PodId, from: PodId, message: Box<Message> },
@@ -64,7 +65,8 @@ pub enum Message {
     Pong(Time),
     /// Any pod → any pod, when a link comes up: the history of each disk as the sender knows it, to detect a rolled-back disk.
     Timelines(Box<Timelines>),
-    /// Any pod → any pod: the log position that the sender has synced. It goes with the messages that depend on that position.
+    /// Any pod → any pod: how far the sender has synced its log in this `run` of its process. The receiver remembers the
+    /// position, to notice if the sender's disk is later rolled back.
     Synced { run: u32, position: u64 },
     /// A pod on a new disk → all pods: the progress of its refill.
     Refilling(Box<Refill>),
@@ -89,7 +91,8 @@ pub enum Message {
     Deliver { shard: ShardNo, payment: ShardNo, deliveries: Vec<Delivery> },
     /// The answer to `Deliver`: all deliveries up to `mark` are applied.
     Delivered { shard: ShardNo, payment: ShardNo, mark: DeliveryNo },
-    /// Any pod → any pod: the named pod does not answer pings. The receiver keeps its shards awake until that pod answers.
+    /// Any pod → any pod: the named pod does not answer pings. Until it does, the receiver's idle shards keep up their
+    /// heartbeats, so that they notice a dead leader.
     Silent(PodId),
 }
 
@@ -150,8 +153,8 @@ pub struct Shown {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct CallId(pub u64);
 
-/// What the calling pod had last heard from the shard's leader. The leader uses the stamp to reject delayed attempts: see
-/// `group::admission`.
+/// The state of a shard's leader, as the calling pod last heard it. Each call carries a stamp, which shows the leader how old the
+/// call is. So a delayed copy of a refused request cannot succeed: see `group::admission`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stamp {
     pub ballot: Ballot,
@@ -197,14 +200,14 @@ pub enum CallKind {
         order: OrderId,
         incarnation: Incarnation,
     },
-    /// A cart operation at any replica, since no leader can be reached.
+    /// A cart operation that any replica may serve, because the calling pod has waited too long for the leader.
     Anywhere(Operation),
     /// Asks the cluster group to log this command.
     Cluster(cluster::Command),
     /// Asks the cluster group for the newest batch of test data that contains the cart with this index. The answer follows a
     /// read-index round.
     OrderBatch(u64),
-    /// Asks a shard to log this batch, unless it has done so already.
+    /// Asks a shard to log this batch of test data, unless it has done so already.
     Log(BatchRecord),
 }
 
@@ -213,9 +216,11 @@ pub enum Response {
     Outcome(Outcome),
     /// The pod does not lead the shard, or is not ready. Retry at the named leader, or later.
     AskAgain(Option<PodId>),
-    /// The call's stamp is too old. Retry with a new stamp, if the client is still connected.
+    /// The call's stamp is outdated, so the call may be a delayed copy of a refused request. The caller retries with the stamp of
+    /// this response, if its client is still connected.
     Stale,
-    /// A newer batch has replaced the cart, so the caller must locate the cart again.
+    /// A newer batch of test data has replaced the cart. The new cart may be in another shard, so the caller must locate it
+    /// again.
     Overwritten(Option<BatchRecord>),
     Owner {
         order: CartRef,

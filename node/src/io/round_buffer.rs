@@ -17,7 +17,8 @@ type Records = Vec<(Shard, Record)>;
 #[derive(Debug, Default)]
 pub struct RoundBuffer {
     me: PodId,
-    /// Peers whose outgoing link is up.
+    /// The peers that this pod can send to. Two pods have one connection for each direction, and only the outgoing one counts
+    /// here.
     up: BTreeSet<PodId>,
     /// Messages to this pod itself that need no sync. They are handled in the same round.
     local: VecDeque<Message>,
@@ -25,8 +26,8 @@ pub struct RoundBuffer {
     late: BTreeMap<PodId, Vec<Message>>,
     replies: Vec<(ClientId, Reply)>,
     reads: Vec<DiskRead>,
-    /// The new log records of this round. `retained` has older records that are logged again, because this round's checkpoints do
-    /// not cover them.
+    /// The new log records of this round. `retained` has copies of older records, such as Paxos promises, which must survive when
+    /// a checkpoint lets the old part of the log be deleted.
     records: Records,
     retained: Records,
     /// Whether this round's log records must be synced, because a message may depend on them.
@@ -34,7 +35,7 @@ pub struct RoundBuffer {
     trace: Trace,
 }
 
-/// A frame with room for a busy round's messages, so that it rarely has to grow.
+/// An empty list of messages for one peer. It has room for a busy round's messages, so that it rarely has to grow.
 fn new_frame() -> Vec<Message> {
     Vec::with_capacity(32)
 }
@@ -46,7 +47,7 @@ impl RoundBuffer {
     pub const fn trace(&self) -> &Trace {
         &self.trace
     }
-    /// Sets the time that the following trace marks get.
+    /// Sets the timestamp for the stages that [`Self::mark`] records from now on, for `kassa trace`.
     pub const fn set_time(&mut self, now: Time) {
         self.trace.now = now;
     }
@@ -77,7 +78,8 @@ impl RoundBuffer {
             self.send_before_sync(by, Message::Relay { to, from: self.me, message: Box::new(message) });
         }
     }
-    /// Sends a repeat both directly and by a relay, since a link may lose messages while it seems to be up.
+    /// Sends an unanswered message again, both directly and through a third pod. The direct link may be losing messages although
+    /// it seems to be up.
     pub fn resend(&mut self, to: PodId, message: Message) {
         if to != self.me && self.up.contains(&to) {
             self.relay(to, message.clone());
@@ -110,16 +112,19 @@ impl RoundBuffer {
         self.trace.mark(subject, stage);
     }
 
-    /// Drops this round's log records of a shard, because the shard is checkpointed or cleared now. The round still syncs.
+    /// Drops this round's log records of a shard. They are not needed, because the round writes the shard's state to the tables
+    /// or deletes the shard. `needs_sync` stays as it is.
     pub fn forget_logs(&mut self, shard: Shard) {
         self.records.retain(|(logged, _)| *logged != shard);
     }
-    /// Takes this round's new log records, the older ones that are logged again, and whether the log needs a sync.
+    /// Removes and returns what this round must write to the pod's log, as `(new records, retained records, needs a sync)`.
+    /// Retained records are copies of older ones, such as Paxos promises and unapplied entries. They are written again because a
+    /// checkpoint does not replace them, but lets the old part of the log be deleted.
     pub fn take_logged(&mut self) -> (Records, Records, bool) {
         (take(&mut self.records), take(&mut self.retained), take(&mut self.needs_sync))
     }
-    /// Moves a shard's effects into this round. The check for none is inlined, since it runs several times a round for each
-    /// shard.
+    /// Moves a shard's messages, log records and reads into this round. This runs several times a round for each shard, so the
+    /// test for an empty list is inlined.
     #[inline]
     pub fn take(&mut self, effects: &mut Effects) {
         if !effects.gathered.is_empty() {
@@ -143,7 +148,8 @@ impl RoundBuffer {
             }
         }
     }
-    /// Takes all effects of the round except its commit.
+    /// Removes and returns the round's messages, replies and disk reads. The caller fills in `commit`, the round's write to the
+    /// disk.
     pub fn drain(&mut self) -> Round {
         Round {
             early: take(&mut self.early).into_iter().collect(),

@@ -15,8 +15,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// While a shard's leader is unknown, each replica is tried for this long before the next one.
 const GUESS_TURN: Span = Span::from_millis(250);
-/// How long a hint is followed while the link to its pod is down. A relay may still reach the pod, but a dead pod would never
-/// correct the hint.
+/// How long this pod believes a hint that another pod leads a shard, while the link to that pod is down. A third pod may still
+/// relay messages to it. But a dead pod would never name its successor, so the hint must expire.
 const HINT_AT_ONE_DOWN: Span = Span::from_millis(500);
 
 #[derive(Debug, Default)]
@@ -72,8 +72,8 @@ impl Routes {
         }
     }
 
-    /// The pods that hold the shard, the one that prefers to lead first. Cart and payment shards of one
-    /// number have the same replica set.
+    /// The pods that hold the shard, with the preferred leader first. A cart shard is on the same pods as the payment shard of
+    /// the same number.
     pub fn replicas(&self, shard: Shard) -> Vec<PodId> {
         match shard.module {
             Module::Cluster => self.cluster.clone(),
@@ -89,7 +89,8 @@ impl Routes {
         }
         if let Some(leader) = leader {
             self.leaders.insert(shard, leader);
-            // The hint is outdated. If it stayed, calls could go in a circle after the shard has left this pod.
+            // Forget the leader that other pods have named. If this pod later dropped its replica, it would fall back on that
+            // outdated hint, and calls could go in a circle.
             self.hints.remove(&shard);
             self.changed.push(shard);
         } else {
@@ -97,7 +98,8 @@ impl Routes {
         }
     }
 
-    /// The shard has left this pod. Its last known leader becomes a hint, unless there is a newer hint.
+    /// Called when this pod drops its replica of the shard. Calls keep going to the leader that the replica last knew, unless
+    /// another pod has named a leader since.
     pub fn leave(&mut self, now: Time, shard: Shard) {
         if let Some(leader) = self.leaders.remove(&shard).filter(|leader| *leader != self.me) {
             self.hints.entry(shard).or_insert((leader, now));

@@ -1,6 +1,7 @@
 //! The stages that the latest requests passed on this pod, for `kassa trace`.
 //!
-//! A mark takes 24 bytes in a ring buffer, which is cheap enough for every request. The node's behaviour never depends on marks.
+//! Each stage that a request reaches is recorded as a *mark*. A mark takes 24 bytes in a ring buffer, which is cheap enough for
+//! every request. The node's behaviour never depends on marks.
 
 use kassa_protocols::ids::{PodId, Shard, ShardNo, TxnId};
 use kassa_protocols::time::Time;
@@ -21,7 +22,8 @@ pub struct Mark {
     pub stage: Stage,
 }
 
-/// A shortened transaction id, which is long enough to be unique within the ring.
+/// Identifies one attempt of a checkout by a shortened transaction id. The id is long enough to be unique among the recent
+/// requests that the trace keeps.
 #[derive(Clone, Copy, Debug)]
 pub struct Attempt([u8; 7]);
 
@@ -93,7 +95,7 @@ impl Trace {
         self.marks.push_back(Mark { at: self.now, subject, stage });
     }
 
-    /// The marks of `subjects` from `since` on, oldest first.
+    /// The stages recorded from `since` on for the requests or attempts whose ids are in `subjects`, oldest first.
     #[must_use]
     pub fn find(&self, mut subjects: Vec<u64>, since: Time) -> Vec<Mark> {
         subjects.sort_unstable();

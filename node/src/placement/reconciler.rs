@@ -23,7 +23,7 @@ use kassa_shop::plan::{Holding, Plan, Schedule};
 /// move takes a dozen steps.
 const EVERY: Span = Span::from_millis(50);
 const EVERY_MOVING: Span = Span::from_millis(10);
-/// How long the leader waits before it plans again, if its last step had no effect.
+/// How long the cluster group's leader waits before it looks for a shard to move again, if its last try left the plan unchanged.
 const PLAN_AGAIN: Span = Span::from_millis(1_000);
 /// After this time the next move begins even if the last is unfinished, so that one absent pod cannot block all moves.
 const MOVE_ALONE: Span = Span::from_millis(4_000);
@@ -56,7 +56,8 @@ impl Reconciler {
         Self { resize_aim, next_at: now, planned: (0, now), reported: (0, now), ..Self::default() }
     }
 
-    /// Takes note of the plan, and says whether it has changed.
+    /// Records the version of the plan, which says which pods hold which shard. Returns whether the plan has changed since the
+    /// last call.
     pub fn follow(&mut self, now: Time, plan: &Plan) -> bool {
         let is_new = std::mem::replace(&mut self.followed, plan.version) != plan.version;
         if is_new {
@@ -135,7 +136,8 @@ impl Replicas<'_> {
         self.wanted().map(|(shard, holding, own)| (shard, holding.clone(), own)).collect()
     }
 
-    /// Opens the replicas that the tables have for this pod, before the log is read. Records of other replicas are cleared.
+    /// Opens the replicas that the plan assigns to this pod, at a start and before the log is replayed. Schedules the deletion of
+    /// records that are left over from replicas which the pod no longer has.
     pub fn open(&mut self, now: Time) {
         for (shard, holding, own) in self.copy_of_plan() {
             self.routes.hold(shard, &holding);

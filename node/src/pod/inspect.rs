@@ -37,7 +37,8 @@ pub struct NodeMetrics {
     pub may_keep_ledger: bool,
     /// The size of the ledgers of all replicas here.
     pub ledger_bytes: u64,
-    /// How far ledger time is ahead of the cluster clock.
+    /// How far the timestamps of new ledger entries are ahead of the pods' wall clocks. Timestamps never fall, so they stay ahead
+    /// after the clocks are set back.
     pub ledger_lead: Span,
     /// Whether this pod leads shards although it knows of no majority of pods whose wall clocks agree.
     pub lacks_agreed_time: bool,
@@ -57,7 +58,7 @@ impl Node {
         self.shards.level()
     }
 
-    /// The other pods that are needed or connected.
+    /// The other pods that hold shards or are meant to, and removed pods that are still connected.
     #[must_use]
     pub fn peers(&self) -> Vec<PodId> {
         self.disks.peers(self.shards.plan(), &self.out)
@@ -82,7 +83,8 @@ impl Node {
         self.disks.replace(pod, waiting, self.shards.cluster(), &self.out)
     }
 
-    /// The history of each pod's disk, including this pod's, as far as this pod knows it.
+    /// How far each pod's disk got in each run of its process, as far as this pod knows. Pods compare these histories to detect a
+    /// disk that was copied or rolled back.
     #[must_use]
     pub const fn timelines(&self) -> &Timelines {
         self.rollback.known()
@@ -125,7 +127,7 @@ impl Node {
         self.out.trace()
     }
 
-    /// Where an entity lives, and its recent history. `None` for an id that no cart can have.
+    /// The shard and the recent history of a cart, a user or an item. `None` for a cart id that belongs to no known shard.
     pub fn locate(&mut self, entity: &Entity) -> Option<Located> {
         let shard = self.router.shard_of(entity, &self.shards)?;
         Some(self.shards.locate(entity, shard, self.router.routes()))

@@ -150,7 +150,8 @@ impl Node {
         step(reconciler, &mut Replicas { shards, disks, routes: router.routes_mut(), wal, out }, pace)
     }
 
-    /// Proposes `level`, if this pod leads the cluster group and the disk of every pod is among the `marked` ones.
+    /// Proposes `level`, if this pod leads the cluster group and the disk of every pod is among the `marked` ones. A disk is
+    /// marked once it has recorded the new level, which keeps older builds from using it.
     ///
     /// The check catches a pod with an old build that joined while the operator was marking the others. That pod would store the
     /// new level's entry, and crash whenever it tried to apply it. No old build can join after the check, since pods with a
@@ -240,15 +241,15 @@ impl Node {
                 out.send_after_sync(from, Pong(sent));
             }
             Pong(sent) => self.pace.handle_pong(now, from, sent),
-            // Ignore a report about a pod that is not connected, since no ping could clear the suspicion. The missing link
-            // already keeps the shards from going quiet.
+            // A peer reports that `pod` does not answer pings, so that idle shards here resume their heartbeats. Ignore the
+            // report if `pod` is not connected: the heartbeats run anyway then, and no ping could clear the suspicion.
             Silent(pod) if !out.is_up(pod) => {}
             Silent(pod) => self.pace.handle_silent(now, pod),
             Timelines(theirs) => {
                 self.rollback.compare(from, &theirs);
                 self.rollback.learn(&theirs, |pod| self.disks.of(pod));
-                // `Timelines` shows that the peer has just connected to this pod. Responses that it sent before may be lost, so
-                // repeat the calls.
+                // A peer sends `Timelines` whenever it connects to this pod. Responses on its previous connection may be lost, so
+                // repeat the calls that it has not answered.
                 self.route(now, |router, pod| router.repeat_calls_to(pod, from));
             }
             Synced { run, position } => self.rollback.handle_synced(from, run, position),
@@ -260,7 +261,8 @@ impl Node {
         }
     }
 
-    /// `replica` is the number of the sender's replica.
+    /// Passes a Paxos message to its shard. `replica` tells the sender's replica from earlier ones on the same pod. The message
+    /// is dropped if this pod expects another number.
     fn handle_paxos(&mut self, now: Time, from: PodId, shard: Shard, replica: u32, message: paxos::Message) {
         // Decline a healthy leader's offer of leadership if this pod would keep clients waiting. That leader sees only this
         // shard's log. Other shards here may be far behind, and a new owner of carts answers nothing until it has fetched all of

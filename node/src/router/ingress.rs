@@ -1,8 +1,8 @@
 //! The open requests of this pod's clients, from their arrival to their reply.
 //!
-//! A request becomes one or more calls to shard leaders, one after the other (all shards at once for
-//! a batch). A call is sent again, under the same key, to the present leader, until it is answered or the
-//! client's deadline passes; so a failover is a slow answer, never an error.
+//! A request becomes one or more *calls*, which are messages to shard leaders. The calls go one after the other, except that a
+//! batch of test data goes to all shards at once. A call is repeated at the current leader, with the same idempotency key, until
+//! it is answered or the client's deadline passes. So a failover is a slow answer, and not an error.
 
 use super::pauses::Pauses;
 use crate::config::Timing;
@@ -51,8 +51,8 @@ enum Phase {
 struct OpenRequest {
     request: Request,
     typed: Typed,
-    /// Until when the request's calls may get a new stamp, without which no leader admits a write. Later, the proxy may have
-    /// timed out and asked another pod. A write that was refused there must not succeed here.
+    /// Until when the request's calls may get a new stamp, which shows the leader that a write is recent. After this time, the
+    /// proxy may have timed out and asked another pod. A write that was refused there must not succeed here.
     stamped_until: Time,
     /// When the proxy may have timed out and retried at another pod. From then on, an edit of a cart may go only to the cart's
     /// owner, since no other replica knows whether the retry was refused.
@@ -98,7 +98,8 @@ pub enum Action {
 
 #[derive(Default)]
 pub struct Ingress {
-    /// This pod chooses the keys of both maps, so a cheap hash function is safe.
+    /// The open requests. This pod chooses the keys of this map and of `asked`, so no client can force collisions, and a cheap
+    /// hash function is safe.
     clients: FxHashMap<ClientId, Box<OpenRequest>>,
     pub(super) asked: FxHashMap<CallId, Box<OpenCall>>,
     next: u64,
@@ -116,7 +117,8 @@ impl Locator<'_> {
     pub fn user(&self, user: &str) -> Shard {
         Shard { module: Module::Payment, no: shard_of(user.as_bytes(), self.shards) }
     }
-    /// The shard that a cart lives in and its incarnation; `Err(index)` if no batch is known for it.
+    /// The shard and the incarnation of a cart, or `None` if the id is invalid. A cart with a numeric id is test data, and its
+    /// shard depends on the batch that created it. `Err(index)` means that this pod knows no such batch.
     pub fn order(&self, order: &OrderId) -> Option<Result<(Shard, Incarnation), u64>> {
         if let Some(index) = order.index() {
             let Some(batch) = (self.order_batch)(index) else { return Some(Err(index)) };
@@ -222,7 +224,8 @@ impl Ingress {
         Action::Send(id)
     }
 
-    /// Gives a call the latest stamp of its shard, unless the call has a stamp already or is too old to get one.
+    /// Puts `stamp`, the leader's state as this pod last heard it, on a call that has none yet. The leader admits only writes
+    /// with a recent stamp. An old write gets none, since the proxy may have retried it at another pod.
     pub fn stamp(&mut self, now: Time, id: CallId, stamp: Stamp) {
         if let Some(asked) = self.asked.get_mut(&id)
             && asked.call.stamp == Stamp::default()
@@ -299,7 +302,8 @@ impl Ingress {
         due
     }
 
-    /// Ends the waits whose deadline has passed.
+    /// Ends the requests whose deadline has passed. The outcome is `Unknown` if a call may still take effect, and otherwise
+    /// `Unavailable`.
     pub fn expire(&mut self, now: Time) -> Vec<Action> {
         let mut late: Vec<ClientId> =
             self.clients.iter().filter(|(_, p)| p.deadline <= now).map(|(&client, _)| client).collect();
@@ -396,7 +400,8 @@ impl Ingress {
         let Some(pending) = self.clients.get_mut(&client) else { return Vec::new() };
         match (&mut pending.phase, response) {
             (Phase::FindBatch(_), Response::Batch(batch)) => {
-                // Route by the batch in the response, even if this pod has not applied that batch yet.
+                // The cart's shard depends on the batch of test data that created it. Use the batch in the response, since this
+                // pod's replica of the cluster group may not have it yet.
                 pending.phase = first_phase(&pending.typed, pending.price);
                 let known = map.order_batch;
                 let order_batch = |index: u64| {

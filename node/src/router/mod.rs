@@ -22,8 +22,8 @@ use kassa_shop::cluster::Command;
 use kassa_shop::operations::Typed;
 use rustc_hash::FxHashMap;
 
-/// How long the last stamp from a shard is reused for new calls. A leader cannot judge a call whose stamp is older than its
-/// oldest idempotency key, so this time is far shorter than the life of a key.
+/// How long the stamp in a leader's response is reused for new calls. The stamp tells the leader how old a call may be. If the
+/// call seems older than the stored idempotency keys, its outcome is unknown. So this time is far shorter than the life of a key.
 const STAMP_KEPT: Span = Span::from_millis(60_000);
 /// A cart operation waits `anywhere_after` for the leader before any replica may serve it. If the leader is connected, that wait
 /// is multiplied by this factor.
@@ -37,7 +37,8 @@ pub struct Router {
     config: Config,
     routes: Routes,
     ingress: Ingress,
-    /// The last stamp of each shard, and when it came.
+    /// For each shard, the stamp in its last response, and when that came. New calls carry the stamp, to show the leader that
+    /// they are recent.
     stamps: FxHashMap<Shard, (Stamp, Time)>,
     check_at: Time,
     /// How many reads a quorum of replicas has answered, without a call to the leader.
@@ -77,14 +78,15 @@ impl Router {
     pub const fn reads_settled(&self) -> u64 {
         self.reads_settled
     }
-    /// Records that the process is running, so that pauses can be detected.
+    /// Records that the process is running now. A long gap between two calls shows that the process was frozen.
     pub fn runs(&mut self, now: Time) {
         self.ingress.pauses.runs(now);
     }
     pub fn handle_gone(&mut self, client: ClientId) {
         self.ingress.gone(client);
     }
-    /// Records that the local replica has accepted the call's cart edit. A time-out must then report an unknown outcome.
+    /// Records that this pod's replica has accepted the cart edit in call `id`. The edit may now take effect, so after a time-out
+    /// the client is told that the outcome is unknown.
     pub fn edited(&mut self, id: CallId) {
         self.ingress.edited(id);
     }
@@ -103,7 +105,8 @@ impl Router {
             let why = NotScaled::TooMany { pods: scale.pods, known };
             return pod.out.reply(client, Outcome::Refused(Refusal::NotScaled(why)));
         }
-        // A pod of an earlier release would not understand the call.
+        // The operation needs a higher cluster level. Until the level is raised, some pod may run a release that does not know
+        // the operation.
         if request.op.level() > pod.shards.level() {
             return pod.out.reply(client, Outcome::Unavailable);
         }
@@ -135,7 +138,7 @@ impl Router {
         self.advance(pod, |ingress, map| ingress.handle_response(now, id, response, map));
     }
 
-    /// Runs a step of the ingress, and carries out what it asks for.
+    /// Runs `step` on the open requests, and sends the calls and replies that it returns.
     fn advance(&mut self, pod: &mut RouterEnv, step: impl FnOnce(&mut Ingress, &Locator) -> Vec<Action>) {
         let order_batch = |index| pod.shards.cluster().order_batch(index).cloned();
         let map = Locator { shards: self.config.shards, order_batch: &order_batch };
@@ -147,7 +150,7 @@ impl Router {
         }
     }
 
-    /// The shard in which an entity lives. `None` for an id that no cart can have.
+    /// The shard of a cart, a user or an item. `None` for a cart id that belongs to no known shard.
     pub fn shard_of(&self, entity: &Entity, shards: &Shards) -> Option<Shard> {
         let order_batch = |index| shards.cluster().order_batch(index).cloned();
         let map = Locator { shards: self.config.shards, order_batch: &order_batch };
@@ -203,8 +206,8 @@ impl Router {
         if self.reads_by_quorum(now, id, shard, pod.out) {
             return;
         }
-        // If there is no recent stamp, send the default one. The leader answers a write with `Stale` then, and includes a fresh
-        // stamp.
+        // A write needs a recent stamp from the leader, to show that it is not a delayed copy. If this pod has none, it sends the
+        // default. The leader then answers `Stale`, with a fresh stamp for the retry.
         let last =
             || self.stamps.get(&shard).filter(|(_, at)| now.since(*at) < STAMP_KEPT).map(|(stamp, _)| *stamp);
         self.ingress.stamp(now, id, pod.shards.stamp(shard).or_else(last).unwrap_or_default());

@@ -9,8 +9,8 @@ use std::collections::VecDeque;
 
 /// A longer gap between two rounds counts as a pause. Even an idle pod has a round on every heartbeat.
 const GAP_MIN: Span = Span::from_millis(100);
-/// For this long after a pause, new requests may have been sent before the pause. They may have waited in the HTTP queue, and
-/// then for a slow round. An even slower round counts as a pause itself.
+/// How long a pause of the process is remembered. A request that was sent before the pause may reach the node this much later,
+/// since it waits in the HTTP queue and then for a round to end.
 const CATCHES_UP_FOR: Span = Span::from_millis(2_000);
 
 #[derive(Debug, Default)]

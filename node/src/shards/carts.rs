@@ -38,14 +38,15 @@ use smallvec::SmallVec;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A cart may exceed the usual limit on edits by this factor while a replica is unreachable. That replica's edits are unknown, so
-/// the cart's edits cannot be folded into lines. Some limit must remain, because a cart is read and written as a whole.
+/// A cart may exceed the usual limit on edits by this factor while a replica is unreachable. Normally a cart's edits are replaced
+/// with the resulting lines at that limit, but that needs the edits of all replicas. Some limit must remain, because a cart is
+/// read and written as a whole.
 const UNFOLDED_TIMES: usize = 4;
 
 #[derive(Serialize, Deserialize)]
 pub struct Meta {
     position: u64,
-    /// The number of the replica.
+    /// The replica's number, which tells it from earlier replicas of the same shard on this pod.
     replica: u32,
     durable: eventual::Durable,
 }
@@ -86,16 +87,17 @@ pub struct CartShard {
     /// The messages and log records that the pod has not taken yet.
     pub(super) out: Effects,
     held: BTreeMap<u64, Vec<(Requester, HeldReply)>>,
-    /// The carts that are due for a fold, each with its incarnation, its generation, and the number of the edit that announced
-    /// the fold.
+    /// The carts whose edits are about to be replaced with the resulting lines (a fold). The owner announces a fold by sending
+    /// the whole cart to all replicas. Each value has the cart's incarnation and generation at that time, and the sequence number
+    /// of the announcement.
     announced: BTreeMap<OrderId, (Incarnation, Generation, u64)>,
     passed: Vec<(Requester, HeldReply)>,
     void: Vec<Requester>,
-    /// The members and learners that the replica was last told of.
+    /// The payment shard's voting members and learners, as last passed to `replica`. Carts are replicated among the same pods.
     surrounded: (Members, Vec<PodId>),
     pub(super) coverage: Coverage,
-    /// The receipts that arrived inside carts fetched from peers. A new replica remembers them until it has payment's records, so
-    /// that it does not write the same receipts again.
+    /// The receipts (records of a checkout) that arrived inside carts fetched from peers. A new replica later finds the same
+    /// receipts in the payment shard's records, and uses this set to avoid writing them to the carts again.
     pub(super) fetched: Option<FetchedReceipts>,
     /// Whether the shard may have fetched carts that are not on the disk yet.
     has_unlogged: bool,
@@ -163,7 +165,7 @@ impl CartShard {
         self.replica.owning() == Some(ballot)
     }
 
-    /// The number of the newest edit that this replica has taken itself.
+    /// The sequence number of the newest edit that this replica has taken from a client, as opposed to copied from a peer.
     pub fn newest_edit(&self) -> u64 {
         self.replica.positions().0
     }
@@ -253,8 +255,8 @@ impl CartShard {
         self.take(now, requester, Answer::Order(view), id, operation)
     }
 
-    /// Whether a cart with too many edits can be folded now: this pod has all of its edits, and no other replica will accept
-    /// more.
+    /// Whether a cart's edits can now be replaced with the resulting lines (a fold). That requires that this pod has all of the
+    /// edits, and that no other replica will accept more.
     ///
     /// An edit that reached the owner after the fold would be lost, although a replica that was cut off may have acknowledged it.
     /// So the owner first sends the whole cart to all replicas. They then see that the cart is at its limit, and accept no more
@@ -269,7 +271,7 @@ impl CartShard {
             let entity = Bytes::copy_from_slice(id.0.as_bytes());
             let (replica, mut store) = self.parts();
             if let Some(seq) = replica.refresh(now, entity, &mut store) {
-                // Bound the memory. A forgotten cart is simply announced again.
+                // Keep the map small. If a cart's entry is dropped, its next edit just sends the cart to the replicas again.
                 if self.announced.len() >= self.edits_max.max(4) {
                     self.announced.clear();
                 }
@@ -281,12 +283,13 @@ impl CartShard {
         may
     }
 
-    /// Forgets the announcement of a cart's fold, once the fold is applied.
+    /// Forgets that the cart was waiting for a fold, now that its edits have been replaced with the resulting lines.
     pub fn folded(&mut self, id: &OrderId) {
         self.announced.remove(id);
     }
 
-    /// Stores an operation, and holds its answer. A repeated request has no operation, and replicates the cart again instead.
+    /// Stores a change to a cart, and holds the answer back until the change is durable. `operation` is `None` for a retry whose
+    /// change is stored already. The cart is then replicated again, since the first attempt may not have reached a majority.
     fn take(
         &mut self,
         now: Time,
@@ -313,7 +316,7 @@ impl CartShard {
         self.drain();
     }
 
-    /// Writes to the cart what payment has committed for it.
+    /// Copies the cart's checkouts, refunds and removal from the payment shard's records into the cart.
     pub fn receipts(&mut self, id: &OrderId, payments: &CartPayments) {
         let entity = id.0.as_bytes();
         let is_fetched = |life, operation: &order::Operation| {
@@ -330,7 +333,7 @@ impl CartShard {
         replica.derived(entity, merged);
     }
 
-    /// Answers that wait until what they show is durable.
+    /// How many answers are held back until the cart edits that they show are durable.
     pub fn held_answers(&self) -> usize {
         self.held.values().map(Vec::len).sum()
     }
@@ -344,9 +347,9 @@ impl CartShard {
         std::mem::take(&mut self.void)
     }
 
-    /// Keeps a large batch of fetched carts out of the log. The carts reach the disk with a later checkpoint instead. That
-    /// checkpoint is due at once if a comparison with a peer ends, if a message tells a peer what is stored here, or if this pod
-    /// owns the carts.
+    /// Keeps carts out of the pod's log when many are fetched from a peer at once. They reach the disk with a later checkpoint
+    /// instead. That checkpoint is due at once if something relies on the carts being durable: this replica finishes catching up
+    /// with a peer, reports the carts as stored, or is their owner.
     ///
     /// The owner cannot wait, because it may charge a fetched cart. If a restart then lost the cart, the owner could not refund
     /// the charge.
@@ -400,7 +403,8 @@ impl CartShard {
                     let held = self.held.remove(&ticket).into_iter().flatten();
                     self.void.extend(held.map(|(requester, _)| requester));
                 }
-                // An edit's answer waits for `Passed`, which comes no earlier than these events.
+                // These events need no action. The answer to an edit is released by `Passed` above, which never comes before
+                // them.
                 eventual::Event::Durable { .. } | eventual::Event::Fenced { .. } => {}
                 eventual::Event::Owning { .. } | eventual::Event::Compared => {}
             }
@@ -411,7 +415,7 @@ impl CartShard {
         Shard { module: Module::Order, no: self.no }
     }
 
-    /// The changes for a checkpoint of the current carts, which follows the log record at `position`.
+    /// Returns the table writes that checkpoint the current carts. `position` is that of this round's record in the pod's log.
     pub fn checkpoint(&mut self, position: u64) -> Vec<Change> {
         let mut changes = self.state.checkpoint();
         let (key, record) = meta(position, self.replica.member().disk, self.replica.durable());

@@ -22,7 +22,8 @@ impl Shards {
         Some(self.group_mut(shard)?.coverage_mut())
     }
 
-    /// The cart shards that have fetched carts without logging them, and now have to write them.
+    /// The cart shards that this round must checkpoint, because they have carts from peers that were not written to the pod's
+    /// log.
     pub fn due_orders(&self) -> impl Iterator<Item = Shard> {
         self.payment.values().filter(|payment| payment.carts.is_due).map(|payment| payment.carts.shard())
     }

@@ -42,12 +42,14 @@ impl Clock {
         self.latest = self.latest.max(time);
     }
 
-    /// Whether some ledger has begun, which shows that the cluster is at level 2.
+    /// Whether any shard is known to have started its ledger. Ledgers need cluster level 2, so this also shows that the cluster
+    /// has reached that level.
     pub const fn has_ledger(&self) -> bool {
         self.latest.0 > 0
     }
 
-    /// Sets the cluster clock, once in each round. `commits_alone` says whether this pod is the only member of some shard.
+    /// Recomputes the cluster's time from the pods' wall clocks, once in each round. `commits_alone` says that this pod is the
+    /// only member of some shard. Such a pod can work without peers, and so waits only briefly for their clocks.
     pub fn tick(&mut self, now: Time, plan: &Plan, commits_alone: bool) {
         if self.plan_version.replace(plan.version) != Some(plan.version) {
             self.cluster.set_pods(plan.pods());

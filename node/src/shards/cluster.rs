@@ -21,7 +21,8 @@ pub struct ClusterShard {
 }
 
 impl ClusterShard {
-    /// `shards` is the number of shards of each module.
+    /// Serves a call to the cluster group, or redirects it if this pod does not lead. `shards` is the number of shards of each
+    /// module.
     pub fn handle_call(
         &mut self,
         requester: Requester,
@@ -47,8 +48,8 @@ impl ClusterShard {
         }
     }
 
-    /// Refuses to forget a connected pod, or to replace its disk. Links are not replicated state, so the leader checks this
-    /// before it logs the command.
+    /// Refuses an operator's command that treats a pod as lost (`Forget` or `Replace`) while that pod is connected. Each replica
+    /// sees different links, so the leader checks this before it logs the command.
     fn refusal(&self, command: &Command, is_up: impl Fn(PodId) -> bool) -> Option<Refusal> {
         let Cluster { disks, plan, .. } = self.service.machine();
         if let Command::Replace { pod, new, .. } = *command {

@@ -24,7 +24,8 @@ use std::iter;
 
 /// The log position of the checkpoints with which a new disk begins.
 pub const POSITION: u64 = 1;
-/// Each recovery gets its own range of replica numbers, of this many bits. No cluster uses up its range.
+/// Each `kassa recover` numbers its replicas from a new multiple of `1 << REPLICAS_BITS`. No cluster creates that many replicas,
+/// so the new numbers never collide with those on old disks.
 const REPLICAS_BITS: u32 = 20;
 /// The most records, and the most bytes, in an exported page. Pages are large because each costs a sync of the new disks.
 const PAGE_RECORDS_MAX: usize = 1 << 16;
@@ -64,14 +65,14 @@ impl Shards {
     pub fn newest(&self, shard: Shard) -> Option<(Ballot, u64)> {
         let module = if shard.module == Module::Order { Module::Payment } else { shard.module };
         let replica = self.group(Shard { module, ..shard }).map(Replicated::replica);
-        // A learner of the cluster group also counts once it has applied anything, since that group never stores a partial
-        // snapshot.
+        // A replica without a vote may have only part of a snapshot, and does not count. The cluster group never stores a partial
+        // snapshot, so its replicas count once they have applied anything.
         let is_whole = |it: &&Replica| it.is_member() || shard == Shard::CLUSTER && it.applied() > 0;
         replica.filter(is_whole).map(Replica::newest)
     }
 
-    /// The records with which a shard begins on each of `pods`, after all disks were `replaced`. Stock and payment come a page at
-    /// a time. Call [`crate::Node::force`] first.
+    /// Returns, in pages, the records that `kassa recover` writes for a shard to the new disks of `pods`. `replaced` names each
+    /// pod's new disk. Call [`crate::Node::force`] first, so that all accepted entries are applied.
     pub fn export_pages<'a>(
         &'a self,
         shard: Shard,
@@ -150,7 +151,8 @@ impl Shards {
 pub fn first_order_checkpoint(records: impl IntoIterator<Item = (Bytes, Bytes)>) -> (Bytes, Bytes) {
     let mut digests = vec![0_u64; eventual::BUCKETS.into()];
     for (key, record) in records {
-        // A key is the table, the bucket and the cart's id.
+        // A key is one byte for the table, one byte for the cart's hash bucket, and the cart's id. Each bucket has its own
+        // digest.
         let digest = &mut digests[usize::from(key[1])];
         *digest = digest.wrapping_add(CartSet::record_digest(&record));
     }
@@ -181,7 +183,7 @@ fn new_replica_number(replaced: &BTreeMap<PodId, Replacement>) -> u32 {
     replaced.values().map(|known| known.count).max().unwrap_or_default() << REPLICAS_BITS
 }
 
-/// All records but the checkpoint, in key order.
+/// The shard's records in pages, in key order. The `META` record is left out, since the new disks get their own.
 fn pages(state: &State) -> impl Iterator<Item = Vec<(Bytes, Bytes)>> {
     let mut after = Some(Bytes::new());
     iter::from_fn(move || {

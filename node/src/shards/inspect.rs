@@ -75,7 +75,8 @@ impl Shards {
         stock.chain(payment).map(|ledger| ledger.head().bytes).sum()
     }
 
-    /// How far ledger time is ahead of the cluster clock, as after a jump of most wall clocks.
+    /// How far the timestamps of new ledger entries are ahead of the pods' wall clocks. Timestamps never fall, so they stay ahead
+    /// after most clocks are set back.
     pub fn ledger_lead(&self, now: Time) -> Span {
         let ahead_ms =
             self.clock.cluster_time().map(|it| self.clock.stamp(now).0.saturating_sub(it.latest(now).0));

@@ -18,8 +18,9 @@ use kassa_shop::plan::{Holding, Plan};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The most new replicas that remember the receipts in their fetched carts, to avoid writing them twice. This bounds the memory
-/// on a new disk, which creates all of its replicas at once.
+/// A new replica gets each checkout's receipt twice: inside the cart, and in payment's records. It remembers the first copy to
+/// avoid writing the second. At most this many replicas do so, which bounds the memory of a pod that refills all of its shards at
+/// once.
 const REMEMBERING_MAX: usize = 2;
 
 impl Shards {
@@ -47,7 +48,8 @@ impl Shards {
         }
     }
 
-    /// Whether the tables have records of the shard that do not belong to the replica of this number.
+    /// Whether the tables have leftovers from an earlier replica of the shard. `replica` is the number of the replica that this
+    /// pod should have now. If it is `None`, any record is a leftover.
     pub fn has_foreign_records(&self, shard: Shard, replica: Option<u32>) -> bool {
         match self.tables.get(shard, META) {
             Some(meta) if shard.module == Module::Order => replica != Some(carts::replica_of(&meta)),
@@ -85,7 +87,8 @@ impl Shards {
 
     /// Drops this pod's replica of a shard.
     pub fn remove(&mut self, shard: Shard) {
-        // The pod's counters must never fall, so move them to the cluster group, which is never removed.
+        // The pod's metrics are sums over its replicas, and must never fall. So add this replica's counters to those of the
+        // cluster group, which is never removed.
         let counts = self.group(shard).map(|group| *group.counts()).unwrap_or_default();
         self.cluster.service.out().counts.add(&counts);
         if shard.module == Module::Stock {
@@ -121,7 +124,7 @@ impl Shards {
         fetched.filter(|fetched| fetched.is_some()).skip(REMEMBERING_MAX).for_each(|fetched| *fetched = None);
     }
 
-    /// The replicas that should not be here, and that the members no longer need.
+    /// The replicas that this pod may delete: their shards have moved to other pods, which need nothing more from this one.
     pub fn left(&self) -> impl Iterator<Item = &dyn Replicated> {
         self.groups().filter(|group| match group.shard().module {
             Module::Stock => group.has_left(),

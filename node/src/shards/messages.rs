@@ -10,7 +10,7 @@ use kassa_protocols::time::Time;
 use kassa_shop::operations::Typed;
 
 impl Shards {
-    /// The stamp for a call to the shard, if this pod leads it.
+    /// The shard's current stamp, if this pod leads the shard. A call carries the stamp to show that it is not a delayed copy.
     pub fn stamp(&self, shard: Shard) -> Option<Stamp> {
         match shard.module {
             Module::Cluster => self.cluster.service.stamp_if_leading(),

@@ -49,7 +49,7 @@ pub struct Shards {
     /// Each payment shard contains the cart shard of the same number.
     payment: ShardMap<PaymentShard>,
     expiry: ExpiryPacer,
-    /// Shards that may have something to act on: see [`Self::poll`].
+    /// The shards that have handled an input or a timer, and whose outputs [`Self::poll`] has yet to process.
     touched: BTreeSet<Shard>,
 }
 
@@ -67,7 +67,7 @@ impl Shards {
     pub fn keeps_ledger(&self) -> bool {
         self.config.commit == Commit::Reserve && self.level() >= Level::LEDGER
     }
-    /// Takes a pod's wall clock, and the latest ledger time that the pod knows.
+    /// Records the wall clock of the pod `from`, and the newest ledger timestamp that this sender knows.
     pub fn handle_clock(&mut self, now: Time, from: PodId, wall: Option<LedgerTime>, latest: LedgerTime) {
         wall.into_iter().for_each(|wall| self.clock.note_wall(now, from, wall));
         self.clock.observe(latest);
@@ -80,7 +80,8 @@ impl Shards {
     }
     fn tick_clock(&mut self, now: Time) {
         if self.keeps_ledger() {
-            // The check visits all shards, so skip it once the pod has a cluster time and no longer needs the result.
+            // A pod that is a shard's only member need not wait long for its peers' clocks. Finding that out visits all shards,
+            // so skip it once the pod has a cluster time.
             let commits_alone = self.clock.cluster_time().is_none()
                 && self.led().any(|group| group.replica().members().len() == 1);
             self.clock.tick(now, &self.cluster.service.machine().plan, commits_alone);
@@ -142,7 +143,7 @@ impl Shards {
         std::iter::once(self.cluster.service.group_mut() as _).chain(stock).chain(payment)
     }
 
-    /// The shards that have a group here, the cluster group last.
+    /// The stock and payment shards that have a replica on this pod, followed by the cluster group.
     pub fn list(&self) -> Vec<Shard> {
         self.groups().skip(1).map(Replicated::shard).chain([Shard::CLUSTER]).collect()
     }
@@ -154,7 +155,8 @@ impl Shards {
 
     /// What this pod's replica still lacks. `None` if it has caught up.
     pub fn lag(&self, shard: Shard) -> Option<Lag> {
-        // A learner does not count as lagging while the replica that it will replace is still there.
+        // While a shard moves to this pod, the new replica does not count as lagging as long as the old pod still has its
+        // replica.
         let is_missed = |it: &&dyn Replicated| !it.is_learning() || it.holding().spare().next().is_none();
         let carts = self.carts_of(shard).filter(|carts| !carts.has_caught_up());
         self.group(shard).filter(is_missed)?.lag().or(carts.map(|_| Lag::Carts))
@@ -182,7 +184,7 @@ impl Shards {
         self.groups().all(|group| group.replica().is_quiet())
     }
 
-    /// Sets whether idle shards may go quiet. If not, quiet shards wake.
+    /// Sets whether idle shards may stop their heartbeats. If not, those that have stopped them start again.
     pub fn allow_quiet(&mut self, now: Time, is_allowed: bool, out: &mut RoundBuffer) {
         for group in self.groups_mut() {
             group.step(&|replica| replica.allow_quiet(now, is_allowed));
@@ -190,7 +192,8 @@ impl Shards {
         }
     }
 
-    /// Asks a pod that has just reconnected for its decisions of the blocking commit.
+    /// Asks a pod that has just reconnected for the outcomes of the open transactions that it coordinated. Only the blocking
+    /// two-phase commit needs this.
     pub fn inquire_of(&mut self, now: Time, pod: PodId, out: &mut RoundBuffer) {
         for payment in self.payment.values_mut() {
             payment.inquire(now, Some(pod));

@@ -24,7 +24,7 @@ use under_way::{UnderWay, Work};
 
 /// How often the leader looks for reservations that are held for so long that it should ask payment about them.
 const DOUBT_EVERY: Span = Span::from_millis(100);
-/// The most transactions in one `Doubt` message.
+/// The most transactions whose outcomes stock asks a payment shard for in one `Doubt` message.
 const DOUBT_BATCH_MAX: usize = 256;
 /// How long a stocktaking request waits for the reservations of its item to end. This is shorter than nginx's time-out.
 const COUNT_WAIT: Span = Span::from_millis(1_000);
@@ -57,7 +57,8 @@ pub enum StockWait {
     /// Deliveries from a payment shard. The fields are the pod that sent them, and that shard's number.
     Deliver(PodId, ShardNo),
     Count(Box<Count>),
-    /// A confirmation or release that a `Fate` message has caused. If the command is lost, the leader asks payment again.
+    /// The confirmation or release of an old reservation, after this leader has asked payment for its outcome. If the command is
+    /// lost, the leader asks again.
     Fate(TxnId),
     /// Nothing waits for the outcome. The command loads a batch of test data, and is submitted again if it is withdrawn.
     Unattended,
@@ -100,7 +101,7 @@ impl StockShard {
         &self.under_way
     }
 
-    /// Items that a checkout of the blocking commit has locked here.
+    /// How many items are locked in this shard, if this pod leads it. Only the blocking two-phase commit locks items.
     pub fn locked_items(&self) -> usize {
         if self.exclusive && self.service.is_leading() { self.service.machine().held_lines() } else { 0 }
     }
@@ -298,7 +299,8 @@ impl StockShard {
         let turns = self.service.look(|stock, view| {
             self.participant.turns(|item, units| {
                 let cover = cover(stock, view, item, units, self.exclusive);
-                // The checkouts that are served in one round share the available units.
+                // The reservations of this round are not applied yet. So add up the units that they ask for, and let a checkout
+                // keep waiting if the earlier ones leave too few.
                 let total = taken.entry(item.clone()).or_default();
                 *total += units;
                 let is_short =
@@ -374,8 +376,8 @@ impl StockShard {
                     }
                     self.counts.drain(..).for_each(|count| self.service.ask_again(count.requester));
                 }
-                // Withdraw everything, since coordinators repeat their messages after a time-out. They are not notified, or they
-                // would all retry at once.
+                // The leader has been unable to propose for a while. Drop all queued commands, since coordinators repeat their
+                // messages after a time-out. They are not notified, or they would all retry at once.
                 Output::Stalled => self.service.withdraw(|_| true),
                 Output::Withdrawn(StockWait::Reserve(Wanted { txn, .. })) => self.participant.still_busy(txn),
                 Output::Withdrawn(StockWait::Unattended) => self.service.forget_followed_batch(),
@@ -429,7 +431,8 @@ impl StockShard {
     }
 }
 
-/// A watermark that has no effect, because it is below all transactions of the payment shard of `txn`.
+/// A watermark tells stock that no transaction with a lower id can be charged any more. This returns the lowest id of the payment
+/// shard of `txn`, for commands that must not change the watermark.
 const fn no_watermark(txn: TxnId) -> TxnId {
     TxnId { ballot: Ballot::ZERO, n: 0, ..txn }
 }

@@ -43,7 +43,8 @@ impl Wal {
         let in_background = due.is_empty() && !rollback.is_dirty() || breaks::is("copy-in-background");
         due.extend(self.due_for_room(shards));
         let cleared = self.shards_to_clear(&due);
-        // A cart's receipts are derived from payment's log, so a payment checkpoint needs a checkpoint of the cart shard too.
+        // A restart marks carts as paid by replaying payment's log records, and a payment checkpoint lets those records be
+        // deleted. So the cart shard must be checkpointed too.
         let paid = due.iter().filter(|shard| shard.module == Module::Payment);
         let carts: Vec<Shard> = paid.map(|shard| Shard { module: Module::Order, no: shard.no }).collect();
         if !breaks::is("table-ahead-of-orders") {
@@ -114,8 +115,8 @@ impl Wal {
     /// The shards that have left this pod, and whose records this round deletes. The deletion is postponed if it alone would make
     /// the round wait for an earlier checkpoint.
     ///
-    /// The deletion also waits until the new plan is on the disk. Otherwise the pod could delete a shard's carts and crash. It
-    /// would restart with the old plan, and mistake the remaining payments for a complete replica.
+    /// The deletion also waits until the plan that takes the shard from this pod is on the disk. Otherwise the pod could delete a
+    /// shard's carts and crash. It would restart with the old plan, and mistake the remaining payments for a complete replica.
     fn shards_to_clear(&mut self, due: &[Shard]) -> Vec<Shard> {
         let writes_plan = due.contains(&Shard::CLUSTER) && !breaks::is("cleared-before-plan");
         if writes_plan || due.is_empty() && self.log.writing.is_some() {

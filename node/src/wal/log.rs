@@ -12,8 +12,8 @@ use std::collections::VecDeque;
 /// The format version of a log record. A record of another version is refused without being decoded.
 const LOG_VERSION: u8 = 10;
 
-/// The modules with a store of their own, in the order in which a round writes them. Carts come before payment: their receipts
-/// are derived from payment's log, and must be stored before a payment checkpoint replaces that log.
+/// The modules with a store of their own, in the order in which a round writes them. Carts come before payment. A restart marks
+/// carts as paid by replaying payment's log records, and skips the records that a payment checkpoint covers.
 pub const STORES: [Module; 3] = [Module::Order, Module::Payment, Module::Stock];
 
 /// The store that holds a module's shards: the cluster group lives with the payments.
@@ -56,7 +56,8 @@ pub struct Logged {
     /// The checkpoint positions of this pod's stores before the round.
     pub written: Written,
     pub records: Vec<(Shard, Record)>,
-    /// Older records that this round's checkpoints do not cover. Recovery uses them only if their checkpoint reached the disk.
+    /// Copies of older records that this round's checkpoints do not replace, such as Paxos promises. A restart uses a copy only
+    /// if its shard's checkpoint reached the disk. Otherwise the original is still in the log.
     pub retained: Vec<(Shard, Record)>,
 }
 
@@ -115,7 +116,7 @@ impl Logged {
 pub struct Log {
     /// The position of the next record.
     pub next: u64,
-    /// Positions still on disk with their sizes.
+    /// The position and the size of each log record that is still needed, oldest first.
     kept: VecDeque<(u64, usize)>,
     bytes: usize,
     /// Bytes logged since a shard was last checkpointed to shorten the log.

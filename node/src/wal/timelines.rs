@@ -17,18 +17,19 @@ use kassa_protocols::timeline::{Conflict, Speaker, Timeline, Timelines};
 use kassa_shop::machine::{decode, encode};
 use std::collections::BTreeMap;
 
-/// The pseudo-shard and the key of the table record that holds the histories of all disks.
+/// The shard id under which the payment store keeps the histories of all disks, at [`KEY`]. No real shard has this id.
 pub const SHARD: Shard = beside(Module::Payment);
 pub const KEY: &[u8] = b"timelines";
 
-/// An idle pod logs the positions heard from its peers after this time.
+/// Peers report how far they have synced their logs, and this pod saves that with its next log record. If no record is written
+/// for this long, the pod writes one just for that purpose.
 const LOGGED_WITHIN: Span = Span::from_millis(500);
 
 #[derive(Default)]
 pub(crate) struct RollbackCheck {
     me: PodId,
     known: Timelines,
-    /// Whether the list of runs has changed since it was last written to the table.
+    /// Whether `known` has gained or lost a run (one life of a pod's process) since it was last written to the table.
     is_dirty: bool,
     /// Whether this pod's log and tables match each other. They may not if they were copied at different times.
     whole: bool,
@@ -37,7 +38,7 @@ pub(crate) struct RollbackCheck {
     /// Since when a peer's reported log position has been waiting to be saved in this pod's log.
     unlogged: Option<Time>,
     now: Time,
-    /// The position that each peer was last sent on its current link.
+    /// For each peer, the synced position of this pod's log that it was last told since it connected.
     told: BTreeMap<PodId, u64>,
 }
 
@@ -71,7 +72,7 @@ impl RollbackCheck {
         self.is_dirty
     }
 
-    /// Begins a new run of this pod's disk.
+    /// Records in the history of this pod's disk that the process has started again. `id` identifies this start.
     pub fn begin_run(&mut self, id: u64) {
         self.own().begin(id);
         self.is_dirty = true;
@@ -83,7 +84,8 @@ impl RollbackCheck {
         self.is_dirty |= self.known.learn(theirs, |pod, disk| pod != self.me && disk_of(pod) == Some(disk));
     }
 
-    /// Checks a running peer's disk histories against this pod's, to detect a disk with two histories.
+    /// Checks a running peer's disk histories against this pod's. If they contradict each other about a disk, that disk was
+    /// copied or rolled back, and its pod is recorded in `forked`.
     pub fn compare(&mut self, from: PodId, theirs: &Timelines) {
         let running = |pod| Speaker { pod, takes_part: true };
         if let Some(Conflict::Forked(pod)) = self.known.conflict(running(self.me), theirs, running(from)) {
@@ -91,19 +93,20 @@ impl RollbackCheck {
         }
     }
 
-    /// Restores the positions that a log record has saved.
+    /// Restores, from a replayed log record, how far each pod was known to have synced its own log.
     pub(super) fn recover(&mut self, reached: Vec<(PodId, u32, u64)>) {
         for (pod, run, position) in reached {
             self.handle_synced(pod, run, position);
         }
     }
 
-    /// Checks that log, tables and runs match. `newest` is the last log record, and `last` is its position.
+    /// Checks after a replay that the log, the tables and the disk's recorded history are from the same moment. `newest` is the
+    /// last log record, `last` is its position, and `written` has the stores' checkpoint positions.
     pub fn recovered(&mut self, newest: &Logged, written: Written, last: u64) {
         self.whole = self.own().found(last) && newest.goes_with(written, last);
     }
 
-    /// Records that a pod's disk has reached `position` in this run.
+    /// Records that `pod` has synced its log up to `position`, in the life of its process that has the number `run`.
     pub fn handle_synced(&mut self, pod: PodId, run: u32, position: u64) {
         if let Some((_, timeline)) = self.known.0.get_mut(&pod) {
             timeline.reached(run, position);
@@ -116,20 +119,22 @@ impl RollbackCheck {
         self.is_dirty |= self.known.0.remove(&pod).is_some();
     }
 
-    /// Notes the time, and returns whether a peer's position has stayed unlogged for too long.
+    /// Records the current time. Returns whether the round must write a log record, because the log position that a peer has
+    /// reported has waited too long to be saved.
     pub fn is_overdue(&mut self, now: Time) -> bool {
         self.now = now;
         self.unlogged.is_some_and(|since| now.since(since) >= LOGGED_WITHIN)
     }
 
-    /// The positions of all disks, to be saved in the next log record.
+    /// For each pod, the number of its process's latest run and the log position that it has synced. The caller saves these in
+    /// the next log record.
     pub fn reached(&mut self) -> Vec<(PodId, u32, u64)> {
         self.unlogged = None;
         let timelines = self.known.0.iter();
         timelines.map(|(&pod, (_, timeline))| (pod, timeline.last(), timeline.end())).collect()
     }
 
-    /// The table record with all runs, if they have changed.
+    /// The table write that saves the histories of all disks. `None` if no history has gained or lost a run since the last call.
     pub fn take_change(&mut self) -> Option<Change> {
         let is_dirty = std::mem::take(&mut self.is_dirty);
         is_dirty.then(|| (Bytes::from_static(KEY), Some(encode(&self.known))))

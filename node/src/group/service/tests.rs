@@ -1,4 +1,5 @@
-//! A service with one replica, and a machine that uses all of its interface.
+//! Tests `Service` on a shard with one replica. The shard's state machine is a toy alarm clock, which has writes, a query and a
+//! deadline.
 
 use super::*;
 use crate::config::{Commit, Config, Limits, Protocol, Setup, Timing};

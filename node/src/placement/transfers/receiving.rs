@@ -10,7 +10,8 @@ use kassa_protocols::tables::Difference;
 use kassa_protocols::time::Time;
 use std::collections::BTreeMap;
 
-/// The value of `next` for a snapshot whose link broke. No chunk has this number, so all further chunks are rejected.
+/// Stored as the next expected chunk number when the link to a snapshot's sender breaks. No chunk has this number, so all further
+/// chunks are rejected.
 const NO_MORE: u32 = u32::MAX;
 
 pub struct Receiving {
@@ -84,8 +85,8 @@ impl Receiving {
         let Some(group) = shards.group_mut(shard) else { return Taken::Unexpected };
         let applied = group.replica().applied();
         if no == 0 {
-            // Save the deferred changes now. Otherwise a checkpoint would save them later, and change the local records while the
-            // snapshot is being compared with them.
+            // The module keeps some state only in memory, such as open transactions. Write it to the records now. Otherwise a
+            // checkpoint would do so later, and change the local records while the snapshot is being compared with them.
             if !breaks::is("deferred-not-compared") {
                 group.save_deferred();
             }
@@ -95,7 +96,7 @@ impl Receiving {
         if self.arriving.get(&shard).is_none_or(|it| (it.from, it.number, it.next) != (from, number, no)) {
             return Taken::Unexpected;
         }
-        // Each early return below ends the snapshot.
+        // The snapshot is taken out of `arriving` here, so a return that does not put it back abandons the transfer.
         let is_current = |it: &Arriving| it.applied == applied || breaks::is("difference-outdated");
         let Some(mut arriving) = self.arriving.remove(&shard).filter(is_current) else {
             return Taken::Unexpected;

@@ -34,7 +34,8 @@ struct Snapshot {
     sent: u32,
     acknowledged: u32,
     heard_at: Time,
-    /// Once all pages are read: the records that are left to send, and the snapshot's position.
+    /// The records that are left to send, and the log position whose state the snapshot shows. `None` until the whole shard has
+    /// been read.
     end: Option<(VecDeque<Change>, Durable)>,
 }
 

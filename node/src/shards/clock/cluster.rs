@@ -79,7 +79,8 @@ pub struct ClusterClock {
     /// The last reading of each pod's wall clock.
     readings: BTreeMap<PodId, Reading>,
     agreement: Option<Agreement>,
-    /// The latest ledger time. It is used in place of `agreement` until a majority of clocks has agreed since this pod's start.
+    /// The newest ledger timestamp that this pod knows. It stands in for the last agreed time while `agreement` is `None`, as
+    /// after a start.
     ledger: Option<Reading>,
     first_tick_at: Option<Time>,
     time: Option<ClusterTime>,
@@ -112,7 +113,7 @@ impl ClusterClock {
     }
 
     /// Computes the cluster time from the readings. `ledger` is the latest ledger time. `commits_alone` says whether this pod is
-    /// the only member of some shard.
+    /// the only member of some shard. Such a pod can work without peers, and so waits only briefly for their clocks.
     pub fn tick(&mut self, now: Time, ledger: Option<LedgerTime>, commits_alone: bool) {
         let Some(own) = self.own_wall(now) else { return };
         if breaks::is("own-clock-trusted") {
@@ -125,7 +126,8 @@ impl ClusterClock {
         self.readings.retain(|pod, reading| *pod == self.me || now.since(reading.at) < READING_KEPT);
         let mut heard: Times = self.readings.values().map(|reading| reading.aged(now)).collect();
         heard.sort_unstable();
-        // Take the majority over the plan's pods and all other pods with a reading, since this pod's plan may be outdated.
+        // To size the majority, count every pod that has sent its clock, and every known pod that has not. `self.pods` alone may
+        // lack pods that have just joined.
         let unheard = self.pods.iter().filter(|pod| !self.readings.contains_key(pod)).count();
         let half = if breaks::is("silent-clocks-ignored") { heard.len() } else { heard.len() + unheard } / 2;
         let has_waited = now.since(*self.first_tick_at.get_or_insert(now)) >= PEERS_AWAITED;

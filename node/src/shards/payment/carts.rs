@@ -45,7 +45,8 @@ impl PaymentShard {
                 Err(NotTaken::Refused(refusal)) => self.carts.hold(requester, HeldReply::Judged(refusal)),
                 Err(NotTaken::Overloaded) => self.service.reply(requester, Outcome::Overloaded),
             },
-            // Submit even if the cart is removed already: the request may be a retry, which its key reveals.
+            // Submit even if the cart is removed already. The request may be a retry of that removal, and applying the command
+            // detects this by the idempotency key.
             CartOp::Remove => self.submit_for(Command::Close { key, order }, Waiter::Requester(requester)),
             CartOp::Checkout if self.is_in_doubt(id) => self.service.ask_again(requester),
             CartOp::Checkout => self.checkout(now, requester, order, deadline),
@@ -88,7 +89,7 @@ impl PaymentShard {
         self.carts.edit(now, requester, self.batch_of(&order.order).as_ref(), edit, is_known)
     }
 
-    /// Sends the refusal of an edit, after its read-index round.
+    /// Sends the refusal of an edit, now that a majority has confirmed that this pod still leads.
     ///
     /// If the edit was refused because the cart was paid, and the payment has been cancelled since, the requester must retry. A
     /// delayed attempt of the edit could now succeed, and make the refusal untrue. See [`CartPayments::may_edit`].
@@ -99,7 +100,8 @@ impl PaymentShard {
         self.service.reply(requester, Outcome::Refused(refusal));
     }
 
-    /// Shows a cart, after the read-index round of a `find`. A batch or a removal may have been applied during the round.
+    /// Answers a request to read a cart, now that a majority has confirmed that this pod still leads. The cart is looked up
+    /// again, since it may have been removed, or replaced by new test data, in the meantime.
     pub(super) fn show_cart(&mut self, requester: Requester, order: &CartRef) {
         let Some(order) = self.cart_even_removed(requester, &order.order, order.incarnation) else { return };
         if self.is_removed(&order) {
@@ -163,7 +165,8 @@ impl PaymentShard {
         None
     }
 
-    /// Serves an operation at a replica that is not the cart's owner. `stamp` is the shard time that the requester last heard.
+    /// Serves a cart operation at a replica other than the owner, because the owner has not answered. `stamp` is the shard's
+    /// replicated time as the requester last heard it, and shows how old the call may be.
     pub(super) fn serve_without_owner(
         &mut self,
         now: Time,
@@ -199,7 +202,8 @@ impl PaymentShard {
         }
         match self.edit(now, requester, &order, (operation, &edit)) {
             Ok(()) => {}
-            // Only the owner may refuse an edit or fold a cart, since this replica may lack some of the cart's edits.
+            // This replica may lack some of the cart's edits. So only the owner may refuse an edit, or replace a long list of
+            // edits with the resulting lines.
             Err(NotTaken::Refused(_) | NotTaken::Unfolded) => self.service.ask_again(requester),
             Err(NotTaken::Overloaded) => self.service.reply(requester, Outcome::Overloaded),
         }

@@ -140,7 +140,8 @@ impl PaymentShard {
         self.submit(command(charge), pending);
     }
 
-    /// Handles the outcome of a charge. In the blocking commit, the command was only the last vote, and the decision follows.
+    /// Handles the outcome of a `Charge` command. In the blocking two-phase commit the command was `Prepare`, and if that has
+    /// succeeded, this pod now decides to commit.
     pub(super) fn charge_applied(&mut self, now: Time, txn: TxnId, outcome: payment::Outcome) {
         self.mark(txn, Stage::ChargeApplied);
         if outcome == payment::Outcome::Prepared {
@@ -164,8 +165,8 @@ impl PaymentShard {
         self.coordinate(now, |c| c.release(now, txn, then));
     }
 
-    /// Releases the reservations of a transaction whose charge or vote was withdrawn from a stalled log, and will never be
-    /// applied.
+    /// Releases a transaction's reservations, after the command that would charge it was dropped from the queue. That happens
+    /// when the leader cannot propose for a long time.
     pub(super) fn charge_withdrawn(&mut self, now: Time, txn: TxnId) {
         self.unlock(txn);
         self.coordinate(now, |c| c.release(now, txn, Then::Respond(Outcome::Unknown)));
@@ -199,7 +200,8 @@ impl PaymentShard {
     fn not_charged(&mut self, checkout: &Checkout<Requester>, outcome: Outcome) {
         self.service.out().counts.not_charged(&outcome);
         match checkout.subject {
-            // The outcome depends on the cart's edits, and no receipt records them. So hold it until the edits are durable.
+            // The outcome depends on the cart's edits, which a crash could still undo. So hold the answer back until they are
+            // durable.
             Subject::Cart(_) => self.carts.hold(checkout.requester, HeldReply::Outcome(outcome)),
             Subject::Purchase(_) => self.service.reply(checkout.requester, outcome),
         }
@@ -210,8 +212,8 @@ impl PaymentShard {
         self.after_read_index(PaymentWait::Refuse(Box::new(checkout), refusal));
     }
 
-    /// Sends a refusal after its read-index round. If the cart was charged, removed or replaced meanwhile, the checkout starts
-    /// again.
+    /// Refuses a checkout, now that a majority has confirmed that this pod still leads. If the cart was charged, removed or
+    /// replaced by test data meanwhile, the checkout starts again instead.
     pub(super) fn refuse_checkout(&mut self, now: Time, checkout: Checkout<Requester>, refusal: Refusal) {
         let cart = match &checkout.subject {
             Subject::Cart(cart) => cart.clone(),
@@ -234,7 +236,8 @@ impl PaymentShard {
 
     pub(super) fn handle_resolved(&mut self, now: Time, shard: ShardNo, txns: &[TxnId], watermark: TxnId) {
         let Some(coordinator) = &self.coordinator else { return };
-        // Do this before counting the acknowledgements. They may advance the watermark, which must then be sent too.
+        // Record which watermark stock has received: the transaction id below which nothing can be charged any more. This must
+        // come first, since the acknowledgements below may raise the watermark, which must then be sent again.
         self.outgoing.heard(coordinator, shard, watermark);
         for &txn in txns {
             self.coordinate(now, |c| c.acknowledged(now, shard, txn));

@@ -11,7 +11,8 @@ use kassa_protocols::breaks;
 use kassa_protocols::ids::ShardNo;
 use kassa_protocols::time::{Span, Time};
 
-/// A turn ends if the outboxes have not shrunk for this long. So a shard that is down only slows the expiry of other holds.
+/// A shard's turn to expire holds ends if stock has taken no deliveries from the outboxes for this long. So a stock shard that is
+/// down slows the expiry of other holds, but cannot stop it.
 const PROGRESS_AWAITED: Span = Span::from_millis(2_000);
 
 pub struct ExpiryPacer {

@@ -18,13 +18,15 @@ impl PaymentShard {
         self.folding.len()
     }
 
-    /// Whether the cart is being charged or folded, so that edits have to wait.
+    /// Whether edits of the cart have to wait, because it is being charged, or its edits are being replaced with the resulting
+    /// lines.
     pub(super) fn is_settling(&self, order: &OrderId) -> bool {
         let is_charging = self.coordinator.as_ref().is_some_and(|coordinator| coordinator.is_charging(order));
         is_charging || self.is_in_doubt(order) || self.folding.contains(order)
     }
 
-    /// Submits the command that folds the cart, unless a fold is in progress.
+    /// Submits the command that replaces the cart's edits with the lines that they add up to, unless such a command is in
+    /// progress.
     pub(super) fn fold(&mut self, order: &CartRef) {
         let id = &order.order;
         if !self.folding.insert(id.clone()) {

@@ -7,13 +7,15 @@ use kassa_protocols::breaks;
 use kassa_protocols::ids::Member;
 use kassa_protocols::time::{Span, Time};
 
-/// How long a new replica waits for carts that do not come, before it fetches payments.
+/// A new replica fetches its carts before the payment shard's records. If it has fetched no carts for this long, it stops waiting
+/// for them.
 const CARTS_PATIENCE: Span = Span::from_millis(2_000);
-/// How long a new replica postpones its request for payments. The reconciler renews the delay at least this often.
+/// How far a new replica postpones its request for the payment shard's records while it waits for carts. Each call of
+/// `fetch_carts_first` postpones the request again.
 const ASK_AFTER: Span = Span::from_millis(50);
 
 impl PaymentShard {
-    /// Tells the cart shard who the members and learners of the payments are. It replicates among the same pods.
+    /// Passes the payment shard's voting members and learners to the cart shard, since carts are replicated among the same pods.
     pub fn share_members(&mut self, now: Time, out: &RoundBuffer) {
         let replica = self.service.group().replica();
         self.carts.surround(now, replica.members(), replica.learners(), out);

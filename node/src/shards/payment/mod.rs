@@ -42,9 +42,9 @@ use std::collections::BTreeSet;
 /// What waits for the outcome of a command, or for a read-index round.
 #[derive(Clone)]
 pub enum PaymentWait {
-    /// The charge or, in the blocking commit, the vote.
+    /// The `Charge` command of a cart's checkout, or its `Prepare` command in the blocking two-phase commit.
     Charge(TxnId),
-    /// The decision of the blocking commit.
+    /// The `Commit` or `Abort` command that ends a transaction of the blocking two-phase commit.
     Concluded(TxnId, Decision),
     /// A checkout of a cart that seems to be paid already. The `Time` is the client's deadline.
     Repeat(Requester, CartRef, Time),
@@ -55,13 +55,14 @@ pub enum PaymentWait {
     Decision(Requester, Time),
     /// Nothing waits for the outcome. The command loads a batch of test data, or records that stock has acknowledged deliveries.
     Unattended,
-    // The rest wait for a read-index round.
+    // The variants from here on log no command. They wait until a majority confirms that this pod still leads (a read-index
+    // round).
     Find(Requester, CartRef),
     /// A backup's request for a page of carts: the key after which the page starts, and its size.
     Scan(Requester, Bytes, u16),
     /// A call that asks which user a cart belongs to. The flag says whether the cart is removed.
     Owner(Requester, CartRef, bool),
-    /// A refused edit.
+    /// An edit of a cart that is about to be refused.
     Judged(Requester, Refusal),
     /// A checkout that is about to be refused. If the cart was paid meanwhile, the client is told of the payment instead.
     Refuse(Box<Checkout<Requester>>, Refusal),
@@ -75,17 +76,17 @@ pub struct PaymentShard {
     shards: u16,
     pub service: Service<Payments, PaymentWait>,
     pub carts: CartShard,
-    /// Present while this pod leads the shard.
+    /// Runs the shard's checkouts and purchases. `None` unless this pod leads the shard.
     coordinator: Option<Coordinator<Requester>>,
     outgoing: Outgoing,
     courier: Courier<(Requester, Outcome)>,
     /// The cluster time as of the last tick. The duration of a new hold starts from it.
     pub cluster_time: Option<ClusterTime>,
-    /// Only in a cluster with the blocking commit.
+    /// The locks and decisions of the blocking two-phase commit. `None` unless the cluster is configured to use that protocol.
     blocking: Option<Box<Blocking>>,
-    /// Carts whose edits are being folded.
+    /// The carts whose edits are being replaced with the resulting lines, by a `Fold` command that is not applied yet.
     folding: BTreeSet<OrderId>,
-    /// Since when a new replica has waited for carts and fetched none.
+    /// Since when this replica, if it is new, has waited for its peers' carts without fetching any.
     carts_awaited_since: Option<Time>,
     overwritten: Overwritten,
 }
@@ -146,13 +147,15 @@ impl PaymentShard {
         self.service.machine().order_batch(order).cloned()
     }
 
-    /// Gives the pod what this shard and its carts have to send and to log.
+    /// Moves the messages and log records of this shard and of its carts into the current round.
     pub fn pass_on(&mut self, out: &mut RoundBuffer) {
         out.take(&mut self.carts.out);
         out.take(self.service.out());
     }
 
-    /// Tells the cart shard the ballot that payment has promised, and returns the cart shard.
+    /// Returns the cart shard, after telling it the highest Paxos ballot that this pod has promised in the payment shard. Carts
+    /// have no election of their own: the payment leader owns them. So they need that ballot to tell the current owner from a
+    /// deposed one, whose answers must not be confirmed.
     pub fn carts_under_ballot(&mut self) -> &mut CartShard {
         self.carts.replica.follow(self.ballot());
         &mut self.carts
@@ -162,12 +165,14 @@ impl PaymentShard {
     pub fn handle_message(&mut self, now: Time, from: PodId, message: Message) {
         let carts = &self.carts.replica;
         match message {
-            // Ignore messages from or to an earlier replica on either pod.
+            // A pod that drops a shard and gets it again has a new replica number. Ignore a message unless both the sender's and
+            // the receiver's number are current.
             Message::Order { replica, to, message, .. }
                 if (replica, to) == (carts.member_of(from).disk, carts.member().disk) =>
             {
                 if let eventual::Message::Ack { under, .. } = message {
-                    // The peer has promised this ballot, so an owner with a lower ballot cannot get its answers confirmed.
+                    // `under` is the ballot that the peer has promised. If this pod leads with a lower one, its answers about
+                    // carts can no longer be confirmed, so it must be elected again.
                     self.service.group_mut().handle_promise(now, from, under);
                 }
                 self.carts_under_ballot().step(|it, store| it.handle(now, from, message, store));
@@ -284,7 +289,8 @@ impl PaymentShard {
         self.service.follow_batch(batch, PaymentWait::Unattended);
     }
 
-    /// Handles the outputs of the group, and the answers that the cart shard has released.
+    /// Handles the payment shard's applied commands and changes of leadership. Then sends the answers whose cart edits have
+    /// become durable, and the messages for stock.
     pub fn poll(&mut self, now: Time, routes: &Routes) {
         self.carts_under_ballot();
         self.forget_settled_decisions();
@@ -305,8 +311,8 @@ impl PaymentShard {
                     self.drop_checkouts();
                     self.drop_deliveries();
                 }
-                // Withdraw the commands that requesters will repeat, and overdue charges. The rest stay queued: nothing would
-                // resubmit them, and they do not pile up while the log is stalled.
+                // The leader has been unable to propose for a while. Drop the queued commands that requesters will repeat, and
+                // overdue charges. The rest stay queued: nothing would resubmit them, and they do not pile up.
                 Output::Stalled => self.service.withdraw(|pending| {
                     let is_overdue = |txn| self.coordinator.as_ref().is_some_and(|c| c.is_overdue(now, txn));
                     matches!(pending, PaymentWait::Repeat(..) | PaymentWait::Fold(_) | PaymentWait::Decision(..))
@@ -330,7 +336,8 @@ impl PaymentShard {
         self.send_deliveries(now, routes);
     }
 
-    /// Copies the receipts that payment has committed into their carts. Every replica does this by itself.
+    /// Copies each checkout, refund and removal that the payment shard has applied into its cart. Every replica does this by
+    /// itself.
     fn derive_receipts(&mut self) {
         let group = self.service.group_mut();
         for key in group.state_mut().take_changed() {

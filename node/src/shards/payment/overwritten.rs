@@ -13,22 +13,24 @@ use kassa_protocols::tables::Change;
 use kassa_shop::batch::BatchRecord;
 use kassa_shop::payment;
 
-/// How far the pass through the records has come.
+/// The progress of the scan that deletes the payment records of replaced test carts.
 #[derive(Debug, Default)]
 pub struct Overwritten {
-    /// The newest batch for which a pass has finished.
+    /// The newest batch of test data for which a scan has finished.
     done: Incarnation,
     /// The scan in progress: the batches that existed when it began, and the last key that it has read.
     pass: Option<(Vec<BatchRecord>, Option<Bytes>)>,
 }
 
 impl PaymentShard {
-    /// Restarts the pass, since a snapshot may bring back records that were deleted here.
+    /// Restarts the scan for the payment records of replaced test carts, since a snapshot may bring back records that were
+    /// deleted here.
     pub fn restart_overwritten(&mut self) {
         self.overwritten = Overwritten::default();
     }
 
-    /// Scans the next page, and returns the deletions for the checkpoint that the caller is about to build.
+    /// Scans one more page for the payment records of carts that newer test data has replaced. Returns their deletions, for the
+    /// checkpoint that the caller is about to build.
     pub fn drop_overwritten(&mut self) -> Vec<Change> {
         // Do not scan while a snapshot may be arriving, since installing the snapshot restarts the scan.
         if self.service.group().takes_chunks() {
@@ -36,7 +38,8 @@ impl PaymentShard {
         }
         let newest = |batches: &[BatchRecord]| batches.iter().map(|batch| batch.incarnation).max();
         let Some((batches, after)) = self.overwritten.pass.take() else {
-            // This checkpoint may still write replaced records, so the pass begins with the next checkpoint.
+            // The current checkpoint may still write records of replaced carts to the tables. So only prepare the scan now, and
+            // read its first page at the next checkpoint.
             let batches = self.service.machine().order_batches().to_vec();
             if newest(&batches) > Some(self.overwritten.done) && !breaks::is("overwritten-kept") {
                 self.overwritten.pass = Some((batches, None));

@@ -65,8 +65,8 @@ impl PaymentShard {
         self.coordinate(now, |c| c.release(now, txn, Then::Respond(outcome)));
     }
 
-    /// Sends stock's refusal of a purchase, after its read-index round. If an order with the same id was placed meanwhile, the
-    /// request is answered as a repeat of that order instead.
+    /// Passes stock's refusal of a purchase to the client, now that a majority has confirmed that this pod still leads. If an
+    /// order with the same id was placed meanwhile, the request is answered as a repeat of that order instead.
     pub(super) fn refuse_purchase(&mut self, requester: Requester, purchase: &Purchase, refusal: Refusal) {
         let result = self.service.look(|_, view| placed_before(view, purchase)).unwrap_or(Err(refusal));
         let outcome = result.map_or_else(Outcome::Refused, Outcome::Done);

@@ -17,7 +17,7 @@ pub enum Work {
     Watermark(PodId, TxnId),
     /// Any deliveries of this payment shard.
     Deliver(PodId, ShardNo),
-    /// A confirmation or release after a `Fate` message, which needs no answer.
+    /// A confirmation or release that follows from stock's own question about an old reservation. No pod waits for an answer.
     Fate(TxnId),
 }
 

@@ -45,8 +45,8 @@ impl Decisions {
         self.made.entry(txn).and_modify(|is_durable| *is_durable = true);
     }
 
-    /// The answer to a participant in doubt, for a transaction that is no longer in flight. `None` while the decision is being
-    /// synced.
+    /// The outcome to tell a participant that asks about `txn`. The caller must check that this pod is not still deciding `txn`,
+    /// since a transaction without a decision counts as aborted. `None` while the decision is being synced.
     pub fn answer(&self, txn: TxnId) -> Option<Decision> {
         match self.made.get(&txn) {
             Some(true) => Some(Decision::Commit),
@@ -61,12 +61,13 @@ impl Decisions {
         self.made.remove(&txn);
     }
 
-    /// The decision with the lowest ballot.
+    /// The oldest transaction whose decision is still kept. Transaction ids sort by the ballot of their coordinator.
     pub fn first(&self) -> Option<TxnId> {
         self.made.keys().next().copied()
     }
 
-    /// All decisions. They must be logged again before the log is cut.
+    /// All transactions whose decisions are kept. No table stores them, so they must be written to the pod's log again before its
+    /// old records are deleted.
     pub fn iter(&self) -> impl Iterator<Item = TxnId> {
         self.made.keys().copied()
     }
@@ -76,7 +77,8 @@ impl Decisions {
     }
 }
 
-/// A participant's transactions that have voted yes and whose coordinator no longer leads.
+/// The transactions in doubt: the payment shard has voted to commit them, but only an earlier leader, their coordinator, knows
+/// the outcome.
 #[derive(Clone, Debug, Default, Hash)]
 pub struct Doubts {
     /// For each transaction, when its coordinator was last asked for the outcome.

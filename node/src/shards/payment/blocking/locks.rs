@@ -14,8 +14,8 @@ use kassa_protocols::time::{Span, Time};
 use kassa_shop::payment::{Charge, Command};
 use std::collections::{BTreeMap, VecDeque};
 
-/// The most commands that wait in one shard. Further commands are sent back for a retry. Votes are exempt, since the number of
-/// open checkouts bounds them.
+/// The most commands that wait for locks in one shard. Further commands are sent back for a retry. `Prepare` commands are exempt,
+/// since each open checkout has only one.
 const WAITING_MAX: usize = 16_384;
 /// A command that has waited this long is dropped, since its client has timed out.
 const WAIT_MAX: Span = Span::from_millis(20_000);
@@ -23,7 +23,7 @@ const WAIT_MAX: Span = Span::from_millis(20_000);
 struct Blocked {
     command: Command,
     waiter: Waiter<PaymentWait>,
-    /// When [`Locks::expired`] first saw the command.
+    /// When the command's time-out began. `None` until the next call of [`Locks::expired`], which sets it.
     since: Option<Time>,
 }
 
@@ -48,7 +48,8 @@ impl Locks {
         self.held = locked.map(|(user, txn)| (user.clone(), txn)).collect_tree();
     }
 
-    /// Lets a command pass if its user is free, and queues it otherwise. A vote that passes locks its user.
+    /// Lets a command pass if its user is not locked, and queues it otherwise. A checkout's `Prepare` command locks the user when
+    /// it passes.
     pub fn admit(&mut self, command: Command, waiter: Waiter<PaymentWait>) -> Locking {
         let Some(user) = command.user() else { return Locking::Now(command, waiter) };
         let taken = self.held.contains_key(user) && !breaks::is("user-not-locked");
@@ -91,19 +92,20 @@ impl Locks {
         Some((command, waiter))
     }
 
-    /// Commands that wait for their users.
+    /// How many commands wait for a user's lock.
     pub const fn waiting(&self) -> usize {
         self.count
     }
 
-    /// Removes the vote of `txn` from its queue. Returns whether the vote was still waiting.
+    /// Removes the `Prepare` command of `txn` from the queue for its user's lock. Returns whether the command was still waiting.
     pub fn withdraw(&mut self, txn: TxnId) -> bool {
         let before = self.count;
         self.retain(|waiting| vote_of(&waiting.command) != Some(txn));
         self.count < before
     }
 
-    /// Removes the commands that have waited too long, and returns their waiters. Votes stay until their checkouts withdraw them.
+    /// Removes the commands that have waited too long for a lock, and returns their waiters. A `Prepare` command stays until its
+    /// checkout withdraws it.
     pub fn expired(&mut self, now: Time) -> Vec<Waiter<PaymentWait>> {
         let mut expired = Vec::new();
         self.retain(|waiting| {
@@ -134,7 +136,7 @@ impl Locks {
     }
 }
 
-/// The command's transaction, if the command is a vote.
+/// The command's transaction, if the command is `Prepare`, which is the payment shard's vote in the two-phase commit.
 fn vote_of(command: &Command) -> Option<TxnId> {
     if let Command::Prepare(Charge { receipt, .. }) = command { Some(receipt.txn) } else { None }
 }

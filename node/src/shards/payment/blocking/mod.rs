@@ -60,7 +60,7 @@ impl Blocking {
         self.carts = prepared.iter().map(|(txn, vote)| (vote.order.clone(), *txn)).collect_tree();
     }
 
-    /// Takes the vote of `txn` back, if it still waits for its user's lock.
+    /// Drops the `Prepare` command of `txn`, if it still waits for its user's lock. Returns whether it did.
     pub fn withdraw_vote(&mut self, txn: TxnId) -> bool {
         self.locks.withdraw(txn)
     }
@@ -96,7 +96,8 @@ impl PaymentShard {
         }
     }
 
-    /// Drops the locks and doubts when this pod loses leadership. Its decisions stay, since the next leader may ask for them.
+    /// Forgets the locks and the transactions of earlier leaders, when this pod loses leadership. The pod keeps its own commit
+    /// decisions, since the next leader may ask for them.
     pub(super) fn drop_locks(&mut self) {
         let Some(blocking) = &mut self.blocking else { return };
         (blocking.doubts, blocking.carts) = Default::default();
@@ -104,7 +105,7 @@ impl PaymentShard {
         self.abandon_all(waiters);
     }
 
-    /// Whether a vote for the cart is in doubt.
+    /// Whether an earlier leader has prepared a checkout of the cart, and has not told this leader the outcome yet.
     pub(super) fn is_in_doubt(&self, order: &OrderId) -> bool {
         self.blocking.as_ref().is_some_and(|blocking| blocking.carts.contains_key(order))
     }
@@ -156,8 +157,8 @@ impl PaymentShard {
         self.blocking.iter_mut().for_each(|blocking| blocking.carts.retain(|_, of| *of != txn));
     }
 
-    /// A later leader asks what became of transactions that this pod coordinated. The pod says nothing about those that it is
-    /// still deciding, or that an earlier disk coordinated.
+    /// Answers a later leader that asks for the outcomes of transactions that this pod coordinated. The answer leaves out those
+    /// that this pod is still deciding, and those from before its disk was replaced, whose decisions are lost.
     pub(super) fn handle_inquire(&mut self, from: PodId, txns: &[TxnId]) {
         let Some(blocking) = &self.blocking else { return };
         let is_deciding =
@@ -181,7 +182,8 @@ impl PaymentShard {
         }
     }
 
-    /// Asks the pods that coordinated the votes in doubt. The pod `back` is asked at once, since its link has just come up.
+    /// Asks earlier leaders for the outcomes of the transactions that they prepared and left open. The pod `back` is asked at
+    /// once, since its link has just come up.
     pub fn inquire(&mut self, now: Time, back: Option<PodId>) {
         if breaks::is("new-leader-aborts") {
             for txn in self.service.machine().prepared().keys().copied().collect::<Vec<_>>() {
@@ -203,11 +205,12 @@ impl PaymentShard {
         self.inquire(now, None);
     }
 
-    /// Forgets the decisions whose transactions are no longer prepared under a newer leader. No leader will ask for them again.
+    /// Forgets this pod's commit decisions for transactions that have ended, once the shard has a newer leader. No leader will
+    /// ask for them again.
     pub(super) fn forget_settled_decisions(&mut self) {
         let (Some(blocking), group) = (&mut self.blocking, self.service.group_mut()) else { return };
-        // Once a newer leader's first entry is applied, so are all votes of older ballots. A missing vote then means that its
-        // transaction has ended.
+        // Once a newer leader's first entry is applied, so are all `Prepare` commands of older ballots. If an older transaction
+        // has no prepared record then, it has ended.
         while let Some(txn) = blocking.decisions.first().filter(|txn| txn.ballot < group.replica().lead())
             && group.state_mut().get(&prepared_key(txn)).is_none()
         {
@@ -226,7 +229,8 @@ impl PaymentShard {
         self.blocking.iter_mut().for_each(|blocking| blocking.decisions.recover(txn));
     }
 
-    /// Logs this pod's decisions again, since a checkpoint does not cover them.
+    /// Writes this pod's commit decisions to its log again. A checkpoint does not store them, but lets the old log records be
+    /// deleted.
     pub fn retain_decisions(&mut self) {
         let shard = self.service.group().shard();
         for txn in self.blocking.iter().flat_map(|blocking| blocking.decisions.iter()) {

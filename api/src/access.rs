@@ -28,13 +28,13 @@ const READ_EVERY: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "lowercase")]
 pub enum Right {
-    /// Orders, stock and payment
+    /// All routes for orders, stock and payment, except `batch_init`
     Shop,
-    /// As shop, and `batch_init`, which overwrites data
+    /// All that shop allows, and `batch_init`, which overwrites data
     Load,
     /// On the operators' port: status, metrics, the console, lookups and traces
     Read,
-    /// As read, and replace, scale, forget and drain
+    /// All that read allows, and the commands replace, scale, forget and drain
     Operate,
     /// Only reads under /v1, for reports and readers of the feed
     View,
@@ -108,6 +108,8 @@ pub struct Grants {
 }
 
 impl Grants {
+    /// Reads all token files in `dir`. A file that is unreadable or malformed is skipped, and reported in `problem`.
+    ///
     /// # Errors
     /// If the directory cannot be listed.
     pub fn read(dir: &Path) -> io::Result<Self> {
@@ -126,7 +128,7 @@ impl Grants {
                 Ok(Err(_)) => {
                     "it must have `rights` and `sha256`, as `kassa token new` writes them".to_owned()
                 }
-                // The token was revoked after the directory was listed.
+                // The file was deleted after the directory was listed. That is how a token is revoked, so this is no error.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
                 Err(error) => {
                     grants.unread.push(name.to_string_lossy().into_owned());
@@ -168,7 +170,7 @@ impl Gate {
         Ok(Self(Some(Arc::new(TokenFiles { dir: dir.to_owned(), grants: RwLock::new(grants) }))))
     }
 
-    /// The tokens that are valid now, or `None` if the gate is open.
+    /// The hashes and rights of the tokens that are valid now, or `None` if no token is required.
     #[must_use]
     pub fn grants(&self) -> Option<Grants> {
         self.0.as_ref().map(|files| files.grants.read().clone())

@@ -45,15 +45,15 @@ bodies! {
     OrderNamed { order_id: String }
     Order {
         order_id: String,
-        /// Whether it is checked out.
+        /// Whether the order is checked out.
         paid: bool,
         #[schema(schema_with = super::document::order_lines)]
         items: Vec<(String, u64)>,
         user_id: String,
         total_cost: Decimal,
-        /// Present, and true, if the pod that owns the order did not answer in time and a replica answered instead.
-        /// The order may have been edited, paid, refunded or removed since. An edit with this mark is lost if the
-        /// order is paid without it.
+        /// Present, and true, if the pod that owns the order did not answer in time and a replica answered instead. The order may
+        /// have been edited, paid, refunded or removed since. An edit whose answer has `stale` is lost if the order is paid
+        /// before the edit reaches the owning pod.
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         #[schema(required = false)]
         stale: bool,

@@ -11,6 +11,8 @@ use utoipa::openapi::schema::{Object, ObjectBuilder, Type};
 
 /// One parameter of a path.
 pub trait Argument: Sized {
+    /// Parses the parameter's percent-decoded text.
+    ///
     /// # Errors
     /// A code, and a message that says what is wrong and what to send instead.
     fn parse(text: &str) -> Result<Self, (Code, String)>;
@@ -20,6 +22,8 @@ pub trait Argument: Sized {
 
 /// All parameters of a path, in their order.
 pub trait Arguments: Sized + 'static {
+    /// Parses the parameters from `path`, which yields the name and text of each.
+    ///
     /// # Errors
     /// The problem with the first invalid parameter.
     fn parse<'a>(path: &mut impl Iterator<Item = (&'a str, &'a str)>) -> Result<Self, Problem>;
@@ -37,8 +41,8 @@ impl<A: Arguments, S: Send + Sync> FromRequestParts<S> for Args<A> {
     }
 }
 
-/// axum rejects a path parameter only if it is not UTF-8. axum's message names the parameter, and `_id` in that name tells an
-/// id from an amount.
+/// Converts axum's error for a path parameter that is not UTF-8. axum's message names the parameter. A name with `_id`, such as
+/// `order_id`, gives the code `bad_id`. All other parameters are numbers, and give `bad_amount`.
 impl From<RawPathParamsRejection> for Problem {
     fn from(error: RawPathParamsRejection) -> Self {
         let detail = error.body_text();

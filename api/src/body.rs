@@ -11,7 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// How long a body may take to arrive. That is enough for [`BODY_READ_AWAY_BYTES_MAX`] at 5 Mbit/s.
+/// How long a request body may take to arrive. At 5 Mbit/s, this is enough for the 16 MiB that a pod reads at most
+/// ([`BODY_READ_AWAY_BYTES_MAX`]).
 const BODY_WAIT: Duration = Duration::from_secs(30);
 
 /// A received body and its share of the pod's memory budget for bodies. Dropping this value frees the share. Keep the value
@@ -51,7 +52,8 @@ where
     };
     let is_too_large = body.size_hint().lower() > bytes_max;
     if is_too_large && head.headers.contains_key(EXPECT) {
-        // A client that sends `Expect` waits for our answer before it sends the body, so there is nothing to discard.
+        // Refuse at once. An oversized body is normally read and discarded first, but a client that sends `Expect: 100-continue`
+        // waits for our answer before it sends the body.
         return Err(Problem::new(Code::BodyTooLarge, too_large));
     }
     let (mut bytes, mut received) = (0_u64, Some(Received::default()));

@@ -1,9 +1,9 @@
 //! Many checkouts in one request. This saves only HTTP overhead: each checkout is still a separate transaction.
 //!
-//! The answer is 200 only if every order is paid or refused. Otherwise the whole request gets an error status. The body never
-//! reports a single order as "not done", because nginx may already have sent the request to another pod, which may have paid
-//! that order. Only nginx knows of such an attempt, and nginx reads only the status. The bulk routes of `/v1` follow the same
-//! rule.
+//! The answer is 200 only if every order is paid or refused. Otherwise the whole request gets an error status. A 200 body could
+//! not safely say "this order was not attempted": nginx may first have sent the request to another pod, which paid that order and
+//! then died. Only nginx knows of that attempt and can correct the answer, but nginx reads only the status. The bulk routes of
+//! `/v1` follow the same rule.
 
 use super::answers::CheckedOut;
 use super::outcome;
@@ -12,14 +12,14 @@ use kassa_contract::request::{Answer, OrderId, Outcome, Refusal};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-/// Each order of the request is in one of the two lists.
+/// The answer to a bulk checkout. Each order of the request is in either `paid` or `refused`.
 #[derive(Default, Serialize, ToSchema)]
 pub struct Checkouts {
     paid: Vec<CheckedOut>,
     pub(super) refused: Vec<RefusedOrder>,
 }
 
-/// An order, and the error that its checkout alone would give.
+/// A refused order of a bulk checkout, with the error that the order would get if it were checked out alone.
 #[derive(Serialize, ToSchema)]
 pub struct RefusedOrder {
     order_id: String,
@@ -55,7 +55,8 @@ pub(super) fn settle(outcomes: Vec<Outcome>) -> Result<Vec<Result<Answer, Refusa
             Outcome::Done(answer) => results.push(Ok(answer)),
             Outcome::Refused(refusal) => results.push(Err(refusal)),
             Outcome::Overloaded => not_done = not_done.or(Some(outcome::overloaded())),
-            // 503 takes precedence over 429, because nginx then tries another pod.
+            // If some operations are unavailable (503) and others overloaded (429), answer 503, which makes nginx try another
+            // pod.
             Outcome::Unavailable => not_done = Some(outcome::unavailable()),
             Outcome::Unknown => return Err(outcome::unknown()),
         }

@@ -16,7 +16,8 @@ use tokio::time::timeout;
 #[doc(hidden)]
 pub use ConcurrencyLimit as Door;
 
-/// How long a request may hold its slot. This is several times the latency of a busy pod, so a slower request must be blocked.
+/// After this time, a running request passes its slot to the next queued request, and continues without one. The time is several
+/// times the latency of a busy pod, so a slower request is waiting, for example for a leader, and uses no processor.
 const SLOT_HELD_MAX: Duration = Duration::from_millis(250);
 
 #[derive(Debug)]
@@ -84,8 +85,9 @@ impl ConcurrencyLimit {
         Some(all.await)
     }
 
-    /// Takes `count` permits of `room`, which limits queued and running operations together, and then waits for `count` slots.
-    /// If the pod has fewer slots than that, waits for all slots.
+    /// Admits `count` operations. Takes their permits from `room`, which limits queued and running operations together, and then
+    /// waits for permits from `slots`, which limits running operations. If `count` exceeds the total number of slots, takes all
+    /// slots. Returns `None` if there is no room, or the wait times out.
     async fn enter(&self, count: usize) -> Option<(SemaphorePermit<'_>, SemaphorePermit<'_>)> {
         let room = self.room.try_acquire_many(count.try_into().ok()?).ok()?;
         let permits = count.min(self.slots_max.max(1)).try_into().ok()?;
@@ -151,7 +153,7 @@ mod tests {
         assert_eq!(limit.crowd(), (1, 0));
         assert!(timeout(Duration::from_millis(100), &mut next).await.is_err());
         assert_eq!(limit.crowd(), (2, 1));
-        // Poll the first request again when it is due to give up its slot.
+        // The first request (`inside`) frees its slot after `SLOT_HELD_MAX`, but only if it is polled. So poll both requests.
         let (_, got) = tokio::join!(timeout(SLOT_HELD_MAX, &mut inside), next);
         assert_eq!(got, Some(1));
         assert_eq!(limit.crowd(), (1, 0));

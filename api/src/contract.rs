@@ -145,8 +145,8 @@ pub fn document() -> OpenApi {
 /// Makes an operation from a path's parameters. As a trait object, it lets all routes share one compiled handler.
 type Parse = dyn Fn(&RawPathParams) -> Result<Op, Problem> + Sync;
 
-/// Builds a route's parser, which reads the path's parameters and passes them to `op`. Leaking the box costs no memory, because
-/// no `op` captures any data.
+/// Builds a route's parser, which reads the path's parameters and passes them to `op`. The parser is leaked to get a `'static`
+/// reference. That costs no memory, because no `op` captures any data, so the closure has size zero.
 fn parser<A: Arguments>(op: impl Fn(A) -> Op + Sync + 'static) -> &'static Parse {
     Box::leak(Box::new(move |path: &RawPathParams| A::parse(&mut path.iter()).map(&op)))
 }

@@ -48,7 +48,7 @@ pub struct Document {
     components: Components,
 }
 
-/// An operation whose answers are still to be described.
+/// A builder for one route's entry in the OpenAPI document. [`Self::gives`] describes the responses, and adds the entry.
 #[must_use = "it is part of the document only with its answers"]
 pub struct Operation<'a> {
     document: &'a mut Document,
@@ -95,7 +95,7 @@ impl Document {
             InfoBuilder::new().title("kassa").version(env!("CARGO_PKG_VERSION")).description(Some(ABOUT));
         let bearer = HttpBuilder::new().scheme(HttpAuthScheme::Bearer).description(Some(TOKEN_ABOUT));
         self.components.add_security_scheme("token", SecurityScheme::Http(bearer.build()));
-        // The empty requirement makes the token optional, because an open cluster needs none.
+        // In OpenAPI, an empty requirement makes authentication optional. A cluster may be configured to need no tokens.
         let security = [SecurityRequirement::new("token", [""; 0]), SecurityRequirement::default()];
         OpenApiBuilder::new()
             .info(info)
@@ -153,12 +153,13 @@ impl Operation<'_> {
         }
         let module = self.path.split('/').nth(1).unwrap_or_default();
         let mut name = self.path.replace(['{', '}'], "").replace('/', "_");
-        // Operation ids must be unique, so the second operation on a path gets a suffix. Among the routes whose ids are derived
-        // from the path, the second is always a POST.
+        // `name` is the default OpenAPI operation id, and must be unique. If the path already has an operation, append a suffix.
+        // This matters only for `/payment/status`, whose POST is added after its GET.
         if self.document.paths.get_path_item(&self.path).is_some() {
             name.push_str("_post");
         }
-        // Some client generators turn parameters into positional arguments, so new parameters go last.
+        // `traceparent` goes last. Some client generators turn parameters into positional arguments, so putting it before an
+        // older parameter would break existing callers.
         self.parameters.push(header_parameter(
             "traceparent",
             TRACEPARENT_ABOUT,

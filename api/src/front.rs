@@ -24,8 +24,9 @@ use std::sync::{Arc, LazyLock};
 /// The content security policy of `/docs`: the page loads nothing from other origins.
 const DOCS_POLICY: &str = "default-src 'self'; script-src 'unsafe-inline'; style-src 'unsafe-inline'";
 
-/// The path prefix of the only route that rejects requests forwarded by nginx. The [`Direct`] marker costs an allocation, so
-/// only requests with this prefix can get the marker.
+/// The path prefix of `/replace/{pod}`, the operators' route that declares a pod's disk lost. That route must not be reachable
+/// through nginx, so it requires the [`Direct`] marker on the request. No other request gets the marker, which costs an
+/// allocation.
 pub const DIRECT_ONLY: &str = "/replace/";
 
 /// Marks a request that did not come through nginx. Such a request is recognized by the lack of a request id, which nginx
@@ -33,7 +34,7 @@ pub const DIRECT_ONLY: &str = "/replace/";
 #[derive(Clone, Copy, Debug)]
 pub struct Direct;
 
-/// The shops' port.
+/// The HTTP service of the shops' port: the checks that all requests share, in front of the router.
 #[derive(Clone)]
 pub struct Front {
     shop: Arc<Shop>,
@@ -68,12 +69,14 @@ impl Front {
         Self { shop, router: TowerToHyperService::new(router) }
     }
 
-    /// Checks and answers a request. `full` means that the connection is beyond the port's limit.
+    /// Checks and answers a request. `full` means that the port was at its connection limit when this connection arrived. All
+    /// requests except health checks then get 429.
     pub async fn answer<B>(&self, mut request: hyper::Request<B>, full: bool) -> Response
     where
         B: HttpBody<Data: Buf, Error: std::error::Error> + Unpin,
     {
-        // Only authorized requests are traced, so that strangers cannot displace the traces of customers.
+        // A pod keeps a limited number of traces. Only authorized requests are traced, so that callers without a token cannot
+        // push out the traces of customers.
         let is_known = self.shop.gate.check(request.headers(), Right::Shop).is_ok();
         let begun = is_known.then(|| RequestStart::new(request.method(), request.uri(), request.headers()));
         if request.uri().path().starts_with(DIRECT_ONLY) && !request.headers().contains_key(key::ID_HEADER) {
@@ -87,7 +90,8 @@ impl Front {
         let (mut head, body) = request.into_parts();
         let mut checked = request::check(&head);
         if !body.is_end_stream() && checked.is_ok() {
-            // Only authorized requests may use the memory budget for bodies.
+            // Request bodies share a fixed budget of memory. Only authorized `/v1` requests may use the budget. All other bodies
+            // are read and discarded.
             let budget = Some(&self.shop.bodies).filter(|_| is_known && head.uri.path().starts_with("/v1/"));
             // Boxing keeps the future of `answer` small, and so cheap to move. Requests without a body do not pay for the box.
             let received = Box::pin(body::receive(&head, body, budget)).await;

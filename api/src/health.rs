@@ -1,4 +1,4 @@
-//! The health checks, which both ports serve.
+//! The health checks, which the shops' port and the operators' port both serve.
 
 use super::problem::{Code, Problem};
 use axum::routing::get;
@@ -6,7 +6,7 @@ use axum::{Json, Router};
 use kassa_runtime::Handle;
 use serde_json::json;
 
-/// These paths are answered even on connections beyond a port's limit.
+/// The paths of the health checks. A port answers these even when it has too many connections, and refuses other requests.
 pub const PATHS: [&str; 2] = ["/healthz", "/readyz"];
 
 /// `/healthz` always succeeds, and shows that the process is alive. `/readyz` says whether the pod can serve shops, and if not,

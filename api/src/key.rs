@@ -31,9 +31,9 @@ impl<S: Send + Sync> FromRequestParts<S> for Key {
 }
 
 impl Key {
-    /// Derives a key for each order of a bulk checkout. An order gets the same operation id as if it were checked out alone, so
-    /// a client can safely repeat any subset of the orders. Only the first order keeps the request id, so the request's trace
-    /// shows only that checkout.
+    /// Derives a key for each order of a bulk checkout. An order gets the same operation id as if it were checked out alone, so a
+    /// client can safely repeat any subset of the orders. Order `n` is traced under the request id plus `n`, so the trace that is
+    /// found by the request id shows only the first checkout.
     ///
     /// # Errors
     /// If the request's key is wrong.
@@ -101,7 +101,7 @@ fn request_id(headers: &HeaderMap) -> RequestId {
 ///
 /// Each path segment is decoded first, because a retry may pass through a proxy that encodes the path differently. NUL bytes
 /// separate the parts, since no valid part contains one. Nothing else is normalized: the amounts `5` and `5.0` make different
-/// requests, and so do a path without a quantity and the same path with `/1`.
+/// requests, and so do `/orders/addItem/o/i` and `/orders/addItem/o/i/1`, although both add one unit.
 #[must_use]
 fn op_id(key: &HeaderValue, head: &Parts) -> OpId {
     hash(key, &head.method, head.uri.path().split('/').map(percent_decode_str))

@@ -46,15 +46,15 @@ pub use front::Front;
 pub use server::serve;
 pub use shop::Shop;
 
-// The names that these modules have in release 0.2.0.
+// Aliases that keep the module names of release 0.2.0 working.
 #[doc(hidden)]
 pub use {bulk as many, concurrency_limit as door, request_metrics as tally, trace_sampler as noted};
 
 use std::time::Duration;
 
-/// How long a client waits for the outcome of a request.
+/// How long the pod waits for an operation's outcome before it answers the client with an error.
 pub const REQUEST_WAIT: Duration = Duration::from_secs(10);
-/// How long a client waits for the outcome of a `batch_init`.
+/// Replaces [`REQUEST_WAIT`] for the `batch_init` routes, which create up to a million records of test data.
 pub const BATCH_WAIT: Duration = Duration::from_secs(60);
 /// The longest URI in bytes.
 pub const URI_BYTES_MAX: usize = 8 * 1024;
@@ -64,9 +64,11 @@ pub const HEADERS_BYTES_MAX: usize = 16 * 1024;
 pub const HEADERS_MAX: usize = 128;
 /// The longest body under `/v1`, in bytes.
 pub const V1_BODY_BYTES_MAX: u64 = 1024 * 1024;
-/// The longest body on the other routes, which need none.
+/// The longest request body outside `/v1`, in bytes. Those routes take all their arguments from the path, so a body is read and
+/// discarded.
 pub const BODY_BYTES_MAX: u64 = 64 * 1024;
-/// How much of an oversized body is read and discarded. Many clients read the answer only after they have sent the whole body.
+/// The most bytes of an oversized body that the pod reads and discards before it answers 413. Many clients read the answer only
+/// after they have sent the whole body, and would miss the 413 if the pod stopped reading at once.
 pub const BODY_READ_AWAY_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
 /// Limits on the resources that clients may use on one port.
@@ -75,7 +77,7 @@ pub struct Limits {
     /// The most open connections. Requests on further connections get 429. Each connection takes a file descriptor, and a
     /// buffer while its client sends.
     pub connections_max: usize,
-    /// The most requests in progress. Further requests get 429.
+    /// The most requests in progress, whether queued or being served. Further requests get 429.
     pub requests_in_flight_max: usize,
     /// The most bytes in the bodies of all unanswered requests. Further requests with a body get 429.
     pub bodies_bytes_max: usize,

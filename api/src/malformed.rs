@@ -46,7 +46,7 @@ fn diagnose(status: u16, head: &[u8]) -> Problem {
 /// Finds the idempotency key in a malformed head, or makes a new key.
 fn key_in(head: &[u8]) -> HeaderValue {
     let mut headers = HeaderMap::new();
-    // The last line may be cut short.
+    // Search only complete lines, because a key on an unfinished last line may be truncated.
     let whole = head.iter().rposition(|&b| b == b'\n').unwrap_or(0);
     for line in head[..whole].split(|&b| b == b'\n').skip(1) {
         let Some(colon) = line.iter().position(|&b| b == b':') else { continue };

@@ -37,7 +37,7 @@ pub(super) fn unknown() -> Problem {
     )
 }
 
-/// The problem for a request that was shed before it had any effect.
+/// The 429 error for a request that an overloaded pod rejected before the request had any effect.
 #[must_use]
 pub fn overloaded() -> Problem {
     Problem::new(

@@ -35,7 +35,7 @@ pub fn spawn_shops(
     Port::Shops(front).spawn(listener, limits, stop.map(drop).boxed())
 }
 
-/// Serves any other port, for as long as the current runtime runs.
+/// Serves a port that is not for shops, such as the operators' port, for as long as the current tokio runtime runs.
 pub fn spawn(listener: TcpListener, service: impl Service, connections_max: usize) {
     let port = Port::Other(Arc::new(move |request, full| {
         let service = service.clone();
@@ -48,7 +48,7 @@ type BoxedService = dyn Fn(Request<Incoming>, bool) -> BoxFuture<'static, Respon
 
 #[derive(Clone)]
 enum Port {
-    /// Shops have their own variant, because a boxed future would cost each sale an allocation.
+    /// The shops' port. It does not use `Other`, which boxes the future of every request and would cost each sale an allocation.
     Shops(Front),
     Other(Arc<BoxedService>),
 }

@@ -118,17 +118,17 @@ pub struct ProblemDetails<'a> {
     r#type: String,
     title: &'a str,
     status: u16,
-    /// What is wrong and what to do, for people.
+    /// A message for people, which says what is wrong and what to do.
     detail: &'a str,
-    /// What is wrong, for programs: this word never changes.
+    /// The kind of error, for programs to match. A code never changes.
     code: &'a str,
-    /// The item that is out of stock. Under `/v1` also the one that is not found.
+    /// The id of the item that is out of stock. Under `/v1`, an `item_not_found` error also names its item here.
     #[serde(skip_serializing_if = "Option::is_none")]
     item_id: Option<&'a str>,
-    /// Under `/v1`: the units of the item that is out of stock which wait for a payment, and may come back.
+    /// With `out_of_stock` under `/v1`: how many units of the item are held for unpaid orders, and may go back on sale.
     #[serde(skip_serializing_if = "Option::is_none")]
     held: Option<u64>,
-    /// Of `bad_body`: a JSON Pointer to the value that is wrong.
+    /// A JSON Pointer to the invalid value in the request's body. Only `bad_body` errors have this field.
     #[serde(skip_serializing_if = "Option::is_none")]
     pointer: Option<&'a str>,
 }

@@ -11,6 +11,8 @@ use hyper::{HeaderMap, Uri, Version};
 /// proxy.
 const PROXY_HEADERS: [&str; 4] = ["host", "connection", "kassa-request-id", "idempotency-key"];
 
+/// Validates a request's head, which is its request line and headers.
+///
 /// # Errors
 /// If the head is too large, or has an invalid `Host` or path.
 pub fn check(head: &Parts) -> Result<(), Problem> {

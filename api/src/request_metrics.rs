@@ -118,7 +118,7 @@ impl Drop for RequestTimer<'_> {
         let took = span(self.began.elapsed());
         let mut counts = self.metrics.0.lock();
         *counts.requests.entry((self.route, self.status)).or_default() += 1;
-        // Unauthorized requests must not distort the latency percentiles.
+        // Requests that were refused for their token are answered at once, and would make the latencies look too good.
         if !matches!(self.status, 401 | 403) {
             counts.durations.entry(self.route).or_default().record(took);
             if self.is_sale {

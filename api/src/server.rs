@@ -23,8 +23,8 @@ use tokio::sync::{Notify, watch};
 use tokio::task::{Id, JoinError, JoinSet};
 use tokio::time::{Instant, timeout, timeout_at};
 
-/// How many connections are accepted beyond the limit. On these, health checks are answered and other requests get 429. Any
-/// further connections wait in the kernel's backlog.
+/// How many connections are accepted beyond `Limits::connections_max`. On these, health checks are answered and other requests
+/// get 429. Any further connections wait in the kernel's backlog.
 const CONNECTIONS_SPARE: usize = 64;
 /// The size of hyper's buffer for a request head: twice the largest allowed head. Most oversized heads are thus still parsed,
 /// and the error response can echo their idempotency key.
@@ -43,7 +43,8 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// At the connection limit, a connection that has sent no complete request for this long may be closed to make room.
 const EVICT_IDLE_AFTER_MS: u64 = 250;
-/// How often idle connections are evicted while even the spare connections are taken.
+/// How often idle connections are evicted while the port accepts no connections at all, because it exceeds its connection limit
+/// by [`CONNECTIONS_SPARE`].
 const EVICT_EVERY: Duration = Duration::from_millis(10);
 
 /// The state that a connection shares with the accept loop, so that the loop can evict idle connections.
@@ -90,12 +91,13 @@ fn ms(span: Duration) -> u64 {
 
 /// Answers the requests of a port.
 pub trait Service: Clone + Send + Sync + 'static {
-    /// `full` means that the connection is beyond the port's limit. The service should then answer only health checks.
+    /// Answers one request. `full` means that the port was at its connection limit when this connection arrived. The service
+    /// should then refuse everything except health checks.
     fn answer(&self, request: Request<Incoming>, full: bool) -> impl Future<Output = Response<Body>> + Send;
 }
 
-/// Serves `listener` until `shutdown` resolves, then gives the requests in progress `limits.drain_wait` to finish. Start a port
-/// with [`crate::port`], which compiles this function only once.
+/// Serves `listener` until `shutdown` resolves, then gives the requests in progress `limits.drain_wait` to finish. This function
+/// is generic, so each direct caller would compile another copy. Use [`crate::port`] instead, where all ports share one copy.
 pub async fn serve(listener: TcpListener, service: impl Service, limits: Limits, shutdown: impl Future) {
     let (stop, stopped) = watch::channel(false);
     let mut open = JoinSet::new();
@@ -152,7 +154,8 @@ pub async fn serve(listener: TcpListener, service: impl Service, limits: Limits,
 
 /// Accepts the connections in the kernel's backlog, and closes the listener.
 fn accept_backlog(listener: TcpListener) -> Vec<TcpStream> {
-    // Ask the kernel directly, because tokio may not have seen these connections yet. After an error they are dropped.
+    // Accept through the standard library's listener, because tokio may not have noticed the waiting connections yet. If the
+    // conversion fails, those connections are dropped.
     let Ok(listener) = listener.into_std() else { return Vec::new() };
     let accepted = std::iter::from_fn(|| listener.accept().ok());
     let streams = accepted.take(CONNECTIONS_SPARE).filter_map(|(stream, _)| {

@@ -29,7 +29,7 @@ pub struct Shop {
     pub gate: Gate,
     pub notes: TraceSampler,
     limit: ConcurrencyLimit,
-    /// A separate, small limit for reads of the ledger, so that they take no slots from sales.
+    /// A separate, small concurrency limit for reads of the ledger, so that sales never queue behind such reads.
     pub(super) readers: ConcurrencyLimit,
     /// The memory budget for request bodies, with one permit per byte.
     pub(super) bodies: Arc<Semaphore>,
@@ -63,7 +63,7 @@ impl Shop {
         self.limit.crowd()
     }
 
-    /// Counts and answers a request that reaches no route.
+    /// Answers a request that reaches no route with `problem`, and counts the request in the metrics.
     pub(super) fn refuse(&self, problem: Problem) -> Response {
         self.metrics.begin(OTHER).answered(problem.code.status());
         problem.into_response()
@@ -77,7 +77,7 @@ impl Shop {
         let served = self.limit.serve(|| self.handle.ask_for_reply(Request { op, key, id }, wait)).await;
         self.before_answer(served.as_ref().map(|reply| &reply.outcome));
         match served.unwrap_or_else(|| Outcome::Overloaded.into()) {
-            // A read changes nothing, so an unknown outcome is reported as 503.
+            // A read changes nothing, so a time-out is reported as 503 ("nothing was done") instead of 504 ("outcome unknown").
             Reply { outcome: Outcome::Unknown, .. } if is_read => Err(outcome::unavailable()),
             Reply { outcome: Outcome::Done(Answer::Order(view)), is_stale } => {
                 Ok(answers::order(view, is_stale))
@@ -97,7 +97,7 @@ impl Shop {
             .serve_all(requests.into_iter().map(|request| self.handle.ask(request, REQUEST_WAIT)))
             .await;
         (0..count).for_each(|n| self.before_answer(served.as_ref().map(|outcomes| &outcomes[n])));
-        // A read changes nothing, so an unknown outcome is reported as 503.
+        // A read changes nothing, so a time-out is reported as 503 ("nothing was done") instead of 504 ("outcome unknown").
         let of_read = |problem: Problem| {
             if is_read && problem.code == Code::OutcomeUnknown { outcome::unavailable() } else { problem }
         };
@@ -120,7 +120,8 @@ impl Shop {
         told
     }
 
-    /// Counts an operation if it was rejected. `None` means that the concurrency limit rejected it.
+    /// Updates the metric of rejected requests, if overload or unavailability kept an operation from running. `served` is the
+    /// operation's outcome, or `None` if the concurrency limit did not admit the operation.
     fn before_answer(&self, served: Option<&Outcome>) {
         failpoint::hit("answer.before");
         match served {

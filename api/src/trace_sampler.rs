@@ -1,4 +1,5 @@
-//! Selects the requests whose traces are kept: slow ones, failed ones, and those with a sampled `traceparent` header.
+//! Selects the requests whose traces are kept: slow ones, failed ones, and those whose client asks for a trace, by the "sampled"
+//! flag in the W3C header `traceparent`.
 
 use super::health;
 use hyper::header::{HeaderMap, HeaderName, HeaderValue};
@@ -14,13 +15,16 @@ pub use {SampledRequest as Noted, TraceSampler as Notes};
 
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 const SLOW: Duration = Duration::from_millis(250);
-/// The most sampled requests that wait for their traces to be gathered. Half of this is reserved for slow and failed requests.
+/// The capacity of the queue of requests that were selected for tracing, and whose steps are still to be fetched from all pods.
+/// Traces that clients ask for may fill only half of the queue, to leave room for slow and failed requests.
 const WAITING_MAX: usize = 256;
-/// How many slow requests are sampled per period, after a first burst of [`WAITING_MAX`]. Failed requests have the same limit. In
-/// an overloaded cluster all requests are slow, and tracing them all would take a fifth of the cluster's time.
+/// How many slow requests are selected for tracing per [`SAMPLE_EVERY`], after a first burst of [`WAITING_MAX`]. Failed requests
+/// have the same limit. In an overloaded cluster all requests are slow, and tracing them all would take a fifth of the cluster's
+/// time.
 const SAMPLE: usize = 32;
 const SAMPLE_EVERY: Duration = Duration::from_secs(2);
-/// Longer paths are truncated. Only a bulk checkout has such a path.
+/// The most characters of a request's path that its trace keeps. The path of a bulk checkout, which lists many order ids, can be
+/// longer.
 const PATH_CHARS_MAX: usize = 400;
 
 /// An answered request whose trace is to be kept.
@@ -54,7 +58,7 @@ pub const fn is_failure(status: u16) -> bool {
     matches!(status, 429 | 500..)
 }
 
-/// The client's span (W3C Trace Context).
+/// The content of a `traceparent` header (W3C Trace Context): the client's own trace and span, which this request belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Parent {
     #[serde(with = "hex")]

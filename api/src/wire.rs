@@ -17,9 +17,11 @@ use tokio::net::TcpStream;
 #[derive(Debug)]
 pub struct Wire {
     pub stream: TokioIo<TcpStream>,
-    /// Bytes that hyper must parse again. They are delivered before any new input.
+    /// The bytes of a request that hyper refused for too many headers, and must parse again with a higher limit. Reads return
+    /// these bytes before any new input.
     pub unread: Bytes,
-    /// The status of hyper's own error response, if one was held back. hyper writes nothing after that response.
+    /// The status of an error response that hyper generated for invalid HTTP. That response has no body, so it was not sent, and
+    /// the server sends one with a JSON body instead. hyper writes nothing after such a response.
     pub held_back: Option<u16>,
 }
 

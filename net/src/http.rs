@@ -8,7 +8,7 @@ use rustls::ClientConfig;
 use std::error::Error;
 use std::time::{Duration, SystemTime};
 
-/// A longer `Retry-After` is taken for a mistake, and shortened to this.
+/// The longest pause that a server can ask for with `Retry-After`. A longer value is taken for a mistake, and shortened to this.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(600);
 
 /// Returns the builder of an HTTP/1.1 client that keeps at most one idle connection per host.

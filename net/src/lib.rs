@@ -36,7 +36,8 @@ pub fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     listen_with(address, if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() })
 }
 
-/// `socket` is a new socket of the address's family. It is a parameter so that tests can imitate a machine without IPv6.
+/// Implements [`listen`]. `socket` is the result of creating an IPv4 or IPv6 socket to match `address`. Tests pass an error here
+/// to imitate a machine without IPv6.
 fn listen_with(address: SocketAddr, socket: io::Result<TcpSocket>) -> io::Result<TcpListener> {
     if !(address.is_ipv6() && address.ip().is_unspecified()) {
         return bind(socket?, address);
@@ -46,8 +47,8 @@ fn listen_with(address: SocketAddr, socket: io::Result<TcpSocket>) -> io::Result
         bind(socket, address)
     });
     match dual_stack {
-        // Kernels and sandboxes report missing IPv6 with many different errors, so fall back to IPv4 unless the port is taken.
-        // An error with another cause occurs again there, and is returned.
+        // Kernels and sandboxes report missing IPv6 with many different errors, so fall back to IPv4 unless the port is taken. If
+        // missing IPv6 was not the cause, the IPv4 attempt fails too, and returns its error.
         Err(error) if error.kind() != ErrorKind::AddrInUse => {
             let listener = bind(TcpSocket::new_v4()?, (Ipv4Addr::UNSPECIFIED, address.port()).into())?;
             info!("{address} takes only IPv4, since IPv6 is not available here: {error}");
@@ -147,7 +148,8 @@ mod tests {
         };
         let (hanging, refusing, good) = (socket().listen(0).unwrap(), socket(), socket().listen(8).unwrap());
         let addresses = [hanging.local_addr(), refusing.local_addr(), good.local_addr()].map(Result::unwrap);
-        // When a listener's queue is full, the kernel drops further connections. That looks like a machine that is off.
+        // Fill the accept queue of `hanging` with one connection. The kernel then ignores further attempts to connect, like a
+        // machine that is off.
         let _queued = TcpStream::connect(addresses[0]).await.unwrap();
         let stream = connect_to_any(addresses.into(), Duration::MAX).await.unwrap();
         assert_eq!(stream.peer_addr().unwrap(), addresses[2]);

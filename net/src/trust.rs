@@ -1,5 +1,5 @@
-//! Decides which TLS servers kassa trusts. This applies to S3, the Kubernetes API, and both servers that `kassa webhooks`
-//! calls.
+//! Decides which TLS servers kassa trusts. This applies to S3, the Kubernetes API, and the event feed and the receiver that
+//! `kassa webhooks` calls.
 //!
 //! A user lists trusted certificates in a file. A server is accepted if its certificate is signed by a listed one, or is itself
 //! listed. The second rule is for self-signed certificates from `openssl req -x509`. rustls alone would refuse those, because
@@ -14,7 +14,7 @@ use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootC
 use std::io;
 use std::sync::Arc;
 
-/// The object identifier of a common name, in DER.
+/// The DER encoding of the object identifier 2.5.4.3, which marks the common name (CN) in a certificate's subject.
 const COMMON_NAME: [u8; 5] = [6, 3, 0x55, 4, 3];
 
 pub struct Trust {
@@ -90,7 +90,8 @@ pub fn advice(why: &CertificateError, setting: &str) -> String {
     }
 }
 
-/// Whether a certificate was refused because it says `CA:TRUE`.
+/// Whether a server's certificate was refused because it is marked as a CA's certificate (`CA:TRUE`), as self-signed ones often
+/// are.
 pub fn is_of_a_ca(why: &CertificateError) -> bool {
     is_webpki_error(why, &webpki::Error::CaUsedAsEndEntity)
 }
@@ -116,8 +117,9 @@ impl ServerCertVerifier for Verifier {
     ) -> Result<ServerCertVerified, Error> {
         let is_named = self.named.iter().any(|named| named[..] == certificate[..]);
         match self.usual.verify_server_cert(certificate, intermediates, host, ocsp_response, now) {
-            // A certificate that the user listed may say `CA:TRUE` or lack a `subjectAltName`. Only the host remains to be
-            // checked, because webpki checks the dates before it reports either error.
+            // The standard verifier refuses a server certificate that says `CA:TRUE` or lacks a `subjectAltName`. Accept such a
+            // certificate if the user listed it as trusted and it names this host. Its dates are valid, because the verifier
+            // checks them before it reports either error.
             Err(Error::InvalidCertificate(why))
                 if is_named
                     && (is_of_a_ca(&why)

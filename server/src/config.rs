@@ -201,7 +201,8 @@ impl Settings {
         self.by_key.values()
     }
 
-    /// Warnings about retired keys, and about values that were replaced.
+    /// Warnings about obsolete keys of an earlier release, and about values that were clamped because their key's range has
+    /// narrowed.
     pub fn warnings(&self) -> impl Iterator<Item = &String> {
         self.warnings.values()
     }
@@ -215,6 +216,8 @@ impl Settings {
         needed.filter(|key| self.get(key).is_none()).map(str::to_owned).collect()
     }
 
+    /// Combines the settings and the defaults into a configuration.
+    ///
     /// # Errors
     /// If a required key is missing, or settings contradict each other.
     pub fn config(&self) -> Result<Config, Failure> {
@@ -239,7 +242,8 @@ impl Config {
         Settings::check(settings)?.config()
     }
 
-    /// The pods that form the cluster.
+    /// The pods that form the cluster at its first start: the first `cluster.pods` of those in `peers`. The others may join
+    /// later.
     #[must_use]
     pub fn first_pods(&self) -> BTreeSet<PodId> {
         self.peers.keys().copied().take(self.pods).collect_tree()
@@ -355,8 +359,8 @@ impl Config {
 /// Validates one value, regardless of other keys. Returns the error message, if any.
 fn wrong(setting: &Setting) -> Option<String> {
     let error = Config::try_parse_from([setting.as_flag()]).err()?;
-    // clap attaches a value parser's error as the source. An error without a source only says that other required keys are
-    // missing, and is ignored.
+    // Only this one key was parsed, so clap also fails when the value is valid, because required keys are missing. Only the error
+    // for an invalid value has a source, which is the value parser's message.
     error.source().map(ToString::to_string)
 }
 

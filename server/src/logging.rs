@@ -63,13 +63,14 @@ fn translate(filter: &str) -> String {
     let released = filter.split(',').filter(|directive| directive.starts_with("kassa:"));
     let mut released: Vec<_> =
         released.map(|it| it.split_at(it.find(['[', '=']).unwrap_or(it.len()))).collect();
-    // Two targets may translate to the same path, and then the later directive wins. So the more specific one goes last.
+    // Two old module paths may translate to the same new path, and the filter then obeys the later directive. Sort by length, so
+    // that the more specific path comes last and wins.
     released.sort_by_key(|(target, _)| target.len());
     let mut added = String::new();
     for (target, rest) in released {
         for (old, new) in MOVED {
-            // Targets match by prefix. So a row applies if the target starts with `old` (a submodule), or if `old` starts with
-            // the target (a parent module).
+            // A directive's target is a prefix of module paths. So a row of `MOVED` applies if the target is `old` or a submodule
+            // of `old`, and also if the target is a parent module of `old`.
             if let Some(within) = target.strip_prefix(old).or(old.starts_with(target).then_some("")) {
                 added.extend([new, within, rest, ","]);
             }

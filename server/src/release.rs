@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 
 /// The file that marks a data directory of `kassa up`, and holds the size of its cluster.
 pub const LAYOUT: &str = "cluster.toml";
-/// The store format of release e732328.
+/// The version of the storage format that kassa's first release (commit e732328) wrote.
 const FIRST_FORMAT: u32 = 1;
 
-/// A directory that this build does not open.
+/// The error for a pod's directory that another release wrote, in a format that this build cannot open.
 #[derive(Debug, thiserror::Error)]
 pub enum OtherRelease {
     #[error("{} holds data of release e732328, which has to be converted: {}", .0.display(), how_to_convert(.0))]
@@ -21,8 +21,8 @@ pub enum OtherRelease {
     Unknown(String),
 }
 
-/// Checks the versions of the identity file and of each store. An empty or damaged directory passes, because opening it gives a
-/// better error.
+/// Checks the versions of the identity file and of each store. An empty or damaged directory passes, and is left to the code that
+/// opens it, which describes damage better.
 ///
 /// # Errors
 /// If another release wrote the directory.

@@ -138,7 +138,7 @@ async fn serve(config: Config, limits: Limits, args: &ServeArgs) -> anyhow::Resu
         let statefulset = statefulset.as_ref();
         Stop { handle: &handle, cluster: &cluster, statefulset, delay, hold_max }.leave(&signals).await;
         following.inspect(|it| it.abort());
-        // Drain the connections first, because the requests in progress need the event loop.
+        // Stop the HTTP server and wait for it before stopping the event loop, which the requests in progress still need.
         drop(close);
         let _ = clients.await;
         let ended = tokio::task::spawn_blocking(move || {
@@ -156,8 +156,8 @@ fn listen(key: &str, address: SocketAddr) -> anyhow::Result<TcpListener> {
     kassa_net::listen(address).map_err(|error| cannot_listen(key, address, &error))
 }
 
-/// Opens the operators' port. A default port that is taken causes only a warning: configurations from the first release have no
-/// `operator` key, and may run several pods on one machine.
+/// Opens the operators' port. If the key `operator` is not set and the default port is taken, the pod warns and runs without this
+/// port. The first release had no such key, so its configurations would otherwise fail with several pods on one machine.
 fn listen_to_operators(config: &Config) -> anyhow::Result<Option<std::net::TcpListener>> {
     match kassa_net::listen(config.operator).and_then(TcpListener::into_std) {
         Ok(listener) => Ok(Some(listener)),

@@ -163,7 +163,8 @@ impl<'a> Client<'a> {
 fn explain(error: reqwest::Error) -> anyhow::Error {
     let error = error.without_url();
     let cause = http::cause(&error);
-    // A failed TLS handshake is recognized as an IO error wrapped in a second IO error.
+    // reqwest has no error kind for a failed TLS handshake. That failure arrives as an `io::Error` inside another `io::Error`, so
+    // look for this nesting.
     let wrapped = cause.downcast_ref::<io::Error>().and_then(io::Error::get_ref);
     if !error.is_connect() {
         anyhow!("{cause}")

@@ -35,7 +35,8 @@ const KEYS: [&str; 17] = [
     "receiver.retry_min_ms",
     "receiver.retry_max_ms",
 ];
-/// The allowed values of `content_type`: the default, and the type that CloudEvents libraries expect for a whole event.
+/// The allowed values of `receiver.content_type`. The first is the default. Receivers that use a CloudEvents library expect the
+/// second.
 const CONTENT_TYPES: [&str; 2] = ["application/json", "application/cloudevents+json"];
 const HOUR_MS: u64 = 3_600_000;
 

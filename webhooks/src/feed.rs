@@ -11,8 +11,8 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 use std::time::Duration;
 
-/// The time-out of one request to the feed. A pod gives up on a leaderless shard sooner, so the pod's answer still arrives in
-/// time.
+/// The time-out of one request to the feed. It is longer than a pod waits for a shard that has no leader, so the pod's answer
+/// arrives even then.
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// The longest response body that is read. The largest page of events is several times smaller.
 const PAGE_BYTES_MAX: usize = 8 << 20;
@@ -50,9 +50,9 @@ struct List {
 
 pub enum Error {
     Transient(Retry),
-    /// The cursor will never be accepted.
+    /// The cluster refuses the saved cursor for good, for example because its ledger was trimmed or restored from a backup.
     CursorRefused(String),
-    /// The cluster will never have a feed.
+    /// The cluster will never have events to read, because it runs with `checkout.commit = "blocking"`, and so keeps no ledger.
     NoFeed(String),
 }
 

@@ -1,4 +1,5 @@
-//! `kassa webhooks`: reads the feed, and posts each event to a receiver, signed as Standard Webhooks 1.0.0 says.
+//! `kassa webhooks`: reads the feed (`GET /v1/events`, which lists every change to money and stock), and posts each event to a
+//! receiver, signed as Standard Webhooks 1.0.0 says.
 //!
 //! The feed is split by shard into [`PARTS`] parts, which are delivered concurrently. All events of an item or a customer are
 //! in one part, and a part sends one event at a time, so those events arrive in order. A part saves its cursor only after the
@@ -40,12 +41,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 use tracing::{info, warn};
 
-/// The feed is read in this many parts. The number must never change, since each saved cursor belongs to one of the parts.
+/// The shards are divided into this many groups, called parts, whose events are delivered concurrently. The number must never
+/// change, since each saved cursor is valid only for the shards of its part.
 const PARTS: usize = 8;
 /// How long deliveries may go on after TERM. Container runtimes kill a process ten seconds or more after that signal.
 const STOP_GRACE: Duration = Duration::from_secs(5);
-/// How long the exit waits for blocking tasks. The wait is limited because a DNS lookup may hang. Interrupting a save of the
-/// cursors is safe.
+/// How long the exit waits for tokio's blocking tasks, which look up host names and save cursors. A lookup may hang, so the wait
+/// is limited. Interrupting a save is safe, because the file is replaced atomically.
 const EXIT_WAIT: Duration = Duration::from_secs(1);
 
 #[derive(Args, Debug)]

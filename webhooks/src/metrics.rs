@@ -1,4 +1,4 @@
-//! The port for Prometheus and for probes. It needs no token, since it shows only counts.
+//! The HTTP port of `kassa webhooks` for Prometheus and for health checks. The port needs no token, since it shows only counts.
 
 use super::PARTS;
 use anyhow::Context;

@@ -1,4 +1,5 @@
-//! One part of the feed: read a page, deliver its events one by one, save its cursor, and repeat.
+//! Delivers one part of the event feed, which is the events of a fixed subset of the shards. The loop reads a page, delivers its
+//! events one by one, and saves the cursor that leads to the next page.
 
 use super::backoff::Backoff;
 use super::config::Config;
@@ -67,8 +68,8 @@ impl<'a> Part<'a> {
                     return Ok(());
                 }
             }
-            // Also pause if the cursor has not moved. While a shard does not answer, `has_more` stays true, and this loop would
-            // spin.
+            // Pause before the next read if the feed has no more events, or if the cursor has not moved. The second case occurs
+            // while a shard does not answer: `has_more` then stays true, and this loop would spin.
             let is_idle = !page.has_more || page.next == self.position;
             self.advance(page.next).await?;
             if !page.has_more {
@@ -81,9 +82,9 @@ impl<'a> Part<'a> {
         Ok(())
     }
 
-    /// Updates the lag metric to the age of the page's oldest event. A full page starts at the oldest undelivered events, so it
-    /// always sets the lag. A shorter page can only raise the lag, because it may lack older events of a shard that does not
-    /// answer.
+    /// Updates the lag metric, which shows how far delivery is behind, to the age of the page's oldest event. A full page starts
+    /// at the oldest undelivered events, so it always sets the lag. A shorter page can only raise the lag, because it may lack
+    /// older events of a shard that does not answer.
     fn note_backlog(&self, page: &Page) {
         let Some(oldest) = page.events.iter().map(|event| event.time).min() else { return };
         let mut metrics = self.metrics.lock();

@@ -8,8 +8,8 @@ use hyper::Method;
 use hyper::header::CONTENT_TYPE;
 use jiff::Timestamp;
 
-/// The body of an answer is read only so that the connection can be reused. If the body is longer than this, the connection is
-/// closed, and the status still counts.
+/// The most bytes that are read of a receiver's response body. The body is read only so that the connection can be reused. A
+/// longer body closes the connection, but a 2xx status still counts as a delivery.
 const ANSWER_BYTES_MAX: usize = 64 << 10;
 
 pub struct Receiver<'a> {

@@ -238,7 +238,7 @@ async fn a_read_is_never_of_unknown_outcome() {
     }
 }
 
-/// A body that announces more bytes than it delivers.
+/// A request body that never delivers a byte and never ends.
 struct Stalled;
 
 impl HttpBody for Stalled {
@@ -285,8 +285,8 @@ async fn the_openapi_document_is_of_these_routes() {
                     "{path}"
                 );
             } else if path.starts_with("/v1/") {
-                // A valid request to `/v1` gets `unavailable`, because the test's pod publishes no cluster level. That still
-                // proves that the route exists.
+                // This test runs no event loop, so the pod seems to be starting, and answers a valid `/v1` request with
+                // `unavailable`. That still proves that the route exists.
                 let asked = asked.replace("/v1/orders/7", &format!("/v1/orders/{}", "A".repeat(32)));
                 let needs_body = methods[method]["requestBody"]["required"] == true;
                 let code = pod.ask(&method.to_uppercase(), &asked, DONE).await.code();

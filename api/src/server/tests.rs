@@ -1,4 +1,5 @@
-//! Tests the shops' port by sending raw bytes over TCP. Each test answers in place of the event loop.
+//! Tests the shops' port by sending raw bytes over TCP. No event loop runs: each test receives the operations itself, and
+//! supplies their outcomes.
 
 use super::super::{Front, Shop};
 use super::*;
@@ -115,7 +116,7 @@ impl Reply {
             key.eq_ignore_ascii_case(name).then_some(value.trim())
         })
     }
-    /// Checks that the body is a complete problem, and returns its code.
+    /// Checks that the body is an error in the format of RFC 9457 (problem details), and returns its `code` field.
     fn code(&self) -> String {
         assert_eq!(self.header("content-type"), Some("application/problem+json"), "{self:?}");
         assert!(self.header("idempotency-key").is_some_and(|key| !key.is_empty()), "{self:?}");
@@ -393,7 +394,8 @@ async fn a_request_may_take_longer_than_an_idle_client() {
     let mut client = pod.client().await;
     client.send("POST /orders/checkout/o HTTP/1.1\r\nHost: x\r\n\r\n").await;
     let (_, _, reply) = pod.asked().await;
-    // Once a second connection has timed out, the first one's time-out has passed too.
+    // Wait until the server closes a second, idle connection. That proves that the request above has been in progress for longer
+    // than `idle_wait`.
     assert!(pod.client().await.is_closed().await);
     reply.send(paid().into()).unwrap();
     assert_eq!(client.reply().await.status, 200);
@@ -436,7 +438,8 @@ async fn a_pod_that_is_to_stop_serves_on_and_keeps_no_connection() {
 #[tokio::test]
 async fn a_request_from_before_the_stop_is_answered() {
     let pod = pod(Limits::default()).await;
-    // Blocking calls keep the server, which shares this thread, from accepting the connection before it is told to stop.
+    // The connection must still be in the kernel's backlog when the server is told to stop. The server runs on this thread, so
+    // blocking calls give it no chance to accept the connection earlier.
     let mut early = std::net::TcpStream::connect(pod.address).unwrap();
     std::io::Write::write_all(&mut early, b"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
     pod.stop.send(()).unwrap();

@@ -41,7 +41,8 @@ pub fn refuse(refusal: Refusal) -> Problem {
 /// document: the actual response is serialized from [`Rows`].
 macro_rules! bulk_answers {
     ($($answer:ident: $done:ident, $refused:ident { $($id:ident),* };)*) => {$(
-        /// Each row of the request is in one of the two lists, in the order of the request.
+        /// The answer to a bulk request. Each row of the request is in either `done` or `refused`. Both lists keep the request's
+        /// order.
         #[derive(ToSchema)]
         #[expect(dead_code, reason = "only its schema is used")]
         pub struct $answer {
@@ -49,7 +50,7 @@ macro_rules! bulk_answers {
             refused: Vec<$refused>,
         }
 
-        /// A row, and the error that it would give alone.
+        /// A refused row of a bulk request, with the error that the row would get as a request of its own.
         #[derive(ToSchema)]
         #[expect(dead_code, reason = "only its schema is used")]
         pub struct $refused {

@@ -60,7 +60,7 @@ pub struct NoFields {}
 pub struct NewPrice {
     #[schema(inline)]
     price: Amount,
-    /// The request is refused unless the item has this version. An item that does not exist has 0.
+    /// The request is refused unless the item's current `version` equals this number. An item that does not exist has version 0.
     #[schema(value_type = Option<u64>, maximum = 9_007_199_254_740_991_u64)]
     if_version: Option<Count>,
 }
@@ -73,17 +73,17 @@ impl NewPrice {
 }
 
 with_row! {
-    /// It has either `delta` or `count`.
+    /// A change to an item's stock. Send either `delta` or `count`.
     StockAdjustment {
-        /// Units to add, or to take if it is negative.
+        /// The number of units to add. A negative number takes units away.
         #[schema(value_type = Option<i64>, minimum = -9_007_199_254_740_991_i64, maximum = 9_007_199_254_740_991_i64, examples(10))]
         delta: Option<Delta>,
-        /// The units on hand, as they were counted. Held units are among them.
+        /// Sets the stock to the number of units counted in the warehouse. Include the units that are held for unpaid orders.
         #[schema(value_type = Option<u64>, maximum = 9_007_199_254_740_991_u64)]
         count: Option<Count>,
         #[schema(inline)]
         reason: Note,
-        /// The request is refused unless the item has this version.
+        /// The request is refused unless the item's current `version` equals this number.
         #[schema(value_type = Option<u64>, maximum = 9_007_199_254_740_991_u64)]
         if_version: Option<Count>,
     }
@@ -128,21 +128,22 @@ impl WalletAdjustment {
 
 with_row! {
     Purchase {
-        /// All are bought, or none. A SKU may be on several lines.
+        /// The items to buy. Either all lines are bought, or none. A SKU may be on several lines.
         #[schema(value_type = Vec<PurchaseLine>, min_items = 1, max_items = 2048)]
         lines: List<PurchaseLine, LINES_MAX>,
         #[schema(inline)]
         payment: PaidBy,
-        /// It is taken off the sum of the lines.
+        /// An amount that is subtracted from the sum of the lines.
         #[schema(value_type = Option<String>, pattern = r"^[0-9]{1,15}(\.[0-9]{1,18})?$")]
         discount: Option<Amount>,
         /// The purchase is refused unless this is its total.
         #[schema(value_type = Option<String>, pattern = r"^[0-9]{1,15}(\.[0-9]{1,18})?$")]
         expected_total: Option<Amount>,
-        /// With `external`: the units are held for so long, until a capture or a release. Without it, the order is paid at once.
+        /// How long the units are held while the order waits for its capture or release. Allowed only if `payment` is `external`.
+        /// Without this field, the order is paid at once.
         #[schema(value_type = Option<u32>, minimum = 1, maximum = 604_800)]
         hold_seconds: Option<HoldSeconds>,
-        /// With `external` and no hold: the provider's id of the payment.
+        /// The payment provider's id of the payment. Allowed only if `payment` is `external` and `hold_seconds` is absent.
         #[schema(value_type = Option<String>, max_length = 256)]
         reference: Option<Note>,
     }
@@ -156,10 +157,11 @@ pub struct PurchaseLine {
     sku: Id,
     #[schema(inline)]
     quantity: Quantity,
-    /// By default it is the item's price.
+    /// The price of one unit. The default is the item's price.
     #[schema(value_type = Option<String>, pattern = r"^[0-9]{1,15}(\.[0-9]{1,18})?$")]
     unit_price: Option<Amount>,
-    /// `false` for postage or a fee, which needs a `unit_price` and no item.
+    /// Whether the line takes units from stock, as it does by default. Send `false` for postage or a fee. Such a line needs a
+    /// `unit_price`, and its SKU need not exist as an item.
     stock: Option<bool>,
 }
 
@@ -205,33 +207,34 @@ impl Purchase {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Capture {
-    /// The provider's id of the payment. A repeat must have the same.
+    /// The payment provider's id of the payment. A repeated capture must send the same id.
     #[schema(value_type = Option<String>, max_length = 256)]
     pub reference: Option<Note>,
 }
 
-/// It has `lines`, `amount` or both.
+/// A refund of all or part of an order. Send `lines`, `amount` or both.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = NewRefund, examples(json!({"lines": [{"line": 0, "quantity": 1, "restock": true}], "reason": "broken"})))]
 pub struct Refund {
     #[schema(value_type = Option<Vec<RefundLine>>, min_items = 1, max_items = 4096)]
     lines: Option<List<RefundLine, REFUNDED_LINES_MAX>>,
-    /// By default it is the price of the lines, or what is left of the total if that is less.
+    /// The money to refund. The default is the price of the refunded lines, but at most the part of the order's total that is not
+    /// yet refunded.
     #[schema(value_type = Option<String>, pattern = r"^[0-9]{1,15}(\.[0-9]{1,18})?$")]
     amount: Option<Amount>,
     #[schema(inline)]
     reason: Note,
 }
 
-/// It has either `line` or `sku`.
+/// Units to refund from one line of the order. Name that line by either `line` or `sku`.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct RefundLine {
     /// The index of the order's line, from 0.
     #[schema(value_type = Option<u64>, maximum = 9_007_199_254_740_991_u64)]
     line: Option<Count>,
-    /// A SKU that is on exactly one line.
+    /// The SKU of the line to refund. The order must have exactly one line with this SKU.
     #[schema(value_type = Option<String>, pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 128)]
     sku: Option<Id>,
     #[schema(inline)]
@@ -263,6 +266,8 @@ impl Refund {
 
 /// A request whose rows succeed or fail independently.
 pub trait Bulk {
+    /// Validates the rows, and converts each row to one operation.
+    ///
     /// # Errors
     /// If a row is malformed, or has the same id as another row. Duplicates are rejected because a shard that refuses one
     /// of the two rows would give the other the same refusal.
@@ -276,7 +281,7 @@ pub struct ItemRows {
     rows: List<ItemRow, ROWS_MAX>,
 }
 
-/// The price and the adjustment take effect together, or not at all.
+/// One item in a bulk request. Its new price and its stock adjustment take effect together, or not at all.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ItemRow {
@@ -330,7 +335,7 @@ impl Bulk for CustomerRows {
     }
 }
 
-/// All orders together have at most 8,192 lines.
+/// Many purchases in one request. All orders together may have at most 8,192 lines.
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Purchases {

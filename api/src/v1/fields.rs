@@ -40,7 +40,8 @@ pub fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
         Ok(Object(parsed)) => return Ok(parsed),
         Err(error) => error,
     };
-    // Tracking the path slows parsing down, so only an invalid body is parsed a second time, with tracking.
+    // The body is invalid. Parse it again, this time tracking the path to the invalid value. Tracking is slow, so the first
+    // attempt does without it.
     let again = &mut serde_json::Deserializer::from_slice(body);
     let tracked = serde_path_to_error::deserialize::<_, Object<T>>(again).err();
     Err(explain(&error, tracked.as_ref().map(|it| it.path())))

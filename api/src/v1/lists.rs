@@ -1,4 +1,5 @@
-//! The routes of `/v1` that read the books: accounts, their statements and orders, and the feed.
+//! The routes of `/v1` that read accounts (items and customers), an account's statement (its ledger entries), a customer's
+//! orders, and the feed (the ledger entries of all shards, as events).
 
 use super::answers::refuse;
 use super::path_ids::PathIds;
@@ -58,8 +59,8 @@ impl Read {
         }
     }
 
-    /// Answers this read, for the shops' port or the operators' port. The future is boxed, so that it is compiled only in this
-    /// crate.
+    /// Answers this read, for the shops' port or the operators' port. The future is boxed so that its code is compiled once, in
+    /// this crate. A plain `async fn` would be compiled again in each crate that calls it.
     ///
     /// # Errors
     /// If the request is wrong, the account is unknown, or the cluster cannot answer.
@@ -143,12 +144,13 @@ macro_rules! lists {
         #[expect(dead_code, reason = "only its schema is used")]
         struct $name {
             data: Vec<$element>,
-            /// Send it to get the next page. It is `null` at the end of a list, and never in the feed.
+            /// Send this value as the query parameter `cursor` to get the next page. The value is `null` on the last page of a
+            /// list. `/v1/events` has no last page, and always gives a cursor.
             #[schema(required)]
             cursor: Option<String>,
-            /// A page may be short or empty, and still not be the last.
+            /// Whether to ask for another page. A page may be short or empty, and still not be the last.
             has_more: bool,
-            /// Whether older entries were trimmed.
+            /// Whether older entries are missing from the list, because they were trimmed (deleted) from the ledger.
             truncated: bool,
         }
     )*};

@@ -23,6 +23,8 @@ pub struct PathIds {
 }
 
 impl PathIds {
+    /// Validates the ids in a request's path.
+    ///
     /// # Errors
     /// The problem with the first invalid parameter.
     pub fn parse(path: Result<RawPathParams, RawPathParamsRejection>) -> Result<Self, Problem> {

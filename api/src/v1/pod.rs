@@ -17,11 +17,13 @@ const PAUSE: Duration = Duration::from_millis(25);
 pub struct Pod {
     handle: Handle,
     shards: u16,
-    /// How long one shard is waited for.
+    /// The time-out of one query to a shard.
     wait: Duration,
 }
 
 impl Pod {
+    /// Creates a reader of the shards' ledgers. `wait` is the time-out of one query to a shard.
+    ///
     /// # Errors
     /// If the cluster has no ledger.
     pub fn new(handle: &Handle, wait: Duration) -> Result<Self, Problem> {
@@ -29,6 +31,9 @@ impl Pod {
     }
 }
 
+/// Checks that the cluster keeps a ledger, which all of `/v1` needs, and returns the event loop's latest metrics. There is no
+/// ledger with the setting `checkout.commit = "blocking"`, or below the cluster level [`Level::LEDGER`].
+///
 /// # Errors
 /// If the cluster has no ledger.
 pub fn check_ledger(handle: &Handle) -> Result<Arc<PodMetrics>, Problem> {

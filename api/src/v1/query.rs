@@ -27,6 +27,8 @@ pub fn bad(name: &str, what: &str) -> Problem {
 }
 
 impl Query {
+    /// Parses a query string. `takes` has the names of the parameters that the route accepts.
+    ///
     /// # Errors
     /// If a parameter is invalid, or is not listed in `takes`. The problem names the first such parameter.
     pub fn parse(text: &str, takes: &[&str]) -> Result<Self, Problem> {
@@ -47,7 +49,8 @@ impl Query {
             query.take(&name, &value).map_err(|what| bad(&name, &what))?;
             seen.push(name);
         }
-        // `limit` is allowed together with `id`, because generated clients send a parameter's default with every request.
+        // These pairs of parameters exclude each other. `limit` has no effect together with `id`, but that pair is allowed,
+        // because clients generated from the OpenAPI document send the default `limit` with every request.
         let conflict = [("cursor", "from"), ("id", "cursor")]
             .into_iter()
             .find(|(one, other)| [one, other].iter().all(|name| seen.iter().any(|it| it == *name)));

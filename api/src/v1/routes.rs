@@ -129,9 +129,11 @@ impl Routes<'_> {
         } else {
             (if method == Put { MethodFilter::PUT } else { MethodFilter::POST }, Right::Shop)
         };
-        // Leaking the box costs no memory, because no route's `parse` closure captures any data.
+        // Leak the parser to give the handler a `'static` reference. That costs no memory, because no route's `parse` closure
+        // captures any data, so each has size zero.
         let parse: &Parse = Box::leak(parse);
-        // A bulk request has its ids in its rows, and none in its path.
+        // Bulk routes, which take a list of items, customers or orders in the body, are the only ones here without a path
+        // parameter.
         let is_bulk = !path.contains('{');
         let is_purchase = matches!(name, "place_order" | "place_orders");
         let answer = async move |State(shop): State<Arc<Shop>>,
@@ -164,7 +166,8 @@ async fn serve(
     Query::parse(query.as_deref().unwrap_or_default(), &[])?;
     let ops = parse(&PathIds::parse(path)?, body)?;
     check_ledger(&shop.handle)?;
-    // Only the first operation keeps the request id, so the trace of a bulk request shows only its first row.
+    // A bulk request has one operation per row, and row `n` is traced under the request id plus `n`. So the trace that is found
+    // by the request id shows only the first row.
     let request = |n: u64, op: Arc<V1Op>| kassa_contract::request::Request {
         key: op.key(key),
         op: Op::V1(op),
@@ -185,8 +188,9 @@ async fn serve(
     Ok(Json(rows).into_response())
 }
 
-/// For a large order, a shard's answer holds only the order's name. This function replaces such an answer by the full order.
-/// The fetch waits for the concurrency limit of ledger reads, so that many fetches cannot flood the links between pods.
+/// For a large order, a shard's answer holds only the ids of the customer and the order. This function replaces such an answer by
+/// the full order. The fetch waits for the concurrency limit of ledger reads, so that many fetches cannot flood the links between
+/// pods.
 async fn fetch_large_order(shop: &Shop, answer: &mut Answer) -> Result<(), Problem> {
     if let Answer::V1(answer) = answer
         && let V1Answer::LargeOrder(name) = &**answer

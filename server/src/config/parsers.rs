@@ -10,10 +10,11 @@ use std::time::Duration;
 
 /// The most pods in a cluster. The number is limited because a handshake lists all pods, and every pair has a link.
 pub const PODS_MAX: u8 = 64;
-/// The value of `pod` that takes the pod's number from the host name.
+/// With the setting `pod = "hostname"`, a pod takes its number from the end of its host name, such as 2 from `kassa-2`.
 const HOSTNAME: &str = "hostname";
 const HOSTNAME_FILE: &str = "/proc/sys/kernel/hostname";
-/// The word for all pods or all replicas. It is parsed as `usize::MAX`.
+/// The value that means all pods or all replicas, as in `stock.pods = "all"`. It is parsed as `usize::MAX`, and replaced by the
+/// real number once all keys are read.
 pub const ALL: &str = "all";
 
 pub fn number<N: TryFrom<u64>>(allowed: RangeInclusive<u64>) -> impl Fn(&str) -> Result<N, String> + Clone {
@@ -71,7 +72,8 @@ pub fn address(text: &str) -> Result<SocketAddr, &'static str> {
 }
 
 pub fn url(text: &str) -> Result<hyper::Uri, &'static str> {
-    // `Uri` accepts a port that is out of range, and then reports that there is no port.
+    // `Uri` accepts an out-of-range port such as 99999, and then reports no port. So compare the text to see whether the port was
+    // really left out.
     let is_reachable = |url: &hyper::Uri| {
         let (Some(host), Some(authority)) = (url.host(), url.authority()) else { return false };
         let has_no_port = authority.as_str().trim_end_matches(':') == host;

@@ -5,8 +5,8 @@ use clap::Args;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// The range of `timing.queue_wait_ms`. If a request could be queued for longer, it might take effect after nginx has reported
-/// a failure.
+/// The range of `timing.queue_wait_ms`. If a request could be queued for longer, nginx might give up on the pod and report a
+/// failure, and the request might still take effect afterwards.
 const QUEUE_WAIT_MS: RangeInclusive<u64> = 0..=600;
 /// The range of `timing.idle_wait_ms`. A shorter time-out would close connections before their first request has arrived.
 const IDLE_WAIT_MS: RangeInclusive<u64> = 1_000..=86_400_000;
@@ -19,31 +19,31 @@ pub const ELECTION_MS: RangeInclusive<u64> = 100..=600_000;
 /// longest cannot be less.
 pub const DIAL_MAX_MS: RangeInclusive<u64> = 20..=600_000;
 
-/// Retired keys that still take effect, because operators rely on them as limits.
+/// Keys of the first release that are obsolete but still take effect, because operators rely on them as limits.
 #[derive(Args, Clone, Debug)]
 pub struct RetiredLimits {
-    /// connections of clients
+    /// The most open connections of clients
     #[arg(long = "limits.connections_max", hide = true, value_parser = number::<usize>(1..=1_000_000))]
     pub connections_max: Option<usize>,
-    /// requests held at a time; more are shed
+    /// The most requests in progress, including queued ones. Further requests get 429
     #[arg(long = "limits.requests_max", hide = true, value_parser = number::<usize>(1..=1_000_000))]
     pub requests_max: Option<usize>,
-    /// requests served at a time; more wait their turn
+    /// The most requests that are served at a time. Further requests wait in a queue
     #[arg(long = "limits.served_max", hide = true, value_parser = number::<usize>(1..=1_000_000))]
     pub served_max: Option<usize>,
-    /// threads that serve clients and links
+    /// The number of threads that serve clients and the links between pods
     #[arg(long = "limits.io_threads", hide = true, value_parser = number::<usize>(1..=256))]
     pub io_threads: Option<usize>,
-    /// milliseconds in a commit to the disk, after which the pod stops itself
+    /// How many milliseconds a commit to the disk may take before the pod stops itself
     #[arg(long = "timing.commit_stall_ms", hide = true, value_parser = millis(COMMIT_STALL_MS))]
     pub commit_stall: Option<Duration>,
-    /// milliseconds for the next request on a connection
+    /// How many milliseconds an idle connection stays open
     #[arg(long = "timing.idle_wait_ms", hide = true, value_parser = millis(IDLE_WAIT_MS))]
     pub idle_wait: Option<Duration>,
-    /// milliseconds for a request's turn, after which it is shed
+    /// How many milliseconds a request may wait in the queue before it gets 429
     #[arg(long = "timing.queue_wait_ms", hide = true, value_parser = millis(QUEUE_WAIT_MS))]
     pub queue_wait: Option<Duration>,
-    /// milliseconds for the requests in flight when the pod stops
+    /// How many milliseconds the requests in progress may take to finish when the pod stops
     #[arg(long = "timing.drain_wait_ms", hide = true, value_parser = millis(0..=4_500))]
     pub drain_wait: Option<Duration>,
 }

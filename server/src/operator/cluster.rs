@@ -33,8 +33,8 @@ const GATHER_EVERY: Duration = Duration::from_millis(250);
 /// The search for a request's trace events starts this long before the request reached this pod, because nginx may have tried
 /// another pod first.
 const EARLIER_US: u64 = 2_500_000;
-/// The most traces of slow or failed requests that a pod keeps. The traces that clients ask for have a separate limit of the
-/// same size.
+/// The most traces of slow or failed requests that a pod keeps. The traces that clients ask for with a `traceparent` header have
+/// a separate limit of the same size.
 const KEPT_MAX: usize = 1_024;
 const LISTED_MAX: usize = 20;
 /// The most trace events (marks) in one answer. If a pod has more, it sends the newest.
@@ -56,8 +56,8 @@ pub struct Cluster {
     pub sources: Sources,
     pub vitals: Vitals,
     peers: Peers,
-    /// Two queues of traces: those that clients asked for, and those of slow or failed requests. They are separate so that the
-    /// first kind cannot displace the second.
+    /// Two queues of traces: those that clients asked for with a `traceparent` header, and those of slow or failed requests. They
+    /// are separate so that the first kind cannot displace the second.
     kept: Mutex<[VecDeque<Trace>; 2]>,
     inspecting: tokio::sync::Mutex<()>,
 }
@@ -163,8 +163,8 @@ impl Cluster {
         self.ask_all(Question::Report { seconds }).await
     }
 
-    /// Finds where an entity is stored. Uses the answer of the most up-to-date replica, and in a tie the one with the longest
-    /// history.
+    /// Finds where a cart, user or item is stored. Asks all pods, and uses the answer of the replica that has applied the most
+    /// log entries. In a tie, the answer that lists the most past events of the entity wins.
     pub async fn locate(&self, entity: Entity) -> Option<Located> {
         let told: Vec<Located> = self.ask_all(Question::Locate(entity)).await;
         told.into_iter().max_by_key(|it| (it.applied, it.history.len()))
@@ -175,8 +175,8 @@ impl Cluster {
         self.ask(pod, &Question::Drain(drained)).await == Some(true)
     }
 
-    /// Tells `pods` to record `level` on their disks, which older builds then refuse. Returns the disk id of each pod that
-    /// confirmed.
+    /// Tells `pods` to record the cluster level `level` on their disks. Builds that do not support that level then refuse to open
+    /// those disks. Returns the disk id of each pod that confirmed.
     pub async fn mark(&self, pods: &[PodId], level: Level) -> BTreeMap<PodId, DiskId> {
         let mark = async |&pod| Some((pod, self.ask(pod, &Question::Mark(level)).await?));
         join_all(pods.iter().map(mark)).await.into_iter().flatten().collect_tree()

@@ -27,7 +27,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 /// How long an event stream lasts before the page must open a new one. Reopening checks the page's token again, and keeps the
 /// server from closing the connection as idle.
 const STREAM_FOR: Duration = Duration::from_secs(60);
-/// Each event repeats this many seconds of sales, in case a pod reported them late.
+/// Each update to the console page includes the sales of this many past seconds again, in case a pod reported them late.
 const REPEATED_S: u64 = 10;
 /// The pods are asked this long after each full second, so that they have recorded that second's sales.
 const ASK_AT_US: u64 = 100_000;
@@ -95,8 +95,9 @@ impl Feed {
         }
     }
 
-    /// Streams the history, and then one event per second. With `once` the stream ends after the first such event, for proxies
-    /// that buffer answers.
+    /// Streams server-sent events to one console page: first the past sales for the charts, then one update per second. With
+    /// `once`, the stream ends after the first update. A page needs that behind a proxy that forwards an answer only when it is
+    /// complete.
     fn stream(&self, once: bool) -> impl IntoResponse + use<> {
         let (events, until) = (self.events.subscribe(), Instant::now() + STREAM_FOR);
         self.opened.notify_one();

@@ -34,7 +34,8 @@ use std::sync::Arc;
 /// inline script in `console/index.html`.
 const POLICY: &str = "default-src 'self'; script-src 'self' 'sha256-Q5De8BLy6hUOvPODmLjwe3RI7u0Kcni+5F8Zc5gJ+kI='; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
-/// The console sends this header with each request.
+/// The header that the console sends with each request. A foreign web page cannot make a browser send a custom header to this
+/// port, so the header identifies the console's requests behind a proxy.
 const CONSOLE: &str = "kassa-console";
 const FETCH_SITE: &str = "sec-fetch-site";
 /// The `WWW-Authenticate` header for a token that lacks a right (RFC 6750, section 3.1).
@@ -47,7 +48,7 @@ pub struct Guard {
     hosts: Arc<[String]>,
 }
 
-/// Routes behind a guard.
+/// An HTTP service that passes a request to the router only if the [`Guard`] accepts the request's origin and token.
 #[derive(Clone)]
 pub struct Guarded(Guard, TowerToHyperService<Router>);
 
@@ -71,7 +72,8 @@ impl Guard {
         self.needed_right(request, full)?.map_or(Ok(()), |right| self.gate.check(request.headers(), right))
     }
 
-    /// Checks everything but the token. Gives the right that the token needs, if the request needs one.
+    /// Checks where the request comes from, and returns the right that its token must have, or `None` if no token is needed.
+    /// `full` means that the port has too many connections, so only health checks pass.
     fn needed_right<B>(&self, request: &Request<B>, full: bool) -> Result<Option<Right>, Problem> {
         let (path, headers) = (request.uri().path(), request.headers());
         let is_health = health::PATHS.contains(&path);

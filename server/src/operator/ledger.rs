@@ -19,7 +19,8 @@ use serde::Serialize;
 use serde_json::json;
 use std::time::Duration;
 
-/// A short wait, because the console polls often and should show at once that a shard does not answer.
+/// How long `/ledger/today` waits for a shard's sales of the day. The wait is short, because the console polls this route often,
+/// and should show at once that a shard does not answer.
 const TODAY_WAIT: Duration = Duration::from_secs(2);
 
 pub fn routes() -> Router<Handle> {
@@ -51,8 +52,8 @@ async fn cut(State(handle): State<Handle>) -> Result<Vec<u8>, Problem> {
 
 async fn origin(State(handle): State<Handle>) -> Result<Vec<u8>, Problem> {
     let figures = check_ledger(&handle)?;
-    // This pod may not have learned of an upgrade yet. So also use the level on its disk, which an upgrade records before it
-    // raises the cluster's level.
+    // The answer tells a backup the cluster's level, but this pod may not have learned of an upgrade yet. An upgrade records the
+    // new level on every pod's disk first, so take the disk's level if that is higher.
     let level = figures.status.level.max(figures.status.disk_level);
     Ok(encode(&levels::with_level(figures.origin.clone(), level)))
 }
@@ -63,8 +64,8 @@ async fn note_backup(
 ) -> Result<Vec<u8>, Problem> {
     check_ledger(&handle)?;
     let no_time = |_| Problem::new(Code::BadQuery, "the time is no number of milliseconds");
-    // Cap the backup's time at the wall clock. Ledger time can be in the future after a clock jump, which would make an old
-    // backup look recent.
+    // `kassa backup` sends the ledger time up to which the backup is complete. Cap that time at the wall clock: after a clock
+    // jump, ledger time can be in the future, which would make an old backup look recent.
     let time = LedgerTime(milliseconds.parse().map_err(no_time)?).min(clock::wall());
     match handle.ask(Request::new(Op::BackedUp(time), OpId(rand::random())), REQUEST_WAIT).await {
         Outcome::Done(_) => Ok(Vec::new()),

@@ -24,8 +24,8 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long to wait for the read of a record. The wait is short, so that an operator soon sees where an unreadable record is
-/// stored.
+/// How long a lookup waits for the state of an order, user or item. The wait is short, so that if the shard is down, the operator
+/// still soon sees which pods hold that shard.
 const LOOKUP_WAIT: Duration = Duration::from_secs(3);
 
 pub type All = State<Arc<Cluster>>;
@@ -165,7 +165,8 @@ fn state(order: Order) -> Value {
     state
 }
 
-/// Lists the order's creation and refunds. The order does not record when a hold ended: only the customer's statement does.
+/// Lists the order's creation and refunds. The capture, release or expiry of a hold is left out, because its time is stored only
+/// in the ledger, and not in the order.
 fn history(order: &Order) -> Vec<String> {
     let refunds = order
         .refunds

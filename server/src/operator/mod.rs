@@ -48,7 +48,8 @@ use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use vitals::Vitals;
 
-/// Enough connections for monitoring, health checks and a few people. Beyond this, only health checks are answered.
+/// The connection limit of the operators' port, which is enough for monitoring and a few people. On further connections, only
+/// health checks are answered.
 const CONNECTIONS_MAX: usize = 64;
 
 /// The settings that the operators' port needs.
@@ -58,15 +59,16 @@ pub struct Setup {
     pub peer_address: String,
     /// The names that the port accepts in the `Host` header.
     pub hosts: Vec<String>,
-    /// The settings that should be equal on all pods.
+    /// This pod's values of the settings that should be equal on all pods. `kassa doctor` compares them between pods.
     pub settings: BTreeMap<String, String>,
-    /// Where traces are exported to.
+    /// The URL of the OpenTelemetry collector that receives traces, if any.
     pub collector: Option<hyper::Uri>,
     pub slow_disk: SlowDisk,
 }
 
-/// Serves operators on `listener` for as long as the process lives. Without a listener, the thread answers only other pods.
-/// Returns the handle for asking other pods.
+/// Starts a thread that serves operators on `listener` for as long as the process lives. The thread also answers other pods that
+/// ask for this pod's report or traces, and so runs even without a listener. Returns the handle with which this pod asks the
+/// others.
 ///
 /// # Errors
 /// If the thread cannot be started.

@@ -1,4 +1,5 @@
-//! The two operators' routes that the first release served on the shops' port. Programs still call them there.
+//! Serves the operators' routes `/status` and `/replace/{pod}` on the shops' port too. The first release had them there, and
+//! programs written for that release still call them there.
 
 use super::guard::Guard;
 use super::routes::{replace, status};

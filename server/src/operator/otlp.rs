@@ -1,4 +1,4 @@
-//! Sends kept traces to an OpenTelemetry collector: OTLP over HTTP, as JSON.
+//! Sends the traces of sampled requests to an OpenTelemetry collector: OTLP over HTTP, as JSON.
 //!
 //! Retries follow the section "OTLP/HTTP Response" of the protocol's specification. A batch is sent again if the collector cannot
 //! be reached, does not answer, or answers 429, 502, 503 or 504. Any other answer is final, and so is a partial success.
@@ -31,12 +31,12 @@ const BATCH_MAX: usize = 256;
 /// The pause before the first retry. The pause doubles with each retry, up to `BACKOFF_MAX`.
 const BACKOFF_MIN: Duration = Duration::from_millis(250);
 const BACKOFF_MAX: Duration = Duration::from_secs(8);
-/// A batch that still fails after this time is dropped, so that it does not block all later batches.
+/// A batch of traces that still cannot be sent after this time is dropped, so that it does not block all later batches.
 const RETRY_FOR: Duration = Duration::from_secs(60);
 const ANSWER_BYTES_MAX: usize = 64 << 10;
 /// The most characters of a collector's message that are logged.
 const MESSAGE_CHARS_MAX: usize = 300;
-/// Each kind of trouble is logged at most this often.
+/// Each kind of export failure ([`Trouble`]) is logged at most this often.
 const WARN_EVERY: Duration = Duration::from_secs(60);
 
 /// The queue of traces that wait to be sent to the collector.

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// How many seconds of history the charts show.
 pub const HISTORY_S: u64 = 15 * 60;
-/// The key of a pod's version among its settings.
+/// The key under which [`Report::settings`] holds the pod's version of kassa.
 pub const VERSION: &str = "version";
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -20,7 +20,7 @@ pub struct Report {
     pub links: Vec<LinkStatus>,
     /// The largest number of log entries that any replica on this pod is behind.
     pub lag: u64,
-    /// The settings that should be equal on all pods.
+    /// This pod's values of the settings that should be equal on all pods. `kassa doctor` compares them between pods.
     pub settings: BTreeMap<String, String>,
     pub token_problem: Option<String>,
     pub disk: Disk,
@@ -30,13 +30,16 @@ pub struct Report {
     pub now_s: u64,
     /// The size of the latest clock jump within [`HISTORY_S`], if any.
     pub clock_jump_ms: Option<u64>,
-    /// How far the time of new ledger entries is ahead of the cluster's clock.
+    /// How far in the future new ledger entries are stamped, compared with the time that the pods' clocks agree on. A ledger's
+    /// time never goes back, so it stays ahead after clocks that ran ahead are corrected.
     #[serde(default)]
     pub ledger_ahead_s: u64,
-    /// Whether the pod leads shards although it sees no majority of clocks that agree.
+    /// Whether the pod leads shards, but finds no majority of pods whose clocks agree. A leader needs that agreed time to stamp
+    /// ledger entries and to expire holds.
     #[serde(default)]
     pub lacks_agreed_time: bool,
-    /// Whether the cluster has the blocking commit, and so no ledger.
+    /// Whether the cluster runs with `checkout.commit = "blocking"`, a two-phase commit that exists for comparisons. Such a
+    /// cluster keeps no ledger.
     #[serde(default)]
     pub is_blocking: bool,
     pub sales: BTreeMap<u64, Sales>,
@@ -45,7 +48,8 @@ pub struct Report {
     pub contact: Option<Contact>,
 }
 
-/// The address of a pod's operators' port. A command switches to this address if the pod that it was using leaves.
+/// The address of a pod's operators' port. A running `kassa` command can switch to this address if the pod that it was talking to
+/// leaves the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Contact {
     /// `HOST:PORT`, in the pods' own network.
@@ -108,11 +112,13 @@ pub fn planner<'a>(statuses: &[&'a Status]) -> Option<&'a Status> {
     statuses.iter().find(|status| status.leads_cluster()).or(statuses.first()).copied()
 }
 
-/// A special backup time that means "the backup is damaged". `kassa backup` reports this value from finding damage until it has
-/// a new range of restorable times. The alerts of every release read the value as "no backup".
+/// `kassa backup` tells the cluster the latest time that the backup covers. After finding damaged files, it sends this value
+/// instead, until the backup can be restored again. Zero is used because the alerts of every release already read zero as "no
+/// backup".
 pub const BACKUP_DAMAGED_MS: u64 = 0;
 
-/// A sentence about the last backup, or `None` if the cluster cannot be backed up while it runs.
+/// A sentence for operators about the last backup. Returns `None` if the cluster keeps no ledger, which `kassa backup` needs to
+/// follow a running cluster.
 #[must_use]
 pub fn last_backup(reports: &[Report]) -> Option<String> {
     let has_ledger = reports.iter().any(|it| it.status.level >= Level::LEDGER && !it.is_blocking);
@@ -132,7 +138,7 @@ pub fn last_backup(reports: &[Report]) -> Option<String> {
     Some(format!("the last backup is of {}, {age} ago", shapes::time(LedgerTime(ms))))
 }
 
-/// The pods that the cluster needs, and that have not answered.
+/// The pods that the cluster needs, but that have not answered and so are missing from `statuses`.
 #[must_use]
 pub fn silent(statuses: &[&Status]) -> BTreeSet<u8> {
     let Some(Status { peers, plan, .. }) = planner(statuses) else { return BTreeSet::new() };

@@ -186,8 +186,8 @@ async fn scale(
     answer
 }
 
-/// Whether `scale` must wait for an upgrade from cluster level 1. A shard has one extra member while it moves, and builds of
-/// level 1 cannot read a list of more than six members.
+/// Whether `scale` must be refused until the cluster is upgraded from level 1. Builds of level 1 cannot decode a list of more
+/// than six replicas. A shard has one extra replica while it moves, so at that level a shard with six or more cannot move.
 fn needs_higher_level(status: &Status, scale: Scale) -> bool {
     const MEMBERS_MAX_OF_LEVEL_1: usize = 6;
     let plan = &status.plan;

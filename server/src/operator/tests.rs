@@ -1,4 +1,4 @@
-//! Tests the operators' port over TCP. Each test answers in place of the event loop.
+//! Tests the operators' port over TCP. No event loop runs: each test supplies the loop's metrics and answers itself.
 
 mod reference;
 

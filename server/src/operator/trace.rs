@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Trace {
     pub id: String,
-    /// The details of the HTTP request. `None` if the request was not sampled, and the trace was built later from the pods'
-    /// ring buffers.
+    /// The details of the HTTP request. A pod saves these only for requests that were slow, failed, or asked to be traced. `None`
+    /// for any other request, whose trace is built on demand from the steps that the pods still have in memory.
     pub request: Option<SampledRequest>,
     pub steps: Vec<Step>,
 }
@@ -30,7 +30,8 @@ pub struct Step {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Marked {
     pub subject: u64,
-    /// The id of the checkout attempt that starts at this mark, if any.
+    /// If a checkout attempt starts at this mark, the attempt's id. The attempt's further marks have that id as their `subject`,
+    /// so this field links them to the request.
     pub attempt: Option<u64>,
     pub step: Step,
 }

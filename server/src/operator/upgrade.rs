@@ -1,5 +1,5 @@
-//! Raises the cluster level. The steps use the operators' messages between pods, because an older build safely ignores such a
-//! message if it does not know it.
+//! Raises the cluster level. The steps travel between pods as the JSON questions that also fetch reports and traces, because an
+//! older build safely ignores a question that it does not know.
 //!
 //! 1. Every pod reports the highest level that it supports. A pod that does not answer blocks the upgrade.
 //! 2. Every pod marks its disk with the new level. An older build neither opens a marked disk nor connects to a marked pod.
@@ -62,6 +62,8 @@ impl<'a> Survey<'a> {
         candidates.into_iter().flatten().find(|level| *level > self.level())
     }
 
+    /// Checks that every pod is ready for the cluster to be raised to `level`.
+    ///
     /// # Errors
     /// If a pod is silent, or runs a build that does not support `level`.
     pub fn check(&self, level: Level) -> Result<(), NotReady> {
@@ -122,8 +124,9 @@ pub async fn raise(cluster: &Cluster, level: Level) -> Result<(), Problem> {
     begin_ledgers(cluster, until).await
 }
 
-/// Makes every shard start its ledger now, so that every later change has a ledger entry. Taking a cut (the state of all
-/// ledgers at one time) has that effect. Otherwise a shard would start its ledger only with its next change.
+/// Makes every shard start its ledger right after the upgrade, since a cluster at level 1 keeps none. A shard would otherwise
+/// start its ledger only with its next change. Asking for a cut (the state of all ledgers at one time) starts them all, and the
+/// cut itself is discarded.
 async fn begin_ledgers(cluster: &Cluster, until: Instant) -> Result<(), Problem> {
     loop {
         match Pod::new(&cluster.sources.handle, RAISED_WITHIN) {

@@ -18,9 +18,11 @@ use xxhash_rust::xxh3::xxh3_64;
 const SECOND_US: u64 = 1_000_000;
 /// If the wall clock and the monotonic clock drift this far apart within a second, one of them has jumped.
 const JUMP_MIN_US: u64 = 500_000;
-/// The disk is probed only while somebody asks for reports, and at most this often.
+/// The shortest interval between disk probes. A probe times the sync of a small file, and starts only when somebody asks for this
+/// pod's report.
 const PROBE_EVERY: Duration = Duration::from_millis(900);
-/// The fastest probe within this window is reported, because a single slow sync proves nothing.
+/// A report gives the fastest disk sync that was measured within this window, because a single slow sync does not prove a slow
+/// disk.
 const PROBE_COUNTS_FOR: Duration = Duration::from_secs(4);
 
 pub struct Vitals {

@@ -4,7 +4,7 @@ use crate::config::Config;
 use kassa_api::access::Gate;
 use kassa_contract::fail::{self, Failure};
 
-/// Builds the gate that checks tokens on both ports, and starts a task that reloads the token files.
+/// Builds the gate that checks tokens on the shops' port and the operators' port, and starts a task that reloads the token files.
 pub fn gate(config: &Config) -> Result<Gate, Failure> {
     let Some(dir) = &config.tokens else { return Ok(Gate::OPEN) };
     let gate = Gate::locked(dir).map_err(|why| {

@@ -27,13 +27,13 @@ pub struct ServeArgs {
     /// Every pod's number and fabric address: 0=HOST:PORT,1=HOST:PORT
     #[arg(long)]
     peers: Option<String>,
-    /// Where shops are served
+    /// The address to listen on for shops
     #[arg(long)]
     http: Option<String>,
-    /// Where operators are served
+    /// The address to listen on for operators
     #[arg(long)]
     operator: Option<String>,
-    /// Where the other pods connect
+    /// The address to listen on for the other pods
     #[arg(long)]
     fabric: Option<String>,
     /// This pod's directory
@@ -57,8 +57,8 @@ pub struct ServeArgs {
 }
 
 impl ServeArgs {
-    /// Whether this pod was started by `kassa up`, or by another command that runs a local cluster. Only those commands pass
-    /// both hidden flags.
+    /// Whether this pod was started by `kassa up`, or by another command that runs a local cluster. Only those commands pass both
+    /// `--with-parent` and `--faults-from-stdin`.
     pub(super) const fn is_run_by_up(&self) -> bool {
         self.with_parent.is_some() && self.faults_from_stdin
     }

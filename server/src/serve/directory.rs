@@ -1,5 +1,5 @@
-//! Opens a pod's directory: its lock, its identity and its stores. Opening the stores writes to them, so every check that does
-//! not need open stores comes first.
+//! Opens a pod's directory: takes its lock, reads the identity file (which says whose disk this is), and opens the stores.
+//! Opening the stores writes to them. So all possible checks come first, and leave the stores unchanged if they fail.
 
 use super::terms;
 use crate::config::Config;
@@ -13,7 +13,7 @@ use rustix::fs::{FlockOperation, flock};
 use std::fs::File;
 use std::time::Duration;
 
-/// A commit to the disk that takes longer has failed: the pod stops itself.
+/// If a commit to the disk takes longer than this, the disk counts as failed, and the pod stops itself.
 const COMMIT_STALL: Duration = Duration::from_secs(10);
 
 /// A pod's directory after it has been locked, checked and opened.

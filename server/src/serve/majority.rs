@@ -16,13 +16,15 @@ use kassa_runtime::metrics::PodMetrics;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// An event loop that has published nothing for this long is hung, and cannot help any majority.
+/// If this pod's event loop has published no metrics for this long, the loop is hung. The pod then no longer votes in any shard,
+/// and so may stop at once.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// How long to wait for fresh metrics from the event loop.
 const FIGURES_WAIT: Duration = Duration::from_millis(500);
 const FIGURES_POLL: Duration = Duration::from_millis(10);
 
-/// How to treat another pod that was told to stop.
+/// Whether another pod that got a stop signal is expected to return. If so, this pod may delay its own stop until then, so that
+/// the shards on both pods keep a majority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stopped {
     /// Kubernetes will restart the other pod, so this pod waits for it.
@@ -42,7 +44,8 @@ enum Peer {
     Down,
 }
 
-/// Returns the reason why a majority depends on this pod, as text for the log, or `None` if the pod may stop.
+/// Checks whether a shard would lose its majority of replicas if this pod stopped now. Returns an explanation for the log, or
+/// `None` if the pod may stop.
 pub async fn depends_on_this_pod(handle: &Handle, cluster: &Cluster, stopped: Stopped) -> Option<String> {
     // Wait for fresh metrics from the event loop. Older metrics may not show that another pod has just connected or stopped.
     let began = Instant::now();

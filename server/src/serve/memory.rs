@@ -23,13 +23,15 @@ const STORES: u64 = kassa_node::log::STORES.len() as u64;
 const CONNECTION_BYTES: u64 = 64 * KIB;
 /// The memory of a request, including its state in the node. A checkout holds several copies of its lines.
 const REQUEST_BYTES: u64 = 8 * KIB;
-/// The memory of one entry in the journal of a shard that holds carts.
+/// The memory of one cart edit that a shard keeps in order to send it later to an unreachable replica.
 const JOURNAL_ENTRY_BYTES: u64 = 100;
-/// The memory that a stock shard needs to track each payment shard, even without reservations.
+/// The memory of one watermark. A stock shard keeps one for each payment shard: the transaction id below which that payment shard
+/// can charge nothing more.
 const WATERMARK_BYTES: u64 = 200;
 /// The factor by which messages and bodies grow when they are decoded.
 const DECODED_TIMES: u64 = 4;
-/// While a shard is copied, its data is in memory four times: in the message, the shard, the write batch and the memtable.
+/// While a shard's snapshot is copied from another pod, its data is in memory four times: in the message, the shard, the write
+/// batch and the storage engine's memtable.
 const COPIED_TIMES: u64 = 4;
 
 /// The limits of the API, the node and the links.
@@ -131,8 +133,9 @@ impl Limits {
             part(&mut api.connections_max, CONNECTION_BYTES, 384),
             part(&mut node.requests_max, REQUEST_BYTES, 512),
             part(&mut node.records_bytes_max, 1, 16 * MIB),
-            // This limit applies to each shard's log, in two modules: payment and stock. Only checkpointed entries are counted
-            // here, and they may fill a quarter of the limit.
+            // `history_bytes_max` limits the log entries that each shard keeps for lagging replicas. The factor 2 is for the
+            // modules payment and stock. Entries newer than the last checkpoint are already counted in `log_bytes_max`. The older
+            // ones may fill only a quarter of the limit, hence the division by 4.
             part(&mut node.history_bytes_max, (2 * shards).div_ceil(4), MIB),
             part(&mut node.journal_entries_max, shards * JOURNAL_ENTRY_BYTES, 1_024),
             part(&mut node.copies_bytes_max, COPIED_TIMES, 4 * MIB),

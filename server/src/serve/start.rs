@@ -112,7 +112,8 @@ impl Start {
         recovered.start(handle, inbox, links, directory).context("the event loop cannot be started")
     }
 
-    /// Waits until the pods know the ids of each other's disks, and saves the ids in the identity file.
+    /// Forms the cluster at this pod's first start. Waits until the pods know the ids of each other's disks, and saves the ids in
+    /// this pod's identity file. The ids later reveal a pod that returns with a different disk.
     async fn form(&self, hello: &Hello, identity: &mut Identity) -> anyhow::Result<Formed> {
         let config = &self.config;
         let forming = Forming::new(hello.clone(), config.first_pods(), replace_lost_after(config))
@@ -125,7 +126,8 @@ impl Start {
         Ok(formed)
     }
 
-    /// Asks the other pods whether this disk has lost writes that they know of. If so, the disk is refused.
+    /// Asks the other pods whether this disk has lost writes that they know of, as when it was restored from an old copy. If so,
+    /// the start fails, because the pod must not vote with incomplete data.
     async fn call_the_roll(&self, hello: &Hello, peers: &[PodId]) -> anyhow::Result<Heard> {
         let formed = hello.formed.as_ref();
         let mut network = self.network.clone();
@@ -177,7 +179,8 @@ pub fn node_config(
     }
 }
 
-/// How long an empty pod waits before the others refill it without `kassa replace`. `None` means never.
+/// How long a pod that has lost its disk, and returned with an empty one, waits before the other pods refill it automatically.
+/// `None` means that only `kassa replace` starts the refill.
 fn replace_lost_after(config: &Config) -> Option<Duration> {
     Some(config.replace_lost_after).filter(|wait| !wait.is_zero())
 }

@@ -27,7 +27,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
-/// How often `replicas` is read.
+/// How often the StatefulSet's `replicas`, the wanted number of pods, is read from the Kubernetes API server.
 const EVERY: Duration = Duration::from_secs(2);
 const WAIT: Duration = Duration::from_secs(5);
 /// The time-out of the first request to the API server after TERM. It is short, since a pod that is only restarting must soon
@@ -40,7 +40,8 @@ pub struct StatefulSet {
     name: String,
     /// This pod's number.
     pod: u8,
-    /// The number of copies of each shard. Fewer pods than this mean that the cluster is paused.
+    /// The fewest pods that the cluster can shrink to, which is the number of copies of each shard. Scaling the StatefulSet below
+    /// this counts as a pause: pods stop and keep their data.
     least: u8,
     host: String,
     port: u16,
@@ -99,7 +100,8 @@ impl StatefulSet {
         }))
     }
 
-    /// Polls the StatefulSet, and scales the cluster whenever `replicas` differs from the cluster's plan.
+    /// Polls the StatefulSet for ever, and scales the cluster whenever `replicas` differs from the number of pods that the
+    /// cluster group has recorded.
     pub async fn follow(self, handle: Handle) {
         let (mut problem, mut kept) = (String::new(), None);
         loop {
@@ -140,10 +142,11 @@ impl StatefulSet {
         self.last_read.lock().is_some_and(|pods| pods < self.least && pods <= self.pod)
     }
 
-    /// If this pod is no longer wanted, waits until its shards have moved. Gives `true` if the pod has left the cluster or the
-    /// whole cluster is being deleted, so that nothing depends on the pod any more.
+    /// If a scale-down removes this pod, waits until its shards have moved to other pods. Gives `true` if the pod has left the
+    /// cluster or the whole cluster is being deleted, so that nothing depends on the pod any more.
     pub async fn move_data_away(&self, handle: &Handle) -> bool {
-        // A scale-down leaves at least `least` pods, so a pod with a lower number never has to move its data away.
+        // The cluster never shrinks below `least` pods, one for each copy of a shard. Kubernetes removes the highest numbers
+        // first, so a pod numbered below `least` never has to move its data away.
         if self.pod < self.least {
             return false;
         }
@@ -177,13 +180,14 @@ impl StatefulSet {
         }
     }
 
-    /// Whether scaling to `pods` pods removes this pod.
+    /// Whether scaling to `pods` pods removes this pod from the cluster. Scaling below `least`, the number of copies of each
+    /// shard, only pauses the cluster and removes no pod.
     fn is_beyond(&self, pods: u8) -> bool {
         (self.least..=self.pod).contains(&pods)
     }
 
-    /// Whether all pods numbered below `least` are stopping or down. No scale-down removes those pods, so the whole cluster
-    /// must be stopping, and no pod is left to take this pod's data.
+    /// Whether all pods numbered below `least`, the cluster's minimum size, are stopping or down. No scale-down removes those
+    /// pods, so the whole cluster must be stopping, and no pod is left to take this pod's data.
     fn first_pods_stop(&self, figures: &PodMetrics) -> bool {
         let mut first = figures.status.peers.iter().filter(|peer| peer.pod < self.least);
         first.all(|peer| !peer.up || figures.node.told_to_stop.contains(&PodId(peer.pod)))

@@ -18,12 +18,12 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
-/// The longest time to exit once a pod is free to stop, even if something hangs.
+/// Once a stopping pod no longer has to wait for other pods, the process exits within this time, even if something hangs.
 const STOP_MAX: Duration = Duration::from_millis(4_800);
 /// How long to wait for other pods to take over the shards that this pod leads. Healthy pods need tens of milliseconds. If the
 /// wait times out, the other pods elect new leaders once this pod is gone.
 const HAND_OVER_MAX: Duration = Duration::from_secs(1);
-/// How often a pod looks whether a majority still depends on it.
+/// How often a stopping pod checks whether a shard would still lose its majority of replicas without this pod.
 const LOOK_EVERY: Duration = Duration::from_millis(200);
 
 /// Counts the stop signals that the process has received.
@@ -124,7 +124,8 @@ impl Stop<'_> {
         }
     }
 
-    /// Keeps serving while a majority depends on this pod. Returns whether the pod had to wait.
+    /// Delays the stop, for at most `hold_max`, while a shard would lose its majority of replicas without this pod. Returns
+    /// whether the pod had to wait.
     async fn hold(&self) -> bool {
         if self.hold_max.is_zero() {
             return false;
@@ -139,8 +140,8 @@ impl Stop<'_> {
                 warn!("this pod stops after {hold_max_s} s (`stop_hold_s`), though {why}");
                 return true;
             }
-            // Log a reason only when it is seen twice in a row, because pods that are stopped together learn of each other with a
-            // delay.
+            // Log a reason for waiting only when two checks in a row give it. Pods that are stopped together learn of each
+            // other's stop with a delay, so the first reason may be outdated.
             if seen.as_ref() == Some(&why) && said != seen {
                 warn!(
                     "this pod serves on for {hold_max_s} s at most, or until a second signal, because {why}"

@@ -17,16 +17,16 @@ pub fn fixed(config: &Config) -> Terms {
         ("payment.pods", config.payment_pods.to_string()),
         ("stock.protocol", config.stock_protocol.clone()),
         ("stock.pods", config.stock_pods.to_string()),
-        // The write quorum cannot change: with a larger one, a new leader would read from fewer replicas, and could miss
-        // earlier writes.
+        // The write quorum cannot change. A new leader reads from just enough replicas to overlap every write quorum. If the
+        // quorum grew, a leader would read from fewer replicas, and could miss writes made under the old quorum.
         ("stock.write_quorum", config.write_quorum.to_string()),
         ("checkout.commit", config.commit.clone()),
     ];
     Terms::new(fixed.map(|(name, value)| (name.to_owned(), value)).into())
 }
 
-/// The settings that must be equal on all pods. Only the founding pods in `peers` are compared, so that a rolling update can add
-/// more.
+/// The settings that must be equal on all pods. From the list `peers`, only the pods that founded the cluster are compared. An
+/// operator can thus add pods to that list and restart the pods one at a time.
 pub fn of(config: &Config) -> Terms {
     let fixed = fixed(config);
     let fixed = fixed.iter().map(|(name, value)| (name.to_owned(), value.to_owned()));

@@ -61,7 +61,7 @@ impl Operation {
     }
 }
 
-/// The words in backticks that follow `after` in a problem's detail.
+/// Extracts the names that an error response lists: the words in backticks in its `detail`, behind one of the phrases in `after`.
 fn named_after(told: &Told, after: &[&str]) -> BTreeSet<String> {
     let problem: Value = serde_json::from_str(&told.body).unwrap();
     let detail = problem["detail"].as_str().unwrap();
@@ -95,7 +95,8 @@ async fn each_query_parameter_is_documented_and_goes_with_the_defaults_of_the_ot
             let others = parameters.iter().filter(|it| *it != given && !it["schema"]["default"].is_null());
             let defaults = others.map(|it| format!("&{}={}", name(it), it["schema"]["default"]));
             let query = format!("{}={}{}", name(given), example(name(given)), defaults.collect::<String>());
-            // A request that passes all checks still fails, because the test's pod publishes no cluster level.
+            // `unavailable` proves that the query was accepted. This test runs no event loop, so every valid `/v1` request gets
+            // that error.
             assert_eq!(operation.send(&query, "").await.code(), "unavailable", "{path}?{query}");
         }
     }

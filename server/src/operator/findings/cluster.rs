@@ -1,4 +1,5 @@
-//! The findings that need only the pods' statuses. `kassa status` shows only these.
+//! Detects the problems that show in the pods' answers to `/status`, such as shards without a leader. `kassa status` reports only
+//! these. `kassa doctor` also checks disks, links and clocks.
 
 use super::kind::{Finding, Kind};
 use crate::operator::report::planner;
@@ -6,7 +7,7 @@ use kassa_contract::status::{Status, WaitingStatus};
 use kassa_protocols::collect::CollectTree;
 use std::collections::BTreeMap;
 
-/// A certificate that expires in fewer days causes a finding.
+/// Operators are warned if a pod's certificate expires in fewer days than this.
 const CERTIFICATE_DAYS_MIN: u64 = 14;
 const DAY_S: u64 = 24 * 60 * 60;
 
@@ -86,7 +87,7 @@ fn refills(statuses: &[&Status]) -> Vec<String> {
     refilled.map(line).collect()
 }
 
-/// Reports pods whose disks the other pods refuse, with the reason.
+/// Reports pods that the others do not let into the cluster because of their disk, for example one that has lost writes.
 fn refused(statuses: &[&Status]) -> Vec<String> {
     let refused = statuses.iter().flat_map(|status| &status.refused);
     let refused: BTreeMap<u8, &str> =

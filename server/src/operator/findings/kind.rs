@@ -1,4 +1,5 @@
-//! Every kind of finding, with what it means and what to do.
+//! A finding is a problem that `kassa doctor` and the console report. This file lists every kind, with what it means and what to
+//! do.
 
 use kassa_contract::text::escape;
 use serde::Serialize;

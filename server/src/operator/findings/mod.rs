@@ -11,18 +11,20 @@ use kassa_contract::status::{LinkStatus, Status};
 use std::collections::{BTreeMap, BTreeSet};
 
 const MIB: u64 = 1 << 20;
-/// If ledger time is further ahead of the clocks than this, that causes a finding. Clocks that differ from each other are
-/// checked separately.
+/// Operators are warned if new ledger entries are stamped further in the future than this. That happens after the clocks were
+/// ahead and have been corrected, because a ledger's time never goes back.
 const LEDGER_AHEAD_MAX_S: u64 = 60;
-/// A disk sync that takes longer than this causes a finding. Disks in data centres take 0.1 to 5 ms, and spinning disks 10 to
-/// 20 ms.
+/// A disk sync that takes longer than this is reported to operators as a slow disk. Disks in data centres take 0.1 to 5 ms, and
+/// spinning disks 10 to 20 ms.
 const SYNC_MAX_US: u64 = 40_000;
-/// The free space that a store needs to start a journal and to merge tables. A large store needs a tenth of its size.
+/// A disk counts as nearly full if its free space is below this, or below a tenth of the pod's data. The storage engine needs
+/// that space for new journal files and for compaction.
 const FREE_MIN_BYTES: u64 = 256 * MIB;
 const ROUND_TRIP_MAX_MS: u64 = 100;
-/// How far a pod's clock may be from the median. This allows for reports that are made up to 2 s apart.
+/// Operators are warned if a pod's clock differs from the median of all pods by more than this. The margin is wide because the
+/// pods read their clocks for their reports up to 2 s apart.
 const CLOCKS_APART_MAX_S: u64 = 5;
-/// A limit of open files below this causes a finding, because the pod could then hold fewer than 512 connections.
+/// Operators are warned if a pod's limit of open files is below this, because the pod could then hold fewer than 512 connections.
 const FILES_MIN: u64 = 1_024;
 const USED_MAX_PERCENT: u64 = 90;
 
@@ -168,7 +170,8 @@ fn of_pair(one: &Report, other: &Report) -> Option<Finding> {
         (false, true) => Some(one_way(a, b, at_a)),
         (true, false) => Some(one_way(b, a, at_b)),
         (true, true) => {
-            // A round trip includes a disk sync, so the network is blamed only if both disks are fast.
+            // A slow disk also delays a pod's replies, and so lengthens the measured round trip. Blame the network only if both
+            // pods' disks are fast.
             let is_network =
                 |ms: &u64| *ms > ROUND_TRIP_MAX_MS && !is_slow(&one.disk) && !is_slow(&other.disk);
             let ms = at_a.round_trip_ms.min(at_b.round_trip_ms).filter(is_network)?;

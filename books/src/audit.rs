@@ -29,7 +29,7 @@ use serde::Serialize;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 
-/// The most accounts that a verdict names. Further findings are only counted.
+/// The most faulty accounts that the audit's result lists by name. Further findings are only counted.
 const NAMED_MAX: usize = 100_000;
 /// The longest expected delay between a payment decision and the stock entry that carries it out. A trim can drop the
 /// decision and keep the stock entry, so the audit accepts unmatched stock entries for this long after the trim's time.
@@ -49,7 +49,7 @@ pub struct Verdict {
     pub unnamed: u64,
     /// A message for each ledger that cannot be read to its end, and for each damaged file of a backup.
     pub damaged: Vec<String>,
-    /// The entries before this time are trimmed, so they are not checked.
+    /// If old ledger entries were deleted (trimmed), the time up to which they were. The audit checks only later entries.
     pub trimmed: Option<LedgerTime>,
 }
 
@@ -90,8 +90,8 @@ pub(super) async fn audit_cut(
     let mut verdict = Verdict { time: settled.cut.time, trimmed: settled.trimmed(), ..Verdict::default() };
     let (mut sales, mut held) = (Sales::default(), HeldUnits::default());
     let (mut done, all) = (0, settled.cut.bytes());
-    // Stock shards are read first, so that `sales.unnamed` (sales without a cart id) is complete before payment's checkouts
-    // are matched against it.
+    // Read the stock shards first. Sales whose stock entry names no cart are collected in `sales.unnamed`, and that set must
+    // be complete before payment's checkouts are looked up in it.
     for shard in all_shards(cluster) {
         let mut books = ShardAccounts {
             shard,
@@ -153,22 +153,24 @@ pub(super) async fn audit_cut(
     Ok(verdict)
 }
 
-/// The accounts of one shard.
+/// The audit's state for one shard's accounts (items or customers), while it compares their stored records with their ledger
+/// entries.
 struct ShardAccounts<'a> {
     shard: Shard,
     settled: &'a Settled,
-    /// The ledger position before which all entries are older than the scan of the account records. So the records must
-    /// include those entries.
+    /// Where the ledger ended before the audit read the stored accounts. Entries before this position were already applied
+    /// then, so a stored account that lacks one of them is wrong.
     scan_start: Position,
     accounts: HashMap<AccountId, Tracked>,
-    /// The last event and its amount, for each cart that has had an entry. The key includes the incarnations of the user and the
-    /// cart, because a batch can replace either under the same id.
+    /// For each cart in the ledger, its latest payment or refund and the amount. The key includes the incarnations of the
+    /// user and the cart, because a batch of test data can replace either under the same id.
     carts: HashMap<(AccountId, OrderId, [Incarnation; 2]), (CartEvent, Money)>,
 }
 
 #[derive(Default)]
 struct Tracked {
-    /// The account's scanned record. It is kept until the entry with the same version is read.
+    /// The account as the shard stores it. It is kept until the audit reaches the ledger entry with the same version, and
+    /// compares the two.
     scanned: Option<Box<Account>>,
     scanned_version: u64,
     chain: Chain,
@@ -228,8 +230,9 @@ impl ShardAccounts<'_> {
         }
     }
 
-    /// Returns the amount to add to an item's scanned held units, to get the held units at the cut. The amount reverses this
-    /// entry if the scanned record includes the entry, but payment decided it after the cut. Otherwise the amount is zero.
+    /// The audit needs an item's held units at the time of the cut, but has read the item's record later. If that record
+    /// includes `entry`, and payment decided the change after the cut, returns the negative of the entry's change of held
+    /// units, which undoes it. Otherwise returns zero.
     fn held_correction(&self, at: Position, entry: &Entry, posting: &Posting) -> i128 {
         let delta = posting.change.held_delta();
         let is_later = || at >= self.scan_start || !self.settled.completes(entry);
@@ -253,10 +256,11 @@ impl ShardAccounts<'_> {
     }
 }
 
-/// The orders of one shard.
+/// The audit's state for one shard's orders, while it compares their stored records with their ledger entries.
 #[derive(Default)]
 struct Orders {
-    /// Each order's scanned record. It is kept until the entry with the same version is read.
+    /// The version and hash of each stored order. They are kept until the audit reaches the ledger entry with the same
+    /// version, and compares the order that it has rebuilt from the ledger.
     scanned: HashMap<OrderName, Scanned>,
     replay: Replay,
 }
@@ -281,8 +285,9 @@ impl Orders {
         }
     }
 
-    /// Checks a posting against its order. `is_older` says that the posting was written before the scan. Returns the decision,
-    /// and whether the order's scanned record already includes the decision.
+    /// Replays a posting (a ledger entry that changes one account), and compares the resulting order with the stored one.
+    /// `is_older` says that the posting was written before the stored orders were read, so they must include it. Returns the
+    /// replayed decision, and whether the stored order already includes that decision.
     fn check(
         &mut self,
         is_older: bool,
@@ -361,7 +366,8 @@ struct Sales {
     /// Sales whose stock entry has no cart id. They stay out of the sums, because their checkouts may be older than the
     /// ledger.
     unnamed: HashSet<(TxnId, AccountId, u64)>,
-    /// The hashes of the stock entries just after a trim. They stay out of the sums, because their decisions may be trimmed.
+    /// The hashes of the stock entries from the first minute after the time up to which the ledger is trimmed. They stay out
+    /// of the sums in `open`, because the payment entries that would cancel them out may have been deleted.
     late: HashSet<(AccountId, u64)>,
     /// Whether the current entry belongs in `late`.
     is_late: bool,
@@ -386,8 +392,9 @@ impl Sales {
         } else if let Some(Posting { account, change: Change::Moved { cause, units, left }, .. }) =
             entry.posting()
         {
-            // `left` counts the units that stock did not move. That is a mismatch only for a sale: a restock may stop at the
-            // item's maximum, and held units are checked separately.
+            // `left` counts the units that payment asked for and stock did not move. For a sale, those must show as a
+            // mismatch. Other moves count as complete: a restock may stop at the item's maximum, and held units are checked
+            // separately.
             let excused = if matches!(cause.kind, MoveKind::Sell | MoveKind::Capture) { 0 } else { *left };
             if !cause.is_recovery() {
                 self.count_move(account, cause, units + excused, 1);

@@ -24,21 +24,21 @@ pub enum Cursor {
         epoch: u64,
         next: Position,
     },
-    /// A place in the event feed. `part` is `(i, n)`, and selects every `n`-th shard from the `i`-th on. `shards` has the
-    /// ledger epoch and the next position of each selected shard. To save bytes, an epoch is stored as the difference from
-    /// the previous shard's epoch.
+    /// A place in the event feed. `part` is `(i, n)`, and selects every `n`-th shard from the `i`-th on. For each selected
+    /// shard, `shards` has the ledger's epoch (a number that changes at a restore or recovery) and the next position to
+    /// read. To save bytes, an epoch is stored as the difference from the previous shard's epoch.
     Feed {
         part: (u16, u16),
         shards: Vec<(i64, Position)>,
     },
-    /// A customer's next order.
+    /// A place in a customer's list of orders: the first order of the next page.
     Orders(Ref),
 }
 
-/// The last entry that a reader has passed in one ledger.
+/// The position and hash of the last entry that a client has read in one ledger.
 ///
-/// If all pods restart from old copies of their disks, the ledgers keep their epochs and reuse positions. Only the entries tell
-/// the two histories apart. So a cursor is valid only if the ledger still has the same entry at the anchor's position.
+/// If all pods restart from old copies of their disks, new entries reuse the positions of lost ones, and nothing else shows
+/// the rollback. So a cursor is valid only if the ledger still has the same entry at the anchor's position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Anchor {
     pub at: Position,
@@ -46,7 +46,7 @@ pub(super) struct Anchor {
     hash: u32,
 }
 
-/// An anchor in a cursor: its distance from the next position, and its hash.
+/// An [`Anchor`] as a cursor encodes it: its position relative to the next position to read, and its hash.
 type PackedAnchor = (i64, u32);
 const NO_ANCHOR: PackedAnchor = (0, 0);
 
@@ -87,10 +87,11 @@ impl Cursor {
         self.encode_with(&[])
     }
 
-    /// Encodes the cursor with its anchors. `anchors` has one element for each position in the cursor, or is empty.
+    /// Encodes the cursor with its anchors, which identify the last entry read in each ledger. `anchors` has one element for
+    /// each position in the cursor, or is empty.
     ///
-    /// The anchors are appended to the encoding of 0.2.0. A pod of 0.2.0 ignores them, so a reader may ask old and new pods in
-    /// turn.
+    /// The anchors follow the bytes that release 0.2.0 writes for a cursor. A pod of 0.2.0 ignores the extra bytes, so a
+    /// client may ask old and new pods in turn.
     pub(super) fn encode_with(&self, anchors: &[Option<Anchor>]) -> String {
         let mut bytes = postcard::to_allocvec(self).expect("a cursor serializes");
         if anchors.iter().any(Option::is_some) {
@@ -108,7 +109,8 @@ impl Cursor {
         Ok(Self::decode_with_anchors(text)?.0)
     }
 
-    /// Like [`Self::decode`], and also returns the anchor for each position in the cursor. A cursor of 0.2.0 has no anchors.
+    /// Like [`Self::decode`], and also returns each ledger's anchor: the position and hash of the last entry read. A cursor
+    /// from release 0.2.0 has no anchors.
     pub(super) fn decode_with_anchors(text: &str) -> Result<(Self, Vec<Option<Anchor>>)> {
         let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|_| Error::BadCursor)?;
         let (body, _) =
@@ -160,7 +162,7 @@ mod tests {
         assert_eq!(Cursor::decode_with_anchors(&text), Ok((cursor.clone(), anchors)));
         assert_eq!(Cursor::decode_with_anchors(&cursor.encode()), Ok((cursor.clone(), vec![None; 2])));
 
-        // This is how 0.2.0 decodes.
+        // Decode as release 0.2.0 does, which must ignore the appended anchors.
         let bytes = URL_SAFE_NO_PAD.decode(text).unwrap();
         let (body, sum) = bytes.split_last_chunk().unwrap();
         assert_eq!((checksum(body), postcard::from_bytes(body)), (*sum, Ok(cursor)));
@@ -169,7 +171,7 @@ mod tests {
     #[test]
     fn the_widest_cursors_fit_into_a_uri_of_8_kib() {
         for shards in [256, crate::feed::SHARDS_MAX] {
-            // The ledgers began a day apart, and have 4 GB each.
+            // Use large numbers, which take more bytes: as if the ledgers began a day apart, and had 4 GB each.
             let (cursor, anchors) = anchored(vec![(86_400_000, Position((1 << 28) - 1)); shards]);
             let uri = format!("/v1/events?part=100/100&limit=1000&cursor={}", cursor.encode_with(&anchors));
             assert!(uri.len() <= 8 << 10, "{shards} shards take {} bytes", uri.len());

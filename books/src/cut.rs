@@ -13,7 +13,8 @@ use kassa_shop::ledger::{Cause, Entry};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, HashSet};
 
-/// The most pauses spent waiting for stock to confirm the charges of a cut, or for a new cluster's clock.
+/// The most calls of [`Cluster::pause`], about a minute in all, while waiting for stock to confirm the charges of a cut, or
+/// for the ledgers of a new cluster to begin.
 const PAUSES_MAX: u32 = 1_200;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,18 +23,19 @@ pub struct Cut {
     pub shards: BTreeMap<Shard, Closed>,
 }
 
-/// One shard in a cut.
+/// The bounds between which a cut ends in one shard's ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Closed {
     /// All entries before this position are in the cut.
     pub certain: Position,
-    /// The ledger's head after the cut was closed. No entry at or after `head.end` is in the cut.
+    /// The ledger's state after its clock was advanced past the cut's time. No entry at or after `head.end` is in the cut.
     pub head: Head,
     unfinished: Unfinished,
 }
 
-/// Takes the latest time of any shard as T, and advances every shard's clock beyond T. So the cut has every change that was
-/// answered before this call. Callers cannot choose T, because a wrong T could move all ledgers into the future.
+/// Closes a cut: fixes its time T, and makes sure that no more entries get a time up to T. T is the latest time of any
+/// shard, and every shard's clock is advanced beyond it. So the cut has every change that was answered before this call.
+/// Callers cannot choose T, because a wrong T could move all ledgers into the future.
 ///
 /// # Errors
 /// If a shard does not answer.
@@ -70,7 +72,8 @@ pub struct Settled {
     /// The position up to which each shard has to be read. Every charge in the cut has its stock entries before these
     /// positions. Every sale before these positions has its charge before them too.
     pub ends: BTreeMap<Shard, Position>,
-    /// The decisions that came after the cut, but lie before `ends`.
+    /// The decisions that payment made after the cut's time, but that lie before `ends`. Their stock entries do not count
+    /// towards the cut.
     pub later: HashSet<Cause>,
     /// Entries before this time are ignored, because some of them may be trimmed.
     pub horizon: LedgerTime,
@@ -135,8 +138,9 @@ impl Settled {
         (self.horizon.0 > 0).then_some(self.horizon)
     }
 
-    /// Whether the entry at position `at` counts as trimmed. After a trim, `None` counts too, because a restore keeps no
-    /// positions of trimmed entries.
+    /// Whether the entry at position `at` is among the old entries that a trim has removed. Callers pass an account's link
+    /// to an earlier entry. If the ledger was trimmed, a link of `None` counts too, because a restore clears links to
+    /// trimmed entries.
     #[must_use]
     pub fn is_trimmed(&self, shard: Shard, at: Option<Position>) -> bool {
         self.horizon.0 > 0 && at < Some(self.starts[&shard])

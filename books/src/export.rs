@@ -47,8 +47,9 @@ pub async fn accounts(
                     || account.is_none()
                         && matches!(it.change, Change::Opened { reason: Opening::Upgrade, .. })
                 {
-                    // Undoing the account's first entry after the cut gives the state at the cut. Only an old price cannot be
-                    // recovered.
+                    // No entry up to the cut was found for this account, so work out its state at the cut by undoing this
+                    // later entry. A change of price cannot be undone, because the entry lacks the old price. The export
+                    // then fails.
                     is_overwritten |= it.change == Change::Repriced;
                     let is_opening = matches!(it.change, Change::Opened { .. });
                     let before =

@@ -3,8 +3,8 @@
 //! A cursor holds each shard's next position, and advances only past what the page returns. All replicas agree on positions, so a
 //! failover, a restart or a move causes no gap and no duplicate. Events are in order for each account, and not between accounts.
 //!
-//! After a restore, the same position may hold another entry. To detect that, a cursor also has each ledger's epoch, and an
-//! anchor: the position and a hash of the last entry that was read.
+//! After a restore, the same position may hold another entry. To detect that, a cursor also has each ledger's epoch (a
+//! number that changes at a restore or recovery), and an anchor: the position and a hash of the last entry that was read.
 
 use super::cursor::{Anchor, Cursor};
 use super::{Cluster, Entries, Error, Result, all_shards, entries, heads, seek};
@@ -54,14 +54,16 @@ pub struct Events {
     pub has_more: bool,
     /// Whether a trim may have removed entries between the requested start and this page.
     pub truncated: bool,
-    /// For each shard that went through a restore or a recovery, the epoch that its ledger got then.
+    /// For each shard that went through a restore or a recovery, the number (epoch) that identifies its ledger since then.
+    /// Events derive their `history` field from this number.
     pub forks: BTreeMap<Shard, u64>,
 }
 
 /// Reads one shard's ledger from a client's position on.
 struct ShardReader {
     shard: Shard,
-    /// The epoch of the shard's ledger, or zero until the reader has seen that ledger.
+    /// The ledger's epoch, a number that changes at a restore or recovery and so invalidates the client's position. Zero
+    /// until the reader has seen the ledger.
     epoch: u64,
     next: Position,
     /// The last entry before `next`. `None` if there is none, or if the reader does not know that entry yet.
@@ -72,7 +74,7 @@ struct ShardReader {
     is_silent: bool,
     /// Whether the reader's position was below the shard's oldest entry, so that trimmed entries were skipped.
     begins_at_floor: bool,
-    /// The ledger's head in the shard's last answer.
+    /// The ledger's state in the shard's last answer, such as where it ends and how far it is trimmed.
     head: Head,
 }
 
@@ -80,15 +82,16 @@ impl ShardReader {
     /// Asks for the next `limit` entries, and makes sure that the ledger is the one that the reader has followed so far.
     async fn read(&mut self, cluster: &impl Cluster, limit: u16) -> Result<Entries> {
         if let Some(anchor) = self.anchor {
-            // One request fetches both the anchor and the entries after it.
+            // Start at the last entry that the client has read (the anchor). One request then both shows that this entry is
+            // unchanged, and fetches the new entries.
             let mut page = self.ask(cluster, anchor.at, limit.saturating_add(1)).await?;
             if anchor.at < page.head.floor {
                 self.anchor = None;
                 return Ok(page);
             }
             page.take_anchor(self.shard, anchor)?;
-            // The answer may hold only the anchor, because a read from disk can stop at the end of a page. In that case, ask
-            // again below.
+            // The answer may have held only the entry that the client already has, because a read from disk can stop at the
+            // end of a stored page. If the ledger has more, ask again below.
             if !page.entries.is_empty() || page.next >= Some(page.head.end) {
                 return Ok(page);
             }
@@ -111,7 +114,8 @@ impl ShardReader {
         Ok(page)
     }
 
-    /// Looks up the entry before `next`, for a reader that starts in the middle of a ledger or has a cursor of 0.2.0.
+    /// Sets `anchor` to the entry before `next`, so that later reads can notice a rolled-back ledger. A reader lacks an
+    /// anchor if it starts in the middle of a ledger, or has a cursor from release 0.2.0.
     async fn find_anchor(&mut self, cluster: &impl Cluster) -> Result<()> {
         let from = Position::of_page(Position(self.next.0 - 1).page());
         let limit = u16::try_from(self.next.0 - from.0).expect("a page has few slots");
@@ -150,7 +154,8 @@ pub async fn page(cluster: &impl Cluster, start: &Start, part: Option<Part>, lim
     let truncated = match start {
         Start::Beginning => trimmed.0 > 0,
         Start::Time(time) => trimmed > *time,
-        // A shard that did not answer for the first page, or had no ledger then, can reveal its trim on a later page.
+        // Even a later page can skip trimmed entries: a shard that did not answer for the first page, or had no ledger then,
+        // is only now read from its beginning.
         Start::Now | Start::Cursor(_) => places.iter().any(|place| place.begins_at_floor),
     };
     Ok(Events { data, cursor, has_more: places.iter().any(|place| place.has_more), truncated, forks })

@@ -1,7 +1,7 @@
 //! Compares each item's held units with the units of its open holds, as of a cut.
 //!
-//! Both sums start from the scanned records, and undo what was decided after the cut. So the comparison needs no older entry, and
-//! works after a trim too.
+//! Both sums start from the stored items and orders, which the audit reads after the cut, and undo what was decided since
+//! the cut. So the comparison needs no older ledger entry, and works after old entries were trimmed.
 
 use super::orders::Replayed;
 use kassa_contract::ledger::AccountId;
@@ -37,7 +37,8 @@ impl HeldUnits {
         }
     }
 
-    /// Undoes a decision that came after the cut, and that the order's record already includes.
+    /// Takes a decision about an order back out of `of_holds`. Call this if the decision came after the cut, but the order
+    /// that was passed to [`Self::add_order`] already included it.
     pub fn undo(&mut self, Replayed { cause, units, .. }: &Replayed) {
         let (_, sign) = cause.kind.signs();
         for (item, units) in units.iter().filter(|_| sign != 0) {

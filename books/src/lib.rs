@@ -45,8 +45,8 @@ use std::ops::Range;
 const ALL: u16 = u16::MAX;
 /// The most retries of a read that returns no entries. A shard that has just moved to another pod returns none for a moment.
 const ATTEMPTS_MAX: u32 = 20;
-/// The number of ledger pages in a *window*, the range that is requested at a time. One answer holds at most this many
-/// pages.
+/// A ledger is stored in pages of several entries. This is the number of pages that are requested at a time (a *window*),
+/// which is the most that one answer holds.
 const WINDOW_PAGES: u64 = ledger::PAGES_MAX as u64;
 pub(crate) const WINDOWS_MAX: usize = 8;
 
@@ -64,7 +64,7 @@ pub trait Cluster {
     /// Waits for some tens of milliseconds.
     async fn pause(&self);
 
-    /// Closes a cut at the present time.
+    /// Takes a cut at the present time. Afterwards, no shard can add an entry at or before that time.
     async fn cut(&self) -> Result<cut::Cut> {
         cut::close(self).await
     }
@@ -109,8 +109,8 @@ pub(crate) fn unexpected(shard: Shard) -> Error {
     Error::Unavailable(format!("{shard} gave another kind of answer than was asked for"))
 }
 
-/// Sends `op` ([`LedgerOp::Head`] or [`LedgerOp::Advance`]) to these shards concurrently. Returns each shard's ledger head,
-/// and its decisions that stock has not acknowledged yet.
+/// Sends `op` ([`LedgerOp::Head`] or [`LedgerOp::Advance`]) to these shards concurrently. Returns for each shard its
+/// ledger's head (where the ledger ends, and its time), and the shard's decisions that stock has not acknowledged yet.
 pub async fn heads(
     cluster: &(impl Cluster + ?Sized),
     shards: &[Shard],

@@ -27,7 +27,7 @@ impl Packed {
     }
 }
 
-/// One decision, once it is replayed.
+/// The result of replaying one ledger entry about an order: the order afterwards, and what stock has to do.
 pub struct Replayed {
     pub order: Order,
     /// The move of units that stock has to make for this decision.
@@ -53,7 +53,7 @@ fn order_name(posting: &Posting, decision: &Decision) -> OrderName {
 }
 
 impl Replay {
-    /// Adds the record of an order whose first entry is trimmed.
+    /// Adds a stored order that cannot be rebuilt from the ledger, because the entry that placed it was trimmed away.
     pub fn add_older(&mut self, order: &Order) {
         self.older.insert(order.name.clone(), Packed::of(order));
     }
@@ -72,7 +72,8 @@ impl Replay {
         self.older.into_values().chain(self.orders).map(|order| order.unpack())
     }
 
-    /// Replays a shard's next posting. Returns `None` if the posting is not about an order.
+    /// Replays the shard's next posting (a ledger entry that changes one account). Returns `None` if the posting is not
+    /// about an order.
     ///
     /// # Errors
     /// If the decision contradicts the order. The text says how.

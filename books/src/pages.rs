@@ -41,7 +41,8 @@ pub async fn find(cluster: &impl Cluster, module: Module, ids: &[AccountId]) -> 
     Ok(try_join_all(ids.iter().map(ask)).await?.into_iter().flat_map(|it| it.accounts).collect())
 }
 
-/// All items or customers that have a record, shard by shard. An account that exists throughout is shown once.
+/// Returns one page of the list of all stored items or customers, which goes shard by shard. An account that exists during
+/// the whole listing appears on exactly one page.
 ///
 /// # Errors
 /// If a shard does not answer, or the cursor is of another list.
@@ -103,8 +104,9 @@ pub async fn statement(
             if let Some(anchor) = anchor {
                 let mut page =
                     entries(cluster, shard, LedgerOp::Entries { from: anchor.at, limit: 1 }).await?;
-                // Skip the check if the last entry shown (the anchor) is trimmed. The remaining entries are older, so they
-                // are trimmed too.
+                // Check that the last entry of the previous page (the anchor) is unchanged, which shows that the ledger was
+                // not rolled back. If that entry is trimmed, no check is needed: the remaining entries are older, and so are
+                // gone too.
                 if anchor.at >= page.head.floor {
                     page.take_anchor(shard, anchor)?;
                 }

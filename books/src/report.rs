@@ -10,7 +10,7 @@ use std::ops::Range;
 
 #[derive(Debug, Default)]
 pub struct Report {
-    /// The time of the cut.
+    /// The time up to which the report has read the ledgers.
     pub as_of: LedgerTime,
     /// When the ledger began. Earlier changes have no entries.
     pub began: LedgerTime,
@@ -75,7 +75,8 @@ pub async fn report(
         Report { as_of: cut.time, began: cut.began(), trimmed: cut.trimmed(), ..Report::default() };
     for shard in shards_of(cluster, Module::Payment) {
         let (head, (from, now)) = (cut.shards[&shard].head, seek(cluster, shard, times.start).await?);
-        // A trim may have come since the cut.
+        // Old entries may have been trimmed since the cut was taken, so report the shard's current trim time if that is
+        // later.
         report.trimmed = report.trimmed.max(now.trimmed);
         let add = |_, entry: Entry| {
             let counts = entry.time < times.end && entry.time <= cut.time;

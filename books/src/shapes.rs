@@ -37,9 +37,9 @@ pub struct Item {
     pub reserved: u64,
     /// Units that wait for a payment.
     pub held: u64,
-    /// The sum of the three.
+    /// The sum of `available`, `reserved` and `held`.
     pub on_hand: u64,
-    /// How many entries the item has.
+    /// How many ledger entries the item has.
     pub version: u64,
 }
 
@@ -47,7 +47,7 @@ pub struct Item {
 pub struct Customer {
     pub id: String,
     pub balance: String,
-    /// How many entries the customer has.
+    /// How many ledger entries the customer has.
     pub version: u64,
 }
 
@@ -89,33 +89,34 @@ impl AccountName {
 
 #[derive(Debug, Default, Serialize, ToSchema)]
 pub struct Entry {
-    /// Such as `stock.sold` or `cart.paid`. Later releases may add kinds.
+    /// The kind of change, such as `stock.sold` or `cart.paid`. Later releases may add kinds.
     pub kind: &'static str,
     #[schema(format = DateTime)]
     pub time: String,
-    /// `null` for `batch.loaded` and `history.forked`, like version, delta and balance.
+    /// The item or customer that has changed. For `batch.loaded` and `history.forked` it is `null`, and so are `version`,
+    /// `delta` and `balance`.
     #[schema(required)]
     pub account: Option<AccountName>,
-    /// One more than that of the account's previous entry.
+    /// The account's version after this entry, which is one more than in the account's previous entry.
     #[schema(required)]
     pub version: Option<u64>,
     /// The change of the units on hand, or of the wallet.
     #[schema(required)]
     pub delta: Option<String>,
-    /// After the change.
+    /// The item's units on hand, or the money in the customer's wallet, after the change.
     #[schema(required)]
     pub balance: Option<String>,
-    /// Only of an item, like the price.
+    /// The item's units that wait for a payment, after the change. Only an item's entry has `held` and `price`.
     #[schema(required)]
     pub held: Option<u64>,
     #[schema(required)]
     pub price: Option<String>,
-    /// Of a customer: the total of the order or cart, or the sum refunded.
+    /// The total of the order or cart, or the sum refunded. Only a customer's entry has an amount.
     #[schema(required)]
     pub amount: Option<String>,
     #[schema(required)]
     pub order: Option<OrderVersion>,
-    /// The id of an order of the routes under `/orders`.
+    /// The id of the cart that the entry is about. The routes under `/orders` call a cart an order.
     #[schema(required)]
     pub cart: Option<String>,
     /// The id of a refund.
@@ -124,8 +125,9 @@ pub struct Entry {
     /// The id of an adjustment.
     #[schema(required)]
     pub adjustment: Option<String>,
-    /// That of the adjustment, or of the refund in `order.refunded`. Why an account is opened: `created`, `upgrade`, `batch` or `kept`.
-    /// What a batch has loaded: `items`, `customers` or `carts`. Why the history has forked: `restore` or `recovery`.
+    /// For an adjustment or `order.refunded`, this is the reason that the client gave. For a newly opened account, it says
+    /// why: `created`, `upgrade`, `batch` or `kept`. For `batch.loaded`, it says which test data was loaded: `items`,
+    /// `customers` or `carts`. For `history.forked`, it is `restore` or `recovery`.
     #[schema(required)]
     pub reason: Option<String>,
 }
@@ -251,7 +253,7 @@ impl Entry {
     }
 }
 
-/// The order that an entry is about, with the version that the entry's decision gave it.
+/// The order that a ledger entry is about, and the order's version after the change that the entry records.
 #[derive(Debug, Serialize, ToSchema)]
 pub struct OrderVersion {
     r#ref: String,
@@ -274,7 +276,7 @@ impl OrderVersion {
 #[derive(Debug, Serialize, ToSchema)]
 #[schema(as = PlacedOrder)]
 pub struct Order {
-    /// Names the order without its customer. It is no secret.
+    /// An id that identifies the order by itself, without the customer's id. It is not a secret.
     // `None` occurs only in an export, for the checkout of a cart. So the API's schema declares a plain string.
     #[schema(value_type = String)]
     pub r#ref: Option<String>,
@@ -282,9 +284,10 @@ pub struct Order {
     pub id: String,
     /// `held`, `paid`, `released` or `expired`. Refunds leave an order `paid`.
     pub state: &'static str,
-    /// It grows by one with each change.
+    /// The order's version, which grows by one with each change.
     pub version: u64,
-    /// `wallet` or `external`. It is `null` if the order was released before any purchase under its id.
+    /// How the order is paid: `wallet` or `external`. It is `null` if the order's id was released before any purchase with
+    /// that id arrived.
     #[schema(required)]
     pub payment: Option<&'static str>,
     /// The provider's id of the payment.
@@ -299,7 +302,7 @@ pub struct Order {
     pub refunds: Vec<Refund>,
     #[schema(format = DateTime)]
     pub created_at: String,
-    /// Only while the order is `held`.
+    /// When the hold expires. It is `null` unless the order is `held`.
     #[schema(required, format = DateTime)]
     pub expires_at: Option<String>,
 }
@@ -310,7 +313,7 @@ pub struct OrderLine {
     pub quantity: u64,
     pub unit_price: String,
     pub stock: bool,
-    /// How many of its units are refunded.
+    /// How many units of this line are refunded.
     pub refunded: u64,
 }
 
@@ -374,12 +377,13 @@ impl From<orders::Order> for Order {
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Event {
     specversion: &'static str,
-    /// The same whenever this event is read.
+    /// The event's id, which is the same whenever this event is read.
     id: String,
     source: &'static str,
-    /// `kassa.` and the entry's kind.
+    /// The entry's kind with the prefix `kassa.`, such as `kassa.stock.sold`.
     r#type: String,
-    /// `items/`, `customers/` or `batches/`, and the id. For a fork it is `history`.
+    /// The thing that has changed: `items/`, `customers/` or `batches/`, followed by its id. For the event that marks a
+    /// restore or a recovery, the subject is `history`.
     subject: String,
     #[schema(format = DateTime)]
     time: String,
@@ -421,8 +425,8 @@ impl Event {
         })
     }
 
-    /// Sets `history` to a hash of the cluster's id and of `fork`, the epoch that the ledger got at its last restore or
-    /// recovery.
+    /// Sets `history`, by which clients tell events before and after a restore or recovery apart. The value is a hash of the
+    /// cluster's id and of `fork`, the number (epoch) that the ledger got at its last restore or recovery.
     #[must_use]
     pub fn in_history(self, cluster_id: &str, fork: Option<u64>) -> Self {
         let name = xxh3_64(format!("{cluster_id} {}", fork.unwrap_or_default()).as_bytes());

@@ -191,7 +191,8 @@ fn a_doubled_confirmation_fails_its_item() {
     let shop = Shop::new();
     shop.sell(1);
     assert_eq!(shop.findings(), [""; 0]);
-    // Stock forgets that it has sold, so late copies of both commands take units again.
+    // Delete stock's records of reservations, so that it forgets the sale. Repeating the reservation and its confirmation
+    // then takes the units again.
     shop.stock
         .borrow_mut()
         .offline(|state| state.scan(b"r").into_iter().for_each(|(key, _)| state.delete(key)));
@@ -306,7 +307,7 @@ fn a_reader_is_told_of_a_trim_in_a_shard_that_answers_late() {
     }
     shop.advance(3_000);
     shop.stock(&stock::Command::Trim(LedgerTime(2_000)));
-    // A first page gives this cursor if no shard answers.
+    // Build the cursor that the feed's first page returns if no shard answers: every shard is still at position zero.
     let unanswered = cursor::Cursor::Feed { part: (0, 1), shards: vec![Default::default(); 2] }.encode();
     let page = now(feed::page(&shop, &Start::Cursor(unanswered), None, 1)).unwrap();
     assert!(page.truncated);

@@ -12,8 +12,9 @@ const SHARDS_AT_ONCE: usize = 4;
 
 /// Returns the new problems that an audit would find if the entries older than `before` were trimmed.
 ///
-/// A trim can drop a decision and keep the later stock entries that the decision caused. The audit accepts such entries only for
-/// [`super::audit::LATE_MS_MAX`]. So if stock was down for an hour, a trim up to a time in that hour would fail every later audit.
+/// A trim can drop a decision of payment, and keep the later stock entries that the decision caused. The audit accepts such
+/// unmatched entries only within a minute of the trim's time ([`super::audit::LATE_MS_MAX`]). So if stock was down for an
+/// hour, a trim up to a time in that hour would make every later audit fail.
 ///
 /// # Errors
 /// If a shard does not answer.
@@ -34,7 +35,8 @@ pub async fn harm(
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Preview {
     pub entries: u64,
-    /// Roughly the bytes that each replica would drop. Only whole pages are dropped.
+    /// Roughly the bytes that each replica would drop. A ledger is stored in pages of several entries, and only whole pages
+    /// are dropped.
     pub bytes: u64,
     /// The bytes that each replica has now.
     pub all_bytes: u64,
@@ -67,8 +69,8 @@ pub async fn preview(
     Ok(preview)
 }
 
-/// Deletes all full pages whose entries are before this time. Returns the bytes that each replica has dropped.
-/// `progress` gets the shards done and their total.
+/// Deletes the ledger entries older than `before`, as far as they fill whole stored pages. Returns the bytes that each
+/// replica has dropped. `progress` gets the shards done and their total.
 ///
 /// # Errors
 /// If a shard does not answer. The trim can then be repeated.

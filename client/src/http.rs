@@ -18,7 +18,8 @@ pub const ANSWER_BYTES_MAX: usize = 8 * 1024 * 1024;
 pub const ANSWER_WAIT_MAX: Duration = Duration::from_secs(70);
 /// An address that accepts no connection for this long is skipped, if its host has another address.
 pub const CONNECT_WAIT: Duration = Duration::from_millis(400);
-/// The host in the URLs that reqwest is given. [`Connection`] chooses the address for this name, and sets the real `Host` header.
+/// A dummy host name for the URLs that reqwest is given. [`Connection`] makes this name resolve to the one address that it
+/// wants to try, and puts the real name into the `Host` header.
 const PLACEHOLDER_HOST: &str = "pod.invalid";
 /// The body of the 404 that the client makes up for a path that it cannot send unchanged, such as one with `..`. No route of
 /// a pod has such a path.
@@ -101,7 +102,7 @@ impl Target {
         format!("http://{}", self.host)
     }
 
-    /// The same port, whose requests carry `token`.
+    /// Returns this target, changed to send `token` with its requests.
     #[must_use]
     pub fn with_token(self, token: Option<&Token>) -> Self {
         Self { token: token.cloned(), ..self }
@@ -160,7 +161,7 @@ impl Request {
         let is_dots =
             |segment: &str| matches!(&*segment.to_ascii_lowercase().replace("%2e", "."), "." | "..");
         let mut segments = self.path.split(['?', '#']).next()?.strip_prefix('/')?.split('/');
-        // The parser would take a backslash for a slash.
+        // Escape backslashes, because the URL parser would turn them into slashes.
         (!segments.any(is_dots))
             .then(|| format!("http://{PLACEHOLDER_HOST}{}", self.path.replace('\\', "%5C")))
     }
@@ -198,7 +199,8 @@ impl Reply {
     }
 }
 
-/// A top-level field of a JSON object: the content of a string, or else the value as it is written. So money keeps all its digits.
+/// Returns a top-level field of a JSON object: the content of a string, or else the value's JSON text. Numbers are not
+/// parsed as floats, so amounts of money keep all their digits.
 pub fn json_field(object: &str, name: &str) -> Option<String> {
     let fields: BTreeMap<String, &RawValue> = serde_json::from_str(object).ok()?;
     let value = fields.get(name)?.get();

@@ -12,24 +12,24 @@ use serde::de::DeserializeOwned;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// The time-out of a GET, for which a pod may have to ask the other pods up to three times.
+/// The time-out of a GET. It allows for a pod that has to ask the other pods up to three times before it can answer.
 const GET_WAIT: Duration = Duration::from_secs(5);
-/// The time-out of one attempt at a command, on which the cluster has to agree.
+/// The time-out of one attempt at an operator's command. It is long, because the pods have to agree on the command first.
 const COMMAND_WAIT: Duration = Duration::from_secs(15);
-/// While the cluster cannot decide, a command is repeated after this pause, for up to [`DECIDES_WITHIN`].
+/// While the cluster is overloaded or has no leader, a command is repeated after this pause, for up to [`DECIDES_WITHIN`].
 const AGAIN_AFTER: Duration = Duration::from_millis(300);
 const DECIDES_WITHIN: Duration = Duration::from_secs(30);
-/// How often a command polls the progress of a refill or of a move.
+/// How often a command polls for progress while a new disk is refilled, or while shards move between pods.
 pub const LOOK_EVERY: Duration = Duration::from_millis(200);
 
 /// Which cluster is meant.
 #[derive(Args, Clone, Debug)]
 pub struct Cluster {
-    /// The operators' port of a pod; may be given several times. A name with several addresses is that of several pods
+    /// The operators' port of a pod; may be given several times. A name with several addresses stands for several pods
     /// [default: all of ./kassa-data, else port 8100]
     #[arg(long, value_name = "URL")]
     url: Vec<String>,
-    /// Or the data directory of its `kassa up`
+    /// The data directory of a running `kassa up`, instead of --url
     #[arg(long, value_name = "DIR", conflicts_with = "url")]
     data: Option<PathBuf>,
 }
@@ -111,8 +111,8 @@ pub async fn status(pod: &Target) -> anyhow::Result<Option<Status>> {
     }
 }
 
-/// The status of the cluster group's leader, which has the newest plan. If the leader is not among `pods`, one of them fetches
-/// its status. While there is no leader, this is the status of any pod.
+/// The status of the cluster group's leader, which knows best which pods should hold which shards. If the leader is not
+/// among `pods`, one of them fetches its status. While there is no leader, this is the status of any pod.
 ///
 /// # Errors
 /// If a pod refuses the token.
@@ -136,7 +136,8 @@ struct ReportedStatus {
     status: Status,
 }
 
-/// The reports of `pod` and of all pods that it reaches. Empty if the request fails, as it does on the shops' port.
+/// Fetches `/reports`, in which `pod` collects the status of itself and of all pods that it reaches. Empty if the request
+/// fails, as it does on the shops' port.
 pub async fn reports<T: DeserializeOwned>(pod: &Target) -> Vec<T> {
     get(pod, "/reports").await.ok().flatten().unwrap_or_default()
 }

@@ -25,7 +25,7 @@ pub fn write(data: &Path, shop: &str, operators: &[String]) -> anyhow::Result<()
 
 /// Removes the record of the URLs, when the cluster stops.
 pub fn remove(data: &Path) {
-    // The file may never have been written.
+    // An error is ignored, since the file may never have been written.
     let _ = std::fs::remove_file(data.join(FILE));
 }
 
@@ -49,7 +49,8 @@ pub fn operators(urls: &[String], data: Option<&Path>) -> anyhow::Result<Vec<Tar
     Ok(names.into_iter().flat_map(Target::into_pods).collect())
 }
 
-/// The targets of `urls`, else of `known`, else of `default`. They carry the user's token.
+/// Parses `urls` into targets that carry the user's token. If `urls` is empty, takes the URLs that `kassa up` has recorded
+/// (`known`), and if there are none, `default`.
 fn choose(urls: &[String], known: &[String], default: &str) -> anyhow::Result<Vec<Target>> {
     let (default, token) = ([default.to_owned()], Token::from_env()?);
     let urls = [urls, known].into_iter().find(|urls| !urls.is_empty()).unwrap_or(&default);

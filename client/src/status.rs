@@ -19,7 +19,7 @@ pub enum NoStatus {
     /// The pod refuses the token or the `Host` header.
     #[error("{0}")]
     Denied(String),
-    /// Something answers, but with no status: a pod that starts or hangs, or another server.
+    /// A server answers, but not with a status. It may be a pod that is starting or hangs, or another program.
     #[error("{0}")]
     Other(String),
 }

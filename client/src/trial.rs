@@ -27,8 +27,8 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 
 const FAULT_LASTS: Duration = Duration::from_secs(10);
 const SLOW_SYNC_MS: u64 = 100;
-/// The number of orders in a group of simulated customers. Groups start at a fixed rate, whether or not the last group is
-/// done.
+/// The simulated customers buy in groups, each a task that places this many orders. Groups start at a fixed rate, whether or
+/// not the last group is done.
 const GROUP_ORDERS: u32 = 10;
 const GROUP_EVERY: Duration = Duration::from_millis(100);
 const GROUPS_MAX: usize = 50;
@@ -50,7 +50,7 @@ pub enum Fault {
 pub struct State {
     faults: BTreeMap<u16, Fault>,
     customers: bool,
-    /// Why the customers have stopped by themselves.
+    /// The error that has stopped the simulated customers, if any.
     problem: Option<String>,
     #[serde(skip)]
     has_task: bool,
@@ -156,7 +156,8 @@ impl Trial {
         }
     }
 
-    /// Starts one group after the other, until the customers are stopped. Purchases that have begun go on.
+    /// Spawns `group`, a task that makes a few purchases, at a fixed rate until the simulated customers are stopped. Tasks
+    /// that are running then are left to finish.
     async fn send_groups<G: Future<Output = ()> + Send + 'static>(&self, mut group: impl FnMut() -> G) {
         let (mut groups, mut every, began) = (JoinSet::new(), interval(GROUP_EVERY), Instant::now());
         every.set_missed_tick_behavior(MissedTickBehavior::Skip);
@@ -179,7 +180,8 @@ impl Trial {
         demo.books().close();
     }
 
-    /// Follows the feed until the demo's last order is checked. Without the feed nothing can be checked, so the customers then stop.
+    /// Reads the ledger's event feed and compares it with the answers that the simulated customers got, until their last
+    /// order is checked. If the feed is refused, nothing can be checked, so the customers are stopped.
     async fn check_books(self: Arc<Self>, demo: Arc<Demo>, mut feed: Feed) {
         while !demo.books().is_done() {
             sleep(CHECK_EVERY).await;

@@ -1,7 +1,8 @@
 //! Injects faults into links, below the protocols: a link can be cut or delayed.
 //!
-//! Data on a cut link waits, as it does when a network drops packets. If the cut outlasts the time-out, the link is reset.
-//! Otherwise the link continues where it was. A handshake needs both directions.
+//! Data on a cut link waits, as it does when a network drops packets. If the cut outlasts the link's time-out for stalled
+//! writes, the link is reset. Otherwise the link continues where it was. No new link to a peer can be made while either
+//! direction is cut.
 
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::PodId;
@@ -67,7 +68,7 @@ impl Faults {
 /// Waits until the link's faults satisfy `wanted`.
 pub(super) async fn until(fault: &mut watch::Receiver<LinkFault>, wanted: impl Fn(&LinkFault) -> bool) {
     if fault.wait_for(|fault| wanted(fault)).await.is_err() {
-        // The fabric is shutting down, and will abort this task.
+        // The sender is gone, so the pod's links are shutting down. Wait until this task is aborted.
         std::future::pending::<()>().await;
     }
 }

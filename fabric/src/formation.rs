@@ -41,8 +41,8 @@ impl Forming {
         forming
     }
 
-    /// Sets the pods that are not dialed until a member of the cluster reports that they exist. Most of them will never
-    /// exist.
+    /// Sets the pods that are not dialed until a member of the cluster reports that they exist. An address pattern in the
+    /// configuration names every pod that the cluster could grow to, and most of those never exist.
     #[must_use]
     pub fn sparing(self, unknown: BTreeSet<PodId>) -> Self {
         Self { unknown, ..self }
@@ -68,7 +68,7 @@ impl Meeting for Forming {
         self.hello.check(theirs)?;
         let Some(formed) = &theirs.formed else {
             if !self.pods.contains(&theirs.pod) {
-                // That peer is not a founding pod, and waits to be added.
+                // Only the founding pods' disks make up the cluster id. Ignore this peer, which waits to be added later.
                 return Ok(());
             }
             self.heard.insert(theirs.pod, theirs.disk);
@@ -81,7 +81,7 @@ impl Meeting for Forming {
         }
         self.unknown.retain(|pod| formed.disk_of(*pod).is_none());
         let (pod, disk) = (self.hello.pod, self.hello.disk);
-        // A new pod of a running cluster waits until it is added.
+        // If the cluster has no disk on record for this pod, the pod is new, and keeps waiting until `kassa scale` adds it.
         let Some(known) = formed.disk_of(pod) else { return Ok(()) };
         if known != disk {
             self.other_disk = Some(known);

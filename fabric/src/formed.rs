@@ -9,14 +9,15 @@ use xxhash_rust::xxh3::xxh3_128;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ClusterId(pub u128);
 
-/// A cluster that has formed: its name, and the disk that each pod must have.
+/// The membership of a cluster whose founding pods have exchanged their disk ids: the cluster's id, and the disk that each
+/// pod must have.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Formed {
     pub cluster: ClusterId,
     /// The disks that formed the cluster. The cluster id is their hash.
     pub disks: BTreeMap<PodId, DiskId>,
-    /// The disks that have replaced lost ones, as far as this pod knows. An identity file has the replacements up to the moment
-    /// when its own disk joined.
+    /// The disks that have replaced lost ones, as far as this pod knows. The copy in a pod's file `identity` lists only the
+    /// replacements up to the moment when that pod's disk joined.
     pub replaced: BTreeMap<PodId, Replacement>,
 }
 
@@ -62,7 +63,7 @@ impl Formed {
         self.replaced.get(&pod).map_or(0, |known| known.count)
     }
 
-    /// Whether the cluster id matches the disks.
+    /// Whether `cluster` equals the hash of the founding pods' disk ids in `disks`, which is how a cluster id is computed.
     #[must_use]
     pub fn is_consistent(&self) -> bool {
         Self::new(self.disks.clone()).cluster == self.cluster

@@ -16,8 +16,8 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The version of the wire format. Pods with different versions refuse each other.
 pub const FORMAT_VERSION: u16 = 22;
-/// The largest payload. A round's frame has some hundred KiB, and snapshot chunks are far below the limit too. A larger frame is
-/// refused by its header, before memory is reserved for it.
+/// The largest payload of a frame. The messages of one round of the event loop take some hundred KiB, and snapshot chunks
+/// are far below the limit too. A larger frame is refused by its header, before memory is reserved for it.
 pub const FRAME_BYTES_MAX: usize = 16 << 20;
 /// Bytes before the payload.
 pub const HEADER_BYTES: usize = 16;

@@ -29,7 +29,8 @@ pub enum LinkError {
     Tls(rustls::Error),
     #[error("{0}")]
     Frame(#[from] FrameError),
-    /// This pod refuses the peer. The second field has the peer's disk histories.
+    /// This pod refuses the peer. The second field has the peer's record of how far each pod's disk has been written, which
+    /// is the evidence if a disk turns out to be an old copy.
     #[error("it is refused: {0}")]
     Refused(Refusal, Box<Timelines>),
     #[error("it refuses this pod: {0}")]
@@ -66,7 +67,8 @@ impl From<io::Error> for LinkError {
 }
 
 impl LinkError {
-    /// The kind of the error, for throttling warnings. Details are left out, since a stranger could vary them.
+    /// The kind of the error, by which repeated warnings are recognized and suppressed. Details are left out, since an
+    /// outsider could vary them to flood the log.
     pub fn kind(&self) -> String {
         let frame = if let Self::Frame(error) = self { Some(discriminant(error)) } else { None };
         let tls = if let Self::Tls(error) = self { Some(discriminant(error)) } else { None };
@@ -79,7 +81,7 @@ pub trait Duplex: AsyncRead + AsyncWrite + Unpin + Send {}
 
 impl<T: AsyncRead + AsyncWrite + Unpin + Send> Duplex for T {}
 
-/// A connection on which the peer has welcomed this pod.
+/// An outgoing connection whose handshake has succeeded.
 #[derive(Debug)]
 pub struct Dialed {
     pub stream: TcpStream,
@@ -127,7 +129,7 @@ pub async fn introduce(
 
 async fn exchange(stream: &mut dyn Duplex, peer: PodId, hello: &Hello) -> Result<Hello, LinkError> {
     write(stream, hello).await?;
-    // Nothing but the reply comes on a dialed connection, so the buffer can be dropped.
+    // The peer sends nothing after its reply, since a link is one-way. So a temporary read buffer loses no bytes.
     let theirs = match read(stream, &mut BytesMut::new()).await? {
         Reply::Welcome(theirs) => theirs,
         Reply::Refused(why) => return Err(LinkError::RefusedByPeer(shortened(&why))),

@@ -12,11 +12,11 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
-/// The largest handshake frame. It has room for the histories of a hundred disks, and for all settings.
+/// The largest handshake frame. It has room for a [`Hello`] that describes a hundred disks and all settings.
 pub const HELLO_BYTES_MAX: usize = 128 << 10;
 
-/// The key in [`Terms`] for the cluster level that the sender's disk requires. A build of level 1 does not know this key,
-/// and so refuses the sender. Later builds compare the value with the highest level that they support.
+/// The key in [`Terms`] for the cluster level that the sender's disk requires. A kassa that supports only level 1 does not
+/// know this key, and so refuses the sender. Later releases compare the value with the highest level that they support.
 const LEVEL: &str = "level";
 
 /// The named values on which all pods of a cluster must agree: settings, versions, and the set of pods.
@@ -33,11 +33,13 @@ pub struct Hello {
     /// Counts the dials of this process, so that a delayed connection cannot supersede a later one.
     pub dial: u64,
     pub terms: Terms,
-    /// The cluster, once it has formed.
+    /// The id and the disks of the sender's cluster. `None` until the sender has founded or joined a cluster.
     pub formed: Option<Formed>,
-    /// The histories of all disks as the sender knows them, including its own.
+    /// How far each pod's disk has been written, as far as the sender knows, including its own disk. Comparing these
+    /// histories reveals a pod that runs on an old copy of its disk.
     pub timelines: Timelines,
-    /// `false` while the sender is starting, and only asks whether its disk is acceptable.
+    /// Whether the sender is running and wants a link. `false` while it is starting, and only asks whether its disk is
+    /// acceptable.
     pub takes_part: bool,
 }
 
@@ -116,7 +118,8 @@ impl Refusal {
         )
     }
 
-    /// Whether the disk itself is refused, and not only this process.
+    /// Whether the refusal is about the pod's disk, and not only its process, so that a restart on the same disk cannot
+    /// help.
     #[must_use]
     pub const fn is_of_the_disk(&self) -> bool {
         matches!(self, Self::Replaced { .. } | Self::Older { .. } | Self::Forked { .. })
@@ -134,24 +137,26 @@ impl Terms {
         self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    /// Adds the cluster level that this pod's disk requires. Level 1 is left out.
+    /// Adds the cluster level that this pod's disk requires. Level 1 is left out, because kassa 0.1.0 refuses a peer that
+    /// sends an unknown key.
     #[must_use]
     pub fn at(mut self, level: Level) -> Self {
         if level > Level::FIRST {
-            // The value includes advice, because a build of level 1 prints the value when it refuses the link.
+            // The value includes advice for the operator, because kassa 0.1.0 prints the value when it refuses the link.
             self.0.insert(LEVEL.to_owned(), format!("{level} (it needs a newer kassa than 0.1.0)"));
         }
         self
     }
 
-    /// The level that the sender's disk is marked with. An unreadable value is taken to come from a much newer build.
+    /// The cluster level that the sender's disk requires. A value that cannot be parsed is assumed to come from a much newer
+    /// release, and counts as the highest possible level.
     #[must_use]
     pub fn level(&self) -> Level {
         let number = |value: &String| value.split(' ').next()?.parse().ok();
         self.0.get(LEVEL).map_or(Level::FIRST, |value| Level(number(value).unwrap_or(u8::MAX)))
     }
 
-    /// Checks that `theirs` equal these terms, and that this build supports their level.
+    /// Checks that a peer's settings (`theirs`) equal these, and that this build supports the peer's cluster level.
     ///
     /// # Errors
     /// Names the first term that differs.
@@ -175,10 +180,11 @@ impl Terms {
 }
 
 impl Hello {
-    /// Checks that the sender of `theirs` is another pod of the same cluster, with the same terms, and with the disk that the
-    /// cluster knows. `self` is this pod's hello.
+    /// Checks that the sender of `theirs` is another pod of the same cluster, with the same settings, and with the disk that
+    /// the cluster knows. `self` is this pod's hello.
     ///
-    /// A peer with the right disk passes even if it has not formed yet. The caller must not send frames to such a peer.
+    /// A peer with the right disk passes even if it does not know the cluster's id yet. Such a peer is still starting, so
+    /// the caller must not send it frames.
     ///
     /// # Errors
     /// The first thing that differs.

@@ -1,8 +1,8 @@
 //! The file `identity`, which ties a data directory to one pod of one cluster.
 //!
-//! A pod draws a random disk id, and persists the id before it tells any peer. A pod that voted from another disk under the same
-//! pod number would have forgotten its promises. So the file has a checksum, and a pod refuses to start if the file is damaged or
-//! does not match the stores.
+//! A pod draws a random disk id, and persists the id before it tells any peer. The id lets peers notice a pod that returns
+//! with another disk. Such a pod has forgotten its Paxos promises, and must not vote. For the same reason, a pod refuses to
+//! start if the file fails its checksum or does not match the stores.
 
 use super::formed::{ClusterId, Formed};
 use super::hello::Terms;
@@ -27,7 +27,7 @@ pub struct Identity {
     /// The settings that cannot change once the directory holds data.
     pub fixed: Terms,
     pub formed: Option<Formed>,
-    /// The mark: the cluster level that a build must support to use the directory.
+    /// The cluster level that a build must support to use the directory.
     pub level: Level,
 }
 
@@ -228,8 +228,8 @@ const FILE: &str = "identity";
 const FILE_TEMPORARY: &str = "identity.new";
 const FILE_REFUSED: &str = "refused";
 const VERSION_UNMARKED: i64 = 1;
-/// The file version that adds the field `level`. A build of level 1 does not know this version, and so stops before it opens
-/// a store.
+/// The file version that adds the field `level`. A kassa that supports only cluster level 1 does not know this version, and
+/// so stops before it opens data that it cannot read.
 const VERSION_MARKED: i64 = 2;
 const CHECKSUM: &str = "checksum = \"";
 

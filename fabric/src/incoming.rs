@@ -35,7 +35,7 @@ const ALIVE: Duration = Duration::from_millis(300);
 const ALIVE_AT_REST: Duration = Duration::from_millis(1_200);
 const ALIVE_POLL: Duration = Duration::from_millis(10);
 
-/// The buffer space for one read, which is enough for a busy round's frame.
+/// The buffer space for one read. It is enough for the messages that a busy peer sends in one round of its event loop.
 const READ_BYTES: usize = 256 << 10;
 
 /// The peers' links to this pod.
@@ -49,7 +49,7 @@ pub struct Incoming {
 
 #[derive(Debug)]
 struct Peer {
-    /// The number of the link whose frames are admitted. The event loop reads it for each frame.
+    /// The number of the peer's newest link to this pod. The event loop drops each frame that came on another link.
     current: AtomicU64,
     latest: Mutex<Option<Latest>>,
     /// When the peer's last valid hello arrived, whether or not the reply reached the peer.
@@ -148,7 +148,8 @@ impl Incoming {
             return;
         }
         let superseded = {
-            // The peer's disk may have been replaced since the check above.
+            // Check the peer's hello again, because the cluster may have replaced the peer's disk during the handshake.
+            // Holding the lock keeps that from happening before the link is registered.
             let ours = shared.hello.lock();
             if ours.check(&hello).is_ok() { peer.supersede(&hello, from, &shared) } else { None }
         };
@@ -204,7 +205,8 @@ impl Incoming {
         if waits {
             shared.note_waiting(hello);
         }
-        // A peer with the wrong disk learns more from this pod's hello, which lists all disks, than from a refusal.
+        // If the problem is about a disk, reply with this pod's hello instead of an error text. The hello lists all disks of
+        // the cluster, so the peer can work out whether it has to wait or stop.
         let ours = shared.hello.lock().clone();
         let stops = refusal.stops(ours.pod);
         let reply = if waits || refusal.is_mutual() {
@@ -215,7 +217,8 @@ impl Incoming {
         // If the reply is lost, the dialer notices and tries again.
         let _ = handshake::answer(&mut *stream, &reply, shared.timing.handshake).await;
         if stops {
-            // The peer now knows the reason, so the event loop can end this process.
+            // The peer's hello has shown that this pod must stop. Tell the event loop only now, so that the process does not
+            // end before the reply is sent.
             let ended = Ended { why: refusal, known: hello.timelines.clone() };
             shared.tell(Event::Refused(Box::new(ended))).await;
         }
@@ -233,7 +236,7 @@ impl Incoming {
         frame.max(*peer.greeted.lock())
     }
 
-    /// Closes a pod's incoming link. Its frames in the inbox are no longer admitted.
+    /// Closes the link from `pod` to this pod. The event loop will drop that link's frames that still wait in its inbox.
     pub fn cut(&self, pod: PodId) {
         if let Some(peer) = self.peers.get(&pod) {
             peer.current.store(0, Ordering::Release);
@@ -248,8 +251,8 @@ impl Incoming {
 }
 
 impl Peer {
-    /// The address of this peer's connected process, if that process has another id than `boot` and was heard `within` this
-    /// time.
+    /// Detects a second process that runs as the same pod. `boot` is the random id of the process that is dialing. Returns
+    /// the address of a different process that is still connected as this peer, and was heard `within` this time.
     fn other_process(&self, boot: u64, within: Duration) -> Option<SocketAddr> {
         let latest = self.latest.lock();
         let other = latest.as_ref().filter(|latest| latest.boot != boot && !latest.ends.is_closed())?;

@@ -70,11 +70,12 @@ pub enum Event<M> {
     Up { peer: PodId, link: LinkNo },
     /// The outgoing link to a peer went down; what was queued on it is lost.
     Down { peer: PodId, link: LinkNo },
-    /// A peer's hello shows that this pod must stop.
+    /// The handshake with a peer has shown that this pod must stop, for example because its disk was replaced or is an old
+    /// copy.
     Refused(Box<Ended>),
 }
 
-/// Why this pod must stop, with the peer's disk histories as evidence.
+/// Why this pod must stop. `known` is the evidence: a peer's record of how far each pod's disk has been written.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Ended {
     pub why: Refusal,
@@ -168,14 +169,14 @@ const WAITS_FOR: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 struct EmptyPod {
     disk: DiskId,
-    /// Identifies the pod's process. A restart begins the wait again.
+    /// The random id of the pod's process. If the id changes, the pod has restarted, and `since` is reset.
     boot: u64,
     since: Instant,
     heard: Instant,
 }
 
 impl Common {
-    /// Whether the cluster knows a disk of this pod.
+    /// Whether the cluster has a disk on record for `pod`, which means that the pod has joined at some time.
     fn is_known(&self, pod: PodId) -> bool {
         self.hello.lock().formed.as_ref().is_some_and(|formed| formed.disk_of(pod).is_some())
     }
@@ -250,7 +251,7 @@ struct Link {
     up: Option<LinkNo>,
 }
 
-/// An [`Event`] that is still valid when the event loop takes it.
+/// An [`Event`] that the event loop should act on, because it does not belong to a link that a newer one has replaced.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Admitted<M> {
     Frame {
@@ -413,7 +414,8 @@ impl Links {
         self.common.refused.lock().extend(pods);
     }
 
-    /// Updates the disk histories that this pod sends in its hellos.
+    /// Updates the record of how far each pod's disk has been written. This pod sends the record in each handshake, so that
+    /// a pod on an old copy of its disk is detected.
     pub fn remember(&self, timelines: Timelines) {
         self.common.hello.lock().timelines = timelines;
     }

@@ -8,7 +8,8 @@ use tracing::warn;
 /// How long repeats of a warning are suppressed. This keeps the log readable if a pod is down all night, and still shows
 /// that the problem continues.
 const REPEAT_AFTER: Duration = Duration::from_secs(30);
-/// The most kinds of lines within [`REPEAT_AFTER`]. Without this bound, a stranger could fill the log by varying its errors.
+/// The most different warnings that are logged within [`REPEAT_AFTER`]. Without this bound, an outsider could fill the log
+/// with connections that each fail in another way.
 const LINES_MAX: usize = 16;
 
 /// Remembers which kinds of lines were logged recently, and when.

@@ -1,5 +1,5 @@
-//! The exchange of hellos before a pod has links. The pod dials all peers and answers their dials, until it knows enough to
-//! start.
+//! A *meeting* is the exchange of hellos (handshake messages) before a starting pod has links. The pod dials all peers and
+//! answers their dials, until it has learned its cluster's id, or whether its disk is up to date.
 
 use super::handshake::{self, Dialed, LinkError};
 use super::handshake_limit::{HandshakeLimit, Permit};
@@ -19,10 +19,12 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tracing::info;
 
-/// How often the result is checked, since a meeting may also end by a time-out.
+/// How often [`Meeting::found`] is polled. Checking after each hello is not enough, because a starting pod may also stop
+/// waiting for silent peers after a time.
 const CHECK_EVERY: Duration = Duration::from_millis(50);
 
-/// Collects the hellos of peers until there is a result.
+/// A question that a starting pod answers by collecting its peers' hellos (handshake messages): which cluster it belongs to,
+/// or whether its disk is up to date.
 pub trait Meeting: Send + 'static {
     type Found;
 
@@ -142,7 +144,7 @@ impl<M: Meeting> Shared<M> {
     }
 }
 
-/// Exchanges hellos with one peer repeatedly, until the meeting ends.
+/// Dials one peer and exchanges hellos with it, again and again. [`meet`] aborts this task once the pod has heard enough.
 async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
     while !shared.meeting.lock().asks(peer) {
         sleep(shared.timing.dial_max).await;
@@ -156,11 +158,11 @@ async fn ask<M: Meeting>(shared: Arc<Shared<M>>, peer: PodId, address: String) {
         });
         let error = match dialed.await.unwrap_or(Err(LinkError::Silent(within))) {
             Ok(Dialed { theirs, .. }) => match shared.learn(&theirs) {
-                // Ask again later, when the peer may know more.
+                // There is nothing to report. The loop still dials again, since the peer may learn more about the cluster.
                 Ok(()) => None,
                 Err(refusal) => Some(LinkError::Refused(refusal, Box::default())),
             },
-            // The peer is not up yet, which the progress report already says.
+            // The peer is not up yet. That needs no warning, since this pod already logs which peers it waits for.
             Err(LinkError::Io(_)) => None,
             Err(error) => Some(error),
         };
@@ -190,7 +192,8 @@ async fn answer<M: Meeting>(shared: Arc<Shared<M>>, stream: TcpStream, from: IpA
         }
     };
     let refusal = shared.learn(&theirs).err();
-    // A peer with the wrong disk learns more from this pod's hello than from a refusal.
+    // If a disk is not the one that the cluster has on record, still reply with this pod's hello instead of an error text.
+    // The peer can then compare the disk ids itself.
     let refusal = refusal.filter(|why| !matches!(why, Refusal::OtherDisk { .. }));
     let reply = match &refusal {
         Some(why) if !why.is_mutual() => Reply::Refused(why.to_string()),

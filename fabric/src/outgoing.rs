@@ -130,7 +130,8 @@ impl Outgoing {
         let mut wire = self.wire.lock();
         wire.seen_at = Some(at);
         if wire.up.as_ref().is_some_and(|up| up.boot != boot) {
-            // The peer has restarted. Its old host may be gone, and would then never close this connection.
+            // The peer has restarted, so the outgoing link leads to its old process. Cut that link now, because the old host
+            // may be gone, and would then never close the connection.
             self.cut(wire, LinkError::Restarted);
         }
         self.seen.notify_one();
@@ -180,7 +181,7 @@ impl Outgoing {
             if let Err(LinkError::Refused(why, known)) = &dialed
                 && why.stops(hello.pod)
             {
-                // The event loop ends the process.
+                // The peer's reply shows that this pod must stop. Tell the event loop, which ends the process.
                 let ended = Ended { why: why.clone(), known: (**known).clone() };
                 return shared.tell(Event::Refused(Box::new(ended))).await;
             }
@@ -244,7 +245,8 @@ impl Outgoing {
             wire.up = Some(Up { link, stream, sealer, boot, since });
             (wire.cut, wire.error) = (None, None);
         }
-        // The peer's disk may have been replaced after the handshake, when there was no link to cut yet.
+        // Check the peer's hello again. Replacing a peer's disk cuts its link, but a replacement just after the handshake
+        // would have missed this link, which was not registered yet.
         if shared.hello.lock().check(&theirs).is_err() {
             self.reset(LinkError::Replaced);
         }
@@ -265,7 +267,8 @@ impl Outgoing {
         cut.unwrap_or(why)
     }
 
-    /// Resolves once the link was cut; a notice left over from an earlier link does not count.
+    /// Waits until the current link is cut. The loop checks the state again, because a wake-up may be left over from an
+    /// earlier link.
     async fn wait_for_cut(&self) {
         while self.wire.lock().up.is_some() {
             self.ended.notified().await;

@@ -1,8 +1,9 @@
-//! Before a pod takes part, it asks its peers whether its disk still has everything that it once acknowledged.
+//! The roll call: a starting pod asks its peers whether its disk still has everything that it once acknowledged. This
+//! detects a disk that was put back from an old copy.
 //!
-//! The pods with the lowest numbers, as many as a shard has replicas, never leave the cluster. Hearing a majority of them is
-//! enough to start, since any other pod may have left for good. But the disk's latest writes may be known only to other pods, so
-//! the pod also waits a little for all of them.
+//! With three replicas per shard, pods 0 to 2 never leave the cluster, and likewise for other counts. Hearing a majority of
+//! those pods is enough to start, since any other pod may have left for good. But the disk's latest writes may be known only
+//! to the other pods, so the starting pod also waits a little for all of them.
 
 use super::formed::Formed;
 use super::hello::{Hello, Refusal};
@@ -27,7 +28,7 @@ pub struct Heard {
     /// The cluster, with the disks that were replaced while this pod was away.
     pub formed: Option<Formed>,
     pub timelines: Timelines,
-    /// Other pods that must stop, and why.
+    /// The peers that were found to run on an old copy of their disk, each with the message for the operator.
     pub refused: BTreeMap<PodId, String>,
     /// The highest cluster level that is recorded on this pod's disk, or on the disk of a peer that was heard.
     pub level: Level,
@@ -43,7 +44,7 @@ pub struct RollCall {
     stay: usize,
     began: Instant,
     refused: Option<(Refusal, Instant)>,
-    /// Other pods that must stop, and why.
+    /// The peers that were found to run on an old copy of their disk, each with the message for the operator.
     others_refused: BTreeMap<PodId, String>,
     level: Level,
 }
@@ -90,7 +91,8 @@ impl Meeting for RollCall {
         self.level = self.level.max(theirs.terms.level());
         let formed = self.hello.formed.as_ref();
         let is_known = |pod, disk| {
-            // Skip the peer's own history, which may include writes that are not on its disk yet.
+            // Adopt only what the peer knows about the current disks of third pods. Its account of its own disk may include
+            // writes that are not on that disk yet.
             pod != me && pod != theirs.pod && formed.is_some_and(|formed| formed.disk_of(pod) == Some(disk))
         };
         self.hello.timelines.learn(&theirs.timelines, is_known);

@@ -84,7 +84,7 @@ pub(super) fn hello(pod: u8, boot: u64, dial: u64) -> Hello {
     }
 }
 
-/// A pod's fabric, and the inbox that it fills.
+/// A pod in a test: its links, and the inbox to which they deliver events.
 struct Pod {
     links: Links,
     faults: Arc<Faults>,
@@ -466,7 +466,7 @@ async fn pods_form_one_cluster_and_a_wiped_one_does_not_join() {
         tokio::join!(
             async {
                 let formed = meet(&listeners[0].0, f0, p0.clone(), |_| {}).await;
-                // A formed pod goes on to answer those that are late.
+                // Start pod 0's links once it knows the cluster, so that it can answer the wiped pod that dials below.
                 let (sender, events) = bounded::<Event<String>>(64);
                 let deliver = Box::new(move |event| {
                     sender.try_send(event).map_err(crossbeam_channel::TrySendError::into_inner)

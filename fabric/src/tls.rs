@@ -205,7 +205,8 @@ impl Sealer {
         self.sealed.clear();
         self.sealed.shrink_to(SEALED_BYTES_KEPT);
         while !frame.is_empty() {
-            // Encrypt one piece at a time, so that the piece is still in the cache when it is copied.
+            // rustls takes only a piece of a large frame at a time. Copy each encrypted piece out at once, while it is still
+            // in the processor's cache.
             let taken = self.session.writer().write(frame)?;
             frame = &frame[taken..];
             while self.session.wants_write() {

@@ -31,7 +31,8 @@ pub fn authority(dir: &Path, days: u16) -> Result<(), Failure> {
     write(dir, "ca.crt", &certificate.pem(), READABLE)
 }
 
-/// Every CA that kassa makes has these same parameters. So signing needs only the CA's key, and not its certificate.
+/// The parameters of every CA that kassa makes. They never differ, so code that signs with an existing CA can rebuild them
+/// here, instead of parsing the CA's certificate.
 fn authority_params() -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();

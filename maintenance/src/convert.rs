@@ -1,8 +1,8 @@
-//! `kassa convert`: converts the data directories of release e732328 to today's format.
+//! `kassa convert`: converts the data directories of kassa's first release (commit e732328) to the current format.
 //!
-//! The crate `kassa_e732328` replays the old logs and settles open checkouts. [`translate`] turns each shard into today's
-//! records, which are written to the pods that hold the shard. [`compare`] then checks that both releases give the same answers.
-//! The conversion works shard by shard, so only one shard of each module is in memory.
+//! The crate `kassa_e732328` replays the old logs and settles open checkouts. [`translate`] turns each shard into records of
+//! the current format, which are written to the pods that hold the shard. [`compare`] then checks that both releases give
+//! the same answers. The conversion works shard by shard, so only one shard of each module is in memory.
 //!
 //! The result is a new cluster of the same pods and settings, at cluster level 1.
 
@@ -53,12 +53,12 @@ pub struct ConvertArgs {
     /// Directories of pods, or one that holds several
     #[arg(required = true)]
     pub dir: Vec<PathBuf>,
-    /// Where the new directories go, one a pod; it must not be there yet
+    /// The directory in which each pod gets its new directory; it must not be there yet
     #[arg(long, value_name = "DIR")]
     pub into: PathBuf,
 }
 
-/// Makes the new directories.
+/// Runs `kassa convert`, which writes the converted pod directories into `args.into`.
 ///
 /// # Errors
 /// If the sources cannot be used, or the result cannot be written or differs from them.
@@ -130,7 +130,8 @@ pub fn write(sources: &Sources, workspace: &Workspace) -> anyhow::Result<Totals>
 
 /// The pods that are being written.
 struct ConvertedCluster {
-    /// A pod of this cluster without data. It knows where each shard belongs.
+    /// An empty node with the new cluster's configuration. It never runs, and only computes the shards' placement and first
+    /// checkpoints.
     blank: Node,
     placement: BTreeMap<Shard, Vec<PodId>>,
     pods: BTreeMap<PodId, NewPod>,
@@ -164,7 +165,9 @@ impl ConvertedCluster {
         Ok(())
     }
 
-    /// Stores a shard that has a replicated log: its records, and a first checkpoint whose ballot is above the old shard's.
+    /// Stores a shard that has a replicated log. Besides the records, writes the checkpoint from which the new log starts.
+    /// Its Paxos ballot is above any of the old shard, so that new transaction ids, which contain the ballot, differ from
+    /// old ones.
     fn store_group<M>(&self, shard: Shard, old: &Replayed<M>, new: &State) -> anyhow::Result<State> {
         let mut records = new.scan(&[]);
         records.push(self.blank.shards().first_checkpoint(

@@ -136,7 +136,8 @@ impl Output {
     }
 }
 
-/// Keeps the kind of the error, which `csv`'s own conversion hides.
+/// Converts a CSV error to an IO error of the same kind, so that a closed pipe can be recognized. The conversion of the
+/// crate `csv` would lose the kind.
 fn io_error(error: ::csv::Error) -> io::Error {
     let kind =
         if let ::csv::ErrorKind::Io(error) = error.kind() { error.kind() } else { io::ErrorKind::Other };

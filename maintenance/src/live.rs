@@ -1,7 +1,8 @@
 //! Audits, sums and trims the books of a running cluster.
 //!
-//! The functions of [`kassa_books`] are generic and async, so they are compiled in the crate that calls them. These blocking methods
-//! keep their loops over all entries out of the command line's crate, which is not optimized.
+//! The functions of [`kassa_books`] are generic and async, so they are compiled in the crate that calls them. The command
+//! line's crate is not optimized, and would run their loops over all entries slowly. So it calls the blocking wrappers in
+//! this file instead.
 
 use crate::target::{Location, Use};
 use kassa_books::Cluster as _;
@@ -47,7 +48,7 @@ impl LiveBooks {
         self.wait(trim::preview(&self.remote, before, progress::show("counting")))
     }
 
-    /// Returns the new problems that an audit would find after this trim.
+    /// Returns the new problems that an audit would find if the ledger entries older than `before` were deleted.
     pub fn harm_of_trim(&self, before: LedgerTime) -> Result<Verdict, Failure> {
         self.wait(trim::harm(&self.remote, before, progress::show("auditing as if trimmed")))
     }
@@ -57,15 +58,15 @@ impl LiveBooks {
         self.wait(trim::trim(&self.remote, before, progress::show("trimming")))
     }
 
-    /// Checks that the backup has an undamaged copy of every entry that this trim would drop.
+    /// Checks that the backup has an undamaged copy of every ledger entry that a trim up to `before` would delete.
     pub fn check_backup(&self, backup: Location, before: LedgerTime) -> Result<(), Failure> {
         let store = &self.runtime.block_on(async { backup.open(Use::Read) })?;
         let checked = self.runtime.block_on(async {
             let manifest = reader::manifest(store).await?;
             check_origin(&manifest, &self.remote.origin)?;
             reader::require_entries(&manifest, &self.remote, before).await?;
-            // Only damage in the backup's newest history prevents the trim, since that history has all entries that the
-            // cluster still has.
+            // A backup may cover several separate ranges of time (histories). Only damage in the newest one prevents the
+            // trim, since that one has all entries that the cluster still has.
             let newest = reader::verify_histories(store, progress::show("reading the backup")).await?.pop();
             newest.into_iter().flat_map(|(_, problems)| problems).next().map_or(Ok(()), Err::<(), Error>)
         });

@@ -60,7 +60,8 @@ pub fn run(dirs: &[PathBuf], into: &Path) -> anyhow::Result<Summary> {
     Ok(Summary { dirs, sources, missing, repairs })
 }
 
-/// Checks that the directories belong to one cluster and one history, and that no pod appears twice.
+/// Checks that the directories belong to one cluster, and that no pod appears twice. Also refuses directories whose data has
+/// diverged because a pod once ran on an old copy of its disk.
 fn check(left: &[StoppedPod]) -> anyhow::Result<()> {
     for (n, one) in left.iter().enumerate() {
         for other in &left[n + 1..] {
@@ -105,7 +106,8 @@ fn sources(left: &[StoppedPod]) -> anyhow::Result<BTreeMap<Shard, usize>> {
     Ok(sources)
 }
 
-/// Merges the carts of all directories into each shard's source, because an edit of a cart may have reached only one disk.
+/// For each cart shard, merges the carts of all other directories into the copy that `sources` has chosen. An edit of a cart
+/// may have reached only one disk.
 fn merge_carts(left: &mut [StoppedPod], sources: &BTreeMap<Shard, usize>) {
     for (shard, &source) in sources.iter().filter(|(shard, _)| shard.module == Module::Order) {
         for other in (0..left.len()).filter(|other| *other != source) {
@@ -129,7 +131,8 @@ fn new_disks(left: &[StoppedPod]) -> BTreeMap<PodId, Replacement> {
     pods.map(new).collect_tree()
 }
 
-/// Copies each shard to its new pods in `data`, settles the books there, and gives the pods their identities.
+/// Copies each shard to its new pods in `data`, repairs stock there so that it agrees with payment, and writes each pod's
+/// file `identity`.
 fn write(data: &Path, left: &[StoppedPod], sources: &BTreeMap<Shard, usize>) -> anyhow::Result<Repairs> {
     let (placement, replaced) = (left[0].node.shards().placement(), new_disks(left));
     let pods = placement[&Shard::CLUSTER].iter().map(|&pod| Ok((pod, NewPod::create(data, pod)?)));

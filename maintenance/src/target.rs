@@ -124,7 +124,8 @@ fn take_directory(dir: &Path) -> io::Result<File> {
         for entry in fs::read_dir(&folder)? {
             let entry = entry?;
             let name = entry.file_name().to_string_lossy().into_owned();
-            // `object_store` writes NAME#1, and then renames it.
+            // `object_store` writes a file as `NAME#1` or with another number, and then renames it. So such a name is an
+            // unfinished write.
             let unfinished = name.split_once('#').filter(|(_, number)| number.parse::<u32>().is_ok());
             if entry.file_type()?.is_dir() {
                 folders.extend((folder != dir || name == FILES).then(|| entry.path()));
@@ -204,7 +205,8 @@ impl Store {
         )))
     }
 
-    /// Checks and then writes, for targets without conditional writes. The two steps are not atomic.
+    /// Replaces the manifest unless another process has changed it, on storage without conditional writes. The check and the
+    /// write are not atomic.
     async fn replace_if_unchanged(&self, bytes: Bytes) -> Result<PutResult> {
         self.check_unchanged().await?;
         self.put(MANIFEST, bytes).await

@@ -26,12 +26,13 @@ const RESTART_AFTER_MAX: Duration = Duration::from_secs(8);
 const SETTLED_AFTER: Duration = Duration::from_secs(10);
 /// A child with [`Spec::must_start`] is given up after this many failed starts.
 const FIRST_STARTS: u32 = 3;
-/// The time between TERM and KILL. All children must be down within 5 s.
+/// How long a child gets to stop after TERM, before it is killed. The value lets `kassa up` stop within 5 s.
 const STOP_WITHIN: Duration = Duration::from_millis(4500);
-/// A second TERM follows after this time. It cuts short a pod's `stop_delay_s`.
+/// A child that is still running gets a second TERM after this time. A pod then skips the rest of its configured delay
+/// before stopping (`stop_delay_s`).
 const SECOND_TERM_AFTER: Duration = Duration::from_millis(500);
 
-/// The keys that `kassa up` sets for each pod. A shared configuration may not have them.
+/// The configuration keys that `kassa up` sets for each pod itself. The user's configuration for all pods must not set them.
 pub const OWN_KEYS: [&str; 6] = ["pod", "peers", "http", "operator", "fabric", "data"];
 
 /// How to start a child.
@@ -48,14 +49,14 @@ pub struct Spec {
     /// Where the child's process id is written. `None` if the child writes such a file itself.
     pub pid_file: Option<PathBuf>,
     pub restart: bool,
-    /// Whether the child is given up if all of its first starts fail.
+    /// Whether restarts end if the child fails several times without ever having started successfully.
     pub must_start: bool,
     /// Whether the child's standard input is a pipe, for [`Remote::tell`].
     pub hears: bool,
 }
 
 impl Spec {
-    /// Makes the pod read faults from its standard input.
+    /// Makes the pod accept commands on its standard input that inject faults, such as a cut link or a slow disk.
     #[must_use]
     pub fn with_faults(mut self) -> Self {
         self.arguments.push("--faults-from-stdin".to_owned());
@@ -156,7 +157,8 @@ pub async fn keep(
         child = loop {
             let pause = async {
                 tokio::time::sleep(wait).await;
-                // This cannot fail, since `remote` keeps the sender alive.
+                // Wait while [`Remote::hold`] forbids a restart. The wait cannot fail, since `remote` keeps the channel's
+                // sender alive.
                 let _ = remote.held.subscribe().wait_for(|held| !held).await;
             };
             tokio::select! {
@@ -225,7 +227,7 @@ pub fn spawn(spec: &Spec) -> anyhow::Result<Child> {
         .spawn()
         .with_context(|| format!("cannot start {} ({})", spec.name, spec.program.display()))?;
     if let (Some(file), Some(pid)) = (&spec.pid_file, child.id()) {
-        // This failure is not fatal. If the disk is full, the pod gives a better message itself.
+        // The child can run without its pid file, so only warn. If the disk is full, the pod gives a better message itself.
         if let Err(error) = write_whole(file, &format!("{pid}\n")) {
             say(&format!("{error:#}"));
         }

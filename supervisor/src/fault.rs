@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// The longest delay or jump. An hour is enough for any test, and keeps sums of times from overflowing.
+/// The longest injected delay or clock jump. An hour is enough for any test, and keeps sums of times from overflowing.
 const MILLIS_MAX: u64 = 3_600_000;
 /// The fastest clock rate. A still faster clock would show nothing new about the protocols.
 const RATE_PERCENT_MAX: u64 = 10_000;

@@ -32,8 +32,8 @@ pub struct WithParentArgs {
     command: Vec<String>,
 }
 
-/// Replaces this process by another program, which gets SIGTERM when the parent ends. SIGKILL would leave the worker of nginx
-/// running.
+/// Replaces this process by another program, which gets SIGTERM when the parent ends. The signal is not SIGKILL, because the
+/// program may be nginx, which has to stop its worker process first.
 ///
 /// # Errors
 /// If the program cannot be started. Otherwise this function does not return.

@@ -42,7 +42,7 @@ impl Stop {
         }
     }
 
-    /// Resolves `grace` after the first signal, or at the second.
+    /// Waits for the first stop signal, and then until `grace` has passed or a second signal arrives.
     pub async fn deadline_after(&self, grace: Duration) {
         self.wait_for(1).await;
         let _ = timeout(grace, self.wait_for(2)).await;

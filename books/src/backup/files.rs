@@ -53,18 +53,20 @@ pub async fn read_indexes<'a>(
     Ok(parts)
 }
 
-/// Parses the writer's number from a file's name. `None` if the file is not one of kassa's.
+/// Returns the number of the backup process (the writer) that made a file, whose name ends in `WRITER-COUNT.kassa`. `None`
+/// if the file is not one of kassa's.
 pub fn writer_of(name: &str) -> Option<u64> {
     let (writer, number) =
         name.strip_prefix(FILES)?.rsplit_once('/')?.1.strip_suffix(".kassa")?.split_once('-')?;
     number.parse::<u64>().ok().and(writer.parse().ok())
 }
 
-/// Writes files that no manifest names yet.
+/// Writes new files to a backup, and remembers their names so that a failed attempt can delete them. The files become part
+/// of the backup only once the manifest lists them.
 pub struct NewFiles<'a, T> {
     target: &'a T,
     writer: u64,
-    /// How many files the writer has begun.
+    /// How many files this backup process has started to write. The count makes each file's name unique.
     count: &'a Cell<u64>,
     begun: RefCell<Vec<String>>,
     bytes: Cell<u64>,

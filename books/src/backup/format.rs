@@ -33,20 +33,22 @@ pub struct Manifest {
     pub histories: Vec<History>,
 }
 
-/// A gapless copy of all ledgers over one range of time, with the scans taken in that range. A damaged file or a forked ledger
-/// ends a history. Lists with one element for each shard are indexed by [`place`].
+/// A gapless copy of all ledgers over one range of time, with the scans (full copies of all records) taken in that range. A
+/// history ends when one of its files is damaged, or when the cluster's ledgers no longer continue the copied ones, as after
+/// a recovery. Lists with one element for each shard are indexed by [`place`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct History {
     /// When the cluster's ledger began.
     pub began: LedgerTime,
     /// The time up to which the cluster had already trimmed its ledger when this history began.
     pub trimmed: LedgerTime,
-    /// The time up to which the cluster had trimmed its ledger at the last run. The backup keeps the entries that it had copied.
+    /// The time up to which the cluster had trimmed its ledger when the backup was last updated. A trim deletes entries only
+    /// in the cluster: the backup keeps those that it had copied.
     pub last_trim: LedgerTime,
     /// For each ledger, a position before which all entries are older than `last_trim`. Empty if that is not known.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub trimmed_below: Vec<Position>,
-    /// The time of the last cut.
+    /// The time up to which all ledgers are copied, which is the latest time that this history can restore.
     pub until: LedgerTime,
     pub ledgers: Vec<Copied>,
     /// The full copies of all records, oldest first. There is at least one.
@@ -70,7 +72,7 @@ pub struct Copied {
 pub struct Scan {
     /// The earliest time that can be restored from this scan.
     pub from: LedgerTime,
-    /// The end of each ledger before the scan.
+    /// Where each ledger ended just before the records were copied. A restore applies the entries from these positions on.
     pub noted: Vec<Position>,
     pub index: File,
 }
@@ -82,11 +84,12 @@ pub struct File {
     pub sha256: String,
 }
 
-/// A file with records or entries of one shard, as an index lists it. An index lists each shard's parts in order.
+/// One element of an index file. It names a data file, which holds records or ledger entries of one shard. An index lists
+/// each shard's data files in order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {
     pub shard: Shard,
-    /// The position of the part's last entry. `None` for a part of a scan.
+    /// The ledger position of the file's last entry. `None` if the file holds records instead of ledger entries.
     pub last: Option<Position>,
     pub file: File,
 }

@@ -12,7 +12,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-/// A history with a file that is missing or not as it was written.
+/// Describes a damaged history (one unbroken range of time in the backup): one of its files is missing or has changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Damage {
     /// The history's index in the manifest.
@@ -25,7 +25,7 @@ pub struct Damage {
 #[derive(Default)]
 pub(super) struct Comparison {
     pub damage: Vec<Damage>,
-    /// The files that belong to no history.
+    /// The files that are in the backup's storage, but that the manifest does not refer to.
     pub unnamed: BTreeSet<String>,
     /// How many files the target has listed.
     pub files: usize,
@@ -34,7 +34,7 @@ pub(super) struct Comparison {
 /// The state that is kept between two comparisons of the manifest with the target's files.
 #[derive(Default)]
 pub(super) struct Inventory {
-    /// The parts of each index, by the index's name. An index never changes, so it is read once.
+    /// The data files that each index file lists, by the index file's name. An index file never changes, so it is read once.
     indexes: RefCell<BTreeMap<String, Vec<File>>>,
     /// Files whose checksums are verified even if their sizes are right.
     suspects: RefCell<BTreeSet<String>>,
@@ -55,8 +55,8 @@ impl Inventory {
                 match self.parts(target, index).await {
                     Ok(parts) => named.extend(parts),
                     Err(error @ Error::Damaged(..)) => {
-                        // The damaged index cannot say which files it lists. So protect all files of the same writer from
-                        // deletion.
+                        // A damaged index file cannot say which data files it lists, and files that stay in `unnamed` may be
+                        // deleted. So take out all files that were written by the same backup process as the index.
                         unnamed.retain(|name| files::writer_of(name) != files::writer_of(&index.name));
                         problem.get_or_insert(error);
                     }
@@ -87,8 +87,9 @@ impl Inventory {
         Ok(parts)
     }
 
-    /// Returns the damage of one file, if any. A file that is suspect, unlisted or listed with the wrong size is read to
-    /// make sure, because the listings of some servers lag behind their writes.
+    /// Returns the damage of one file, if any. A file passes unread if the storage's listing shows the right size, and the
+    /// file is not in `suspects`. Any other file is read before it is called damaged, because the listings of some servers
+    /// lag behind their writes.
     async fn problem_of(
         &self,
         target: &impl Target,

@@ -1,7 +1,8 @@
 //! Copies the ledgers up to a cut.
 //!
-//! A small run writes one file for all shards, at the end of the history's *tail*. A tail that has grown is *sealed*: its entries go
-//! into files for each shard. So a run every five seconds costs two writes, and a restore reads few small files.
+//! A backup run that finds few new entries writes them into one file for all shards. These files are the backup's *tail*. A
+//! tail that has grown large is *sealed*: its entries move into separate files for each shard. So a run every five seconds
+//! costs only two writes (a tail file and the manifest), and a restore still reads few small files.
 
 use super::files::{self, NewFiles};
 use super::format::{Copied, Entries, File, History, Part, Tail};
@@ -20,7 +21,8 @@ use xxhash_rust::xxh3::xxh3_64;
 /// Two shards are copied at a time, so that reading from the cluster overlaps with writing to the backup.
 const SHARDS_AT_ONCE: usize = 2;
 
-/// The end and the last entry of each ledger at this cut, for a later call of [`are_continued`].
+/// Returns the end position of each ledger at this cut, and a hash of its last entry. [`are_continued`] later uses these to
+/// check that no ledger was rolled back.
 pub async fn ends(cluster: &impl Cluster, cut: &Cut) -> Result<Vec<Copied>> {
     let end = async |(&shard, Closed { head, .. }): (&Shard, &Closed)| {
         let mut from = Position::of_page(Position(head.end.0.saturating_sub(1)).page()).max(head.floor);
@@ -61,7 +63,8 @@ pub async fn are_continued(cluster: &impl Cluster, cut: &Cut, ledgers: &[Copied]
     Ok(each.into_iter().all(|it| it) || breaks::is("backup-joins-histories"))
 }
 
-/// Copies each ledger up to its position in `ends`. Returns the files that the history no longer needs.
+/// Adds each ledger's new entries to the backup, up to its position in `ends`. Returns the old files whose entries were
+/// rewritten into new files, and which can be deleted once the new manifest is written.
 pub async fn extend(
     cluster: &impl Cluster,
     files: &NewFiles<'_, impl Target>,
@@ -90,10 +93,11 @@ pub async fn extend(
     Ok(replaced)
 }
 
-/// How many of the tail's newest files are written again, together with the new entries.
+/// Chooses how many of the newest files in `tail` (the backup's files with recent entries) to merge with the new entries
+/// into one file. Merging keeps the number of files small.
 ///
-/// A file of at least `tail_bytes / tail_files` stays until the tail is sealed. A smaller file is merged only into a file of at
-/// least twice its size, so an entry is rewritten a logarithmic number of times.
+/// A file of at least `tail_bytes / tail_files` is never merged. A smaller file is merged only into a file of at least twice
+/// its size, so an entry is rewritten a logarithmic number of times.
 fn files_to_merge(tail: &[File], new_bytes: u64, sizes: Sizes) -> usize {
     let large_bytes = sizes.tail_bytes / sizes.tail_files.max(1) as u64;
     let (mut total, mut largest, mut merged) = (new_bytes, 0, 0);
@@ -183,7 +187,8 @@ async fn seal(
     Ok(std::mem::take(&mut history.tail))
 }
 
-/// Writes one shard's parts: its `entries` from the tail, followed by the cluster's entries up to `end`.
+/// Writes one shard's ledger entries into files of that shard alone, and returns the files. First come `entries`, which the
+/// backup has so far kept in files for all shards, and then the cluster's new entries up to `end`.
 async fn seal_shard(
     cluster: &impl Cluster,
     files: &NewFiles<'_, impl Target>,

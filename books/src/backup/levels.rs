@@ -1,17 +1,19 @@
 //! Records the cluster level over time, so that a restored cluster gets the level that the old cluster had at that time.
 //!
-//! The levels are stored as extra keys among the settings of the manifest's origin. kassa 0.2.0 keeps those settings when it
-//! rewrites the manifest, and ignores keys without a dot. A cluster at level 2 adds no key.
+//! The manifest has an `Origin`, with the id and the settings of the cluster that is backed up. The levels are stored as
+//! extra keys among those settings. That is safe with kassa 0.2.0, which keeps all keys when it rewrites the manifest, and
+//! takes only keys with a dot for configuration. A cluster at level 2 adds no key.
 
 use kassa_contract::ledger::{LedgerTime, Origin};
 use kassa_contract::level::Level;
 
-/// The key for the level that the cluster had when it reported its origin.
+/// The key in `Origin::settings` for the cluster's level. In a manifest, it holds the level at the backup's beginning.
 const LEVEL: &str = "level";
 /// The prefix of a key that ends in a time in milliseconds. The value is the level from that time on.
 const LEVEL_FROM: &str = "level_from_";
 
-/// Adds the cluster's level to the origin that the cluster reports.
+/// Adds the cluster's level to `origin`, the id and settings that a cluster reports to a backup. Level 2 is the default, and
+/// is left out.
 #[must_use]
 pub fn with_level(mut origin: Origin, level: Level) -> Origin {
     origin.settings.extend((level > Level::LEDGER).then(|| (LEVEL.to_owned(), level.to_string())));

@@ -79,23 +79,26 @@ pub enum Error {
 
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// How a backup is cut into files. None of this is part of the format.
+/// Limits on the size and number of a backup's files. They can change without making existing backups unreadable.
 #[derive(Clone, Copy, Debug)]
 pub struct Sizes {
     /// The size at which a file of records or entries is closed, and the next file is begun.
     pub part_bytes: usize,
     /// The most records that one request of a scan asks for.
     pub page: u16,
-    /// The number of files with recent entries (the *tail*) from which the small ones are merged.
+    /// The files with the most recent entries are the backup's *tail*. Once the tail has this many files, small ones are
+    /// merged.
     pub tail_files: usize,
     /// The tail's largest size. Beyond it the tail is *sealed*: its entries move into separate files for each shard.
     pub tail_bytes: u64,
-    /// How many recent scans a history keeps, in addition to its first scan.
+    /// How many recent scans (full copies of all records) are kept for each unbroken range of time, in addition to the
+    /// range's first scan.
     pub scans: usize,
 }
 
 impl Sizes {
-    /// The sizes for a cluster with `shards` shards per module. A restore holds one part of each ledger in memory.
+    /// The sizes for a cluster with `shards` shards per module. More shards get smaller files, because a restore holds one
+    /// file of each shard's ledger in memory.
     #[must_use]
     pub fn of(shards: u16) -> Self {
         let part_bytes = ((24 << 20) / usize::from(shards.max(1))).clamp(64 << 10, 4 << 20);

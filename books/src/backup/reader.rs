@@ -75,8 +75,9 @@ pub async fn verify_histories(
     target: &impl Target,
     mut progress: impl FnMut(u64, u64),
 ) -> Result<Vec<(History, Vec<Error>)>> {
-    // `all` pairs each file with the name by which the manifest refers to it: a tail file's own name, or else the name of
-    // the index that lists the file. Tail files are read first, because a running backup soon replaces them.
+    // `all` pairs each data file with the name by which the manifest refers to it. The manifest names the files with the
+    // newest entries (the tail) directly, and all others through an index file. Tail files are read first, because a running
+    // backup soon replaces them.
     let (first, mut problems) = (manifest(target).await?, Vec::new());
     let mut all: Vec<_> =
         first.histories.iter().flat_map(|it| &it.tail).map(|file| (file.clone(), &file.name)).collect();
@@ -108,7 +109,7 @@ pub struct Moment<'a, T> {
     target: &'a T,
     pub manifest: Manifest,
     pub history: History,
-    /// The newest scan from which `time` can be restored.
+    /// The newest scan (a full copy of all records) from which `time` can be restored.
     pub scan: Scan,
     pub time: LedgerTime,
     scanned: Vec<Part>,
@@ -116,7 +117,7 @@ pub struct Moment<'a, T> {
     /// lists.
     sealed: Vec<Result<Part>>,
     tail: Vec<TailFile>,
-    /// The bytes of the parts that were read so far.
+    /// The bytes of the data files that were read so far, for reports of progress.
     read: Cell<u64>,
 }
 
@@ -175,13 +176,15 @@ impl<'a, T: Target> Moment<'a, T> {
         if last_trim <= self.time { last_trim } else { trimmed }
     }
 
-    /// The end of a shard's ledger before the scan.
+    /// Where the shard's ledger ended just before the backup copied the records. The copied records include the effects of
+    /// all earlier entries.
     #[must_use]
     pub fn noted(&self, shard: Shard) -> Position {
         self.scan.noted[format::place(shard, self.shards())]
     }
 
-    /// The first position that a restore needs. Earlier entries are trimmed, and the scan already includes their effects.
+    /// The first position of the shard's ledger that a restore has to read. The old cluster had trimmed the earlier entries,
+    /// and the backup's copy of the records already includes their effects.
     pub(super) fn first_used(&self, shard: Shard) -> Position {
         let trimmed_below = self.history.trimmed_below.get(format::place(shard, self.shards()));
         match trimmed_below {
@@ -199,7 +202,7 @@ impl<'a, T: Target> Moment<'a, T> {
         (self.read.get(), self.scanned.iter().chain(once).chain(twice).map(|part| part.file.bytes).sum())
     }
 
-    /// The parts of one shard's scan.
+    /// The files that hold the copy of one shard's records.
     pub(super) fn scanned(&self, shard: Shard) -> impl Iterator<Item = &File> {
         self.scanned.iter().filter(move |part| part.shard == shard).map(|part| &part.file)
     }

@@ -18,7 +18,7 @@ use kassa_shop::stock::Stock;
 /// A busy leader takes tens of milliseconds for each page, so several shards are scanned at a time.
 const SHARDS_AT_ONCE: usize = 6;
 
-/// A scan that is in no manifest yet.
+/// A finished scan (a full copy of all records) whose files are written, but not yet listed in the backup's manifest.
 #[derive(Clone)]
 pub struct Scanned {
     pub scan: Scan,
@@ -33,10 +33,12 @@ pub async fn scan(
     sizes: Sizes,
     progress: &mut dyn FnMut(u64, u64),
 ) -> Result<Scanned> {
-    // Closing a cut also starts any ledger that has not begun yet.
+    // Remember how each ledger ends, so that the writer can later check that none was rolled back during the scan. Taking
+    // the cut also starts any ledger that has not begun yet.
     let before = ledgers::ends(cluster, &cluster.cut().await?).await?;
-    // Note stock's positions first. Otherwise a decision could lie after payment's position and its sale before stock's position,
-    // and a restore would sell the units again.
+    // Note where each ledger ends, since a restore looks for unfinished purchases from there on. Ask stock before payment.
+    // In the other order, a purchase between the two questions would show its charge to the restore but not its sale, and
+    // the restore would sell the units again.
     let [stock, payment] =
         [Module::Stock, Module::Payment].map(|it| shards_of(cluster, it).collect::<Vec<_>>());
     let mut of_stock = heads(cluster, &stock, &LedgerOp::Head).await?;
@@ -57,8 +59,8 @@ pub async fn scan(
         progress(done, shards.len() as u64);
     }
 
-    // A restore finishes only the decisions after the noted positions. So all earlier decisions must reach stock before the first
-    // time that this scan can restore.
+    // Wait until stock has carried out the decisions that payment made before the scan began. A restore finishes only later
+    // decisions, so the earlier ones must be complete by `from`, the first time that this scan can restore.
     if !breaks::is("scan-unsettled") {
         let unfinished: Vec<_> = of_payment.iter().map(|(_, unfinished)| *unfinished).collect();
         wait_until_finished(cluster, &unfinished).await?;

@@ -3,7 +3,8 @@
 //! New files are written first, then the manifest that names them, and only then are replaced files deleted. So whenever a writer
 //! dies or its target fails, the backup is as the last manifest says.
 //!
-//! A history that has lost a file is not continued. It stays as it is, and the next run begins another.
+//! A *history* is one unbroken range of time that the backup can restore. A history that has lost a file is not continued.
+//! It stays as it is, and the next update of the backup (a *run*) begins another.
 
 use super::files::{self, NewFiles};
 use super::format::{Copied, File, History, Manifest};
@@ -19,12 +20,13 @@ use std::cell::{Cell, RefCell};
 
 pub struct Writer<'a, T> {
     target: &'a T,
-    /// This writer's number. The writer may continue only while [`Manifest::writer`] has the same number.
+    /// The number that this writer stored in [`Manifest::writer`] when it started. A different number there means that
+    /// another process has taken the backup over, and this writer must stop.
     number: u64,
     sizes: Sizes,
-    /// How many files this writer has begun.
+    /// How many files this writer has started to write. The count makes each file's name unique.
     count: Cell<u64>,
-    /// A finished scan, which the next run adds to the manifest.
+    /// A finished copy of all records, which the next call of [`Self::run`] adds to the manifest.
     scanned: RefCell<Option<Scanned>>,
     is_scanning: Cell<bool>,
     written: Cell<u64>,
@@ -33,7 +35,7 @@ pub struct Writer<'a, T> {
     inventory: Inventory,
     /// The result of the last comparison of the manifest with the target's files.
     compared: RefCell<Comparison>,
-    /// How many histories the manifest has.
+    /// How many histories (unbroken ranges of restorable time) the manifest has.
     histories: Cell<usize>,
 }
 
@@ -41,9 +43,10 @@ pub struct Writer<'a, T> {
 #[derive(Clone)]
 struct Update {
     manifest: Manifest,
-    /// The files of the tail that the new manifest no longer names.
+    /// Files of recent entries that were rewritten into new files. They are deleted once the manifest is written.
     replaced: Vec<File>,
-    /// The indexes of the scans that the new manifest no longer names.
+    /// The index files of old scans (copies of all records) that are no longer kept. They are deleted with the files that
+    /// they list, once the manifest is written.
     dropped: Vec<File>,
     added_bytes: u64,
 }
@@ -76,8 +79,9 @@ impl<'a, T: Target> Writer<'a, T> {
         manifest.writer += 1;
         target.replace_manifest(manifest.encode()).await?;
 
-        // An earlier history may have ended because a tail file was corrupted without changing its size. So have the
-        // comparison verify the checksums of those histories' tail files.
+        // `compare_files` normally checks only sizes. But an older history (range of restorable time) may have been
+        // abandoned because a file of its newest entries was corrupt at the right size. Have those files' checksums
+        // verified, so that such a history is not reported as intact.
         let inventory = Inventory::default();
         let ended = manifest.histories.iter().rev().skip(1);
         ended.flat_map(|history| &history.tail).for_each(|file| inventory.suspect(&file.name));
@@ -106,7 +110,8 @@ impl<'a, T: Target> Writer<'a, T> {
         Ok(writer)
     }
 
-    /// Compares the names and sizes of all files with the manifest, and so brings [`Self::damage`] up to date. No run may be under way.
+    /// Compares the names and sizes of all files with the manifest, and so brings [`Self::damage`] up to date. Do not call
+    /// this during [`Self::run`], which adds and deletes files.
     ///
     /// # Errors
     /// If the target fails, the manifest is damaged, or another writer has taken over.
@@ -123,19 +128,20 @@ impl<'a, T: Target> Writer<'a, T> {
         Ok(())
     }
 
-    /// The histories that the last comparison found damaged, oldest first.
+    /// The histories (ranges of restorable time) in which [`Self::compare_files`] last found a damaged file, oldest first.
     #[must_use]
     pub fn damage(&self) -> Vec<Damage> {
         self.compared.borrow().damage.clone()
     }
 
-    /// The damage in the newest history, if any. The next run then needs a new scan.
+    /// The damage in the backup's newest history (range of restorable time), if any. A damaged history is not continued, so
+    /// [`Self::scan`] must then copy all records again to begin a new one.
     #[must_use]
     pub fn newest_damage(&self) -> Option<Damage> {
         self.damage().pop().filter(|damage| damage.history + 1 == self.histories.get())
     }
 
-    /// How many files the last comparison listed.
+    /// How many files the backup's storage held at the last call of [`Self::compare_files`].
     #[must_use]
     pub fn files(&self) -> usize {
         self.compared.borrow().files
@@ -147,13 +153,14 @@ impl<'a, T: Target> Writer<'a, T> {
         self.written.get()
     }
 
-    /// Whether a scan has ended, and waits for the next run.
+    /// Whether [`Self::scan`] has finished a copy of all records that [`Self::run`] has yet to add to the manifest.
     #[must_use]
     pub fn has_scan(&self) -> bool {
         self.scanned.borrow().is_some()
     }
 
-    /// Scans all records, unless a scan is under way or is waiting for the next run. Runs may continue meanwhile.
+    /// Copies all of the cluster's records to the backup, unless such a copy is under way or still waits to be added to the
+    /// manifest. [`Self::run`] may go on copying the ledgers meanwhile.
     ///
     /// # Errors
     /// If the cluster or the target fails.
@@ -169,7 +176,7 @@ impl<'a, T: Target> Writer<'a, T> {
         Ok(())
     }
 
-    /// Closes a cut, and copies the ledgers up to it. Returns the new manifest.
+    /// Updates the backup once: takes a cut at the present time, and copies the ledgers up to it. Returns the new manifest.
     ///
     /// # Errors
     /// [`Error::NeedsScan`] if the caller has to run [`Self::scan`] first. Also fails if the cluster or the target fails, or
@@ -186,7 +193,8 @@ impl<'a, T: Target> Writer<'a, T> {
             manifest = self.commit(update).await?;
         }
         check_origin(&manifest, origin)?;
-        // Take the finished scan before closing the cut. A scan that ends later could not restore the cut's time.
+        // Look for a finished scan (a copy of all records) before taking the cut. A scan can restore only times after its
+        // end, so one that ends after the cut has to wait for the next run.
         let scanned = self.scanned.borrow().clone();
         let (cut, ends) = close(cluster).await?;
         let until = manifest.histories.last().map(|last| last.until).unwrap_or_default();
@@ -237,7 +245,7 @@ impl<'a, T: Target> Writer<'a, T> {
         Ok(manifest)
     }
 
-    /// Brings the history up to the cut. Returns the files that the history needs no more.
+    /// Copies the ledgers into `history` up to the cut. Returns the old files whose entries were rewritten into new files.
     async fn extend(
         &self,
         cluster: &impl Cluster,
@@ -270,7 +278,7 @@ impl<'a, T: Target> Writer<'a, T> {
         self.uncommitted.take();
         self.histories.set(manifest.histories.len());
         self.written.set(self.written.get() + added_bytes);
-        // If this fails, the next writer deletes the files.
+        // An error is ignored: the next backup process deletes all files that the manifest does not list when it starts.
         let _ = self.delete(replaced, dropped).await;
         Ok(manifest)
     }
@@ -284,7 +292,7 @@ impl<'a, T: Target> Writer<'a, T> {
     }
 }
 
-/// A history that has copied nothing yet.
+/// Starts a new history (an unbroken range of restorable time), which will copy each ledger from its oldest stored entry.
 fn begin(cut: &Cut) -> History {
     let ledgers =
         cut.shards.values().map(|it| Copied { epoch: it.head.epoch, end: it.head.floor, last: None });

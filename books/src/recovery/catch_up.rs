@@ -38,8 +38,9 @@ fn fingerprint(item: &ItemId, cause: &Cause) -> u64 {
 }
 
 impl CarriedOut {
-    /// Reads stock's ledgers. Entries of `open_holds` are kept whatever their age, because stock may have ended such a hold long
-    /// ago.
+    /// Reads stock's ledgers to learn which recent decisions stock has carried out. `open_holds` are the holds that payment
+    /// considers open. Their entries are kept whatever their age: payment's copy may be outdated, and stock may have ended
+    /// such a hold long ago.
     pub fn read(shards: &mut Shards, open_holds: &BTreeSet<OrderName>) -> Result<Self> {
         let mut known = Self { since: Vec::new(), entries: HashSet::new() };
         for replica in &mut shards.stock {
@@ -73,7 +74,8 @@ impl CarriedOut {
     }
 }
 
-/// The start of the shard's last minute of activity, counting only seconds that have an entry. Zero if the ledger is shorter.
+/// Returns the time from which the shard's ledger has about a minute of activity left, counting only seconds that have an
+/// entry. The shard may lack decisions from that time on. Zero if the whole ledger has less activity.
 fn last_minute_of_work(replica: &mut Replica<Stock>) -> Result<LedgerTime> {
     if breaks::is("outage-counts-as-work") {
         return Ok(LedgerTime(replica.head().time.0.saturating_sub(LATE_MS_MAX)));
@@ -90,7 +92,8 @@ fn last_minute_of_work(replica: &mut Replica<Stock>) -> Result<LedgerTime> {
     Ok(LedgerTime(seconds.first().filter(|_| seconds.len() == wanted).map_or(0, |second| second * 1_000)))
 }
 
-/// Confirms the unfinished charges, and releases all other reservations. Their coordinators are gone.
+/// Confirms the reservations of purchases that payment has charged, and releases all others. The leaders that coordinated
+/// those purchases are gone, and cannot finish them.
 pub fn end_reservations(shards: &mut Shards) -> Result<()> {
     for no in 0..shards.payment.len() {
         let unfinished = shards.payment[no].machine.unfinished().clone();
@@ -107,8 +110,8 @@ pub fn end_reservations(shards: &mut Shards) -> Result<()> {
     shards.limit_memory()
 }
 
-/// Carries out the queued deliveries, and empties the outboxes. The deliveries of an order that stock does not know are left to
-/// [`follow_ledgers`], which also has that order's earlier decisions.
+/// Carries out the deliveries in payment's outboxes, and empties the outboxes. If stock lacks even the order's original sale
+/// or hold, the delivery is skipped: [`follow_ledgers`] later handles all decisions about that order.
 pub fn empty_queues(shards: &mut Shards, known: &mut CarriedOut, repairs: &mut Repairs) -> Result<()> {
     for payment in (0..shards.plan.shards).map(ShardNo) {
         let no = usize::from(payment.0);
@@ -167,7 +170,8 @@ pub fn follow_ledgers(shards: &mut Shards, known: &CarriedOut, repairs: &mut Rep
     Ok(())
 }
 
-/// Carries out the parts of one payment entry that stock lacks and that belong to this pass.
+/// Moves the units for one of payment's ledger entries, for each item whose stock shard has not done so. Depending on
+/// `pass`, makes only the moves that return units, or only those that take units.
 fn follow(
     shards: &mut Shards,
     known: &CarriedOut,
@@ -186,9 +190,10 @@ fn follow(
     for (item, owed) in lacking {
         let unknown_order = order.as_ref().filter(|order| known.lacks_order(&item, order));
         match (unknown_order.map(|order| order.state), owed) {
-            // The module `holds` decides whether stock can cover an open hold.
+            // Skip an open hold that stock has never seen. `holds::cover` later checks whether enough units are left for it.
             (Some(OrderState::Held), _) => {}
-            // The hold has ended, and stock never held its units. So its release must not free the units of another hold.
+            // The hold has ended, and this copy of stock never held its units. So write the entry without moving any units:
+            // a real release would free the units of another hold.
             (Some(OrderState::Released | OrderState::Expired), Owed::Move(cause, units)) => {
                 if pass == Pass::Returns {
                     let (stock, state) = shards.stock_of(&item);

@@ -29,7 +29,7 @@ struct Hold {
 #[derive(Clone, Copy, Default)]
 struct Needed {
     all: u64,
-    /// The part of `all` for which stock has already made entries.
+    /// The part of `all` whose holds are already in stock's ledger. The recovery still has to add the other holds there.
     known: u64,
 }
 

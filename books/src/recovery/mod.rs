@@ -2,7 +2,7 @@
 //!
 //! Payment's decisions are final, and stock is changed to match. [`settle`] works on the new disks before any pod starts on them.
 //!
-//! 1. All ledgers get a new epoch.
+//! 1. All ledgers get a new epoch, a number that invalidates the cursors from before the recovery.
 //! 2. `catch_up` carries out the decisions that stock lacks: unfinished confirmations, queued deliveries, and those that only a lost
 //!    copy of stock had.
 //! 3. `holds` ends the open holds that the remaining units cannot cover, and sets each item's held units from the other holds.
@@ -29,7 +29,8 @@ pub struct Plan {
     pub shards: u16,
     /// The cluster's level, which a recovery keeps.
     pub level: Level,
-    /// The wall-clock time. It is used only to choose the ledgers' new epoch.
+    /// The wall-clock time. It is used only to choose the ledgers' new epoch, the number by which cursors from before the
+    /// recovery are recognized and refused.
     pub now: LedgerTime,
     /// Records are written to disk once they take about this much memory.
     pub memory_bytes: usize,
@@ -42,7 +43,7 @@ pub struct Repairs {
     pub completed: u64,
     /// The units of each item that were paid for, and that stock did not have.
     pub oversold: BTreeMap<ItemId, u64>,
-    /// The open holds that stock could not cover. They have expired.
+    /// The open holds for which stock had too few units. The recovery has made them expire.
     pub uncovered: Vec<Uncovered>,
     /// The items whose held units did not match their open holds, with the held units before and after the repair.
     pub held: BTreeMap<ItemId, (u64, u64)>,

@@ -47,7 +47,8 @@ impl<'a> Shards<'a> {
         self.heads().map(|head| head.time).max().unwrap_or_default()
     }
 
-    /// Gives all ledgers the same new epoch and the same time, so that no repair is stamped before the decision that caused it.
+    /// Gives all ledgers the same new epoch, a number that invalidates the cursors from before the recovery. Also advances
+    /// all ledgers to the same time, so that no repair is stamped before the decision that caused it.
     pub fn begin_epoch(&mut self) {
         let (time, Plan { level, now, .. }) = (self.time(), self.plan);
         let epoch = self.heads().map(|head| head.epoch.max(head.time.0) + 1).fold(now.0, u64::max);

@@ -67,7 +67,7 @@ impl Shop {
         self.stock(&stock::Command::Adjust { item: "pen".into(), adjustment })
     }
 
-    /// Empties the outbox.
+    /// Delivers everything in payment's outbox to stock, and passes stock's acknowledgement back.
     pub(super) fn deliver(&self) {
         let queued = self.payment.borrow().0.outbox().each().next().map(|(_, queue)| queue.clone().into());
         let command =

@@ -69,7 +69,7 @@ struct Open {
     /// For each sum, the value in the ledger minus the value that the customer's answer implies. Both money and units are
     /// counted in steps of 10^-18.
     differences: BTreeMap<Sum, i128>,
-    /// How often the feed has been read to its end since the customer was told. `None` while the customer waits.
+    /// How often the event feed has been read to its end since the order's request was answered. `None` until that answer.
     reads: Option<u32>,
 }
 
@@ -93,7 +93,7 @@ impl Books {
         Self { prefix, ..Self::default() }
     }
 
-    /// Gives the id of a new order, unless the books are closed.
+    /// Starts to track a new order, and returns its id. Returns `None` once [`Self::close`] has ended the demo.
     pub fn begin(&mut self) -> Option<String> {
         if self.is_closed {
             return None;
@@ -123,7 +123,8 @@ impl Books {
         }
     }
 
-    /// Takes the next entry of the feed.
+    /// Processes the next ledger entry of the feed: checks that it continues its account's balance, and adds its amounts to
+    /// its order.
     pub fn record(&mut self, entry: &Entry) {
         let number = |text: &Option<String>| text.as_deref().and_then(parse_signed).unwrap_or_default();
         let Some(account) = &entry.account else { return };
@@ -157,8 +158,9 @@ impl Books {
         }
     }
 
-    /// Checks the orders that have been answered. Call this after each page of the feed, since the feed never reaches its
-    /// end while a shard is down. [`Self::record`] reports any entry that comes after its order was checked.
+    /// Compares each answered order with its ledger entries so far. Call this after each page of the feed, and not only at
+    /// the feed's end, which is never reached while a shard is down. An early check misses nothing: [`Self::record`] reports
+    /// any entry that comes after its order was checked.
     pub fn end_page(&mut self, is_end_of_feed: bool) {
         self.is_done = is_end_of_feed && self.is_closed && self.open.is_empty();
         self.open.retain(|id, order| {
@@ -239,7 +241,8 @@ mod tests {
         }
     }
 
-    /// The customer wants two jars at 4.15 from the wallet. The `late` entries come when the order has been checked.
+    /// Checks one order for two jars of jam at 4.15, paid from the wallet, against the ledger entries `rows`. The `late`
+    /// entries arrive after that check. Returns the disagreements found.
     fn check(is_paid: bool, rows: &[Row], late: &[Row]) -> Vec<String> {
         let mut books = Books::new("run-".into());
         let lines = vec![("jam", Money::parse("4.15").unwrap(), 2)];
@@ -248,7 +251,8 @@ mod tests {
         assert_eq!(books.begin(), None);
         books.end(&id, Ok(is_paid.then_some(&sale)));
         if is_paid {
-            // While a shard is silent, entries may be missing for any time.
+            // Imitate a shard that is down, so that the feed never reaches its end. The missing entries must not be
+            // reported, however long that lasts.
             (0..2 * READS_MAX).for_each(|_| books.end_page(false));
         }
         record(&mut books, rows);

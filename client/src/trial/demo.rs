@@ -83,7 +83,8 @@ impl Demo {
         self.books.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes `purchases` purchases one after the other, or fewer if the demo ends. Records each outcome in the books.
+    /// Makes `purchases` purchases one after the other, or fewer if the demo ends. Records each outcome, for the later
+    /// comparison with the ledger.
     pub async fn serve(self: Arc<Self>, purchases: u32) {
         let mut repeater = Repeater::new(&self.targets, rand::random::<u16>().into(), POLICY);
         for _ in 0..purchases {
@@ -94,7 +95,7 @@ impl Demo {
         }
     }
 
-    /// Passes the new entries of the feed to the books.
+    /// Reads the new ledger entries from the event feed, and has them compared with the answers that the customers got.
     ///
     /// # Errors
     /// If the feed refuses its reader. A cluster that does not answer is no error, since the next call asks again.
@@ -107,7 +108,8 @@ impl Demo {
             let mut books = self.books();
             data.iter().for_each(|event| books.record(&event.data));
             books.end_page(!has_more);
-            // After a short page, `has_more` only means that a shard is silent or has just written. The next call reads on.
+            // Stop after a page that is not full, even if `has_more` is set. The flag then only means that a shard did not
+            // answer or has just written, and the next call reads on.
             if data.len() < PAGE_EVENTS {
                 return Ok(());
             }
@@ -141,9 +143,10 @@ async fn buy(repeater: &mut Repeater, id: &str, sale: &Sale) -> Result<bool, Str
                 .await?
         }
         "out_of_stock" | "insufficient_credit" => {
-            // After a failover a late copy of the refused request may still succeed, unless the order is released.
+            // Release the order's id to make the refusal final. Otherwise a copy of the request that a failover has delayed
+            // could still place the order.
             let released = send(repeater, "POST", format!("{order}/release"), &json!({})).await?;
-            // A failure is ignored, since the next refused purchase replenishes again.
+            // Add the stock or credit that was lacking. An error is ignored, since the next refused purchase tries again.
             let _ = replenish(repeater, id, sale, &placed.field("item_id")).await;
             released
         }
@@ -156,7 +159,7 @@ async fn buy(repeater: &mut Repeater, id: &str, sale: &Sale) -> Result<bool, Str
     }
 }
 
-/// Delivers the item that has sold out, or else tops up the customer's wallet.
+/// Adds stock to the item `sold_out`. If no item has sold out, the purchase lacked credit, so tops up the customer's wallet.
 async fn replenish(repeater: &mut Repeater, id: &str, sale: &Sale, sold_out: &str) -> Result<(), String> {
     match CATALOGUE.into_iter().find(|(sku, _)| *sku == sold_out) {
         Some((sku, price)) => put_rows(repeater, "/v1/items", vec![delivery(sku, price, id)]).await,

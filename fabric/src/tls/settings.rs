@@ -232,8 +232,8 @@ fn explain_own(error: &Error, ca: &Path) -> String {
     }
 }
 
-/// Whether an untrusted CA has signed the certificate. A bad signature counts too, because all CAs that kassa makes have the
-/// same name.
+/// Whether an untrusted CA has signed the certificate. All CAs that kassa makes have the same name, so rustls mistakes
+/// another cluster's CA for the trusted one, and reports a bad signature instead of an unknown issuer.
 fn is_of_other_ca(why: &CertificateError) -> bool {
     matches!(why, CertificateError::UnknownIssuer | CertificateError::BadSignature)
 }

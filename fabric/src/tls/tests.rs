@@ -76,7 +76,8 @@ impl Cluster {
         self.sign_by(&self.issuer, "", name, days);
     }
 
-    /// Gives the pods a certificate of an intermediate CA, followed by one certificate of that CA for each of `ca_days`.
+    /// Gives the pods a certificate that an intermediate CA has signed. The chain in the file has one certificate of that CA
+    /// for each period of validity in `ca_days`.
     fn sign_by_intermediate(&self, days: (i64, i64), ca_days: &[(i64, i64)]) {
         let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap();
         let mut params = CertificateParams::default();

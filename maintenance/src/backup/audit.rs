@@ -1,4 +1,4 @@
-//! `kassa audit URL`: proves that a backup is whole, and that what it restores balances.
+//! `kassa audit URL`: checks that no file of a backup is damaged, and that the books balance in a trial restore.
 
 use super::restore::{config, plan, unwritten};
 use crate::data::new_cluster::NewCluster;
@@ -42,7 +42,8 @@ async fn verify_and_audit(place: Location, at: Option<LedgerTime>) -> anyhow::Re
         return Ok(damaged(&problems));
     }
     let mut moment = Moment::open(&store, at).await.map_err(|error| store.failure(&error))?;
-    // Only the backup still has the entries that the cluster has trimmed, so restore and audit those too.
+    // A restore normally leaves out the entries that the cluster has trimmed since the backup began. Ignore those trims, so
+    // that the entries that only the backup still has are audited too.
     moment.history.last_trim = moment.history.trimmed;
     say(&format!(
         "all files of {store} are whole, and it can be restored to any time {}",

@@ -18,7 +18,8 @@ use std::time::Duration;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep};
 
 const RUN_EVERY: Duration = Duration::from_secs(5);
-/// An idle cluster has nothing to copy, but an occasional run still advances the latest restorable time.
+/// How often the backup is updated while the cluster is idle. There is nothing to copy, but each update still advances the
+/// latest restorable time.
 const IDLE_RUN_EVERY: Duration = Duration::from_secs(60);
 const SCAN_EVERY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// The shortest pause between two scans of all records. The ledgers are still copied meanwhile.
@@ -27,7 +28,7 @@ const SCAN_AGAIN_AFTER: Duration = Duration::from_secs(300);
 /// files per request.
 const COMPARE_EVERY: Duration = Duration::from_secs(10);
 const COMPARE_EVERY_MAX: Duration = Duration::from_secs(300);
-/// The longest time from the signal to the exit. Kubernetes kills a pod after 30 s.
+/// The time allowed for a last update of the backup after a stop signal. Kubernetes kills a pod 30 s after that signal.
 const LAST_RUN_WITHIN: Duration = Duration::from_secs(20);
 const LAST_RUN_AGAIN_AFTER: Duration = Duration::from_secs(1);
 

@@ -17,7 +17,8 @@ use std::cell::{Cell, RefCell};
 pub struct Keeper<'a> {
     pub store: &'a Store,
     pub writer: Writer<'a, Store>,
-    /// The histories whose damage was already reported to the user, as indexes into the manifest.
+    /// The backup's histories (ranges of restorable time) whose damage was already reported to the user, as indexes into the
+    /// manifest.
     reported: RefCell<Vec<usize>>,
     has_ended_a_range: Cell<bool>,
 }
@@ -35,8 +36,8 @@ impl<'a> Keeper<'a> {
         self.has_ended_a_range.get()
     }
 
-    /// Updates the backup once, and then checks that no file is lost. If the newest history is damaged, a second update
-    /// begins a new history.
+    /// Updates the backup once, and then checks that no file is lost. If a file of the newest range of restorable time is
+    /// damaged, a second update copies all records again, and begins a new range.
     pub async fn run_and_compare(&self, remote: &Remote, mut wants_scan: bool) -> Result<Manifest> {
         let mut is_second_run = false;
         loop {
@@ -50,7 +51,8 @@ impl<'a> Keeper<'a> {
         }
     }
 
-    /// Updates the backup once. Checks for lost files only after a scan or after damage.
+    /// Updates the backup once. Checks for lost files only if the update adds a full copy of the records, or if damage is
+    /// already known.
     pub async fn run(&self, remote: &Remote) -> Result<Manifest> {
         if self.writer.has_scan() || self.writer.newest_damage().is_some() {
             return self.run_and_compare(remote, false).await;
@@ -67,7 +69,8 @@ impl<'a> Keeper<'a> {
         Ok(())
     }
 
-    /// Copies the new entries, after a scan if that is wanted or needed.
+    /// Copies the new ledger entries. First makes a scan (a full copy of all records) if `wants_scan` is set, or if the
+    /// backup cannot be continued without one.
     async fn copy(&self, remote: &Remote, wants_scan: bool) -> Result<Manifest> {
         let run = || self.writer.run(remote, &remote.origin, progress::show("copying the ledger"));
         let scan_and_run = async || {
@@ -137,7 +140,7 @@ async fn announce(remote: &Remote, manifest: Manifest) -> Manifest {
     manifest
 }
 
-/// Tells the cluster that it has no backup to rely on, for `kassa doctor` and the alert.
+/// Tells the cluster that its backup is damaged, so that `kassa doctor` and the monitoring alert for backups report it.
 pub async fn withdraw(remote: &Remote) {
     if let Err(error) = remote.note_backup(LedgerTime(BACKUP_DAMAGED_MS)).await {
         say(&format!("the backup is damaged, but the cluster does not know that: {error}"));

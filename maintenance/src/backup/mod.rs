@@ -17,8 +17,8 @@ use kassa_contract::fail::Exit;
 use kassa_contract::print;
 use keeper::Keeper;
 
-/// Brings the backup up to date, and prints which times it can restore. `full` asks for a new scan. With `follows`, continues until
-/// a signal arrives.
+/// Brings the backup up to date, and prints which times it can restore. `full` asks for a new copy of all records, besides
+/// the new ledger entries. With `follows`, continues until a signal arrives.
 ///
 /// # Errors
 /// If the cluster or the target fails, or the manifest there is damaged or of another cluster.
@@ -31,7 +31,8 @@ pub fn run(cluster: &Cluster, place: Location, follows: bool, full: bool) -> any
             run_once(cluster, place, full).await
         }
     });
-    // Dropping the runtime would wait for a write to a volume that hangs.
+    // Shut down without waiting. Simply dropping the runtime would block for as long as a write to the backup's volume
+    // hangs.
     runtime.shutdown_background();
     exit
 }

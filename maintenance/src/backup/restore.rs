@@ -28,7 +28,8 @@ pub struct Options<'a> {
     /// The number of shards of each module. The default is the old cluster's number.
     pub shards: Option<u16>,
     pub keeps_carts: bool,
-    /// Writes only this pod, directly into `into`. All pods of one restore must then be given the same `name`.
+    /// If set, only this pod is restored, directly into `into`. The separate restores of a cluster's pods must all get the
+    /// same `name`, because they derive the cluster's id from it.
     pub pod: Option<u8>,
     pub name: Option<&'a str>,
 }
@@ -38,11 +39,13 @@ pub struct Summary {
     pub cluster_id: String,
     pub config: Config,
     pub verdict: Verdict,
-    /// The time of the scan from which unpaid carts were taken, if that is earlier than the restored time.
+    /// The time that the restored unpaid carts date from, if that is earlier than the restored time. Edits of carts are in
+    /// no ledger, so such carts come from the backup's last copy of all records before that time.
     pub carts_as_of: Option<LedgerTime>,
-    /// How many stock entries the restore made to finish unfinished decisions.
+    /// How many stock entries the restore made for decisions that payment had made, but stock had not yet carried out.
     pub completed: u64,
-    /// How many prepayments were refunded because their carts are gone.
+    /// How many prepayments (money paid for a cart before its checkout) were refunded, because their carts were not
+    /// restored.
     pub returned: u64,
     /// The orders that wait for a payment, in the order of their deadlines.
     pub holds: Vec<Order>,
@@ -111,8 +114,9 @@ pub(super) fn unwritten(error: &anyhow::Error) -> Failure {
 }
 
 pub(super) const fn plan(shape: Shape, seed: u128) -> Plan {
-    // Keep the epoch below 2^40. Ledgers that were not restored use a time in milliseconds, which is larger, so the epochs
-    // cannot collide.
+    // The epoch is a number that tells the new ledgers from all others, so that old cursors are refused. A ledger that was
+    // not restored uses a time in milliseconds as its epoch. Such times exceed 2^40, so a smaller epoch cannot collide with
+    // them.
     Plan { shape, epoch: (seed % (1 << 40)) as u64 | 1, memory_bytes: MEMORY_BYTES }
 }
 
@@ -121,8 +125,8 @@ pub(super) fn config(origin: &Origin, pods: u8, shards: u16) -> Result<Config, F
     let number =
         |key: &str| origin.settings.get(key).and_then(|text| text.parse::<u8>().ok()).unwrap_or_default();
     let (old_pods, old_replicas) = (number("cluster.pods"), number("cluster.replicas"));
-    // If every old pod held a replica, the number of pods may have been the limit. So aim for at least three replicas, as
-    // far as the new pods allow.
+    // If the old cluster had as many replicas as pods, it may have had too few pods for the usual three. So aim for at least
+    // three replicas, as far as the new pods allow.
     let replicas = pods.min(if old_replicas == old_pods { old_replicas.max(3) } else { old_replicas });
     let is_kept = |key: &str| match key {
         "payment.pods" | "stock.pods" => pods == old_pods,

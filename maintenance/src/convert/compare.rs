@@ -1,6 +1,7 @@
-//! Asks the modules of e732328 about the old state and today's modules about the new records, and compares their answers.
+//! Verifies a conversion: puts the same questions to the first release's code (e732328) with the old data, and to the
+//! current code with the converted data, and compares the answers.
 //!
-//! Amounts are compared as the text that a client gets, so that the comparison does not rest on their translation.
+//! Amounts are compared as the text that a client gets, so that a bug in the conversion of money cannot affect both sides.
 
 use super::translate;
 use indicatif::HumanCount;
@@ -54,9 +55,9 @@ struct FromBatches {
 /// Compares the old state with the new. Call [`Self::cluster`] first, and then the methods for the shards.
 pub struct Comparison {
     shards: u16,
-    /// The old cluster group's batches of orders.
+    /// The batches of test carts that the old cluster group has recorded.
     order_batches: Vec<BatchRecord>,
-    /// Today's cluster group.
+    /// The cluster group's state, rebuilt from the converted records.
     cluster: Cluster,
     from_batches: Vec<FromBatches>,
     pub totals: Totals,
@@ -102,7 +103,7 @@ impl Comparison {
             self.from_batches[shard(index)].items.push(index);
         }
         for index in 0..count(|load| matches!(load, Load::Orders { .. })) {
-            // An order lies in the shard of its user.
+            // A cart is stored in its user's shard, so find the user to whom the batch of test data gave this cart.
             if let Some((user, _)) =
                 newest_covering(&self.order_batches, index).and_then(|it| it.order(index))
             {
@@ -124,7 +125,7 @@ impl Comparison {
             let was = old.machine.item(&mut View(&mut old.records), &id);
             let is = stock.item(new, &id.as_str().into());
             self.totals.items += u64::from(is.is_some());
-            // No units may be reserved: nobody would ever release them.
+            // Expect 0 reserved units. Reservations are not converted, so nothing would ever release such units.
             let was = was.map(|item| (item.incarnation.0, item.price.to_string(), item.available, 0));
             let is =
                 is.map(|item| (item.incarnation.0, item.price.to_string(), item.available, item.reserved));
@@ -252,7 +253,8 @@ fn same_payment(
 
 fn same_keys<M: old::machine::Machine>(old: &Replayed<M>, new: &mut State) -> Result<(), Failure> {
     let mut newest = std::collections::BTreeMap::new();
-    // Keys come oldest first. One that was used again after a batch has two records, and the newer one counts.
+    // Keep the newest record of each idempotency key (`keys` yields the oldest first). A key has two records if it was used
+    // again after a batch of test data had replaced its user or item.
     newest.extend(old.keys().map(|key| (key.id, key)));
     newest.into_values().try_for_each(|key| {
         let (id, life) = (OpId(key.id.0), Incarnation(key.incarnation.0));

@@ -14,14 +14,16 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
-/// The pods of a stopped cluster of e732328, locked and found undamaged.
+/// The input of a conversion: the directories of a stopped cluster of the first release (e732328), locked and found
+/// undamaged.
 pub struct Sources {
     stopped: Stopped,
     /// The settings of the converted cluster.
     pub config: Config,
     /// Whether the pods lie in a data directory of `kassa up`.
     pub are_of_up: bool,
-    /// The text of the file `converted`: the id of each source disk, and its number of commits.
+    /// The text of the file `converted` in each new pod directory: the id of each source disk, and its number of commits. A
+    /// repeated conversion compares this text to see that its work is already done.
     pub note: String,
 }
 

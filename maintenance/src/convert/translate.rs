@@ -1,7 +1,7 @@
-//! Translates the typed state of a shard of e732328 into today's records.
+//! Translates a shard's decoded state from kassa's first release (e732328) into records of the current format.
 //!
-//! No bytes are copied. The two releases encode money and ballots differently, although their records have the same version
-//! number.
+//! Every record is decoded and encoded again. Copying its bytes would be wrong: the two releases encode money and ballots
+//! differently, although their records have the same version number.
 
 use kassa_contract::money::Money;
 use kassa_contract::request::Answer;
@@ -23,7 +23,8 @@ use kassa_shop::stock::{self, Item, Stock, item_key};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// For each cart, the edits that arrived too late for its checkout. Today the payment shard stores these.
+/// For each cart, the ids of the edits that arrived too late for its checkout, and so have no effect. The old release stored
+/// these with the cart, but the current format has them in the payment shard, so the conversion moves them there.
 pub type VoidEdits = BTreeMap<old::request::OrderId, Vec<OpId>>;
 
 /// A shard without records, in memory alone.
@@ -31,7 +32,8 @@ pub fn empty(shard: Shard) -> State {
     State::new(shard, None, Arc::new(()))
 }
 
-/// Translates the batches and their idempotency keys. The list of replaced disks is dropped, because all disks are new.
+/// Translates the cluster group's state: the batches of test data and their idempotency keys. The list of replaced disks is
+/// dropped, because the converted cluster has only new disks.
 pub fn cluster(old: &Replayed<old::cluster::Cluster>) -> State {
     let (mut state, mut cluster) = (with_keys(Module::Cluster, old), Cluster::default());
     for old_batch in old.batches() {
@@ -40,7 +42,8 @@ pub fn cluster(old: &Replayed<old::cluster::Cluster>) -> State {
     state
 }
 
-/// Translates a stock shard's items and batches. All reservations are already settled, so no state about them is copied.
+/// Translates a stock shard's items and its batches of test data. No reservations are copied, because all were confirmed or
+/// released when the old data was read.
 pub fn stock(old: &Replayed<old::stock::Stock>) -> State {
     let (mut state, mut stock) = (with_keys(Module::Stock, old), Stock::default());
     for old_batch in old.batches() {
@@ -53,8 +56,8 @@ pub fn stock(old: &Replayed<old::stock::Stock>) -> State {
     state
 }
 
-/// Translates a payment shard's users, payments and batches. No charge is unfinished, since stock has already sold the units
-/// of all charges.
+/// Translates a payment shard's users, payments and batches of test data. No charge still waits for stock's confirmation,
+/// because all open checkouts were finished when the old data was read.
 pub fn payment(old: &Replayed<old::payment::Payments>, void_edits: &VoidEdits) -> State {
     let (mut state, mut payments) = (with_keys(Module::Payment, old), Payments::default());
     for old_batch in old.batches() {
@@ -80,7 +83,8 @@ pub fn payment(old: &Replayed<old::payment::Payments>, void_edits: &VoidEdits) -
     state
 }
 
-/// Translates the carts, except what one of the `batches` has replaced.
+/// Translates one shard's carts. Leaves out a cart's old contents if one of the `batches` of test data has since replaced
+/// the cart under the same id.
 pub fn orders(old: &mut Orders, batches: &[old::batch::BatchRecord]) -> (State, VoidEdits) {
     let (mut state, mut void_edits) = (empty(Shard::new(Module::Order, 0)), VoidEdits::new());
     for id in old.ids().collect::<Vec<_>>() {
@@ -98,8 +102,8 @@ pub fn orders(old: &mut Orders, batches: &[old::batch::BatchRecord]) -> (State, 
                     void_edits.entry(id.clone()).or_default().push(OpId(key.0));
                     continue;
                 }
-                // `cart` has already translated the open edits. Edits that a checkout covered are listed in payment's
-                // receipts.
+                // Edits need no work here. The call of `cart` above has translated those that are not checked out yet, and
+                // the others are listed in the payment shard's receipt of their checkout.
                 old::order::Operation::Edit(_) | old::order::Operation::Covered => continue,
             };
             operations.push((OpId(key.0), operation));
@@ -113,9 +117,9 @@ pub fn orders(old: &mut Orders, batches: &[old::batch::BatchRecord]) -> (State, 
 
 /// Translates a cart's edits that are not checked out yet. The new edits keep their ids, and add up to the same cart.
 ///
-/// An old removal names the additions whose units it removes. Today a removal takes from the newest additions, which gives a
-/// different cart if two replicas removed the same units. So each addition is reduced to its remaining units, and each
-/// removal becomes a removal of zero units.
+/// In the old release, a removal names the additions whose units it removes. In the current one, a removal takes from the
+/// newest additions, which gives a different cart if two replicas removed the same units. So each addition is reduced to its
+/// remaining units, and each removal becomes a removal of zero units.
 fn cart(set: &old::order::OrderSet) -> Vec<(OpId, Operation)> {
     let Some(cart) = old::order::fold(set).filter(|_| set.edits().next().is_some()) else {
         return Vec::new();
@@ -135,7 +139,8 @@ fn cart(set: &old::order::OrderSet) -> Vec<(OpId, Operation)> {
         };
         (*id, change)
     });
-    // Lines that come from a batch or a refunded receipt are not edits. Each such line that has lost units needs its own removal.
+    // A cart may start with lines from a batch of test data or from a refunded checkout. No edit added those lines, so there
+    // is no addition to reduce. If units were removed from such a line, write a real removal for them.
     let lines = old::order::base(set).into_iter().filter(|line| left(line.id) < line.units).map(|line| {
         let (item, units) = (line.item.as_str().into(), line.units - left(line.id));
         (line.id, EditKind::Removed { item, units, before: line.position + 1 })
@@ -147,7 +152,7 @@ fn cart(set: &old::order::OrderSet) -> Vec<(OpId, Operation)> {
         .collect()
 }
 
-/// A shard with the old one's time and idempotency keys.
+/// Creates a new shard's state that has only the old shard's clock and idempotency keys.
 fn with_keys<M: old::machine::Machine>(module: Module, old: &Replayed<M>) -> State {
     let mut state = empty(Shard::new(module, 0));
     state.time = time(old.time);
@@ -158,14 +163,16 @@ fn with_keys<M: old::machine::Machine>(module: Module, old: &Replayed<M>) -> Sta
     state
 }
 
-/// Scales an old shard time to today's. Idempotency keys expire in time buckets, which were ten minutes long and are longer
-/// today. Scaling by the same factor keeps each key in its bucket.
+/// Converts a reading of the old shard's clock, by which idempotency keys expire. Keys are grouped in time buckets, which
+/// were ten minutes long in the old release and are longer in the current one. Stretching the time by the same factor keeps
+/// each key in its bucket.
 fn time(old: kassa_e732328::time::ShardTime) -> ShardTime {
     let stretched = u128::from(old.0) * u128::from(keys::KEPT.0) / u128::from(old::keys::KEPT.0);
     ShardTime(stretched.try_into().expect("a shard is younger than 500,000 years"))
 }
 
-/// An old ballot had an epoch and a round. Packing both into today's round keeps the order of ballots.
+/// Converts an old Paxos ballot, which had two counters (epoch and round), to the single round of the current format. The
+/// epoch goes into the high bits, so ballots keep their order.
 pub fn round(old: old_ids::Ballot) -> u64 {
     let round = u32::try_from(old.round).expect("a shard has had fewer than 2^32 leaders");
     u64::from(old.epoch) << 32 | u64::from(round)
@@ -227,7 +234,7 @@ pub fn batch(old: &old::batch::BatchRecord) -> BatchRecord {
     BatchRecord { incarnation: Incarnation(old.incarnation.0), key: OpId(old.key.0), seed: old.seed, load }
 }
 
-/// An answer that is stored under an idempotency key.
+/// Translates an answer that the old release has stored under an idempotency key.
 pub fn answer(old: &old::request::Answer) -> Answer {
     use old::request::Answer as Old;
     match old {

@@ -76,7 +76,8 @@ pub fn clean_up_and_exit(exit: u8) -> ! {
     let flags = workspaces.iter().map(|dir| flag("--workspace=", dir));
     let flags = flags.chain(copies.iter().map(|dir| flag("--copy=", dir)));
     if let Ok(program) = std::env::current_exe() {
-        // This returns only if the program's file is gone.
+        // `exec` returns only if it fails, as when the program's file is gone. This process then deletes the directories
+        // itself.
         let _ = Command::new(program).args(["clean-up", "--exit", &exit.to_string()]).args(flags).exec();
     }
     for dir in copies.iter() {

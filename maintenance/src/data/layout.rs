@@ -20,23 +20,24 @@ use std::path::{Path, PathBuf};
 const MADE_BY: &str = "# Made by `kassa up`";
 /// The other names that kassa creates in the data directory, besides the marker and the pods.
 const OWN: [&str; 7] = [data::RESTORED, "cluster.new", "nginx", "tls", "urls", "urls.new", "torture.html"];
-/// After a conversion, the old cluster is kept under this name inside the data directory, or beside it with this suffix.
+/// When `kassa up` converts data of the first release (commit e732328), it keeps the old data under this name inside the
+/// data directory, or beside it with this suffix.
 pub const KEPT: &str = "e732328";
 /// The fewest pods that survive the loss of one.
 pub const PODS_DEFAULT: u16 = 3;
 /// The most pods on one machine. With more, a test would measure the machine and not the cluster.
 pub const PODS_MAX: u16 = 16;
 
-/// The size of a cluster, as far as the user or the marker gives it.
+/// The size of a cluster, from the command line or from the data directory's `cluster.toml`.
 #[derive(Args, Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Size {
     /// How many pods; fixed once a data directory holds a cluster [default: 3]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=i64::from(PODS_MAX)))]
     pub pods: Option<u16>,
-    /// So many of the pods hold payment and orders at first: `kassa scale` changes that [default: all]
+    /// How many of the pods hold payment and orders at first: `kassa scale` changes that [default: all]
     #[arg(long, value_name = "PODS")]
     pub payment_pods: Option<u16>,
-    /// So many of the pods hold stock at first, likewise [default: all]
+    /// How many of the pods hold stock at first: `kassa scale` changes that [default: all]
     #[arg(long, value_name = "PODS")]
     pub stock_pods: Option<u16>,
 }
@@ -79,8 +80,8 @@ impl Size {
         let known: Self = toml::from_str(&text)
             .map_err(|error| fail::usage(format!("{} is damaged: {}", marker.display(), error.message())))?;
         let formed = [known.pods, known.payment_pods, known.stock_pods].map(|it| it.unwrap_or(known.pods()));
-        // The marker has only the original size. The size after `kassa scale` is in the pods' stores, which are read only if
-        // the requested size differs from the original.
+        // `cluster.toml` has only the original size. The size after `kassa scale` is in the pods' stores, which are read
+        // only if the requested size differs from the original.
         let scaled = LazyCell::new(|| -> anyhow::Result<[u16; 3]> {
             let (data, _lock) = lock(data)?;
             let plan = stopped::newest_plan(&data::pods_in(&data)?);
@@ -129,7 +130,7 @@ pub fn take(path: &Path) -> anyhow::Result<(PathBuf, File)> {
     let (path, lock) = lock(path)?;
     let marker = path.join(MARKER);
     let entries = litter::entries(&path).with_context(|| format!("cannot read {shown}"))?;
-    // Ignore half-written files, since the first start may have been killed while it wrote the marker.
+    // Ignore half-written files, since the first start may have been killed while it wrote `cluster.toml`.
     let is_empty = entries.iter().all(|entry| entry.file_name().to_string_lossy().ends_with(BEING_WRITTEN));
     if !is_empty && !std::fs::read_to_string(&marker).is_ok_and(|text| text.starts_with(MADE_BY)) {
         return Err(fail::usage(format!(
@@ -155,8 +156,8 @@ fn check_is_text(path: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Writes the marker for a cluster of this `size` into a directory that [`take`] has locked. With `fresh`, empties the directory
-/// first.
+/// Writes `cluster.toml`, which marks the directory as kassa's and records the cluster's `size`. [`take`] must have locked
+/// the directory. With `fresh`, empties the directory first.
 ///
 /// # Errors
 /// If emptying would delete a file that is not kassa's, or if the directory cannot be written.
@@ -169,14 +170,14 @@ pub fn begin(path: &Path, fresh: bool, size: Size) -> anyhow::Result<()> {
 
 fn is_own(name: &str) -> bool {
     let evidence = name.strip_prefix("evidence-").and_then(|rest| rest.strip_suffix(".txt"));
-    // `kassa torture` keeps the log of a pod that has left.
+    // Accept `pod-N.log` as well as `pod-N`: `kassa torture` keeps the log of a pod that has left under that name.
     let pod = name.strip_prefix("pod-").map(|rest| rest.strip_suffix(".log").unwrap_or(rest));
     OWN.contains(&name) || name.ends_with(BEING_WRITTEN) || pod.or(evidence).is_some_and(is_number)
 }
 
-/// Deletes the cluster in `path`. Deletes nothing if the directory has a user's file. Three things stay: the marker, so that
-/// an interrupted run can be repeated; files that the system left there ([`litter`]); and the old cluster from before a
-/// conversion.
+/// Deletes the cluster in `path`. Deletes nothing if the directory has a user's file. Three things stay: `cluster.toml`, so
+/// that the directory is still recognized as kassa's after an interruption; files that the system left there ([`litter`]);
+/// and the old data that a conversion has kept.
 fn clear(path: &Path) -> anyhow::Result<()> {
     let mut entries = litter::entries(path).with_context(|| format!("cannot read {}", path.display()))?;
     entries.retain(|entry| {

@@ -119,7 +119,7 @@ fn is_own(name: &OsStr) -> bool {
     FILES.contains(&&*name) || NAMES.contains(&&*name) || is_older_log || is_temporary
 }
 
-/// Whether a pod was started on `dir`, or made there.
+/// Whether `dir` has any of the files that kassa makes in a pod's directory.
 pub fn is_used(dir: &Path) -> bool {
     litter::entries(dir).is_ok_and(|entries| entries.iter().any(|entry| is_own(&entry.file_name())))
 }

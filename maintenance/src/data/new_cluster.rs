@@ -24,7 +24,8 @@ use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 pub struct NewCluster {
-    /// A pod of this cluster without data. It knows where each shard belongs.
+    /// An empty node with the new cluster's configuration. It never runs, and only computes the shards' placement and first
+    /// checkpoints.
     blank: Node,
     /// The template for each pod's identity. Only the pod's number and its disk differ.
     identity: Identity,
@@ -83,7 +84,8 @@ impl NewCluster {
         Ok(Self { blank, identity, disks: Disks(Arc::new(Stores { placement, pods, spare })) })
     }
 
-    /// Gives each shard its first checkpoint, and each pod its log and its identity.
+    /// Makes the restored pods ready to start. Writes for each shard the checkpoint from which it starts, and for each pod a
+    /// new log and the file `identity`.
     pub fn finish(self, restored: Restored) -> anyhow::Result<()> {
         for &shard in self.disks.0.placement.keys() {
             let (key, checkpoint) = if shard.module == Module::Order {

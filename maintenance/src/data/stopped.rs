@@ -19,10 +19,12 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// How long a disk may stall. The limit is generous, because no client waits for these commands.
+/// How long a disk operation may take before the disk counts as failed. The limit is generous, because no client waits for a
+/// command that works on stopped pods.
 pub const STALL_MAX: Duration = Duration::from_secs(600);
 
-/// A pod whose log has been replayed. Every log entry that the pod had accepted is treated as chosen.
+/// A stopped pod's state, rebuilt from its directory. Every log entry that the pod had accepted is applied as if committed,
+/// since no other replica can be asked.
 pub struct StoppedPod {
     pub dir: PathBuf,
     pub identity: Identity,

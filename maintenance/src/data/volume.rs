@@ -60,7 +60,7 @@ impl Volume {
         Workspace::at(self.dir.join(UNFINISHED))
     }
 
-    /// Moves the pod out of the workspace.
+    /// Moves the restored pod's stores, and then its file `identity`, from the temporary `workspace` into this directory.
     pub fn fill(self, workspace: &Workspace, pod: PodId) -> anyhow::Result<()> {
         // This lock makes the signal handler wait until all stores are moved. The handler would delete the workspace, whose
         // presence tells the next restore that these stores are unfinished.

@@ -1,7 +1,8 @@
 //! A workspace is where a command builds a new data directory. One rename moves the result into place, so an incomplete result
 //! never appears under its final name.
 //!
-//! Only its owner can enter a workspace, and a signal deletes it: see `interrupt`.
+//! Only the user who owns a workspace has access to it. If a signal ends the command, the module `interrupt` deletes the
+//! workspace.
 
 use super::remove;
 use anyhow::Context;
@@ -141,7 +142,7 @@ impl Workspace {
 impl Drop for Workspace {
     fn drop(&mut self) {
         if !self.is_kept {
-            // Whatever stays is deleted by the next run.
+            // An error is ignored, since the next command that uses this workspace deletes what is left.
             let _ = clear(&self.dir);
         }
         in_use().remove(&self.dir);

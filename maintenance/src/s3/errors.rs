@@ -40,8 +40,8 @@ pub fn describe(error: &object_store::Error) -> String {
 pub fn what_failed(error: &object_store::Error) -> String {
     let text = match failed_request(error) {
         Some(request) => {
-            // Keep only the method and the URL. The rest of the library's text has times and counts, which differ at each
-            // attempt.
+            // Keep only the method and the URL. The rest of the library's text has times and counts that differ at each
+            // attempt, so a repeated error would look like a new one.
             let text = request.to_string();
             let asked = text.trim_start_matches("Error performing ").split(" in ").next().unwrap_or_default();
             match request.status() {

@@ -77,7 +77,7 @@ impl Bucket {
 }
 
 fn builder() -> Result<AmazonS3Builder, String> {
-    // This call fails only if a provider is installed already.
+    // Give rustls its cryptography provider. An error only means that one is installed already.
     let _ = trust::provider().install_default();
     // The container image has no root certificates, so add the bundled ones to the machine's.
     let roots =

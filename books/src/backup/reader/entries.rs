@@ -13,10 +13,11 @@ use kassa_shop::ledger::Entry;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 
-/// One file of the tail: each shard's entries, encoded like a sealed part. An error if the file is damaged.
+/// The contents of one of the backup's files with recent entries (the tail), or an error if the file is damaged. Each
+/// shard's entries are encoded like a file of older entries, so that one decoder reads both.
 pub(super) type TailFile = Result<BTreeMap<Shard, Bytes>>;
 
-/// Reads the files of the tail that may have entries up to `time`.
+/// Reads those of the backup's files with recent entries (`tail`, oldest first) that may have entries up to `time`.
 ///
 /// Reading stops one file after the first file that has an entry at or after `time`. The backup run that wrote that next
 /// file copied all shards at least up to that entry's time, so later files have only later entries.
@@ -63,16 +64,18 @@ struct Ledger<'a> {
     /// Entries before this position are read already, or are not wanted.
     from: Position,
     first: Option<(Position, Entry)>,
-    /// The unread bytes of the current part. Entries are decoded one at a time, because a part of every shard is in memory.
+    /// The unread bytes of the current file. They are decoded one entry at a time to save memory, because a file of every
+    /// shard is open at once.
     rest: Bytes,
     pieces: std::vec::IntoIter<Piece<'a>>,
 }
 
-/// Where the next entries of a shard are.
+/// One source of a shard's entries: a file of older entries (`Sealed`), or the shard's share of a file of recent entries
+/// (`Tail`).
 enum Piece<'a> {
     Sealed(&'a File),
     Tail(&'a Bytes),
-    /// An index or a file of the tail that is damaged, and may have had entries of any shard.
+    /// A damaged file that may have held or listed entries of any shard.
     Lost(&'a Error),
 }
 
@@ -136,8 +139,9 @@ impl<'a> Ledger<'a> {
                 self.rest.advance(self.rest.len() - rest.len());
                 let gap = gap.take().filter(|_| at > from);
                 let Some(entry) = entry else { continue };
-                // A skipped file is harmless if the entry after it is trimmed and precedes the scan. The file's entries are
-                // no newer, so the restore needs none of them.
+                // Decide whether a damaged file just before this entry (`gap`) matters. The restore needs no entry that the
+                // cluster had trimmed and that is older than the backup's copy of the records. If this entry is that old, so
+                // were all entries of the damaged file.
                 let is_unused = entry.time < moment.horizon() && at <= moment.noted(shard);
                 self.from = Position(at.0 + 1);
                 return gap.filter(|_| !is_unused).map_or(Ok(Some((at, entry))), Err);

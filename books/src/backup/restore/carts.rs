@@ -1,5 +1,5 @@
-//! Restores carts. Edits of carts are in no ledger, so a cart's lines are those of the scan. Its payments come from the restored
-//! payment shard, and are exact.
+//! Restores carts. Edits of carts are in no ledger, so a cart gets the lines that it had when the backup copied all records
+//! (the scan). The cart's payments come from the restored payment shard, and are exactly those of the restored time.
 
 use super::Work;
 use super::shards::Replica;
@@ -30,7 +30,8 @@ pub(super) fn check_shard_count(moment: &Moment<'_, impl Target>, shape: Shape) 
     Ok(())
 }
 
-/// Fails if the scan has carts that are to be kept, and the restore changes the number of shards.
+/// Fails if the backup has records of carts that are to be kept, and the restore changes the number of shards. A cart cannot
+/// move to another shard, because its id contains its shard's number.
 pub(super) fn check_scan(moment: &Moment<'_, impl Target>, shape: Shape) -> Result<()> {
     let has_carts =
         (0..moment.shards()).any(|no| moment.scanned(Shard::new(Module::Order, no)).next().is_some());
@@ -42,7 +43,8 @@ fn is_created(carts: &mut State, id: &OrderId) -> bool {
     CartStore { records: carts, batches: &[] }.load(id).is_some_and(|set| set.user().is_some())
 }
 
-/// Applies payment's record of a cart to the cart. If the scan missed the cart, creates the cart from that record.
+/// Brings a restored cart into line with `record`, the payment shard's record of its checkouts and refunds. If the backup's
+/// copy of the carts lacks this cart, creates the cart from that record.
 fn merge(carts: &mut State, cart: &CartRef, record: &CartPayments) {
     let mut operations: Vec<_> =
         order::derived(record).filter(|_| !breaks::is("restore-ignores-receipts")).collect();
@@ -53,7 +55,8 @@ fn merge(carts: &mut State, cart: &CartRef, record: &CartPayments) {
 }
 
 impl<T: Target> Work<'_, T> {
-    /// Writes all carts, and returns the number of prepayments that were refunded.
+    /// Writes all carts of the new cluster. Returns how many prepayments (money paid for a cart before its checkout) were
+    /// refunded because their carts are gone.
     pub(super) async fn restore_carts(&mut self, payment: &mut [Replica<Payments>]) -> Result<u64> {
         let (moment, mut prepaid) = (self.moment, Vec::new());
         for (place, replica) in payment.iter().enumerate() {
@@ -86,8 +89,9 @@ impl<T: Target> Work<'_, T> {
         Ok(self.return_prepayments(prepaid, payment))
     }
 
-    /// Refunds each prepayment whose cart was not restored, because nobody could cancel it later. A prepayment may be in another
-    /// shard than its cart, since any user may pay.
+    /// Refunds each prepayment (money paid for a cart before its checkout) whose cart was not restored, because nobody could
+    /// cancel that payment later. Returns their number. Any user may pay for a cart, so the cart may be in another shard
+    /// than the payment.
     fn return_prepayments(&self, prepaid: Vec<(usize, CartRef)>, payment: &mut [Replica<Payments>]) -> u64 {
         let batches: Vec<_> =
             self.batches.values().filter(|it| matches!(it.load, Load::Orders { .. })).cloned().collect();

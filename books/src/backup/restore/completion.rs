@@ -1,8 +1,9 @@
 //! Finishes the purchases and other decisions that were unfinished at the restored time: payment had decided, but stock had not
 //! yet moved the units. The restore moves those units. A purchase that payment had not yet decided leaves no trace.
 //!
-//! The scan waited until stock had carried out all decisions from before the scan. Later decisions are matched with stock's
-//! entries in order of time, so only the decisions that are unfinished at the same moment take memory.
+//! Decisions from before the backup copied the records need no work, because the backup waited until stock had carried them
+//! out. Later decisions are read in order of time, and each is forgotten when its stock entry appears. So only the decisions
+//! that are unfinished at the same moment take memory.
 
 use super::Work;
 use super::shards::{Replica, states};
@@ -19,7 +20,8 @@ use kassa_shop::stock::{Owed, Stock};
 use std::collections::{BTreeMap, HashMap};
 
 impl<T: Target> Work<'_, T> {
-    /// Carries out the unfinished decisions, and returns the number of stock entries that this made.
+    /// Moves the units for each decision of payment that stock had not yet carried out at the restored time. Returns the
+    /// number of stock entries that this made.
     pub(super) async fn complete(
         &mut self,
         payment: &mut [Replica<Payments>],
@@ -31,7 +33,8 @@ impl<T: Target> Work<'_, T> {
             .flat_map(|it| (0..moment.shards()).map(move |no| Shard::new(it, no)));
         let mut entries =
             Merged::open(moment, all.map(|shard| (shard, moment.noted(shard))).collect()).await?;
-        // Unfinished decisions are numbered in payment's order, because a hold has to be carried out before its capture.
+        // `open` has the decisions of payment for which no stock entry has been seen yet. `count` numbers them, so that they
+        // are carried out in the order in which they were made: a hold must come before its capture.
         let (mut open, mut count) = (HashMap::<(Cause, ItemId), (u64, Owed)>::new(), 0);
         while let Some((.., entry)) = entries.next().await? {
             if let Some(cause) = entry.decides() {

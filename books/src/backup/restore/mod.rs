@@ -1,8 +1,9 @@
 //! Builds the records of a new cluster from a backup, as the old cluster's books were at one moment.
 //!
-//! 1. `redo` stores the scanned records, and replays all entries up to that moment. From level 3 on, a new entry marks the fork.
+//! 1. `redo` stores the records that the backup has copied, and replays all entries up to that moment. From cluster level 3
+//!    on, a new ledger entry marks the restore.
 //! 2. `completion` finishes unfinished purchases: stock moves the units for everything that payment had decided.
-//! 3. A batch that had reached only some shards is loaded into all of them.
+//! 3. A batch of test data that had reached only some shards is loaded into all of them.
 //! 4. `carts` makes the scanned carts agree with their payments.
 //!
 //! Records go to the [`Tables`] whenever memory is full, so a restore streams. The same backup and [`Plan`] give the same bytes.
@@ -38,7 +39,8 @@ use std::sync::Arc;
 #[derive(Clone, Copy, Debug)]
 pub struct Plan {
     pub shape: Shape,
-    /// The epoch of the new ledgers. It must differ from any other cluster's epoch, so that their cursors are refused.
+    /// The epoch of the new ledgers: a number that tells them from the ledgers of other clusters. Clients' cursors contain
+    /// the epoch, so it must be unique for the old cluster's cursors to be refused.
     pub epoch: u64,
     /// Records are written to disk once they take about this much memory.
     pub memory_bytes: usize,
@@ -49,13 +51,15 @@ pub struct Restored {
     pub stock: RefCell<Vec<Replica<Stock>>>,
     pub payment: RefCell<Vec<Replica<Payments>>>,
     disk: Arc<dyn Disk>,
-    /// The first ballot round of the new cluster. It is higher than the round of any transaction in the records.
+    /// The Paxos ballot round in which the new cluster starts. Transaction ids contain a ballot, so this round is higher
+    /// than that of any restored transaction, and no id is used twice.
     pub round: u64,
-    /// The level that the old cluster had at that moment.
+    /// The cluster level that the old cluster had at the restored time.
     pub level: Level,
-    /// How many stock entries the restore made to finish unfinished decisions.
+    /// How many stock entries the restore made for decisions that payment had made, but stock had not yet carried out.
     pub completed: u64,
-    /// How many prepayments were given back, because their carts are gone.
+    /// How many prepayments (money paid for a cart before its checkout) were refunded, because their carts were not
+    /// restored.
     pub returned: u64,
     /// The orders that wait for a payment, in the order of their deadlines.
     pub holds: Vec<Order>,
@@ -66,9 +70,9 @@ struct Work<'a, T> {
     moment: &'a Moment<'a, T>,
     shape: Shape,
     memory: Memory<'a>,
-    /// Every batch that was found in at least one shard.
+    /// Every batch of test data that was found in at least one shard.
     batches: BTreeMap<Incarnation, BatchRecord>,
-    /// The highest ballot round of any transaction so far.
+    /// The highest Paxos ballot round in any transaction id that was read so far. The new cluster starts above it.
     round: u64,
     level: Level,
 }
@@ -153,8 +157,8 @@ impl<T: Target> Work<'_, T> {
         [items, users, carts].concat().into_iter().for_each(|batch| group.import(&mut state, batch, true));
         let last = self.batches.keys().next_back().filter(|_| !breaks::is("restore-counts-batches-anew"));
         cluster::Cluster::count_from(&mut state, last.copied().unwrap_or_default());
-        // A restored cluster starts at level 2, which is encoded in its disk ids. Raise the level if the old cluster's was
-        // higher.
+        // A cluster takes its first level from its disk ids, and a restore always makes ids for level 2 (`Level::LEDGER`).
+        // So a higher level has to be recorded in the cluster group.
         if self.level > Level::LEDGER {
             group.execute(&cluster::Command::Level(self.level), &mut state);
         }

@@ -1,4 +1,4 @@
-//! Stores the scan of one module, and appends its entries.
+//! Restores one module: loads the backup's copy of its records, and then replays its ledger entries up to the restored time.
 //!
 //! A key's shard is its hash modulo the number of shards. So with `n` old shards and `m` new ones, keys move only between shards whose
 //! numbers are equal modulo the greatest common divisor of both. Each such *group* is restored by itself: from 24 shards to 48, one old
@@ -21,7 +21,8 @@ fn greatest_common_divisor(a: u16, b: u16) -> u16 {
     if b == 0 { a } else { greatest_common_divisor(b, a % b) }
 }
 
-/// The ballot round of the cart checkout that the entry belongs to, or zero if there is none.
+/// The Paxos ballot round in the transaction id of the entry's cart checkout, or zero if the entry belongs to none. The
+/// restored cluster must start above all such rounds, so that no transaction id is used twice.
 fn round(entry: &Entry) -> u64 {
     let of_cart = entry.cart().and_then(|(_, cart)| cart.receipt()).map(|receipt| receipt.txn);
     of_cart.or(entry.sale().map(|(_, sale)| sale.txn)).map_or(0, |txn| txn.ballot.round)
@@ -119,8 +120,9 @@ impl<T: Target> Work<'_, T> {
             } else if let Body::Fork(fork) = &entry.body
                 && forks.insert(fork.epoch)
             {
-                // A fork entry proves that the cluster had reached `Level::FORKS`. The manifest may not say so, because
-                // `kassa backup` of 0.2.0 records no levels.
+                // A fork entry marks an earlier restore or recovery, and is written only from `Level::FORKS` on. So the
+                // cluster had reached that level, even if the manifest does not say so: `kassa backup` of 0.2.0 records no
+                // levels.
                 self.level = self.level.max(Level::FORKS);
                 replicas
                     .iter_mut()

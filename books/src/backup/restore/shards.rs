@@ -29,7 +29,7 @@ pub struct Replica<M> {
 }
 
 impl<M: Restorable> Replica<M> {
-    /// Loads the batch, unless the shard has it already.
+    /// Loads a batch of test data into the shard, unless the shard has it already.
     pub(super) fn load(&mut self, batch: &BatchRecord) {
         if let Some(command) = self.machine.load_command(batch) {
             self.machine.execute(&command, &mut self.state);

@@ -75,7 +75,7 @@ pub struct Settled {
     /// The decisions that payment made after the cut's time, but that lie before `ends`. Their stock entries do not count
     /// towards the cut.
     pub later: HashSet<Cause>,
-    /// Entries before this time are ignored, because some of them may be trimmed.
+    /// Readers of the cut skip the entries before this time, because some shards may have trimmed their entries of that period.
     pub horizon: LedgerTime,
     /// For each shard, the position of the first entry at or after `horizon`.
     pub starts: BTreeMap<Shard, Position>,

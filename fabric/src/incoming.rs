@@ -174,7 +174,8 @@ impl Incoming {
         }
     }
 
-    /// Finds the sender of `hello`. Refuses the sender while another live process with the same disk is connected.
+    /// Finds the sender of `hello`. Refuses the sender while another process is connected as the same pod, which happens
+    /// if someone starts a second process on a copy of the pod's disk.
     fn peer(&self, hello: &Hello) -> Result<&Peer, Refusal> {
         let peer = self.peers.get(&hello.pod).ok_or(Refusal::UnknownPod { theirs: hello.pod })?;
         peer.other_process(hello.boot, ALIVE)

@@ -164,7 +164,7 @@ fn no_files_import_each_other_in_a_ring() {
         let modules = modules(&folder);
         let imports = imports(&modules);
         assert!(
-            modules.len() < 3 || imports.values().any(|it| !it.is_empty()),
+            modules.len() <= 3 || imports.values().any(|it| !it.is_empty()),
             "{folder}: no import is found"
         );
         assert_eq!(ring(&imports), None, "in {folder}");

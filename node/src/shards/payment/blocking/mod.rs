@@ -218,7 +218,8 @@ impl PaymentShard {
         }
     }
 
-    /// Whether a leader may yet ask this pod for a decision.
+    /// Whether another pod may still ask this pod how a checkout has ended. In the blocking commit, only the pod that
+    /// coordinated a checkout knows its decision.
     pub(super) fn may_be_inquired(&self) -> bool {
         let coordinated = |me| self.service.machine().prepared().keys().any(|txn| txn.ballot.by == me);
         self.blocking.as_ref().is_some_and(|it| it.decisions.len() > 0 || coordinated(it.me))

@@ -10,7 +10,7 @@ export RUST_BACKTRACE=0
 sed -n 's/^| `\([a-z-]*\)` | \([a-z]*\) | \([^|]*[^ |]\) *|.*$/\1;\2;\3/p' sim/models/README.md >"$logs/table"
 [ -s "$logs/table" ] || { echo 'no table'; exit 1; }
 cargo test --test models --no-run 2>&1 | tee "$logs/build"
-models=$(sed -n 's|.*Executable sim/models/main.rs (\(.*\))|\1|p' "$logs/build")
+models=$(sed -n 's|.*Executable models/main.rs (\(.*\))|\1|p' "$logs/build")
 if ! "$models" --nocapture >"$logs/out" 2>&1; then
   cat "$logs/out"
   echo 'the models fail though nothing is broken'

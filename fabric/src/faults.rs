@@ -61,7 +61,7 @@ impl Faults {
 
     /// Watches the faults of the links with `peer`.
     pub(super) fn of(&self, peer: PodId) -> watch::Receiver<LinkFault> {
-        self.0.get(&peer).expect("whoever has links has them with peers").subscribe()
+        self.0.get(&peer).expect("each link belongs to a configured peer").subscribe()
     }
 }
 

@@ -115,7 +115,8 @@ fn decline(why: Declined) -> Problem {
         }
         Declined::StockBehind => (Code::Overloaded, "a stock shard of this order is down or far behind; nothing was done: try again soon".to_owned()),
         Declined::ItemBusy => (Code::ItemBusy, "units of the item are being sold just now: count again soon, or send a `delta`".to_owned()),
-    };
+    _ => todo!(),
+};
     Problem::new(code, detail)
 }
 

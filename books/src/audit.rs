@@ -182,7 +182,7 @@ struct Tracked {
 
 impl ShardAccounts<'_> {
     fn check(&mut self, at: Position, posting: &Posting, verdict: &mut Verdict) {
-        let Posting { account: id, version, previous, balance, change } = posting;
+        let Posting { account: id, version, previous, balance, change, .. } = posting;
         let mut blame = |problem: String| verdict.blame(self.shard.module, id, || problem);
         let it = self.accounts.entry(id.clone()).or_default();
         if it.chain.version == 0 && *version > 1 && self.settled.is_trimmed(self.shard, *previous) {

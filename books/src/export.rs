@@ -80,7 +80,19 @@ pub async fn accounts(
             .filter(|batch| batch.incarnation > own.incarnation() && !own.is_kept())
             .and_then(balance_of)
             .unwrap_or(own);
-        Some(Account { id, chain: Chain { version, last: None }, balance, reserved: 0 }.into())
+        Some(
+            Account {
+                id,
+                chain: Chain { version, last: None },
+                balance,
+                reserved: 0,
+                committed: 0,
+                listing: Default::default(),
+                locations: Vec::new(),
+                balances: Default::default(),
+            }
+            .into(),
+        )
     };
     Ok(state.into_iter().filter_map(account).collect())
 }

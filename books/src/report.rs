@@ -56,6 +56,7 @@ impl Report {
             Change::Cart(..) | Change::Opened { .. } | Change::Placed(_) | Change::Decided(_) => return,
             Change::Repriced | Change::Moved { .. } => return,
             Change::UnitsAdded(_) | Change::UnitsTaken(_) | Change::Sold(_) => return,
+            _ => todo!(),
         };
         *sum = sum.saturating_add(*amount);
     }

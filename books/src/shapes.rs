@@ -59,7 +59,7 @@ pub enum ItemOrCustomer {
 }
 
 impl From<Account> for ItemOrCustomer {
-    fn from(Account { id, chain, balance, reserved }: Account) -> Self {
+    fn from(Account { id, chain, balance, reserved, .. }: Account) -> Self {
         let (id, version) = (id.into(), chain.version);
         match balance {
             Balance::Item { price, on_hand, held, .. } => {
@@ -157,9 +157,16 @@ impl Entry {
     }
 
     #[must_use]
-    pub fn of_adjustment(Adjusted { account, time: at, version, balance, adjustment }: Adjusted) -> Self {
-        let posting =
-            Posting { account, version, previous: None, balance, change: Change::Adjusted(adjustment) };
+    pub fn of_adjustment(Adjusted { account, time: at, version, balance, adjustment, .. }: Adjusted) -> Self {
+        let posting = Posting {
+            account,
+            version,
+            previous: None,
+            balance,
+            change: Change::Adjusted(adjustment),
+            committed: 0,
+            currency_balance: Default::default(),
+        };
         Self { time: time(at), ..Self::of_posting(&posting) }
     }
 
@@ -213,6 +220,7 @@ impl Entry {
             }
             Change::Decided(decision) => entry.show_decision(account, decision),
             Change::Moved { cause, .. } => entry.show_move(cause),
+            _ => todo!(),
         };
         Self { kind: kind.into(), ..entry }
     }
@@ -231,6 +239,7 @@ impl Entry {
                 self.reason = Some(it.reason.clone());
                 EventKind::OrderRefunded
             }
+            _ => todo!(),
         }
     }
 
@@ -249,6 +258,7 @@ impl Entry {
                 self.refund = Some(refund.to_string());
                 EventKind::StockReturned
             }
+            _ => todo!(),
         }
     }
 }

@@ -15,12 +15,18 @@ pub enum EventKind {
     CustomerOpened,
     #[strum(serialize = "history.forked")]
     HistoryForked,
+    #[strum(serialize = "item.changed")]
+    ItemChanged,
     #[strum(serialize = "item.opened")]
     ItemOpened,
     #[strum(serialize = "item.repriced")]
     ItemRepriced,
+    #[strum(serialize = "order.credited")]
+    OrderCredited,
     #[strum(serialize = "order.expired")]
     OrderExpired,
+    #[strum(serialize = "order.extended")]
+    OrderExtended,
     #[strum(serialize = "order.held")]
     OrderHeld,
     #[strum(serialize = "order.paid")]
@@ -29,16 +35,24 @@ pub enum EventKind {
     OrderRefunded,
     #[strum(serialize = "order.released")]
     OrderReleased,
+    #[strum(serialize = "order.shipped")]
+    OrderShipped,
     #[strum(serialize = "stock.adjusted")]
     StockAdjusted,
+    #[strum(serialize = "stock.committed")]
+    StockCommitted,
     #[strum(serialize = "stock.held")]
     StockHeld,
     #[strum(serialize = "stock.released")]
     StockReleased,
     #[strum(serialize = "stock.returned")]
     StockReturned,
+    #[strum(serialize = "stock.shipped")]
+    StockShipped,
     #[strum(serialize = "stock.sold")]
     StockSold,
+    #[strum(serialize = "stock.written_off")]
+    StockWrittenOff,
     #[strum(serialize = "wallet.adjusted")]
     WalletAdjusted,
 }

@@ -2,6 +2,9 @@
 
 pub use crate::time::LedgerTime;
 
+use crate::currency::Amounts;
+use crate::extensible;
+use crate::items::{Listing, LocationUnits};
 use crate::level::Level;
 use crate::money::Money;
 use crate::orders::{Order, Ref};
@@ -208,14 +211,34 @@ impl Sales {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Account {
-    pub id: AccountId,
-    pub chain: Chain,
-    /// As clients see it. A batch may have replaced it since the account's last entry.
-    pub balance: Balance,
-    /// Units of an item that checkouts in flight have set aside.
-    pub reserved: u64,
+extensible! {
+    #[derive(Clone, PartialEq, Eq, Hash)]
+    pub struct Account {
+        pub id: AccountId,
+        pub chain: Chain,
+        /// As clients see it. A batch may have replaced it since the account's last entry.
+        pub balance: Balance,
+        /// Units of an item that checkouts in flight have set aside.
+        pub reserved: u64,
+    }
+    struct AccountAdded {
+        /// Units of an item that are paid for, and have not been shipped. They count as on hand.
+        pub committed: u64,
+        pub listing: Listing,
+        /// An item's units at each of its named locations.
+        pub locations: Vec<LocationUnits>,
+        /// A customer's money in the named currencies.
+        pub balances: Amounts,
+    }
+}
+
+impl Account {
+    /// An account without any of the fields of level 3.
+    #[must_use]
+    pub fn new(id: AccountId, chain: Chain, balance: Balance, reserved: u64) -> Self {
+        let (committed, listing, locations, balances) = Default::default();
+        Self { id, chain, balance, reserved, committed, listing, locations, balances }
+    }
 }
 
 /// The newest entry of an account. Each entry names the one before.
@@ -229,7 +252,7 @@ pub struct Chain {
 /// An account is `kept` once `/v1` has used it. No batch replaces it from then on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Balance {
-    /// Reserved and held units count as on hand.
+    /// Reserved, held and committed units count as on hand.
     Item {
         incarnation: Incarnation,
         price: Money,

@@ -25,6 +25,8 @@ impl Level {
     pub const QUIET: Self = Self(2);
     /// The first level at which a restore or a forced recovery leaves an entry in each ledger.
     pub const FORKS: Self = Self(3);
+    /// The first level with currencies, tax, shipping, holds that change, limits and locations.
+    pub const COMMERCE: Self = Self(3);
     /// The highest level that this build supports.
     pub const HIGHEST: Self = Self(3);
 

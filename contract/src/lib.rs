@@ -3,14 +3,18 @@
 //!
 //! The product begins here, and so does the laboratory, which knows nothing else of it.
 
+pub mod currency;
 pub mod event;
 pub mod exit;
+pub mod extensible;
 pub mod fail;
 mod ids;
+pub mod items;
 pub mod ledger;
 pub mod level;
 pub mod money;
 pub mod orders;
+pub mod pricing;
 pub mod print;
 pub mod request;
 pub mod shell;

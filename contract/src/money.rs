@@ -75,6 +75,8 @@ impl Money {
     pub const ZERO: Self = Self(0);
     /// The largest amount that can be held: more than this is refused as an overflow.
     pub const MAX: Self = Self(i128::MAX);
+    /// 10^15. Every amount in a request is below this, and so is every amount of an order with a currency.
+    pub const LIMIT: Self = Self(1_000_000_000_000_000 * ONE);
 
     /// Whole units of the currency, for tests and loads.
     #[must_use]
@@ -96,6 +98,12 @@ impl Money {
     pub const fn saturating_add(self, other: Self) -> Self {
         Self(self.0.saturating_add(other.0))
     }
+    /// The difference, or zero where that would be negative.
+    #[must_use]
+    pub const fn saturating_sub(self, other: Self) -> Self {
+        if self.0 >= other.0 { Self(self.0 - other.0) } else { Self::ZERO }
+    }
+
     /// The amount in whole units of the currency, if it is one.
     #[must_use]
     pub fn to_whole(self) -> Option<u64> {
@@ -163,6 +171,13 @@ impl Money {
         let mantissa: i128 = trimmed.parse().map_err(|_| MoneyError::TooLarge)?;
         let power = u32::try_from(scale + FRACTION_DIGITS as i64).map_err(|_| MoneyError::TooLarge)?;
         10_i128.checked_pow(power).and_then(|p| mantissa.checked_mul(p)).map(Self).ok_or(MoneyError::TooLarge)
+    }
+}
+
+/// The sum stops at [`Money::MAX`].
+impl std::iter::Sum for Money {
+    fn sum<I: Iterator<Item = Self>>(amounts: I) -> Self {
+        amounts.fold(Self::ZERO, Self::saturating_add)
     }
 }
 

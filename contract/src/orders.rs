@@ -1,220 +1,99 @@
-//! The orders of `/v1`: what a purchase and a refund ask for, and the order that they make.
+//! The orders of `/v1`. `requests` has what clients ask for, and [`crate::pricing`] has the arithmetic of an order's money.
 
-use crate::ids::{ItemId, OrderId, UserId};
+mod names;
+mod requests;
+
+pub use names::{Fingerprint, Locator, OrderName, Ref};
+pub use requests::*;
+
+use crate::currency::Currency;
+use crate::extensible;
+use crate::ids::{ItemId, OrderId};
+use crate::items::LocationId;
 use crate::money::Money;
 use crate::time::LedgerTime;
-use base64::Engine;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use kassa_protocols::encoding;
-use ring::digest::{Context, SHA256};
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 use std::collections::BTreeMap;
-use std::fmt;
-use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 /// The most lines of an order.
 pub const LINES_MAX: usize = 2_048;
 /// The most refunds of an order, and the most lines of all of them together.
 pub const REFUNDS_MAX: usize = 64;
 pub const REFUNDED_LINES_MAX: usize = 4_096;
+/// The most shipments of an order, and the most lines of all of them together.
+pub const SHIPMENTS_MAX: usize = 64;
+pub const SHIPPED_LINES_MAX: usize = 4_096;
+/// The most pairs in an order's metadata, and the most bytes of all keys and values together.
+pub const METADATA_PAIRS_MAX: usize = 16;
+pub const METADATA_BYTES_MAX: usize = 1_024;
 /// The longest hold: a week.
 pub const HOLD_SECONDS_MAX: u32 = 604_800;
 
 /// The caller's id of a refund, unique in its order.
 pub type RefundId = SmolStr;
+/// The caller's id of a shipment, unique in its order.
+pub type ShipmentId = SmolStr;
+/// The shop's own notes on an order.
+pub type Metadata = BTreeMap<String, String>;
+/// A number of units for each [stock account](crate::items).
+pub type UnitsByAccount = BTreeMap<ItemId, u64>;
 
-/// A hash of a parsed request. It tells a repeat from another request under the same id.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Fingerprint(pub [u8; 16]);
-
-impl Fingerprint {
-    #[must_use]
-    pub fn of(request: &impl Serialize) -> Self {
-        let mut bytes = Vec::with_capacity(256);
-        encoding::append(request, &mut bytes);
-        Self(xxh3_128(&bytes).to_be_bytes())
+extensible! {
+    #[derive(Clone, Default, PartialEq, Eq, Hash)]
+    pub struct Order {
+        pub name: OrderName,
+        pub state: OrderState,
+        /// How many entries the order has in its customer's ledger.
+        pub version: u64,
+        /// `None` of a tombstone: an order that was released before any purchase under its id.
+        pub payment: Option<Payment>,
+        pub reference: Option<String>,
+        pub lines: Vec<Line>,
+        pub discount: Money,
+        pub total: Money,
+        pub refunds: Vec<Refund>,
+        pub created_at: LedgerTime,
+        /// By the cluster clock, and only while the order is held.
+        pub expires_at: Option<LedgerTime>,
+        pub request: Fingerprint,
     }
-}
-
-/// What the shop calls an order. The id is unique for its customer.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct OrderName {
-    pub customer: UserId,
-    pub id: OrderId,
-}
-
-/// An order's name in 24 bytes: the hash that places its customer, and 128 bits of SHA-256 over both ids. So any pod can route a
-/// ref without an index.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Ref(pub [u8; 24]);
-
-impl Ref {
-    #[must_use]
-    pub fn of(OrderName { customer, id }: &OrderName) -> Self {
-        let mut both = Context::new(&SHA256);
-        for part in [customer.as_str(), id.as_str()] {
-            both.update(&(part.len() as u64).to_be_bytes());
-            both.update(part.as_bytes());
-        }
-        let mut bytes = [0; 24];
-        bytes[..8].copy_from_slice(&xxh3_64(customer.0.as_bytes()).to_be_bytes());
-        bytes[8..].copy_from_slice(&both.finish().as_ref()[..16]);
-        Self(bytes)
+    struct OrderAdded {
+        pub currency: Option<Currency>,
+        /// The currency's number of decimals at the time of the purchase.
+        pub decimals: u8,
+        pub tax_included: bool,
+        /// Whether paid units stay on hand until they are shipped.
+        pub ship: bool,
+        pub metadata: Metadata,
+        /// The part of an external order's total that the wallet pays. [`Self::wallet_amount`] also covers wallet orders.
+        pub wallet_part: Money,
+        /// When the hold was captured, if that happened at cluster level 3 or later.
+        pub captured_at: Option<LedgerTime>,
+        pub replaces: Option<OrderId>,
+        pub replaced_by: Option<OrderId>,
+        pub shipments: Vec<Shipment>,
     }
-
-    /// `None` unless the text has 32 characters of base64url.
-    #[must_use]
-    pub fn parse(text: &str) -> Option<Self> {
-        URL_SAFE_NO_PAD.decode(text).ok()?.try_into().ok().map(Self)
-    }
-}
-
-impl fmt::Display for Ref {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&URL_SAFE_NO_PAD.encode(self.0))
-    }
-}
-
-impl fmt::Debug for Ref {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
-    }
-}
-
-/// How a request names an order.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Locator {
-    Name(OrderName),
-    Ref(Ref),
-}
-
-impl Locator {
-    #[must_use]
-    pub fn to_ref(&self) -> Ref {
-        match self {
-            Self::Name(name) => Ref::of(name),
-            Self::Ref(known) => *known,
-        }
-    }
-
-    /// The hash that places the order's customer.
-    #[must_use]
-    pub fn customer_hash(&self) -> u64 {
-        match self {
-            Self::Name(name) => xxh3_64(name.customer.0.as_bytes()),
-            Self::Ref(Ref(bytes)) => u64::from_be_bytes(bytes.as_chunks().0[0]),
-        }
-    }
-
-    /// Whether the order may be of this customer. A ref tells only a hash.
-    #[must_use]
-    pub fn may_be_of(&self, customer: &UserId) -> bool {
-        self.customer_hash() == xxh3_64(customer.0.as_bytes())
-    }
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Purchase {
-    pub name: OrderName,
-    pub lines: Vec<PurchaseLine>,
-    pub discount: Money,
-    pub expected_total: Option<Money>,
-    pub terms: Terms,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct PurchaseLine {
-    pub sku: ItemId,
-    pub quantity: u64,
-    /// Without one, the line gets the item's price when its units are reserved.
-    pub unit_price: Option<Money>,
-    /// A line without stock, such as postage, needs no item.
-    pub stock: bool,
-}
-
-/// How and when a purchase is paid.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum Terms {
-    Wallet,
-    /// An outside provider has taken the money already.
-    External {
-        reference: Option<String>,
-    },
-    /// The units wait for an outside provider.
-    Hold {
-        seconds: u32,
-    },
-}
-
-impl Purchase {
-    /// The units to reserve of each item, which may be on several lines.
-    #[must_use]
-    pub fn units(&self) -> BTreeMap<ItemId, u64> {
-        sum_by_item(self.lines.iter().filter(|line| line.stock).map(|line| (&line.sku, line.quantity)))
-    }
-}
-
-fn sum_by_item<'a>(lines: impl Iterator<Item = (&'a ItemId, u64)>) -> BTreeMap<ItemId, u64> {
-    let mut units = BTreeMap::new();
-    for (sku, quantity) in lines {
-        let sum: &mut u64 = units.entry(sku.clone()).or_default();
-        *sum = sum.saturating_add(quantity);
-    }
-    units
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct RefundRequest {
-    pub id: RefundId,
-    pub lines: Vec<(LineName, Returned)>,
-    /// By default it is the price of the lines, or what is left of the total if that is less.
-    pub amount: Option<Money>,
-    pub reason: String,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum LineName {
-    /// From 0.
-    Index(u64),
-    /// The SKU must be on exactly one line.
-    Sku(ItemId),
-}
-
-/// The units of one line that a refund is for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Returned {
-    pub quantity: u64,
-    /// Whether the units are for sale again.
-    pub restock: bool,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Order {
-    pub name: OrderName,
-    pub state: OrderState,
-    /// How many entries the order has in its customer's ledger.
-    pub version: u64,
-    /// `None` of a tombstone: an order that was released before any purchase under its id.
-    pub payment: Option<Payment>,
-    pub reference: Option<String>,
-    pub lines: Vec<Line>,
-    pub discount: Money,
-    pub total: Money,
-    pub refunds: Vec<Refund>,
-    pub created_at: LedgerTime,
-    /// By the cluster clock, and only while the order is held.
-    pub expires_at: Option<LedgerTime>,
-    pub request: Fingerprint,
 }
 
 #[derive(
-    Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, strum::IntoStaticStr, strum::EnumString,
+    Clone,
+    Copy,
+    Debug,
+    Default,
+    PartialEq,
+    Eq,
+    Hash,
+    Serialize,
+    Deserialize,
+    strum::IntoStaticStr,
+    strum::EnumString,
 )]
 #[strum(serialize_all = "lowercase")]
 pub enum OrderState {
     Held,
     Paid,
+    #[default]
     Released,
     Expired,
 }
@@ -228,98 +107,194 @@ pub enum Payment {
     External,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Line {
-    pub sku: ItemId,
-    pub quantity: u64,
-    pub unit_price: Money,
-    pub stock: bool,
+extensible! {
+    #[derive(Clone, Default, PartialEq, Eq, Hash)]
+    pub struct Line {
+        pub sku: ItemId,
+        pub quantity: u64,
+        pub unit_price: Money,
+        pub stock: bool,
+    }
+    struct LineAdded {
+        /// The line's own discount, without its share of the order's.
+        pub discount: Money,
+        pub tax: Money,
+        pub location: LocationId,
+        pub limit: Option<u64>,
+        /// How many of the units were taken over from the hold that the order replaces. The others were reserved.
+        pub inherited: u64,
+    }
+}
+
+extensible! {
+    #[derive(Clone, Default, PartialEq, Eq, Hash)]
+    pub struct Refund {
+        pub id: RefundId,
+        pub amount: Money,
+        pub reason: String,
+        pub time: LedgerTime,
+        /// By the index of the order's line.
+        pub lines: Vec<(usize, Returned)>,
+        pub request: Fingerprint,
+    }
+    struct RefundAdded {
+        /// The tax that `amount` contains.
+        pub tax: Money,
+        /// The part of an external order's refund that went to the wallet. [`Order::refunded_to_wallet`] also covers wallet orders.
+        pub wallet_part: Money,
+        /// Whether the refund cancels units that had not been shipped. Otherwise its units are returns.
+        pub unshipped: bool,
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Refund {
-    pub id: RefundId,
-    pub amount: Money,
-    pub reason: String,
+pub struct Shipment {
+    pub id: ShipmentId,
+    pub reference: Option<String>,
     pub time: LedgerTime,
-    /// By the index of the order's line.
-    pub lines: Vec<(usize, Returned)>,
+    /// The order's version after the shipment, which places the shipment among the refunds.
+    pub version: u64,
+    /// The index of each shipped line, and its number of units.
+    pub lines: Vec<(usize, u64)>,
     pub request: Fingerprint,
 }
 
+/// How far the shipping of a paid order has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
+#[strum(serialize_all = "lowercase")]
+pub enum Fulfilment {
+    Open,
+    /// Some units are shipped, and others are left.
+    Partial,
+    Shipped,
+    /// All units were cancelled.
+    Cancelled,
+}
+
+/// What has become of one line's units.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Progress {
+    /// Units that are paid for, and wait to be shipped.
+    pub committed: u64,
+    pub shipped: u64,
+    pub cancelled: u64,
+    /// Cancelled and returned units together.
+    pub refunded: u64,
+}
+
 impl Order {
-    /// The units of each item that the order has taken from stock.
+    /// The units that the order has taken from each stock account.
     #[must_use]
-    pub fn units(&self) -> BTreeMap<ItemId, u64> {
-        sum_by_item(self.lines.iter().filter(|line| line.stock).map(|line| (&line.sku, line.quantity)))
+    pub fn units(&self) -> UnitsByAccount {
+        self.units_of(self.lines.iter().map(|line| line.quantity).enumerate())
     }
 
-    /// The units of each item that one of the order's refunds gives back to stock.
+    /// Adds up units of the order's lines, which are given by their indexes. Lines without stock or without units are left out.
+    pub fn units_of(&self, lines: impl IntoIterator<Item = (usize, u64)>) -> UnitsByAccount {
+        sum_by_account(lines.into_iter().filter_map(|(index, units)| {
+            let line = self.lines.get(index).filter(|line| line.stock && units > 0)?;
+            Some((line.sku.at(&line.location), units))
+        }))
+    }
+
+    /// The units that the order has taken over from the hold that it replaces.
     #[must_use]
-    pub fn restocked(&self, refund: &Refund) -> BTreeMap<ItemId, u64> {
-        let restocked = refund.lines.iter().filter(|(_, returned)| returned.restock);
-        sum_by_item(restocked.filter_map(|(line, it)| Some((&self.lines.get(*line)?.sku, it.quantity))))
+    pub fn inherited_units(&self) -> UnitsByAccount {
+        self.units_of(self.lines.iter().map(|line| line.inherited).enumerate())
+    }
+
+    /// The units that are paid for, and wait to be shipped.
+    #[must_use]
+    pub fn committed_units(&self) -> UnitsByAccount {
+        self.units_of(self.progress().iter().map(|line| line.committed).enumerate())
+    }
+
+    /// The units that one of the order's refunds puts on sale again.
+    #[must_use]
+    pub fn restocked(&self, refund: &Refund) -> UnitsByAccount {
+        self.units_of(
+            refund.lines.iter().filter(|(_, it)| it.restock).map(|(index, it)| (*index, it.quantity)),
+        )
     }
 
     /// About the order's size as JSON. Between pods it is smaller.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        let refund = |it: &Refund| 100 + it.id.len() + it.reason.len() + 45 * it.lines.len();
-        let lines = self.lines.iter().map(|line| 80 + line.sku.0.len());
-        500 + lines.chain(self.refunds.iter().map(refund)).sum::<usize>()
-    }
-
-    /// The price of all lines, before the discount. `None` if money cannot hold it.
-    #[must_use]
-    pub fn subtotal(&self) -> Option<Money> {
-        let add = |sum: Money, line: &Line| sum.checked_add(line.unit_price.checked_mul(line.quantity)?);
-        self.lines.iter().try_fold(Money::ZERO, add)
-    }
-
-    #[must_use]
-    pub fn refunded(&self) -> Money {
-        self.refunds.iter().fold(Money::ZERO, |sum, refund| sum.saturating_add(refund.amount))
+        let lines = self.lines.iter().map(|line| 80 + line.sku.0.len() + line.location.len());
+        let refunds = self.refunds.iter().map(|it| 100 + it.id.len() + it.reason.len() + 45 * it.lines.len());
+        let shipment = |it: &Shipment| {
+            100 + it.id.len() + it.reference.as_ref().map_or(0, String::len) + 30 * it.lines.len()
+        };
+        let metadata = self.metadata.iter().map(|(key, value)| key.len() + value.len());
+        500 + lines.chain(refunds).chain(self.shipments.iter().map(shipment)).chain(metadata).sum::<usize>()
     }
 
     /// For each line, how many of its units are refunded.
     #[must_use]
     pub fn refunded_units(&self) -> Vec<u64> {
-        let mut units = vec![0_u64; self.lines.len()];
-        for (line, returned) in self.refunds.iter().flat_map(|refund| &refund.lines) {
-            if let Some(sum) = units.get_mut(*line) {
-                *sum = sum.saturating_add(returned.quantity);
+        self.progress().iter().map(|line| line.refunded).collect()
+    }
+
+    /// What has become of each line's units.
+    #[must_use]
+    pub fn progress(&self) -> Vec<Progress> {
+        let mut lines = vec![Progress::default(); self.lines.len()];
+        for refund in &self.refunds {
+            for (index, Returned { quantity, .. }) in &refund.lines {
+                let Some(line) = lines.get_mut(*index) else { continue };
+                line.refunded = line.refunded.saturating_add(*quantity);
+                if refund.unshipped {
+                    line.cancelled = line.cancelled.saturating_add(*quantity);
+                }
             }
         }
-        units
+        for (index, quantity) in self.shipments.iter().flat_map(|shipment| &shipment.lines) {
+            let Some(line) = lines.get_mut(*index) else { continue };
+            line.shipped = line.shipped.saturating_add(*quantity);
+        }
+        if self.ship && self.state == OrderState::Paid {
+            for (it, line) in lines.iter_mut().zip(&self.lines).filter(|(_, line)| line.stock) {
+                it.committed = line.quantity.saturating_sub(it.shipped).saturating_sub(it.cancelled);
+            }
+        }
+        lines
+    }
+
+    /// `None` for an order without `ship`, and until the order is paid.
+    #[must_use]
+    pub fn fulfilment(&self) -> Option<Fulfilment> {
+        if !self.ship || self.state != OrderState::Paid {
+            return None;
+        }
+        let has_units_left = self.progress().iter().any(|line| line.committed > 0);
+        Some(match (has_units_left, self.shipments.is_empty()) {
+            (true, true) => Fulfilment::Open,
+            (true, false) => Fulfilment::Partial,
+            (false, true) if self.lines.iter().any(|line| line.stock) => Fulfilment::Cancelled,
+            (false, _) => Fulfilment::Shipped,
+        })
+    }
+
+    /// When the order was paid. That time is not known for a hold that was captured below cluster level 3.
+    #[must_use]
+    pub fn paid_at(&self) -> Option<LedgerTime> {
+        let later_versions = (self.refunds.len() + self.shipments.len()) as u64;
+        let was_paid_at_once = self.state == OrderState::Paid && self.version == 1 + later_versions;
+        self.captured_at.or(was_paid_at_once.then_some(self.created_at))
+    }
+
+    /// Whether the order's latest change was its payment.
+    #[must_use]
+    pub fn is_newly_paid(&self) -> bool {
+        self.state == OrderState::Paid && self.refunds.is_empty() && self.shipments.is_empty()
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn name(customer: &str, id: &str) -> OrderName {
-        OrderName { customer: customer.into(), id: id.into() }
+fn sum_by_account(lines: impl Iterator<Item = (ItemId, u64)>) -> UnitsByAccount {
+    let mut units = UnitsByAccount::new();
+    for (account, quantity) in lines {
+        let sum = units.entry(account).or_default();
+        *sum = sum.saturating_add(quantity);
     }
-
-    #[test]
-    fn a_ref_is_placed_with_its_customer_and_keeps_its_ids_apart() {
-        let known = Ref::of(&name("17850", "536365"));
-        assert_eq!(Ref::parse(&known.to_string()), Some(known));
-        assert!(
-            Locator::Ref(known).may_be_of(&"17850".into()) && !Locator::Ref(known).may_be_of(&"1785".into())
-        );
-        assert_ne!(known.0[8..], Ref::of(&name("178505", "36365")).0[8..]);
-        assert_eq!(Ref::parse(&known.to_string()[..28]), None);
-    }
-
-    /// Shops keep refs, and orders keep fingerprints, for good.
-    #[test]
-    fn refs_and_fingerprints_never_change() {
-        assert_eq!(Ref::of(&name("17850", "536365")).to_string(), "VLMxAS6T2DZCmFwkfCD-0HXiXgZhOHTl");
-        assert_eq!(
-            u128::from_be_bytes(Fingerprint::of(&name("a", "b")).0),
-            0x60d4_8003_7c14_8547_6645_9aa2_86c5_48c9
-        );
-    }
+    units
 }

@@ -1,13 +1,20 @@
 //! The operations of `/v1` on items, customers and orders, free of HTTP. Lists, statements and the feed are in [`crate::ledger`].
 
-use crate::ids::{ID_BYTES_MAX, ItemId, UserId};
+use crate::currency::{Amounts, Currency};
+use crate::extensible;
+use crate::ids::{ID_BYTES_MAX, ItemId, OrderId, UserId};
+use crate::items::LocationId;
 use crate::ledger::{Account, Balance, LedgerTime};
 use crate::level::Level;
 use crate::money::Money;
-use crate::orders::{Fingerprint, Locator, Order, OrderName, OrderState, Purchase, RefundRequest};
+use crate::orders::{
+    Fingerprint, Locator, Order, OrderName, OrderState, Purchase, PurchaseLine, RefundRequest,
+    ShipmentRequest,
+};
 use kassa_protocols::ids::OpId;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The longest reason or reference, in bytes.
@@ -54,24 +61,46 @@ pub enum V1Op {
     Capture(Locator, Option<String>),
     Release(Locator),
     Refund(Locator, RefundRequest),
+    Ship(Locator, ShipmentRequest),
+    /// Moves the end of a hold to this time, unless the hold ends later already.
+    Extend(Locator, LedgerTime),
 }
 
-/// Creates an item or sets its price, and may adjust its stock in the same step.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct ItemRow {
-    pub sku: ItemId,
-    pub price: Money,
-    /// An item that does not exist has version 0.
-    pub if_version: Option<u64>,
-    pub adjustment: Option<StockAdjustment>,
+extensible! {
+    /// Creates or changes an item, and may adjust its stock in the same step.
+    #[derive(Clone, Default, PartialEq, Eq, Hash)]
+    pub struct ItemRow {
+        pub sku: ItemId,
+        pub price: Money,
+        /// An item that does not exist has version 0.
+        pub if_version: Option<u64>,
+        pub adjustment: Option<StockAdjustment>,
+    }
+    struct ItemRowAdded {
+        /// The request has no price in the unnamed currency, so `price` is ignored.
+        pub keeps_price: bool,
+        /// Replaces all prices in named currencies.
+        pub prices: Option<Amounts>,
+        pub for_sale: Option<bool>,
+        /// Locations that the item is to have, besides those that it has already.
+        pub locations: BTreeSet<LocationId>,
+    }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct StockAdjustment {
-    pub id: AdjustmentId,
-    pub units: Recount,
-    pub reason: String,
-    pub if_version: Option<u64>,
+extensible! {
+    #[derive(Clone, Default, PartialEq, Eq, Hash)]
+    pub struct StockAdjustment {
+        pub id: AdjustmentId,
+        pub units: Recount,
+        pub reason: String,
+        pub if_version: Option<u64>,
+    }
+    struct StockAdjustmentAdded {
+        /// The location whose units change, and whose version `if_version` means.
+        pub location: LocationId,
+        /// Makes the adjustment a transfer: the added units are taken from this other location.
+        pub from: Option<LocationId>,
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -81,32 +110,56 @@ pub enum Recount {
     To(u64),
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct WalletAdjustment {
-    pub id: AdjustmentId,
-    /// In 10^-18 units of money.
-    pub delta: i128,
-    pub reason: String,
+impl Default for Recount {
+    fn default() -> Self {
+        Self::By(0)
+    }
 }
 
-/// What an adjustment did to its account.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Adjustment {
-    pub id: AdjustmentId,
-    /// Of [`Balance::value`].
-    pub delta: i128,
-    pub reason: String,
-    pub request: Fingerprint,
+extensible! {
+    #[derive(Clone, Default, PartialEq, Eq, Hash)]
+    pub struct WalletAdjustment {
+        pub id: AdjustmentId,
+        /// In 10^-18 units of money.
+        pub delta: i128,
+        pub reason: String,
+    }
+    struct WalletAdjustmentAdded {
+        pub currency: Option<Currency>,
+    }
 }
 
-/// An adjustment with the rest of its ledger entry.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Adjusted {
-    pub account: SmolStr,
-    pub time: LedgerTime,
-    pub version: u64,
-    pub balance: Balance,
-    pub adjustment: Adjustment,
+extensible! {
+    /// What an adjustment did to its account.
+    #[derive(Clone, Default, PartialEq, Eq, Hash)]
+    pub struct Adjustment {
+        pub id: AdjustmentId,
+        /// Of [`Balance::value`].
+        pub delta: i128,
+        pub reason: String,
+        pub request: Fingerprint,
+    }
+    struct AdjustmentAdded {
+        /// The named currency of a wallet's adjustment. With one, `delta` changes the balance in that currency.
+        pub currency: Option<Currency>,
+    }
+}
+
+extensible! {
+    /// An adjustment with the rest of its ledger entry.
+    #[derive(Clone, PartialEq, Eq, Hash)]
+    pub struct Adjusted {
+        pub account: SmolStr,
+        pub time: LedgerTime,
+        pub version: u64,
+        pub balance: Balance,
+        pub adjustment: Adjustment,
+    }
+    struct AdjustedAdded {
+        pub committed: u64,
+        /// The wallet's new balance in the adjustment's named currency.
+        pub currency_balance: Money,
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -124,7 +177,7 @@ pub enum V1Answer {
 pub enum Declined {
     OrderNotFound,
     AdjustmentNotFound,
-    /// With the item's units that wait for a payment.
+    /// With the [stock account](crate::items), and its units that wait for a payment.
     OutOfStock {
         item: ItemId,
         held: u64,
@@ -143,22 +196,58 @@ pub enum Declined {
     BadLine(String),
     RefundExceedsOrder(String),
     TooManyRefunds,
-    /// With the units that are held.
+    /// With the units that are held or committed.
     CountBelowHeld(u64),
     ItemBusy,
     /// The outbox has no room for a stock shard of the order.
     StockBehind,
+    /// `pointer` is the JSON Pointer of the faulty field. This variant and all below it occur only from cluster level 3 on.
+    BadAmount {
+        pointer: String,
+        why: String,
+    },
+    NoPrice(ItemId, Option<Currency>),
+    /// The customer has balances in as many currencies as a wallet can have.
+    TooManyCurrencies,
+    NothingToShip(String),
+    AlreadyShipped(String),
+    NotShipped(String),
+    TooManyShipments,
+    /// A hold was to be extended to more than a week from now.
+    HoldTooLong,
+    /// With the id of the order that has taken the hold over.
+    OrderReplaced(OrderId),
+    /// With the units of the SKU that count towards the limit already.
+    LimitExceeded {
+        sku: ItemId,
+        limit: u64,
+        has: u64,
+    },
+    NotForSale(ItemId),
+    LocationNotFound(ItemId, LocationId),
+    TooManyLocations,
 }
 
 impl V1Op {
     /// The lowest cluster level at which all pods understand the operation.
-    pub(crate) const fn level(&self) -> Level {
+    #[must_use]
+    pub fn level(&self) -> Level {
         use V1Op::*;
-        match self {
-            PutItem(_) | AdjustStock(..) | FindStockAdjustment(..) => Level::LEDGER,
-            PutCustomer(..) | AdjustWallet(..) | FindWalletAdjustment(..) => Level::LEDGER,
-            Purchase(_) | FindOrder(_) | Capture(..) | Release(_) | Refund(..) => Level::LEDGER,
-        }
+        let is_new = match self {
+            PutItem(row) => {
+                row.is_extended() || row.adjustment.as_ref().is_some_and(StockAdjustment::is_extended)
+            }
+            AdjustStock(_, adjustment) => adjustment.is_extended(),
+            PutCustomer(_, Some(adjustment)) | AdjustWallet(_, adjustment) => adjustment.is_extended(),
+            Purchase(purchase) => {
+                purchase.is_extended() || purchase.lines.iter().any(PurchaseLine::is_extended)
+            }
+            Refund(_, refund) => refund.is_extended(),
+            FindStockAdjustment(..) | FindWalletAdjustment(..) | FindOrder(_) => false,
+            PutCustomer(_, None) | Capture(..) | Release(_) => false,
+            Ship(..) | Extend(..) => true,
+        };
+        if is_new { Level::COMMERCE } else { Level::LEDGER }
     }
 
     #[must_use]

@@ -1,6 +1,6 @@
 //! The transactional outbox of a payment shard. It carries decisions about existing orders to stock, exactly once.
 //!
-//! The command that decides a capture, a release, an expiry or a restock also queues a *delivery* for each stock shard
+//! The command that decides a capture, a shipment or another move of units also queues a *delivery* for each stock shard
 //! concerned. The leader sends each queue, oldest delivery first.
 //!
 //! For each payment shard, stock keeps a *mark*: the number of the last delivery that it has applied. Stock skips
@@ -9,11 +9,11 @@
 
 use super::ledger::Move;
 use super::machine::{Records, from_pages, to_pages};
+use kassa_contract::items::stock_shard;
 use kassa_contract::ledger::DeliveryNo;
 use kassa_contract::orders::OrderName;
 use kassa_contract::request::ItemId;
 use kassa_protocols::ids::{ShardNo, TxnId};
-use kassa_protocols::placement::shard_of;
 use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
@@ -25,6 +25,7 @@ const QUEUE_BYTES: usize = 64 << 10;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Delivery {
+    /// The deliveries of one decision share their number. They travel in one message, and stock applies them in one command.
     pub number: DeliveryNo,
     /// The transaction that reserved the order's units, if stock may not have confirmed it yet. Stock confirms the
     /// transaction before it applies the delivery.
@@ -52,7 +53,7 @@ pub type ByShard = BTreeMap<ShardNo, Vec<(ItemId, u64)>>;
 pub fn by_shard(units: BTreeMap<ItemId, u64>, shards: u16) -> ByShard {
     let mut lines = ByShard::new();
     for (item, units) in units {
-        lines.entry(shard_of(item.0.as_bytes(), shards)).or_default().push((item, units));
+        lines.entry(stock_shard(&item.0, shards)).or_default().push((item, units));
     }
     lines
 }

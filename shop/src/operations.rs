@@ -8,7 +8,7 @@ use super::machine::{Machine, Sharded};
 use super::order::mint_id;
 use super::payment::{self, CartRef, Payments};
 use super::stock::{self, Stock};
-use kassa_contract::ledger::LedgerOp;
+use kassa_contract::ledger::{LedgerOp, LedgerTime};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Locator, Purchase};
 use kassa_contract::request::{ItemId, Op, OrderId, UserId};
@@ -156,6 +156,12 @@ impl Typed {
             V1Op::FindOrder(order) => Self::Payment(of_order(&order), Query(payment::Query::Order(order))),
             V1Op::Capture(order, reference) => {
                 Self::Payment(of_order(&order), Write(Users::Capture { order, reference }))
+            }
+            V1Op::Ship(order, it) => {
+                Self::Payment(of_order(&order), Write(Users::Ship { order, shipment: it.into() }))
+            }
+            V1Op::Extend(order, until) => {
+                Self::Payment(of_order(&order), Write(Users::Extend { order, until, now: LedgerTime(0) }))
             }
             V1Op::Release(order) => Self::Payment(of_order(&order), Write(Users::Release(order))),
             V1Op::Refund(order, it) => {

@@ -12,7 +12,7 @@
 //! overwritten since.
 //!
 //! # Layout
-//! - `commands` and `queries`: what a shard logs and answers.
+//! - `commands`, `queries` and `item`: what a shard logs, answers and stores.
 //! - `reservations`: the open reservations and the watermarks.
 //! - `adjust` and `deliveries`: the writes of `/v1`, and the moves that payment's outbox asks for.
 //! - `restore` and `recovery`: changes made while no pod runs.
@@ -20,12 +20,14 @@
 mod adjust;
 mod commands;
 mod deliveries;
+mod item;
 mod queries;
 mod recovery;
 mod reservations;
 mod restore;
 
-pub use commands::{Command, Outcome, Prices, Purpose, Reserved, Txns, Units};
+pub use commands::{Command, Outcome, Prices, Purpose, Quotes, Reserved, Txns, Units};
+pub use item::Item;
 pub use queries::Query;
 pub use reservations::Reservation;
 pub use restore::Owed;
@@ -37,12 +39,11 @@ pub use crate::batch::{BATCHES, batch_key};
 use super::batch::{BatchRecord, Load, newest_covering, store_batch};
 use super::context::{Context, View};
 use super::delivery;
-use super::ledger::{
-    self, AccountRecord, Accounts, Body, Change, ColdRead, Ledger, MoveKind, Sale, decode_account,
-};
+use super::ledger::{self, Accounts, Body, Change, ColdRead, Ledger, Sale, decode_account};
 use super::machine::{Key, Machine, Records, decode, from_pages, key_in, to_pages};
 use super::record::txn_key;
-use kassa_contract::ledger::{AccountId, Balance, DeliveryNo, LedgerOp};
+use kassa_contract::items::{LocationId, LocationUnits, split_account};
+use kassa_contract::ledger::{Account, AccountId, Balance, DeliveryNo, LedgerOp};
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, ItemId, Refusal, UNITS_MAX, batch_index};
 use kassa_contract::v1::Declined;
@@ -58,69 +59,6 @@ use std::convert::Infallible;
 use xxhash_rust::xxh3::xxh3_64;
 
 const ITEMS: u8 = b'i';
-
-/// One item. Available, reserved and held units together never exceed [`UNITS_MAX`], so a release cannot overflow.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Item {
-    pub incarnation: Incarnation,
-    pub price: Money,
-    pub available: u64,
-    pub reserved: u64,
-    /// Units of orders that wait for an outside payment. Unlike reserved units, they count as gone: no checkout waits
-    /// for their release.
-    #[serde(skip)]
-    pub held: u64,
-    /// Whether `/v1` has used the item. If so, no batch of test data overwrites it.
-    #[serde(skip)]
-    pub kept: bool,
-}
-
-impl AccountRecord for Item {
-    type Added = (u64, bool);
-
-    fn added(&self) -> Self::Added {
-        (self.held, self.kept)
-    }
-    fn with(self, (held, kept): Self::Added) -> Self {
-        Self { held, kept, ..self }
-    }
-}
-
-impl Item {
-    #[must_use]
-    pub const fn new(incarnation: Incarnation, price: Money, available: u64) -> Self {
-        Self { incarnation, price, available, reserved: 0, held: 0, kept: false }
-    }
-
-    #[must_use]
-    pub const fn on_hand(&self) -> u64 {
-        self.available + self.reserved + self.held
-    }
-
-    /// How many units can be added before the item reaches [`UNITS_MAX`]. Held units count towards that limit, because
-    /// a release makes them available again and cannot be refused.
-    fn room(&self) -> u64 {
-        UNITS_MAX - self.on_hand() + if breaks::is("held-units-take-no-room") { self.held } else { 0 }
-    }
-
-    fn check_room(&self, units: i128) -> Result<(), Refusal> {
-        let room = self.room();
-        if units <= i128::from(room) {
-            return Ok(());
-        }
-        let text =
-            format!("adding {units} would bring the stock above {UNITS_MAX}; at most {room} can be added");
-        Err(Refusal::BadAmount(text))
-    }
-
-    /// Whether `units` can be reserved now. An `exclusive` reservation, which the blocking two-phase commit uses, also
-    /// requires that no other checkout has reserved units of the item.
-    #[must_use]
-    pub fn covers(&self, units: u64, exclusive: bool) -> bool {
-        let locked = exclusive && self.reserved > 0 && !breaks::is("item-not-locked");
-        self.available >= units && !locked
-    }
-}
 
 /// The reserved units of one item.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -157,6 +95,28 @@ impl Accounts for Items {
         let Item { incarnation, price, reserved, held, kept, .. } = *item;
         (Balance::Item { incarnation, price, on_hand: item.on_hand(), held, kept }, reserved)
     }
+
+    fn extend(account: &mut Account, item: Item) {
+        (account.committed, account.listing) =
+            (item.committed, item.listing.map(|it| *it).unwrap_or_default());
+    }
+
+    fn add_locations(&self, view: &mut impl View, account: &mut Account) {
+        let read = |id: &LocationId| {
+            let key = item_key(&ItemId(account.id.clone()).at(id));
+            let (Item { available, reserved, held, committed, .. }, chain) =
+                view.read(&key, decode_account)?;
+            Some(LocationUnits {
+                id: id.clone(),
+                version: chain.version,
+                available,
+                reserved,
+                held,
+                committed,
+            })
+        };
+        account.locations = account.listing.locations.iter().filter_map(read).collect();
+    }
 }
 
 /// The key of an item's record.
@@ -188,8 +148,26 @@ impl Stock {
         self.items.current(&item.0, view.read(&item_key(item), |stored| decode_account(stored).0))
     }
 
+    /// Finds an item. The old routes take any text as an id, and must not reach a location through the id of its account.
     fn existing(&self, view: &mut impl View, id: &ItemId) -> Result<Item, Refusal> {
-        self.item(view, id).ok_or_else(|| Refusal::ItemNotFound(id.clone()))
+        self.item(view, id).filter(|_| id.parent().is_none()).ok_or_else(|| Refusal::ItemNotFound(id.clone()))
+    }
+
+    /// Finds the account of an item, or of one of its named locations.
+    fn existing_account(&self, view: &mut impl View, id: &ItemId) -> Result<Item, Refusal> {
+        self.item(view, id).ok_or_else(|| {
+            let (sku, location) = split_account(&id.0);
+            let unknown_item = self.existing(view, &sku.into()).err();
+            unknown_item.unwrap_or_else(|| Declined::LocationNotFound(sku.into(), location.into()).into())
+        })
+    }
+
+    fn check_for_sale(&self, view: &mut State, id: &ItemId, account: &Item) -> Result<(), Refusal> {
+        let (sku, is_for_sale) = match &id.parent() {
+            Some(sku) => (sku.clone(), self.existing(view, sku)?.is_for_sale()),
+            None => (id.clone(), account.is_for_sale()),
+        };
+        if is_for_sale { Ok(()) } else { Err(Declined::NotForSale(sku).into()) }
     }
 
     /// Whether this shard has logged the batch of test data, or a newer one that overwrites all of it.
@@ -271,9 +249,9 @@ impl Stock {
         exclusive: bool,
         purpose: Option<&Purpose>,
     ) -> Result<Outcome, Refusal> {
-        let is_order = matches!(purpose, Some(Purpose::Order(_)));
+        let is_order = matches!(purpose, Some(Purpose::Order(_) | Purpose::OrderIn(..)));
         if let Some(reservation) = self.open.get(txn) {
-            return Ok(self.grant(view, reservation.lines.clone(), is_order));
+            return Ok(self.grant(view, reservation.lines.clone(), purpose));
         }
         if self.open.is_fenced(txn) && !breaks::is("reserve-below-watermark") {
             return Ok(Outcome::Fenced);
@@ -281,7 +259,11 @@ impl Stock {
         let mut items = SmallVec::<[Item; 2]>::new();
         let mut busy = false;
         for (id, units) in lines {
-            let item = self.existing(view, id)?;
+            let item = self.existing_account(view, id)?;
+            // A line without units only asks for the price. Its purchase takes all units over from a hold, and holds go on.
+            if *units > 0 {
+                self.check_for_sale(view, id, &item)?;
+            }
             if item.available + item.reserved < *units {
                 let with_held = || Declined::OutOfStock { item: id.clone(), held: item.held }.into();
                 return Err(if is_order { with_held() } else { Refusal::OutOfStock(id.clone()) });
@@ -311,23 +293,30 @@ impl Stock {
             .collect();
         let reservation = Reservation { sold: false, lines: reserved.clone(), purpose: purpose.cloned() };
         self.open.insert(txn, reservation);
-        Ok(self.grant(view, reserved, is_order))
+        Ok(self.grant(view, reserved, purpose))
     }
 
-    /// Builds the answer to a successful reservation. A purchase of `/v1` (`is_order`) gets the items' prices. A cart's
+    /// Builds the answer to a successful reservation. A purchase of `/v1` gets the items' prices. A cart's
     /// checkout gets the items' incarnations, because a batch of test data may overwrite an item before the sale is
     /// confirmed. That cannot happen to an item that `/v1` has used.
-    fn grant(&self, view: &mut State, lines: Reserved, is_order: bool) -> Outcome {
-        if !is_order {
-            return Outcome::Granted(lines);
+    fn grant(&self, view: &mut State, lines: Reserved, purpose: Option<&Purpose>) -> Outcome {
+        let currency = match purpose {
+            Some(Purpose::Cart(_)) | None => return Outcome::Granted(lines),
+            Some(Purpose::Order(_)) => None,
+            Some(Purpose::OrderIn(_, currency)) => Some(*currency),
+        };
+        let price = |line: &ReservedLine| {
+            self.item(view, line.item.parent().as_ref().unwrap_or(&line.item))?.price_in(currency)
+        };
+        let quotes: Quotes = lines.iter().map(price).collect();
+        match quotes.iter().copied().collect() {
+            Some(prices) => Outcome::Priced(prices),
+            None => Outcome::Quoted(quotes),
         }
-        Outcome::Priced(
-            lines.iter().map(|line| self.item(view, &line.item).expect("it is reserved").price).collect(),
-        )
     }
 
-    /// Takes a reservation's units out of `reserved`. With `confirmed`, the units are sold or held. Otherwise they are
-    /// available again.
+    /// Takes a reservation's units out of `reserved`. With `confirmed`, the units are sold, held or committed.
+    /// Otherwise they are available again.
     fn resolve(
         &mut self,
         view: &mut State,
@@ -336,7 +325,9 @@ impl Stock {
     ) {
         for &ReservedLine { item: ref id, incarnation, units } in lines {
             let change = confirmed.clone().map(|(txn, purpose)| match purpose {
-                Some(Purpose::Order(cause)) => Change::Moved { cause: *cause, units, left: 0 },
+                Some(Purpose::Order(cause) | Purpose::OrderIn(cause, _)) => {
+                    Change::Moved { cause: *cause, units, left: 0 }
+                }
                 Some(Purpose::Cart(cart)) => Change::Sold(Sale { txn, units, cart: Some(cart) }),
                 None => Change::Sold(Sale { txn, units, cart: None }),
             });
@@ -352,7 +343,11 @@ impl Stock {
                 item.reserved.checked_sub(units).expect("a held reservation's units are reserved");
             match &change {
                 None => item.available += units,
-                Some(Change::Moved { cause, .. }) if cause.kind == MoveKind::Hold => item.held += units,
+                Some(Change::Moved { units: 0, .. }) => continue,
+                Some(Change::Moved { cause, .. }) => {
+                    item.available += units;
+                    item.shift(units, cause.kind.route());
+                }
                 Some(_) => {}
             }
             self.save(view, id, &item, change);

@@ -26,13 +26,20 @@ pub fn scenario(pods: usize) -> Scenario {
 
 /// The purchase that holds one unit of each item.
 pub fn hold(name: &OrderName, items: &[ItemId], seconds: u32) -> Op {
-    let line = |sku: &ItemId| PurchaseLine { sku: sku.clone(), quantity: 1, unit_price: None, stock: true };
+    let line = |sku: &ItemId| PurchaseLine {
+        sku: sku.clone(),
+        quantity: 1,
+        unit_price: None,
+        stock: true,
+        ..Default::default()
+    };
     let purchase = Purchase {
         name: name.clone(),
         lines: items.iter().map(line).collect(),
         discount: Money::ZERO,
         expected_total: None,
         terms: Terms::Hold { seconds },
+        ..Default::default()
     };
     V1Op::Purchase(purchase.into()).into()
 }
@@ -40,8 +47,20 @@ pub fn hold(name: &OrderName, items: &[ItemId], seconds: u32) -> Op {
 impl Steps {
     pub fn put_item(&mut self, sku: &ItemId) {
         let (units, reason) = (Recount::To(UNITS), String::new());
-        let adjustment = Some(StockAdjustment { id: "opening".into(), units, reason, if_version: None });
-        let row = ItemRow { sku: sku.clone(), price: Money::whole(1), if_version: None, adjustment };
+        let adjustment = Some(StockAdjustment {
+            id: "opening".into(),
+            units,
+            reason,
+            if_version: None,
+            ..Default::default()
+        });
+        let row = ItemRow {
+            sku: sku.clone(),
+            price: Money::whole(1),
+            if_version: None,
+            adjustment,
+            ..Default::default()
+        };
         self.done(0, V1Op::PutItem(row).into());
     }
 

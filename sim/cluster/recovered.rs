@@ -84,13 +84,19 @@ impl Shop {
         let mut steps = Steps::of(&scenario);
         for sku in ITEMS {
             let units = Recount::To(UNITS);
-            let count =
-                StockAdjustment { id: "first".into(), units, reason: String::new(), if_version: None };
+            let count = StockAdjustment {
+                id: "first".into(),
+                units,
+                reason: String::new(),
+                if_version: None,
+                ..Default::default()
+            };
             let row = ItemRow {
                 sku: sku.into(),
                 price: Money::whole(1),
                 if_version: None,
                 adjustment: Some(count),
+                ..Default::default()
             };
             steps.done(0, V1Op::PutItem(row).into());
         }
@@ -102,10 +108,25 @@ impl Shop {
         let customer = *CUSTOMERS.choose(&mut self.rng).expect("there are customers");
         let name = OrderName { customer: customer.into(), id: self.names.len().to_string().into() };
         self.names.push(name.clone());
-        let line =
-            |sku: &&str| PurchaseLine { sku: (*sku).into(), quantity: 1, unit_price: None, stock: true };
+        let line = |sku: &&str| PurchaseLine {
+            sku: (*sku).into(),
+            quantity: 1,
+            unit_price: None,
+            stock: true,
+            ..Default::default()
+        };
         let lines = items.iter().map(line).collect();
-        V1Op::Purchase(Purchase { name, lines, discount: Money::ZERO, expected_total: None, terms }.into())
+        V1Op::Purchase(
+            Purchase {
+                name,
+                lines,
+                discount: Money::ZERO,
+                expected_total: None,
+                terms,
+                ..Default::default()
+            }
+            .into(),
+        )
     }
 
     fn random_request(&mut self, restocks: bool) -> V1Op {
@@ -120,7 +141,13 @@ impl Shop {
                 let lines = vec![(LineName::Index(0), Returned { quantity: 1, restock: true })];
                 V1Op::Refund(
                     order,
-                    RefundRequest { id: "1".into(), lines, amount: None, reason: String::new() },
+                    RefundRequest {
+                        id: "1".into(),
+                        lines,
+                        amount: None,
+                        reason: String::new(),
+                        ..Default::default()
+                    },
                 )
             }
             (6, _) => self.purchase(&items, Terms::External { reference: None }),

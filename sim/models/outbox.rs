@@ -96,6 +96,7 @@ impl Till {
                 quantity: UNITS,
                 unit_price: None,
                 stock: true,
+                ..Default::default()
             };
             let (lines, terms) = (shards.iter().map(line).collect(), Terms::Hold { seconds: 1 });
             till.run(&payment::Command::Place(ReservedPurchase {
@@ -105,6 +106,7 @@ impl Till {
                     discount: Money::ZERO,
                     expected_total: None,
                     terms,
+                    ..Default::default()
                 }
                 .into(),
                 txn: txn(order),
@@ -275,8 +277,14 @@ impl Pod for Part {
             Input::Refund(order) => {
                 let returned = |line| (LineName::Index(line), Returned { quantity: 1, restock: true });
                 let lines = (0..ORDERS[order].len() as u64).map(returned).collect();
-                let refund =
-                    RefundRequest { id: "r".into(), lines, amount: None, reason: String::new() }.into();
+                let refund = RefundRequest {
+                    id: "r".into(),
+                    lines,
+                    amount: None,
+                    reason: String::new(),
+                    ..Default::default()
+                }
+                .into();
                 till.decide(order, &payment::Command::Refund { order: at(order), refund });
             }
             Input::Expire => _ = till.run(&payment::Command::Expire(LedgerTime(1_000))),

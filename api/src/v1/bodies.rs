@@ -68,7 +68,13 @@ pub struct NewPrice {
 impl NewPrice {
     pub fn into_op(self, sku: AccountId, adjustment: Option<v1::StockAdjustment>) -> V1Op {
         let if_version = self.if_version.map(|it| it.0);
-        V1Op::PutItem(v1::ItemRow { sku: ItemId(sku), price: self.price.0, if_version, adjustment })
+        V1Op::PutItem(v1::ItemRow {
+            sku: ItemId(sku),
+            price: self.price.0,
+            if_version,
+            adjustment,
+            ..Default::default()
+        })
     }
 }
 
@@ -106,6 +112,7 @@ impl StockAdjustment {
             units,
             reason: self.reason.0,
             if_version: self.if_version.map(|it| it.0),
+            ..Default::default()
         })
     }
 }
@@ -122,7 +129,7 @@ with_row! {
 
 impl WalletAdjustment {
     pub fn with_id(self, id: AccountId) -> v1::WalletAdjustment {
-        v1::WalletAdjustment { id, delta: self.delta.0, reason: self.reason.0 }
+        v1::WalletAdjustment { id, delta: self.delta.0, reason: self.reason.0, currency: None }
     }
 }
 
@@ -190,6 +197,7 @@ impl Purchase {
             quantity: it.quantity.0,
             unit_price: it.unit_price.map(|it| it.0),
             stock: it.stock.unwrap_or(true),
+            ..Default::default()
         };
         let lines: Vec<_> = self.lines.0.into_iter().map(line).collect();
         if let Some(index) = lines.iter().position(|line| !line.stock && line.unit_price.is_none()) {
@@ -200,7 +208,9 @@ impl Purchase {
         }
         let (discount, expected_total) =
             (self.discount.map(|it| it.0).unwrap_or_default(), self.expected_total.map(|it| it.0));
-        Ok(V1Op::Purchase(orders::Purchase { name, lines, discount, expected_total, terms }.into()))
+        Ok(V1Op::Purchase(
+            orders::Purchase { name, lines, discount, expected_total, terms, ..Default::default() }.into(),
+        ))
     }
 }
 
@@ -260,7 +270,13 @@ impl Refund {
         };
         let lines =
             self.lines.into_iter().flat_map(|it| it.0).enumerate().map(line).collect::<Result<_, _>>()?;
-        Ok(RefundRequest { id, lines, amount: self.amount.map(|it| it.0), reason: self.reason.0 })
+        Ok(RefundRequest {
+            id,
+            lines,
+            amount: self.amount.map(|it| it.0),
+            reason: self.reason.0,
+            ..Default::default()
+        })
     }
 }
 

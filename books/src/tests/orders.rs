@@ -31,9 +31,22 @@ impl Shop {
             watermark: txn(0),
             purpose,
         });
-        let lines = vec![PurchaseLine { sku: "pen".into(), quantity: 2, unit_price: None, stock: true }];
-        let purchase =
-            Purchase { name: name(n), lines, discount: Money::ZERO, expected_total: None, terms }.into();
+        let lines = vec![PurchaseLine {
+            sku: "pen".into(),
+            quantity: 2,
+            unit_price: None,
+            stock: true,
+            ..Default::default()
+        }];
+        let purchase = Purchase {
+            name: name(n),
+            lines,
+            discount: Money::ZERO,
+            expected_total: None,
+            terms,
+            ..Default::default()
+        }
+        .into();
         let (shards, prices) = (vec![ShardNo(0)], vec![Money::whole(3)]);
         let place = payment::ReservedPurchase {
             purchase,
@@ -57,13 +70,21 @@ impl Shop {
 
     fn restock(&self, n: u64, id: &str) {
         let lines = vec![(LineName::Index(0), Returned { quantity: 1, restock: true })];
-        let refund = RefundRequest { id: id.into(), lines, amount: None, reason: String::new() }.into();
+        let refund =
+            RefundRequest { id: id.into(), lines, amount: None, reason: String::new(), ..Default::default() }
+                .into();
         self.payment(&payment::Command::Refund { order: at(n), refund });
     }
 
     fn adjust(&self, id: &str, units: Recount) -> stock::Outcome {
-        let adjustment =
-            StockAdjustment { id: id.into(), units, reason: String::new(), if_version: None }.into();
+        let adjustment = StockAdjustment {
+            id: id.into(),
+            units,
+            reason: String::new(),
+            if_version: None,
+            ..Default::default()
+        }
+        .into();
         self.stock(&stock::Command::Adjust { item: "pen".into(), adjustment })
     }
 
@@ -171,7 +192,14 @@ fn a_batch_leaves_an_item_alone_once_it_is_used_by_v1() {
         }));
     };
     load(1, 5);
-    let row = ItemRow { sku: "1".into(), price: Money::whole(1), if_version: None, adjustment: None }.into();
+    let row = ItemRow {
+        sku: "1".into(),
+        price: Money::whole(1),
+        if_version: None,
+        adjustment: None,
+        ..Default::default()
+    }
+    .into();
     shop.stock(&stock::Command::Put { key: OpId(77), row });
     load(2, 9);
     assert_eq!((shop.units("0"), shop.units("1"), shop.findings()), ((9, 0), (5, 0), vec![]));

@@ -56,6 +56,7 @@ pub(super) fn request(op: &V1Op) -> (&'static str, String, Option<Value>) {
                 json!({"lines": lines, "amount": it.amount.map(|it| it.to_string()), "reason": it.reason});
             ("PUT", format!("{}/refunds/{}", path(order), it.id), body)
         }
+        _ => todo!(),
     };
     (method, format!("/v1/{path}"), Some(body).filter(|body| !body.is_null()))
 }
@@ -108,7 +109,16 @@ pub(super) fn outcome(status: u16, body: &str) -> Option<Outcome> {
         let id = body.get("sku").unwrap_or(&body["id"]).as_str()?.into();
         let balance = balance(body, body["on_hand"].as_u64())?;
         let chain = Chain { version: body["version"].as_u64()?, last: None };
-        V1Answer::Account(Account { id, chain, balance, reserved: body["reserved"].as_u64().unwrap_or(0) })
+        V1Answer::Account(Account {
+            id,
+            chain,
+            balance,
+            reserved: body["reserved"].as_u64().unwrap_or(0),
+            committed: 0,
+            listing: Default::default(),
+            locations: Vec::new(),
+            balances: Default::default(),
+        })
     };
     Some(Outcome::Done(answer.into()))
 }
@@ -171,7 +181,9 @@ fn adjusted(body: &Value) -> Option<Adjusted> {
         time: LedgerTime(0),
         version: body["version"].as_u64()?,
         balance,
-        adjustment: Adjustment { id, delta, reason, request: Fingerprint::default() },
+        adjustment: Adjustment { id, delta, reason, request: Fingerprint::default(), currency: None },
+        committed: 0,
+        currency_balance: Default::default(),
     })
 }
 
@@ -182,7 +194,13 @@ fn each<T>(list: &Value, parse: impl Fn(&Value) -> Option<T>) -> Option<Vec<T>> 
 fn order(body: &Value) -> Option<Order> {
     let line = |it: &Value| {
         let (sku, quantity) = (it["sku"].as_str()?.into(), it["quantity"].as_u64()?);
-        Some(Line { sku, quantity, unit_price: money(&it["unit_price"])?, stock: it["stock"].as_bool()? })
+        Some(Line {
+            sku,
+            quantity,
+            unit_price: money(&it["unit_price"])?,
+            stock: it["stock"].as_bool()?,
+            ..Default::default()
+        })
     };
     let returned = |it: &Value| {
         let returned = Returned { quantity: it["quantity"].as_u64()?, restock: it["restock"].as_bool()? };
@@ -196,6 +214,7 @@ fn order(body: &Value) -> Option<Order> {
             time: LedgerTime(0),
             lines: each(&it["lines"], returned)?,
             request: Fingerprint::default(),
+            ..Default::default()
         })
     };
     Some(Order {
@@ -211,5 +230,6 @@ fn order(body: &Value) -> Option<Order> {
         created_at: LedgerTime(0),
         expires_at: None,
         request: Fingerprint::default(),
+        ..Default::default()
     })
 }

@@ -1,5 +1,6 @@
 //! The counters and histograms of a pod. Durations use the time that is passed to each step, since the node reads no clock.
 
+use kassa_contract::currency::Amounts;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Outcome, Refusal};
 use kassa_contract::v1::Declined;
@@ -66,12 +67,14 @@ impl Histogram {
 }
 
 /// What a pod has counted since it started.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Counts {
     /// The outcomes of the checkouts that this pod has coordinated.
     pub checkouts: Checkouts,
     /// The total amount of the sales.
     pub sold: Money,
+    /// Like `sold`, for orders in named currencies.
+    pub sold_by_currency: Amounts,
     /// The time from the start of a checkout until all of its units are reserved.
     pub reserve: Histogram,
     /// The time from the last reservation until the charge is applied.
@@ -107,9 +110,13 @@ const MODULES: [Module; 3] = [Module::Cluster, Module::Payment, Module::Stock];
 
 impl Counts {
     pub fn add(&mut self, other: &Self) {
-        let Self { checkouts, sold, reserve, charge, elections } = other;
+        let Self { checkouts, sold, sold_by_currency, reserve, charge, elections } = other;
         self.checkouts.add(*checkouts);
         self.sold = self.sold.saturating_add(*sold);
+        for (currency, sold) in sold_by_currency {
+            let sum = self.sold_by_currency.entry(*currency).or_default();
+            *sum = sum.saturating_add(*sold);
+        }
         self.reserve.add(reserve);
         self.charge.add(charge);
         self.elections.iter_mut().zip(elections).for_each(|(sum, count)| *sum += count);

@@ -238,7 +238,7 @@ impl From<stock::Outcome> for Response {
             Done(answer) => Self::Outcome(Outcome::Done(answer)),
             Refused(refusal) => Self::Outcome(Outcome::Refused(refusal)),
             Acknowledged => Self::Done,
-            Granted(_) | Priced(_) | Delivered(_) | Busy | Fenced | Cold(_) => {
+            Granted(_) | Priced(_) | Quoted(_) | Delivered(_) | Busy | Fenced | Cold(_) => {
                 unreachable!("no call is answered with {outcome:?}")
             }
         }

@@ -89,7 +89,7 @@ impl Shards {
     pub fn remove(&mut self, shard: Shard) {
         // The pod's metrics are sums over its replicas, and must never fall. So add this replica's counters to those of the
         // cluster group, which is never removed.
-        let counts = self.group(shard).map(|group| *group.counts()).unwrap_or_default();
+        let counts = self.group(shard).map(|group| group.counts().clone()).unwrap_or_default();
         self.cluster.service.out().counts.add(&counts);
         if shard.module == Module::Stock {
             self.stock.remove(shard.no);

@@ -281,13 +281,13 @@ impl Shards {
         }
         self.touched.extend(woken);
         self.tick_clock(now);
-        let cluster_time = self.clock.cluster_time();
+        let (cluster_time, level) = (self.clock.cluster_time(), self.level());
         let reached = cluster_time.map(|time| time.earliest(now));
         self.cluster.service.tick(now, reached, true);
         self.stock.values_mut().for_each(|stock| stock.tick(now, reached, routes));
         self.expiry.tick(now, reached, &mut self.payment);
         for (no, payment) in self.payment.iter_mut() {
-            payment.cluster_time = cluster_time;
+            (payment.cluster_time, payment.level) = (cluster_time, level);
             let are_carts_due = payment.carts.replica.next_wakeup() <= now;
             if are_carts_due {
                 payment.carts.step(|replica, store| replica.tick(now, store));

@@ -136,8 +136,10 @@ impl StockShard {
     /// submitted one last time, and its client gets whatever outcome results.
     pub fn serve_counts(&mut self, now: Time) {
         for count in std::mem::take(&mut self.counts) {
-            let item =
-                count.command.item().and_then(|item| self.service.look(|stock, view| stock.item(view, item)));
+            let item = count
+                .command
+                .counted()
+                .and_then(|item| self.service.look(|stock, view| stock.item(view, &item)));
             if count.until <= now {
                 self.service.submit(count.command, Waiter::Requester(count.requester));
             } else if item.is_none_or(|item| item.reserved == 0) {
@@ -302,7 +304,7 @@ impl StockShard {
                 // The reservations of this round are not applied yet. So add up the units that they ask for, and let a checkout
                 // keep waiting if the earlier ones leave too few.
                 let total = taken.entry(item.clone()).or_default();
-                *total += units;
+                *total = total.saturating_add(units);
                 let is_short =
                     *total > units && stock.item(view, item).is_none_or(|item| item.available < *total);
                 if cover == Cover::Now && is_short { Cover::Later } else { cover }
@@ -396,6 +398,7 @@ impl StockShard {
                 let vote = match outcome {
                     Outcome::Granted(granted) => Vote::Granted(granted),
                     Outcome::Priced(prices) => Vote::Priced(prices),
+                    Outcome::Quoted(quotes) => Vote::Quoted(quotes),
                     Outcome::Refused(refusal) => Vote::Refused(refusal),
                     Outcome::Fenced => Vote::Fenced,
                     Outcome::Busy if breaks::is("busy-is-out-of-stock") => {

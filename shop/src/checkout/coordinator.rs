@@ -25,14 +25,15 @@ use super::{Units, Vote};
 use crate::order::{CheckoutLines, Line};
 use crate::payment::{Charge, ReservedPurchase};
 use crate::receipt::{Receipt, ReceiptLine};
-use crate::stock::{Prices, Reserved};
+use crate::stock::{Quotes, Reserved};
+use kassa_contract::items::stock_shard;
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
-use kassa_contract::orders::PurchaseLine;
+use kassa_contract::orders::{PurchaseLine, UnitsByAccount};
 use kassa_contract::request::{ItemId, OrderId, Outcome};
+use kassa_contract::v1::Declined;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, ShardNo, TxnId};
-use kassa_protocols::placement::shard_of;
 use kassa_protocols::time::{Span, Time};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -224,6 +225,17 @@ impl<R> Coordinator<R> {
             unreachable!("a cart begins with its lines")
         };
         let units = purchase.units();
+        self.begin_purchase_of(now, checkout, units, in_turn)
+    }
+
+    /// Begins an attempt of a purchase that reserves only `units`, because it may take the others over from a hold.
+    pub fn begin_purchase_of(
+        &mut self,
+        now: Time,
+        checkout: Checkout<R>,
+        units: UnitsByAccount,
+        in_turn: bool,
+    ) -> Vec<Step<R>> {
         self.begin_with(now, checkout, units, Phase::Reserving { lines: None, in_turn })
     }
 
@@ -238,7 +250,7 @@ impl<R> Coordinator<R> {
         let (id, in_turn) = (self.next_txn(), matches!(phase, Phase::Reserving { in_turn: true, .. }));
         let mut legs = Legs::default();
         for (item, units) in units {
-            legs.add(shard_of(item.as_str().as_bytes(), self.stock_shards)).units.push((item, units));
+            legs.add(stock_shard(&item.0, self.stock_shards)).units.push((item, units));
         }
         let mut steps = Vec::with_capacity(legs.len());
         for (i, leg) in legs.iter_mut().enumerate() {
@@ -258,24 +270,30 @@ impl<R> Coordinator<R> {
 
     /// The next step once every stock shard has reserved its units. A cart may have changed meanwhile, so it is read
     /// again before it is charged. A purchase cannot change, so it is placed at once.
-    fn all_granted(&mut self, now: Time, id: TxnId) -> Option<Step<R>> {
-        let txn = self.txns.get_mut(&id)?;
-        let checkout = txn.checkout.as_mut()?;
+    fn all_granted(&mut self, now: Time, id: TxnId) -> Vec<Step<R>> {
+        let Some(txn) = self.txns.get_mut(&id) else { return Vec::new() };
+        let Some(checkout) = &mut txn.checkout else { return Vec::new() };
         let purchase = match &checkout.subject {
-            Subject::Cart(cart) => return Some(Step::Granted { txn: id, order: cart.order.clone() }),
+            Subject::Cart(cart) => return vec![Step::Granted { txn: id, order: cart.order.clone() }],
             Subject::Purchase(purchase) => Arc::clone(purchase),
         };
         let reserved_in = now.since(std::mem::replace(&mut checkout.since, now));
         let stock_shards = self.stock_shards;
         let price = |line: &PurchaseLine| {
-            let of_item = || txn.legs.at(shard_of(line.sku.0.as_bytes(), stock_shards))?.price(&line.sku);
-            line.unit_price.or_else(of_item).expect("a line has a price, or an item that is granted")
+            let of_item =
+                || txn.legs.at(stock_shard(&line.sku.0, stock_shards))?.price(&line.sku.at(&line.location));
+            line.unit_price
+                .or_else(of_item)
+                .ok_or_else(|| Declined::NoPrice(line.sku.clone(), purchase.currency))
         };
-        let prices = purchase.lines.iter().map(price).collect();
+        let prices = match purchase.lines.iter().map(price).collect::<Result<_, _>>() {
+            Ok(prices) => prices,
+            Err(no_price) => return self.release(now, id, Then::Refuse(no_price.into())),
+        };
         let shards = txn.legs.iter().map(|leg| leg.shard).collect();
         txn.phase = Phase::Charging;
         let place = ReservedPurchase { purchase, txn: id, shards, stock_shards, prices, now: LedgerTime(0) };
-        Some(Step::Place { place, reserved_in })
+        vec![Step::Place { place, reserved_in }]
     }
 
     /// Handles a stock shard's answer to a `Reserve`. The answer is ignored if the transaction is no longer reserving.
@@ -285,8 +303,9 @@ impl<R> Coordinator<R> {
         let Some(leg) = txn.legs.at(shard) else { return Vec::new() };
         leg.sent = None;
         let (granted, prices) = match vote {
-            Vote::Granted(granted) => (granted, Prices::new()),
-            Vote::Priced(prices) => (Reserved::new(), prices),
+            Vote::Granted(granted) => (granted, Quotes::new()),
+            Vote::Priced(prices) => (Reserved::new(), prices.into_iter().map(Some).collect()),
+            Vote::Quoted(quotes) => (Reserved::new(), quotes),
             Vote::Busy => {
                 let checkout = self.take_checkout(id);
                 let mut steps = self.release(now, id, Then::Again);
@@ -304,7 +323,7 @@ impl<R> Coordinator<R> {
         }
         (leg.granted, leg.prices) = (Some(granted), prices);
         if txn.legs.iter().all(|leg| leg.granted.is_some()) {
-            return self.all_granted(now, id).into_iter().collect();
+            return self.all_granted(now, id);
         }
         let next = txn.legs.iter_mut().find(|leg| in_turn && !leg.touched);
         next.map(|leg| reserve(now, id, leg, true)).into_iter().collect()
@@ -325,7 +344,7 @@ impl<R> Coordinator<R> {
         txn.phase = Phase::Charging;
         let reserved_in = now.since(std::mem::replace(&mut checkout.since, now));
         let line = |line: Line| {
-            let stock_shard = shard_of(line.item.as_str().as_bytes(), self.stock_shards);
+            let stock_shard = stock_shard(&line.item.0, self.stock_shards);
             let granted = txn.legs.at(stock_shard).and_then(|leg| leg.granted(&line.item));
             let incarnation = granted.expect("all lines are granted").incarnation;
             let (item, units, price) = (line.item, line.units, line.price);
@@ -427,7 +446,7 @@ impl<R> Coordinator<R> {
             txn.legs.iter().for_each(|leg| self.open.remove(leg.shard, id));
         }
         let confirm = |leg: &mut Leg| {
-            (leg.units, leg.granted, leg.prices, leg.sent) = (Units::new(), None, Prices::new(), Some(now));
+            (leg.units, leg.granted, leg.prices, leg.sent) = (Units::new(), None, Quotes::new(), Some(now));
             Step::Confirm { shard: leg.shard, txn: id }
         };
         txn.legs.iter_mut().map(confirm).collect()

@@ -80,11 +80,13 @@ impl<A> Courier<A> {
                 Some(&it.number) <= self.marks.get(&shard)
                     || breaks::is("oldest-delivery-skipped") && Some(*it) != queue.back()
             };
-            let (mut deliveries, mut bytes) = (Vec::new(), 0);
-            let mut unacknowledged = queue.iter().skip_while(is_skipped);
-            while bytes < self.message_bytes
-                && let Some(delivery) = unacknowledged.next()
-            {
+            let (mut deliveries, mut bytes) = (Vec::<Delivery>::new(), 0);
+            for delivery in queue.iter().skip_while(is_skipped) {
+                // Never split a decision's deliveries. They share a number, so stock would take the second for a duplicate.
+                let continues = deliveries.last().is_some_and(|last| last.number == delivery.number);
+                if bytes >= self.message_bytes && (!continues || breaks::is("decision-split")) {
+                    break;
+                }
                 bytes += delivery.bytes();
                 deliveries.push(delivery.clone());
             }

@@ -2,7 +2,7 @@
 //! sorted arrays.
 
 use super::Units;
-use crate::stock::{Prices, Reserved, ReservedLine};
+use crate::stock::{Quotes, Reserved, ReservedLine};
 use kassa_contract::money::Money;
 use kassa_contract::request::ItemId;
 use kassa_protocols::ids::{ShardNo, TxnId};
@@ -19,7 +19,7 @@ pub struct Leg {
     pub units: Units,
     pub granted: Option<Reserved>,
     /// The items' prices, which the shard sends when it grants a purchase.
-    pub prices: Prices,
+    pub prices: Quotes,
     /// When the last request to this stock shard was sent, if that request is still unanswered.
     pub sent: Option<Time>,
     /// Whether a `Reserve` was ever sent to this stock shard. If so, an abort has to send the shard a release.
@@ -28,11 +28,11 @@ pub struct Leg {
 
 impl Leg {
     fn new(shard: ShardNo) -> Self {
-        Self { shard, units: Units::new(), granted: None, prices: Prices::new(), sent: None, touched: false }
+        Self { shard, units: Units::new(), granted: None, prices: Quotes::new(), sent: None, touched: false }
     }
 
     pub fn price(&self, item: &ItemId) -> Option<Money> {
-        self.prices.get(self.units.binary_search_by(|(other, _)| other.cmp(item)).ok()?).copied()
+        self.prices.get(self.units.binary_search_by(|(other, _)| other.cmp(item)).ok()?).copied()?
     }
 
     pub fn granted(&self, item: &ItemId) -> Option<&ReservedLine> {

@@ -31,7 +31,7 @@ mod tests;
 
 pub use crate::stock::Units;
 
-use crate::stock::{Prices, Reserved};
+use crate::stock::{Prices, Quotes, Reserved};
 use kassa_contract::request::Refusal;
 use serde::{Deserialize, Serialize};
 
@@ -47,4 +47,6 @@ pub enum Vote {
     Fenced,
     /// The units of a purchase are reserved, at these prices. Sent from cluster level 2 on.
     Priced(Prices),
+    /// Like `Priced`, if some item has no price in the purchase's currency. Sent from cluster level 3 on.
+    Quoted(Quotes),
 }

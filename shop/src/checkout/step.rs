@@ -1,7 +1,7 @@
 //! The coordinator's input, a [`Checkout`], and its output, a list of [`Step`]s.
 
 use super::Units;
-use crate::ledger::Move;
+use crate::ledger::{Move, MoveKind};
 use crate::payment::{CartRef, Charge, ReservedPurchase};
 use crate::stock::Purpose;
 use kassa_contract::money::Money;
@@ -30,7 +30,12 @@ impl Subject {
         match self {
             Self::Cart(cart) => Purpose::Cart(cart.order.clone()),
             Self::Purchase(it) => {
-                Purpose::Order(Move::first(it.name.clone(), matches!(it.terms, Terms::Hold { .. })).into())
+                let kind = MoveKind::of_reserved(matches!(it.terms, Terms::Hold { .. }), it.ship);
+                let cause = Box::new(Move { order: it.name.clone(), version: 1, kind });
+                match it.currency {
+                    Some(currency) => Purpose::OrderIn(cause, currency),
+                    None => Purpose::Order(cause),
+                }
             }
         }
     }

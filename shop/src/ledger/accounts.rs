@@ -3,7 +3,9 @@
 use super::{Body, Change, Ledger, Opening, Posting};
 use crate::context::View;
 use crate::record::{DECODES, decode, key_in, save, save_as};
+use kassa_contract::currency::Currency;
 use kassa_contract::ledger::{Account, AccountId, Balance, Chain};
+use kassa_contract::money::Money;
 use kassa_protocols::breaks;
 use kassa_protocols::tables::State;
 use serde::Serialize;
@@ -13,15 +15,34 @@ use serde::de::DeserializeOwned;
 /// followed by the [`Chain`], which points to the account's newest ledger entry, and by the newer fields
 /// ([`AccountRecord::Added`]).
 const CHAINED: u8 = 2;
+/// The version byte of a record that also ends with [`AccountRecord::Extension`]. Only an account that uses those fields has it.
+const EXTENDED: u8 = 3;
 
 /// The record of an item or a user. Serializing the record gives format version 1. The fields that were added later are
-/// stored separately, as `Added`.
+/// stored separately: `Added` has those of cluster level 2, and `Extension` those of level 3.
 pub trait AccountRecord: Serialize + DeserializeOwned {
     type Added: Serialize + DeserializeOwned;
+    type Extension: Serialize + DeserializeOwned;
 
     fn added(&self) -> Self::Added;
     #[must_use]
     fn with(self, added: Self::Added) -> Self;
+
+    /// `None` if all fields of level 3 have their defaults.
+    fn extension(&self) -> Option<Self::Extension>;
+
+    #[must_use]
+    fn extended(self, extension: Self::Extension) -> Self;
+
+    /// An item's committed units.
+    fn committed(&self) -> u64 {
+        0
+    }
+
+    /// A wallet's balance in a named currency. Zero without such a currency.
+    fn currency_balance(&self, _currency: Option<Currency>) -> Money {
+        Money::ZERO
+    }
 }
 
 /// The accounts of one module.
@@ -37,18 +58,30 @@ pub trait Accounts {
     /// Returns the account's balance and its reserved units. A wallet has no reserved units.
     fn balance(record: &Self::Record) -> (Balance, u64);
 
+    /// Fills in the account's fields of level 3 from its record.
+    fn extend(_account: &mut Account, _record: Self::Record) {}
+
+    /// Reads the units at an item's named locations into the item's account.
+    fn add_locations(&self, _view: &mut impl View, _account: &mut Account) {}
+
     fn find(&self, view: &mut impl View, id: &AccountId) -> Option<Account> {
-        self.account(id.clone(), view.read(&key_in(Self::TABLE, &[id.as_bytes()]), decode_account))
+        let stored = view.read(&key_in(Self::TABLE, &[id.as_bytes()]), decode_account);
+        let mut account = self.account(id.clone(), stored)?;
+        self.add_locations(view, &mut account);
+        Some(account)
     }
 
     fn account(&self, id: AccountId, stored: Option<(Self::Record, Chain)>) -> Option<Account> {
         let (own, chain) = stored.unzip();
-        let (balance, reserved) = Self::balance(&self.current(&id, own)?);
-        Some(Account { id, chain: chain.unwrap_or_default(), balance, reserved })
+        let record = self.current(&id, own)?;
+        let (balance, reserved) = Self::balance(&record);
+        let mut account = Account::new(id, chain.unwrap_or_default(), balance, reserved);
+        Self::extend(&mut account, record);
+        Some(account)
     }
 }
 
-/// Reads an account's record of either version.
+/// Reads an account's record of any version.
 ///
 /// # Panics
 /// If the record has an unknown version or does not decode.
@@ -59,12 +92,28 @@ pub fn decode_account<T: AccountRecord>(stored: &[u8]) -> (T, Chain) {
             let (record, chain, added): (T, _, _) = postcard::from_bytes(body).expect(DECODES);
             (record.with(added), chain)
         }
+        Some((&EXTENDED, body)) => {
+            let (record, chain, added, extension): (T, _, _, _) = postcard::from_bytes(body).expect(DECODES);
+            (record.with(added).extended(extension), chain)
+        }
         _ => (decode(stored), Chain::default()),
     }
 }
 
 pub(super) fn save_account<T: AccountRecord>(state: &mut State, key: &[u8], record: &T, chain: Chain) {
-    save_as(CHAINED, state, key, &(record, chain, record.added()));
+    match record.extension() {
+        None => save_as(CHAINED, state, key, &(record, chain, record.added())),
+        Some(extension) => save_as(EXTENDED, state, key, &(record, chain, record.added(), extension)),
+    }
+}
+
+impl Posting {
+    /// The entry that follows an account's `chain`, without the fields of level 3.
+    #[must_use]
+    pub fn after(account: &AccountId, chain: Chain, balance: Balance, change: Change) -> Self {
+        let (account, version, previous) = (account.clone(), chain.version + 1, chain.last);
+        Self { account, version, previous, balance, change, committed: 0, currency_balance: Money::ZERO }
+    }
 }
 
 impl Ledger {
@@ -110,32 +159,22 @@ impl Ledger {
                 }
             };
             let explained = stored.filter(|_| chain.version > 0).map_or(0, Balance::value);
-            self.chain(
-                state,
-                id,
-                &mut chain,
-                opening,
-                Change::Opened { reason, delta: opening.value() - explained },
-            );
+            let change = Change::Opened { reason, delta: opening.value() - explained };
+            chain = self.chain(state, Posting::after(id, chain, opening, change));
         }
         if let Some(change) = change {
-            self.chain(state, id, &mut chain, balance, change);
+            let (committed, currency_balance) =
+                (after.committed(), after.currency_balance(change.currency()));
+            chain = self.chain(
+                state,
+                Posting { committed, currency_balance, ..Posting::after(id, chain, balance, change) },
+            );
         }
         save_account(state, &key, after, chain);
         chain
     }
 
-    fn chain(
-        &mut self,
-        state: &mut State,
-        id: &AccountId,
-        chain: &mut Chain,
-        balance: Balance,
-        change: Change,
-    ) {
-        chain.version += 1;
-        let posting =
-            Posting { account: id.clone(), version: chain.version, previous: chain.last, balance, change };
-        chain.last = self.append(state, Body::Posting(posting));
+    fn chain(&mut self, state: &mut State, posting: Posting) -> Chain {
+        Chain { version: posting.version, last: self.append(state, Body::Posting(posting)) }
     }
 }

@@ -1,8 +1,9 @@
 //! Adjustments of stock and of wallets. Each is kept for good under the caller's id, so that it takes effect once.
 
-use super::{Accounts, Change, Ledger};
+use super::{AccountRecord, Accounts, Change, Ledger};
 use crate::context::View;
 use crate::record::{Key, key_in, save};
+use kassa_contract::items::split_account;
 use kassa_contract::ledger::AccountId;
 use kassa_contract::orders::Fingerprint;
 use kassa_contract::request::{Answer, Refusal};
@@ -12,7 +13,9 @@ use kassa_protocols::tables::State;
 
 pub const ADJUSTMENTS: u8 = b'a';
 
+/// All locations of an item share the ids of its adjustments.
 fn key(account: &AccountId, id: &AdjustmentId) -> Key {
+    let (account, _) = split_account(account);
     let length = u8::try_from(account.len()).expect("an id has at most 128 bytes");
     key_in(ADJUSTMENTS, &[&[length], account.as_bytes(), id.as_bytes()])
 }
@@ -68,7 +71,9 @@ impl Ledger {
         let version =
             self.post(state, accounts, id, after, Some(Change::Adjusted(adjustment.clone()))).version;
         let (time, balance) = (self.head.time, A::balance(after).0);
-        let adjusted = Adjusted { account: id.clone(), time, version, balance, adjustment };
+        let (committed, currency_balance) = (after.committed(), after.currency_balance(adjustment.currency));
+        let adjusted =
+            Adjusted { account: id.clone(), time, version, balance, adjustment, committed, currency_balance };
         save_adjusted(state, &adjusted);
         adjusted
     }

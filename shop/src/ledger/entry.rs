@@ -1,12 +1,16 @@
 //! The entries of a ledger. Each entry includes the new state of what it changed (the after-image), so the ledger is
 //! also a redo log.
 
-use super::orders::{Decision, Move, OrderEvent};
+use super::moves::{Move, Pool};
+use super::orders::{Decision, OrderEvent};
 use crate::batch::BatchRecord;
 use crate::receipt::{CartPayment, Receipt};
+use kassa_contract::currency::Currency;
+use kassa_contract::extensible;
+use kassa_contract::items::Listing;
 use kassa_contract::ledger::{AccountId, Balance, LedgerTime, Position, Sales};
 use kassa_contract::money::Money;
-use kassa_contract::orders::{self, Order, OrderName, OrderState};
+use kassa_contract::orders::{Order, OrderName, OrderState};
 use kassa_contract::request::{ItemId, OrderId, UserId};
 use kassa_contract::v1::Adjustment;
 use kassa_protocols::ids::{Incarnation, TxnId};
@@ -52,16 +56,24 @@ pub enum ForkReason {
     Recovery,
 }
 
-/// A change of one account.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Posting {
-    pub account: AccountId,
-    /// The account's version after this change. The account's first entry has version 1, and each entry adds 1.
-    pub version: u64,
-    pub previous: Option<Position>,
-    /// The balance after the change.
-    pub balance: Balance,
-    pub change: Change,
+extensible! {
+    /// A change of one account.
+    #[derive(Clone, PartialEq, Eq)]
+    pub struct Posting {
+        pub account: AccountId,
+        /// The account's version after this change. The account's first entry has version 1, and each entry adds 1.
+        pub version: u64,
+        pub previous: Option<Position>,
+        /// The balance after the change.
+        pub balance: Balance,
+        pub change: Change,
+    }
+    struct PostingAdded {
+        /// An item's committed units after the change.
+        pub committed: u64,
+        /// A wallet's balance after the change in the change's named currency, if the change has one.
+        pub currency_balance: Money,
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -83,13 +95,17 @@ pub enum Change {
     /// An order's first entry.
     Placed(Box<Order>),
     Decided(Box<Decision>),
-    /// Stock has sold, held, released or restocked `units` for an order. `left` counts the requested units that stock
+    /// Stock has moved `units` for an order. `left` counts the requested units that stock
     /// could not move.
     Moved {
         cause: Move,
         units: u64,
         left: u64,
     },
+    /// An item's listing after a change. This variant and the next occur only from cluster level 3 on.
+    Listed(Box<Listing>),
+    /// A transfer has taken units from this location. The next entry is the `Adjusted` of the receiving location.
+    Transferred(Adjustment),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, strum::IntoStaticStr)]
@@ -152,11 +168,31 @@ impl Cart {
 }
 
 impl Change {
-    /// By how much the account's [`Balance::value`] changes.
+    /// The named currency of the change's amounts.
+    #[must_use]
+    pub fn currency(&self) -> Option<Currency> {
+        match self {
+            Self::Adjusted(adjustment) => adjustment.currency,
+            Self::Placed(order) => order.currency,
+            Self::Decided(decision) => decision.currency,
+            Self::Opened { .. } | Self::FundsAdded(_) | Self::FundsTaken(_) | Self::Cart(..) => None,
+            Self::UnitsAdded(_) | Self::UnitsTaken(_) | Self::Sold(_) | Self::Moved { .. } => None,
+            Self::Repriced | Self::Listed(_) | Self::Transferred(_) => None,
+        }
+    }
+
+    /// By how much the account's [`Balance::value`] changes. A change in a named currency leaves that value alone.
     #[must_use]
     pub fn delta(&self) -> i128 {
+        if self.currency().is_some() { 0 } else { self.delta_in_currency() }
+    }
+
+    /// By how much the wallet changes in [`Self::currency`]. Without a named currency, this equals [`Self::delta`].
+    #[must_use]
+    pub fn delta_in_currency(&self) -> i128 {
         match self {
-            Self::Opened { delta, .. } | Self::Adjusted(Adjustment { delta, .. }) => *delta,
+            Self::Opened { delta, .. } => *delta,
+            Self::Adjusted(adjustment) | Self::Transferred(adjustment) => adjustment.delta,
             Self::UnitsAdded(units) => *units as i128,
             Self::UnitsTaken(units) | Self::Sold(Sale { units, .. }) => -(*units as i128),
             Self::FundsAdded(amount) | Self::Cart(CartEvent::Refunded | CartEvent::Returned, amount, _) => {
@@ -166,22 +202,27 @@ impl Change {
                 -amount.to_units()
             }
             Self::Moved { cause, units, .. } => cause.kind.signs().0 * i128::from(*units),
-            Self::Placed(order) if order.payment == Some(orders::Payment::Wallet) => -order.total.to_units(),
-            Self::Decided(decision) if decision.payment == Some(orders::Payment::Wallet) => {
-                self.sales().refunded.to_units()
-            }
-            Self::Cart(CartEvent::PaidBefore, ..) | Self::Repriced | Self::Placed(_) | Self::Decided(_) => 0,
+            Self::Placed(order) => -order.wallet_amount().to_units(),
+            Self::Decided(decision) => decision.credit().to_units(),
+            Self::Cart(CartEvent::PaidBefore, ..) | Self::Repriced | Self::Listed(_) => 0,
         }
     }
 
     /// By how much an item's held units change.
     #[must_use]
     pub fn held_delta(&self) -> i128 {
-        if let Self::Moved { cause, units, .. } = self {
-            cause.kind.signs().1 * i128::from(*units)
-        } else {
-            0
-        }
+        self.moved_into(Pool::Held)
+    }
+
+    /// By how much an item's committed units change.
+    #[must_use]
+    pub fn committed_delta(&self) -> i128 {
+        self.moved_into(Pool::Committed)
+    }
+
+    fn moved_into(&self, pool: Pool) -> i128 {
+        let Self::Moved { cause, units, .. } = self else { return 0 };
+        cause.kind.sign(pool) * i128::from(*units)
     }
 
     /// The receipt, if this change records the successful checkout of a cart.
@@ -191,9 +232,21 @@ impl Change {
         cart.receipt()
     }
 
-    /// The change's contribution to the day's sales and refunds.
+    /// The change's contribution to the day's sales and refunds. The sums are in the unnamed currency, so a change in a named
+    /// one adds only to the counts.
     #[must_use]
     pub fn sales(&self) -> Sales {
+        let sales = self.sales_in_currency();
+        if self.currency().is_some() {
+            Sales { sold: Money::ZERO, refunded: Money::ZERO, ..sales }
+        } else {
+            sales
+        }
+    }
+
+    /// Like [`Self::sales`], with sums in [`Self::currency`].
+    #[must_use]
+    pub fn sales_in_currency(&self) -> Sales {
         let sale = |sold| Sales { sales: 1, sold, ..Sales::default() };
         let refund = |refunded| Sales { refunds: 1, refunded, ..Sales::default() };
         match self {
@@ -203,7 +256,8 @@ impl Change {
             Self::Decided(decision) => match &decision.event {
                 OrderEvent::Captured { .. } => sale(decision.total),
                 OrderEvent::Refunded(it) => refund(it.amount),
-                OrderEvent::Released | OrderEvent::Expired => Sales::default(),
+                OrderEvent::Released | OrderEvent::Expired | OrderEvent::Replaced { .. } => Sales::default(),
+                OrderEvent::Extended(_) | OrderEvent::Shipped(_) => Sales::default(),
             },
             Self::Cart(..) | Self::Placed(_) | Self::Opened { .. } | Self::Repriced | Self::Adjusted(_) => {
                 Sales::default()
@@ -211,7 +265,9 @@ impl Change {
             Self::UnitsAdded(_) | Self::UnitsTaken(_) | Self::Sold(_) | Self::Moved { .. } => {
                 Sales::default()
             }
-            Self::FundsAdded(_) | Self::FundsTaken(_) => Sales::default(),
+            Self::FundsAdded(_) | Self::FundsTaken(_) | Self::Listed(_) | Self::Transferred(_) => {
+                Sales::default()
+            }
         }
     }
 }

@@ -11,6 +11,7 @@
 mod accounts;
 mod adjustments;
 mod entry;
+mod moves;
 mod orders;
 mod reads;
 mod restore;
@@ -19,8 +20,11 @@ mod tests;
 
 pub use accounts::{AccountRecord, Accounts, decode_account};
 pub use adjustments::{ADJUSTMENTS, account_of_adjustment, adjusted_before, find_adjustment};
-pub use entry::{Body, Cart, CartEvent, Cause, Change, Entry, Fork, ForkReason, Opening, Posting, Sale};
-pub use orders::{Decision, Move, MoveKind, OrderEvent};
+pub use entry::{
+    Body, Cart, CartEvent, Cause, Change, Entry, Fork, ForkReason, Opening, Posting, PostingAdded, Sale,
+};
+pub use moves::{Move, MoveKind, Moves, Pool};
+pub use orders::{Decision, DecisionAdded, OrderEvent};
 pub use reads::{ColdRead, PAGES_MAX, Read, list_records};
 pub use restore::import_account;
 

@@ -1,20 +1,37 @@
-//! The ledger entries of the orders of `/v1`: payment records a decision, and stock then records a move of units.
+//! The decisions about an order after its purchase, as payment's ledger records them.
+//!
+//! [`Decision::apply`] is the one place that turns a decision into the order's next state and into moves of stock. The rules,
+//! the audit and a restore all call it.
 
+use super::moves::{Move, MoveKind, Moves};
+use kassa_contract::currency::Currency;
+use kassa_contract::extensible;
+use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
-use kassa_contract::orders::{Order, OrderName, OrderState, Payment, Refund, RefundId};
-use kassa_contract::request::{ItemId, OrderId};
+use kassa_contract::orders::{Order, OrderState, Payment, Refund, Shipment, UnitsByAccount};
+use kassa_contract::request::OrderId;
+use kassa_protocols::breaks;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
-/// A capture, release, expiry or refund of an order. The order's lines are only in its first entry.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Decision {
-    pub order: OrderId,
-    /// The order's version after the decision.
-    pub version: u64,
-    pub total: Money,
-    pub payment: Option<Payment>,
-    pub event: OrderEvent,
+extensible! {
+    /// A change of an order. The order's lines are only in its first entry.
+    #[derive(Clone, PartialEq, Eq)]
+    pub struct Decision {
+        pub order: OrderId,
+        /// The order's version after the decision.
+        pub version: u64,
+        pub total: Money,
+        pub payment: Option<Payment>,
+        pub event: OrderEvent,
+    }
+    struct DecisionAdded {
+        /// Like `total`, the next three fields repeat the order's, so that a reader of the entry need not look the order up.
+        pub currency: Option<Currency>,
+        pub tax: Money,
+        pub wallet_part: Money,
+        /// The time of a capture, if the order is to keep it.
+        pub captured_at: Option<LedgerTime>,
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,87 +44,109 @@ pub enum OrderEvent {
     Released,
     Expired,
     Refunded(Refund),
+    /// The hold now ends at this time. This variant and all below it occur only from cluster level 3 on.
+    Extended(LedgerTime),
+    /// The order `by` has taken the hold over, and is placed by the next entry. `freed` has the units that the new order does not need.
+    Replaced {
+        by: OrderId,
+        freed: UnitsByAccount,
+    },
+    Shipped(Shipment),
 }
 
-/// The cause of a change to an order's units in stock. `order` and `version` identify the decision of payment that
-/// asked for the change.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Move {
-    pub order: OrderName,
-    pub version: u64,
-    pub kind: MoveKind,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub enum MoveKind {
-    /// Reserved units are sold.
-    Sell,
-    /// Reserved units wait for a payment.
-    Hold,
-    /// Held units are sold.
-    Capture,
-    /// Held units are for sale again.
-    Release,
-    /// Sold units are for sale again.
-    Restock(RefundId),
-}
-
-impl MoveKind {
-    /// How each moved unit changes the item, as the pair (change of units on hand, change of held units).
+impl Decision {
+    /// The decision that `event` happens to `order` next.
     #[must_use]
-    pub const fn signs(&self) -> (i128, i128) {
-        match self {
-            Self::Sell => (-1, 0),
-            Self::Hold => (0, 1),
-            Self::Capture => (-1, -1),
-            Self::Release => (0, -1),
-            Self::Restock(_) => (1, 0),
+    pub fn about(order: &Order, event: OrderEvent) -> Self {
+        let Order { total, payment, currency, wallet_part, .. } = *order;
+        let (version, tax) = (order.version + 1, order.tax());
+        Self {
+            order: order.name.id.clone(),
+            version,
+            total,
+            payment,
+            event,
+            currency,
+            tax,
+            wallet_part,
+            captured_at: None,
+        }
+    }
+
+    /// Gives the order its next version, and returns the moves that stock has to make.
+    ///
+    /// The moves depend only on parts of the order that never change. So a copy of any version of the order gives the same moves.
+    pub fn apply(&self, order: &mut Order) -> Moves {
+        (order.version, order.expires_at) = (order.version + 1, None);
+        let moves = match &self.event {
+            OrderEvent::Captured { reference, .. } => {
+                (order.state, order.reference, order.captured_at) =
+                    (OrderState::Paid, reference.clone(), self.captured_at);
+                vec![(MoveKind::of_captured(order.ship), order.units())]
+            }
+            OrderEvent::Released => {
+                order.state = OrderState::Released;
+                vec![(MoveKind::Release, order.units())]
+            }
+            OrderEvent::Expired => {
+                order.state = OrderState::Expired;
+                vec![(MoveKind::Release, order.units())]
+            }
+            OrderEvent::Extended(until) => {
+                order.expires_at = Some(*until);
+                Vec::new()
+            }
+            OrderEvent::Replaced { by, freed } => {
+                (order.state, order.replaced_by) = (OrderState::Released, Some(by.clone()));
+                vec![(MoveKind::Release, freed.clone())]
+            }
+            OrderEvent::Shipped(shipment) => {
+                order.shipments.push(shipment.clone());
+                vec![(MoveKind::Ship(shipment.id.clone()), order.units_of(shipment.lines.iter().copied()))]
+            }
+            OrderEvent::Refunded(refund) if refund.unshipped => {
+                order.refunds.push(refund.clone());
+                let lost = refund
+                    .lines
+                    .iter()
+                    .filter(|(_, it)| !it.restock)
+                    .map(|(index, it)| (*index, it.quantity));
+                vec![
+                    (MoveKind::Cancel(refund.id.clone()), order.restocked(refund)),
+                    (MoveKind::WriteOff(refund.id.clone()), order.units_of(lost)),
+                ]
+            }
+            OrderEvent::Refunded(refund) => {
+                order.refunds.push(refund.clone());
+                vec![(MoveKind::Restock(refund.id.clone()), order.restocked(refund))]
+            }
+        };
+        let cause = |kind| Move { order: order.name.clone(), version: self.version, kind };
+        moves.into_iter().map(|(kind, units)| (cause(kind), units)).collect()
+    }
+
+    /// The money that the decision gives back to the wallet, in the order's currency.
+    #[must_use]
+    pub fn credit(&self) -> Money {
+        match &self.event {
+            OrderEvent::Refunded(refund) if self.payment == Some(Payment::Wallet) => refund.amount,
+            OrderEvent::Refunded(refund) => refund.wallet_part,
+            OrderEvent::Expired if breaks::is("expiry-keeps-wallet-part") => Money::ZERO,
+            OrderEvent::Released | OrderEvent::Expired | OrderEvent::Replaced { .. } => self.wallet_part,
+            OrderEvent::Captured { .. } | OrderEvent::Extended(_) | OrderEvent::Shipped(_) => Money::ZERO,
         }
     }
 }
 
-impl Move {
-    /// An order's first move, which sells or holds the units that its purchase has reserved.
-    #[must_use]
-    pub const fn first(order: OrderName, is_hold: bool) -> Self {
-        Self { order, version: 1, kind: if is_hold { MoveKind::Hold } else { MoveKind::Sell } }
-    }
-
-    /// The cause to record when `kassa recover` corrects an item's held units. No order has asked for that change, so
-    /// the order's id is empty and its version is 0.
-    #[must_use]
-    pub fn recovery(kind: MoveKind) -> Self {
-        Self { order: OrderName { customer: "".into(), id: "".into() }, version: 0, kind }
-    }
-
-    #[must_use]
-    pub const fn is_recovery(&self) -> bool {
-        self.version == 0
-    }
-}
-
+// Release 0.2.0 exported these methods. They cover only the events of that release, each of which has one move.
+#[doc(hidden)]
 impl OrderEvent {
-    /// The move that stock has to make for this event, and the units of each item. `order` is the order before the
-    /// event.
     #[must_use]
-    pub fn moves(&self, order: &Order) -> (Move, BTreeMap<ItemId, u64>) {
-        let (kind, units) = match self {
-            Self::Captured { .. } => (MoveKind::Capture, order.units()),
-            Self::Released | Self::Expired => (MoveKind::Release, order.units()),
-            Self::Refunded(refund) => (MoveKind::Restock(refund.id.clone()), order.restocked(refund)),
-        };
-        (Move { order: order.name.clone(), version: order.version + 1, kind }, units)
+    pub fn moves(&self, order: &Order) -> (Move, UnitsByAccount) {
+        Decision::about(order, self.clone()).apply(&mut order.clone()).swap_remove(0)
     }
 
     pub fn apply_to(&self, order: &mut Order) {
-        (order.version, order.expires_at) = (order.version + 1, None);
-        match self {
-            Self::Captured { reference, .. } => {
-                (order.state, order.reference) = (OrderState::Paid, reference.clone());
-            }
-            Self::Released => order.state = OrderState::Released,
-            Self::Expired => order.state = OrderState::Expired,
-            Self::Refunded(refund) => order.refunds.push(refund.clone()),
-        }
+        Decision::about(order, self.clone()).apply(order);
     }
 }

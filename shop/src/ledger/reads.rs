@@ -81,10 +81,11 @@ impl Ledger {
                 let after = after.as_ref().map(key).unwrap_or_default();
                 let page = view.list(&[A::TABLE], &after, ACCOUNTS_MAX.min(*limit).into());
                 let id = |key: &[u8]| AccountId::from(String::from_utf8_lossy(&key[1..]));
-                let listed = page
-                    .records
-                    .iter()
-                    .filter_map(|(key, it)| accounts.account(id(key), Some(decode_account(it))));
+                let listed = page.records.iter().filter_map(|(key, stored)| {
+                    let mut account = accounts.account(id(key), Some(decode_account(stored)))?;
+                    accounts.add_locations(view, &mut account);
+                    Some(account)
+                });
                 LedgerAnswer::Accounts {
                     epoch,
                     accounts: listed.collect(),

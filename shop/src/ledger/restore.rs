@@ -46,19 +46,20 @@ impl Ledger {
         };
         let key = key_in(A::TABLE, &[posting.account.as_bytes()]);
         let (own, chain) = state.read(&key, decode_account::<A::Record>).unzip();
-        let (chain, Posting { version, balance, .. }) = (chain.unwrap_or_default(), &posting);
+        let chain = chain.unwrap_or_default();
+        let Posting { version, balance, committed, currency_balance, .. } = posting;
         let record = match own {
-            Some(own) if chain.version >= *version => own,
+            Some(own) if chain.version >= version => own,
             older => after_image(older, &posting),
         };
         if let Change::Adjusted(adjustment) = &posting.change {
             let (account, adjustment) = (posting.account.clone(), adjustment.clone());
             save_adjusted(
                 state,
-                &Adjusted { account, time, version: *version, balance: *balance, adjustment },
+                &Adjusted { account, time, version, balance, adjustment, committed, currency_balance },
             );
         }
-        let version = chain.version.max(*version);
+        let version = chain.version.max(version);
         let last = self.append(state, Body::Posting(Posting { previous: chain.last, ..posting }));
         save_account(state, &key, &record, Chain { version, last });
     }

@@ -1,13 +1,13 @@
 //! The commands in a payment shard's log.
 
 use super::charge::Charge;
-use super::orders::ReservedPurchase;
+use super::purchases::ReservedPurchase;
 use super::records::CartRef;
 use crate::batch::BatchRecord;
 use crate::receipt::Receipt;
 use kassa_contract::ledger::{DeliveryNo, LedgerTime};
 use kassa_contract::money::Money;
-use kassa_contract::orders::{Locator, RefundRequest};
+use kassa_contract::orders::{Locator, RefundRequest, ShipmentRequest};
 use kassa_contract::request::UserId;
 use kassa_contract::v1::WalletAdjustment;
 use kassa_protocols::ids::{OpId, ShardNo, TxnId};
@@ -99,6 +99,19 @@ pub enum Command {
     },
     /// Deletes some of the ledger's pages from before this time.
     Trim(LedgerTime),
+    /// Tells the shard that the cluster has reached level 3. From this place in the log on, released commands may also write
+    /// records of that level. This variant and all below it are logged only from level 3 on.
+    Upgrade,
+    Ship {
+        order: Locator,
+        shipment: Box<ShipmentRequest>,
+    },
+    /// Moves the end of a hold. The leader sets `now` from its cluster clock.
+    Extend {
+        order: Locator,
+        until: LedgerTime,
+        now: LedgerTime,
+    },
 }
 
 impl Command {
@@ -111,9 +124,11 @@ impl Command {
             Self::AddFunds { user, .. } | Self::Pay { user, .. } => Some(user),
             Self::Put { user, .. } | Self::Adjust { user, .. } => Some(user),
             Self::Place(place) => Some(&place.purchase.name.customer),
-            // These commands have no user id to return. Among them, only a refund changes a wallet, and the refund
-            // looks the user up in its order.
-            Self::Capture { .. }
+            // These commands have no user id to return. Those that change a wallet look the user up in their order.
+            Self::Ship { .. }
+            | Self::Extend { .. }
+            | Self::Upgrade
+            | Self::Capture { .. }
             | Self::Release(_)
             | Self::Refund { .. }
             | Self::Expire(_)
@@ -131,10 +146,15 @@ impl Command {
         }
     }
 
-    /// The order of `/v1` that the command captures, releases or refunds.
+    /// The order of `/v1` that the command changes.
     #[must_use]
     pub const fn order(&self) -> Option<&Locator> {
-        if let Self::Capture { order, .. } | Self::Release(order) | Self::Refund { order, .. } = self {
+        if let Self::Capture { order, .. }
+        | Self::Release(order)
+        | Self::Refund { order, .. }
+        | Self::Ship { order, .. }
+        | Self::Extend { order, .. } = self
+        {
             Some(order)
         } else {
             None
@@ -162,7 +182,9 @@ impl Command {
             Self::Capture { order, .. } => format!("capture order {}", order.to_ref()),
             Self::Release(order) => format!("release order {}", order.to_ref()),
             Self::Refund { order, refund } => format!("refund {} of order {}", refund.id, order.to_ref()),
-            Self::Expire(_) | Self::Delivered { .. } | Self::Trim(_) => return None,
+            Self::Ship { order, shipment } => format!("shipment {} of order {}", shipment.id, order.to_ref()),
+            Self::Extend { order, .. } => format!("extend order {}", order.to_ref()),
+            Self::Expire(_) | Self::Delivered { .. } | Self::Trim(_) | Self::Upgrade => return None,
             Self::Repeat { .. } | Self::Close { .. } | Self::Fold { .. } | Self::Load(_) => return None,
             Self::Commit(_) | Self::Abort(_) | Self::Finished(_) | Self::Clock(_) => return None,
             Self::Find(_) | Self::Status(_) | Self::Nothing => return None,

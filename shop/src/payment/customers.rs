@@ -1,7 +1,9 @@
 //! The writes of `/v1` to a customer: opening the account, and adjusting the wallet.
 
+use super::wallet::Income;
 use super::{Payments, User};
 use crate::ledger::{AccountRecord, Accounts, adjusted_before};
+use kassa_contract::currency::{Amounts, Currency};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Fingerprint, Ref};
 use kassa_contract::request::{Answer, Refusal, UserId};
@@ -11,12 +13,25 @@ use kassa_protocols::tables::State;
 
 impl AccountRecord for User {
     type Added = (bool, Option<Ref>);
+    type Extension = Amounts;
 
     fn added(&self) -> Self::Added {
         (self.kept, self.newest_order)
     }
     fn with(self, (kept, newest_order): Self::Added) -> Self {
         Self { kept, newest_order, ..self }
+    }
+
+    fn extension(&self) -> Option<Amounts> {
+        (!self.balances.is_empty()).then(|| self.balances.clone())
+    }
+
+    fn extended(self, balances: Amounts) -> Self {
+        Self { balances, ..self }
+    }
+
+    fn currency_balance(&self, currency: Option<Currency>) -> Money {
+        currency.map_or(Money::ZERO, |_| self.balance(currency))
     }
 }
 
@@ -58,18 +73,25 @@ impl Payments {
         &mut self,
         view: &mut State,
         id: &UserId,
-        user: User,
+        mut user: User,
         it: &WalletAdjustment,
     ) -> Result<Adjusted, Refusal> {
         let request = Fingerprint::of(it);
         if let Some(before) = adjusted_before(view, &id.0, &it.id, request)? {
             return Ok(before);
         }
-        let overflow = || Refusal::BadAmount("the credit would overflow".to_owned());
-        let credit = user.credit.to_units().checked_add(it.delta).ok_or_else(overflow)?;
-        let credit = Money::from_units(credit).ok_or(Refusal::InsufficientCredit)?;
+        let WalletAdjustment { delta, currency, .. } = *it;
+        if let Some(amount) = Money::from_units(delta) {
+            user.check_room(view, id, (currency, amount), Income::Deposit)?;
+            user.give(currency, amount);
+        } else {
+            user.take(
+                currency,
+                delta.checked_neg().and_then(Money::from_units).ok_or(Refusal::InsufficientCredit)?,
+            )?;
+        }
         let adjustment =
-            Adjustment { id: it.id.clone(), delta: it.delta, reason: it.reason.clone(), request };
-        Ok(self.ledger.adjust(view, &self.users, &id.0, &User { credit, ..user }, adjustment))
+            Adjustment { id: it.id.clone(), delta, reason: it.reason.clone(), request, currency };
+        Ok(self.ledger.adjust(view, &self.users, &id.0, &user, adjustment))
     }
 }

@@ -1,5 +1,5 @@
-//! The end of a hold, which is an order that waits for an outside payment. A hold is captured, is released or expires.
-//! All three are commands in one log, and the first one wins.
+//! Holds, which are orders that wait for an outside payment. A hold may be extended. It ends when it is captured, released or
+//! replaced, or when it expires. All of these are commands in one log, and the first one wins.
 
 use super::orders::{self, OrderRecord};
 use super::{Outcome, Payments};
@@ -8,7 +8,7 @@ use crate::ledger::OrderEvent;
 use crate::machine::{Key, decode, encode, key_in};
 use bytes::Bytes;
 use kassa_contract::ledger::LedgerTime;
-use kassa_contract::orders::{Locator, OrderState, Payment, Ref};
+use kassa_contract::orders::{HOLD_SECONDS_MAX, Locator, Order, OrderState, Payment, Ref};
 use kassa_contract::request::Refusal;
 use kassa_contract::v1::Declined;
 use kassa_protocols::breaks;
@@ -59,7 +59,7 @@ impl Expiries {
         }
     }
 
-    /// Deletes the index key of a hold that has ended. Only a restore does this. In a running shard, the key stays
+    /// Deletes the index key of a hold that has ended or was extended. Only a restore does this. In a running shard, the key stays
     /// until the hold's expiry time, when `Expire` deletes it.
     pub(super) fn remove(view: &mut State, time: LedgerTime, order: Ref) {
         view.delete(index_key((time.0.div_ceil(1_000), order)));
@@ -84,6 +84,20 @@ impl Expiries {
     }
 }
 
+/// The refusal of a request that needs this order to be an open hold.
+///
+/// A replaced hold has a refusal of its own. If a provider's late callback heard "released", the shop would refund a card that
+/// has paid for the new order.
+pub(super) fn why_not_held(order: &Order) -> Declined {
+    let replaced_by = order.replaced_by.clone().filter(|_| !breaks::is("replaced-looks-released"));
+    replaced_by.map_or(Declined::OrderIs(order.state), Declined::OrderReplaced)
+}
+
+fn not_held(order: Order) -> Outcome {
+    let why = why_not_held(&order);
+    Outcome::Unchanged(Box::new(order), Some(why))
+}
+
 impl Payments {
     /// Marks a held order as paid. `reference` is the payment provider's id of the payment.
     pub(super) fn capture(
@@ -97,15 +111,13 @@ impl Payments {
         match order.state {
             OrderState::Held => {
                 let units = order.units().into_values().fold(0, u64::saturating_add);
-                Ok(self.end_hold(view, record, OrderEvent::Captured { reference, units }))
+                Ok(self.decide(view, &record, OrderEvent::Captured { reference, units }))
             }
             // The same reference makes this a repeat. A different reference means a second payment, which is refused.
             OrderState::Paid if order.payment == Some(Payment::External) && order.reference == reference => {
                 Ok(Outcome::Unchanged(Box::new(record.order), None))
             }
-            state @ (OrderState::Paid | OrderState::Released | OrderState::Expired) => {
-                Ok(Outcome::Unchanged(Box::new(record.order), Some(Declined::OrderIs(state))))
-            }
+            OrderState::Paid | OrderState::Released | OrderState::Expired => Ok(not_held(record.order)),
         }
     }
 
@@ -118,22 +130,37 @@ impl Payments {
             }
             (Err(_), Locator::Name(name)) => {
                 let user = self.kept_user(view, &name.customer);
-                return Ok(self.add_order(view, user, self.tombstone(name), None));
+                let (tombstone, _) = self.add_order(view, user, self.tombstone(name), None);
+                return Ok(Outcome::Decided(Box::new(tombstone)));
             }
             (found, _) => found?,
         };
         Ok(match record.order.state {
-            OrderState::Held => self.end_hold(view, record, OrderEvent::Released),
-            OrderState::Released => Outcome::Unchanged(Box::new(record.order), None),
-            state @ (OrderState::Paid | OrderState::Expired) => {
-                Outcome::Unchanged(Box::new(record.order), Some(Declined::OrderIs(state)))
+            OrderState::Held => self.decide(view, &record, OrderEvent::Released),
+            OrderState::Released if record.order.replaced_by.is_none() => {
+                Outcome::Unchanged(Box::new(record.order), None)
             }
+            OrderState::Paid | OrderState::Released | OrderState::Expired => not_held(record.order),
         })
     }
 
-    fn end_hold(&mut self, view: &mut State, record: OrderRecord, event: OrderEvent) -> Outcome {
-        let user = self.kept_user(view, &record.order.name.customer);
-        self.decide(view, record, &user, event)
+    /// Moves the end of a hold to `until`. An earlier time changes nothing, so a late copy of a request does no harm.
+    pub(super) fn extend(
+        &mut self,
+        view: &mut State,
+        order: &Locator,
+        until: LedgerTime,
+        now: LedgerTime,
+    ) -> Result<Outcome, Refusal> {
+        let record = orders::existing(view, order)?;
+        match record.order.expires_at {
+            None => Ok(not_held(record.order)),
+            Some(end) if until <= end => Ok(Outcome::Unchanged(Box::new(record.order), None)),
+            Some(_) if until.0.saturating_sub(now.0) > 1_000 * u64::from(HOLD_SECONDS_MAX) => {
+                Err(Declined::HoldTooLong.into())
+            }
+            Some(_) => Ok(self.decide(view, &record, OrderEvent::Extended(until))),
+        }
     }
 
     /// Expires the holds that are due, and deletes their index keys. A capture or a release leaves the hold's key in
@@ -145,10 +172,13 @@ impl Payments {
             let Some(&(second, order)) = holds.peek().filter(|(second, _)| *second <= now.0 / 1_000) else {
                 break;
             };
-            let is_held =
-                |it: &OrderRecord| it.order.state == OrderState::Held || breaks::is("ended-hold-expires");
-            if let Some(record) = orders::find(view, order).filter(is_held)
-                && let Outcome::QueueFull(shard) = self.end_hold(view, record, OrderEvent::Expired)
+            // An extended hold has a later key too, and only that key ends the hold.
+            let is_due = |it: &OrderRecord| match it.order.expires_at {
+                Some(end) => end.0.div_ceil(1_000) <= second || breaks::is("old-key-ends-hold"),
+                None => breaks::is("ended-hold-expires"),
+            };
+            if let Some(record) = orders::find(view, order).filter(is_due)
+                && let Outcome::QueueFull(shard) = self.decide(view, &record, OrderEvent::Expired)
             {
                 self.expiries.waits_for = Some(shard);
                 break;

@@ -11,29 +11,36 @@
 //!
 //! # Layout
 //! - `commands`, `queries` and `records`: what a shard logs, answers and stores.
-//! - `customers`, `orders`, `holds` and `refunds`: the rules of `/v1`.
+//! - `customers`, `purchases`, `holds`, `shipments` and `refunds`: the rules of `/v1`.
+//! - `orders`, `lines`, `wallet` and `claims`: what those rules share.
 //! - `charge`, `repeats` and `prepared`: a cart's checkout, its retries, and the votes of the blocking commit.
 //! - `restore` and `import`: building a shard from a backup, or from a converted cluster.
 
 mod charge;
+mod claims;
 mod commands;
 mod customers;
 mod holds;
 mod import;
+mod lines;
 mod orders;
 mod prepared;
+mod purchases;
 mod queries;
 mod records;
 mod refunds;
 mod repeats;
 mod restore;
+mod shipments;
+mod wallet;
 
 pub use charge::{Charge, Promise};
 pub use commands::Command;
 pub use holds::Expiries;
 pub use import::History;
-pub use orders::{OrderRecord, ReservedPurchase, placed_before};
+pub use orders::OrderRecord;
 pub use prepared::{Prepared, prepared_key};
+pub use purchases::{ReservedPurchase, placed_before, units_to_reserve};
 pub use queries::Query;
 pub use records::{
     CartPayments, CartRef, KeyAnswer, KeyEntry, User, cart_of_key, cart_payments, is_overwritten,
@@ -53,9 +60,10 @@ use super::delivery::{self, Queues};
 use super::ledger::{self, Accounts, Body, Cart, CartEvent, Change, ColdRead, Ledger, Read, decode_account};
 use super::machine::{Machine, Records, decode, from_pages, save, to_pages};
 use super::receipt::{CartPayment, Receipt};
-use kassa_contract::ledger::{AccountId, Balance, LedgerOp, LedgerTime};
+use kassa_contract::currency::Currency;
+use kassa_contract::ledger::{Account, AccountId, Balance, LedgerOp, LedgerTime};
 use kassa_contract::money::Money;
-use kassa_contract::orders::{Order, OrderState};
+use kassa_contract::orders::Order;
 use kassa_contract::request::{Answer, OrderId, Refusal, UserId, batch_index};
 use kassa_contract::v1::Declined;
 use kassa_protocols::collect::CollectTree;
@@ -66,6 +74,7 @@ use records::{cart_key, user_key};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::convert::Infallible;
+use wallet::Income;
 
 const USERS: u8 = b'u';
 /// The table of [`CartPayments`].
@@ -74,6 +83,8 @@ pub const CARTS: u8 = b'o';
 pub const UNFINISHED: u8 = b'f';
 /// The table of the charges for which payment has voted yes in the blocking two-phase commit, and awaits the decision.
 const PREPARED: u8 = b'p';
+/// The table whose only record says that the shard has applied [`Command::Upgrade`].
+const UPGRADED: u8 = b'v';
 
 /// The result of a command or query within the pod. The node turns it into a client's [`kassa_contract::request::Outcome`],
 /// or into the next step of a protocol.
@@ -109,20 +120,17 @@ pub enum Outcome {
 }
 
 impl Outcome {
-    /// The revenue that this outcome adds to the metric of sales: the order's total if a purchase was paid or a hold
-    /// was captured, and otherwise zero.
+    /// The order's currency and total, if a purchase was paid or a hold was captured.
     #[must_use]
-    pub fn sold(&self) -> Money {
-        let Self::Decided(order) = self else { return Money::ZERO };
-        if order.state == OrderState::Paid && order.refunds.is_empty() { order.total } else { Money::ZERO }
+    pub fn sale(&self) -> Option<(Option<Currency>, Money)> {
+        let Self::Decided(order) = self else { return None };
+        order.is_newly_paid().then_some((order.currency, order.total))
     }
 
-    /// Makes a `Decided` outcome. Debug builds check that its sold amount equals `sold`, the amount in the ledger
-    /// entry.
-    fn decided(order: Order, sold: Money) -> Self {
-        let outcome = Self::Decided(Box::new(order));
-        debug_assert_eq!(outcome.sold(), sold, "the metric of sales follows the ledger");
-        outcome
+    /// The revenue that this outcome adds in the unnamed currency.
+    #[must_use]
+    pub fn sold(&self) -> Money {
+        if let Some((None, total)) = self.sale() { total } else { Money::ZERO }
     }
 }
 
@@ -135,6 +143,12 @@ impl From<Read> for Outcome {
 impl From<Refusal> for Outcome {
     fn from(refusal: Refusal) -> Self {
         Self::Refused(refusal)
+    }
+}
+
+impl From<Declined> for Outcome {
+    fn from(why: Declined) -> Self {
+        Self::Refused(why.into())
     }
 }
 
@@ -157,6 +171,7 @@ pub struct Payments {
     expiries: Expiries,
     votes: Votes,
     ledger: Ledger,
+    is_upgraded: bool,
 }
 
 /// The batches of test users in this shard's log.
@@ -180,6 +195,10 @@ impl Accounts for Users {
 
     fn balance(&User { incarnation, credit, kept, .. }: &User) -> (Balance, u64) {
         (Balance::Wallet { incarnation, credit, kept }, 0)
+    }
+
+    fn extend(account: &mut Account, user: User) {
+        account.balances = user.balances;
     }
 }
 
@@ -237,6 +256,12 @@ impl Payments {
         &self.outbox
     }
 
+    /// Whether the shard has applied [`Command::Upgrade`].
+    #[must_use]
+    pub const fn is_upgraded(&self) -> bool {
+        self.is_upgraded
+    }
+
     /// Whether this shard has logged the batch of test data, or a newer one that overwrites all of it.
     #[must_use]
     pub fn has_batch(&self, batch: &BatchRecord) -> bool {
@@ -291,8 +316,8 @@ impl Payments {
     ) -> Result<Answer, Refusal> {
         let user = self.existing(cx.records, id)?;
         cx.once(key, user.incarnation, |cx| {
-            let overflow = || Refusal::BadAmount("the credit would overflow".to_owned());
-            let credit = user.credit.checked_add(amount).ok_or_else(overflow)?;
+            user.check_room(cx.records, id, (None, amount), Income::Deposit)?;
+            let credit = user.credit.saturating_add(amount);
             self.save_user(cx.records, id, &User { credit, ..user }, Some(Change::FundsAdded(amount)));
             Ok(Answer::Funds { user: id.clone(), credit })
         })
@@ -351,7 +376,8 @@ impl Payments {
         let (mut user, mut payments) = self.open_cart(view, key, order)?;
         let standing = payments.standing(user.incarnation).filter(|p| p.user_incarnation == user.incarnation);
         let payment = standing.ok_or(Refusal::PaymentNotFound)?;
-        let (amount, credit) = (payment.amount, user.credit_after_refund(payment.amount)?);
+        user.check_room(view, &order.user, (None, payment.amount), Income::Refund)?;
+        let (amount, credit) = (payment.amount, user.credit.saturating_add(payment.amount));
         payment.refunded = true;
         let event = if payment.receipt.is_some() { CartEvent::Refunded } else { CartEvent::Returned };
         payments.drop_unused();
@@ -459,6 +485,13 @@ impl Payments {
             Command::Capture { order, reference } => self.capture(view, order, reference.as_ref())?,
             Command::Release(order) => self.release(view, order)?,
             Command::Refund { order, refund } => self.refund(view, order, refund)?,
+            Command::Ship { order, shipment } => self.ship(view, order, shipment)?,
+            Command::Extend { order, until, now } => self.extend(view, order, *until, *now)?,
+            Command::Upgrade => {
+                self.is_upgraded = true;
+                save(view, &[UPGRADED], &());
+                Outcome::Acknowledged
+            }
             Command::Expire(now) => self.expire(view, *now),
             Command::Delivered { shard, mark } => {
                 self.outbox.shorten(*shard, *mark);
@@ -501,6 +534,7 @@ impl Machine for Payments {
         self.unfinished = from_pages(UNFINISHED, view).into_iter().collect_tree();
         (self.outbox, self.expiries) = (Queues::load(view), Expiries::load(view));
         self.votes.rebuild(view);
+        self.is_upgraded = !view.scan(&[UPGRADED]).is_empty();
     }
 
     fn deferred(&self) -> Records {

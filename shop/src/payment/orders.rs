@@ -1,25 +1,20 @@
 //! The orders of `/v1`. An order is one record in its customer's shard, whose log decides everything about it.
 //!
-//! `place` decides a purchase. [`super::holds`] and [`super::refunds`] make the later decisions, which reach stock
-//! through the outbox.
+//! [`super::purchases`] makes an order. [`super::holds`], [`super::shipments`] and [`super::refunds`] make the later
+//! decisions, which reach stock through the outbox. This file saves their results.
 
-use super::{Outcome, Payments, User};
+use super::{Outcome, Payments, User, claims};
 use crate::context::{PAGE_BYTES_MAX, View};
 use crate::delivery::{Delivery, by_shard};
-use crate::ledger::{Change, Decision, OrderEvent};
+use crate::ledger::{Change, Decision, Move, OrderEvent};
 use crate::machine::{Key, decode, key_in, save};
-use kassa_contract::ledger::{DeliveryNo, LedgerAnswer, LedgerTime};
-use kassa_contract::money::Money;
-use kassa_contract::orders::{
-    Fingerprint, Line, Locator, Order, OrderName, OrderState, Payment, Purchase, Ref, Terms,
-};
-use kassa_contract::request::{Answer, Refusal, UserId};
+use kassa_contract::ledger::{DeliveryNo, LedgerAnswer};
+use kassa_contract::orders::{Locator, Order, OrderName, OrderState, Ref};
+use kassa_contract::request::{ItemId, Refusal, UserId};
 use kassa_contract::v1::Declined;
-use kassa_protocols::breaks;
 use kassa_protocols::ids::{ShardNo, TxnId};
 use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize};
-use std::sync::Arc;
 
 /// The table of orders. The key is the order's [`Ref`], a fixed-size id derived from the customer and the order's id.
 pub(super) const ORDERS: u8 = b's';
@@ -27,22 +22,6 @@ pub(super) const ORDERS: u8 = b's';
 /// loop. A scan of all orders reads sequentially, and so has the higher limit `SCANNED_MAX`.
 const CHAINED_MAX: usize = 32;
 const SCANNED_MAX: u16 = 1_024;
-
-/// A purchase whose units are reserved.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ReservedPurchase {
-    pub purchase: Arc<Purchase>,
-    pub txn: TxnId,
-    /// The stock shards that have reserved units for the purchase.
-    pub shards: Vec<ShardNo>,
-    /// How many stock shards there are.
-    pub stock_shards: u16,
-    /// The unit price of each line.
-    pub prices: Vec<Money>,
-    /// The latest that the current time can be, by the leader's estimate. A hold's duration counts from this time, so
-    /// that the hold does not expire early.
-    pub now: LedgerTime,
-}
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrderRecord {
@@ -66,146 +45,104 @@ pub(super) fn existing(view: &mut impl View, order: &Locator) -> Result<OrderRec
     Ok(find(view, order.to_ref()).ok_or(Declined::OrderNotFound)?)
 }
 
-/// The answer to a purchase whose order id is already in use. `None` if the id is new.
-pub fn placed_before(view: &mut impl View, purchase: &Purchase) -> Option<Result<Answer, Refusal>> {
-    let OrderRecord { order, .. } = find(view, Ref::of(&purchase.name))?;
-    Some(match order.payment {
-        None => Err(Declined::OrderIs(OrderState::Released).into()),
-        Some(_) if order.request != Fingerprint::of(purchase) => Err(Declined::IdReused.into()),
-        Some(_) => Ok(order.into()),
-    })
-}
-
 impl Payments {
-    /// Decides a purchase: checks the id, the total and the credit, and then stores the order.
-    pub(super) fn place(&mut self, view: &mut State, place: &ReservedPurchase) -> Result<Outcome, Refusal> {
-        let ReservedPurchase { purchase, txn, shards, .. } = place;
-        if let Some(before) = placed_before(view, purchase).filter(|_| !breaks::is("order-placed-twice")) {
-            return before.map(Outcome::Done);
-        }
-        let (order, customer) = (self.make_order(place)?, &purchase.name.customer);
-        let mut user = self.kept_user(view, customer);
-        if purchase.terms == Terms::Wallet {
-            let credit = self.existing(view, customer)?.credit;
-            user.credit = credit.checked_sub(order.total).ok_or(Refusal::InsufficientCredit)?;
-        }
-        if !shards.is_empty() {
-            self.unfinished.insert(*txn, shards.clone());
-        }
-        Ok(self.add_order(view, user, order, Some((*txn, place.stock_shards))))
-    }
-
-    fn make_order(
-        &self,
-        ReservedPurchase { purchase, prices, now, .. }: &ReservedPurchase,
-    ) -> Result<Order, Refusal> {
-        let lines = purchase.lines.iter().zip(prices).map(|(line, &unit_price)| Line {
-            sku: line.sku.clone(),
-            quantity: line.quantity,
-            unit_price,
-            stock: line.stock,
-        });
-        let mut order = Order {
-            state: OrderState::Paid,
-            payment: Some(Payment::External),
-            lines: lines.collect(),
-            discount: purchase.discount,
-            request: Fingerprint::of(&**purchase),
-            ..self.tombstone(&purchase.name)
-        };
-        match &purchase.terms {
-            Terms::Wallet => order.payment = Some(Payment::Wallet),
-            Terms::External { reference } => order.reference.clone_from(reference),
-            Terms::Hold { seconds } => {
-                let until = LedgerTime(now.0.saturating_add(1_000 * u64::from(*seconds)));
-                (order.state, order.expires_at) = (OrderState::Held, Some(until));
-            }
-        }
-        let too_large = || Refusal::BadAmount("the lines cost more than an amount can hold".to_owned());
-        let (subtotal, discount) = (order.subtotal().ok_or_else(too_large)?, order.discount);
-        order.total = subtotal.checked_sub(discount).ok_or_else(|| {
-            Refusal::BadAmount(format!(
-                "the discount of {discount} is more than the lines cost, which is {subtotal}"
-            ))
-        })?;
-        if purchase.expected_total.is_some_and(|expected| expected != order.total) {
-            return Err(Declined::TotalMismatch(order.total).into());
-        }
-        Ok(order)
-    }
-
     /// Makes an empty order in the state `Released`. Such an order is stored when a release arrives before its
     /// purchase, so that the late purchase finds its id taken and is refused.
     pub(super) fn tombstone(&self, name: &OrderName) -> Order {
-        Order {
-            name: name.clone(),
-            state: OrderState::Released,
-            version: 1,
-            payment: None,
-            reference: None,
-            lines: Vec::new(),
-            discount: Money::ZERO,
-            total: Money::ZERO,
-            refunds: Vec::new(),
-            created_at: self.ledger.head().time,
-            expires_at: None,
-            request: Fingerprint::default(),
-        }
+        let created_at = self.ledger.head().time;
+        Order { name: name.clone(), state: OrderState::Released, version: 1, created_at, ..Order::default() }
     }
 
-    /// Saves a new order with its ledger entry. `user` is the customer's record after any debit.
+    /// Saves a new order with its ledger entry. `user` is the customer's record after any debit. Returns the order, and the
+    /// number for its deliveries.
     pub(super) fn add_order(
         &mut self,
         view: &mut State,
         mut user: User,
         order: Order,
         reserved: Option<(TxnId, u16)>,
-    ) -> Outcome {
+    ) -> (Order, DeliveryNo) {
         let at = Ref::of(&order.name);
-        if let Some(time) = order.expires_at {
-            self.expiries.add(view, time, at);
-        }
         let previous = user.newest_order.replace(at);
-        let change = Change::Placed(Box::new(order.clone()));
-        let sold = change.sales().sold;
-        self.save_user(view, &order.name.customer, &user, Some(change));
+        let number = self.post(view, &order.name.customer, &user, Change::Placed(Box::new(order.clone())));
         let record = OrderRecord { order, reserved, previous };
-        save(view, &key(at), &record);
-        Outcome::decided(record.order, sold)
+        self.save_order(view, at, None, &record);
+        (record.order, number)
     }
 
-    /// Applies a capture, release, expiry or refund: saves the order and its customer, and queues the deliveries to
-    /// stock. Nothing changes if one of their queues is full.
-    pub(super) fn decide(
+    /// Lets `event` happen to an order: saves the order and its customer, and queues the deliveries to stock. Nothing changes
+    /// if one of their queues is full.
+    pub(super) fn decide(&mut self, view: &mut State, before: &OrderRecord, event: OrderEvent) -> Outcome {
+        let (txn, stock_shards) = before.reserved.expect("nothing is decided about a tombstone");
+        let mut decision = Decision::about(&before.order, event);
+        if matches!(decision.event, OrderEvent::Captured { .. })
+            && (self.is_upgraded || before.order.is_extended())
+        {
+            decision.captured_at = Some(self.ledger.head().time);
+        }
+        let (mut record, mut deliveries) = (before.clone(), Vec::new());
+        for (cause, units) in decision.apply(&mut record.order) {
+            for (shard, lines) in by_shard(units, stock_shards) {
+                if self.outbox.is_full(shard) {
+                    return Outcome::QueueFull(shard);
+                }
+                deliveries.push((shard, cause.clone(), lines));
+            }
+        }
+        let number = self.save_decision(view, &before.order, &record, decision);
+        for (shard, cause, lines) in deliveries {
+            self.queue(shard, number, txn, cause, lines);
+        }
+        Outcome::Decided(Box::new(record.order))
+    }
+
+    /// Saves an order to which `decision` has been applied, with the ledger entry and any credit to the wallet. Returns the
+    /// number for the decision's deliveries.
+    pub(super) fn save_decision(
         &mut self,
         view: &mut State,
-        mut record: OrderRecord,
-        user: &User,
-        event: OrderEvent,
-    ) -> Outcome {
-        let (cause, units) = event.moves(&record.order);
-        let (txn, stock_shards) = record.reserved.expect("nothing is decided about a tombstone");
-        let lines = by_shard(units, stock_shards);
-        if let Some(&shard) = lines.keys().find(|shard| self.outbox.is_full(**shard)) {
-            return Outcome::QueueFull(shard);
+        before: &Order,
+        after: &OrderRecord,
+        decision: Decision,
+    ) -> DeliveryNo {
+        let mut user = self.kept_user(view, &before.name.customer);
+        user.give(decision.currency, decision.credit());
+        let number = self.post(view, &before.name.customer, &user, Change::Decided(Box::new(decision)));
+        self.save_order(view, Ref::of(&before.name), Some(before), after);
+        number
+    }
+
+    fn post(&mut self, view: &mut State, id: &UserId, user: &User, change: Change) -> DeliveryNo {
+        let chain = self.ledger.post(view, &self.users, &id.0, user, Some(change));
+        DeliveryNo { epoch: self.ledger.head().epoch, position: chain.last.unwrap_or_default() }
+    }
+
+    /// Saves an order's record, and updates all that is derived from the orders. Rules and restores save orders only here.
+    pub(super) fn save_order(
+        &mut self,
+        view: &mut State,
+        at: Ref,
+        before: Option<&Order>,
+        after: &OrderRecord,
+    ) {
+        if let Some(time) = after.order.expires_at {
+            self.expiries.add(view, time, at);
         }
-        event.apply_to(&mut record.order);
-        let Order { ref name, version, total, payment, .. } = record.order;
-        let decision = Decision { order: name.id.clone(), version, total, payment, event };
-        let change = Change::Decided(Box::new(decision));
-        let sold = change.sales().sold;
-        let position = self
-            .ledger
-            .post(view, &self.users, &name.customer.0, user, Some(change))
-            .last
-            .unwrap_or_default();
-        let number = DeliveryNo { epoch: self.ledger.head().epoch, position };
+        claims::update(view, before, &after.order);
+        save(view, &key(at), after);
+    }
+
+    /// Queues a delivery. Stock will first confirm the transaction `txn`, unless that is finished.
+    pub(super) fn queue(
+        &mut self,
+        shard: ShardNo,
+        number: DeliveryNo,
+        txn: TxnId,
+        cause: Move,
+        lines: Vec<(ItemId, u64)>,
+    ) {
         let confirm = Some(txn).filter(|txn| self.unfinished.contains_key(txn));
-        for (shard, lines) in lines {
-            self.outbox.push(shard, Delivery { number, confirm, cause: cause.clone(), lines });
-        }
-        save(view, &key(Ref::of(name)), &record);
-        Outcome::decided(record.order, sold)
+        self.outbox.push(shard, Delivery { number, confirm, cause, lines });
     }
 
     /// Lists a customer's orders, newest first, starting at `from` if that is given. `None` if there is no such

@@ -1,6 +1,6 @@
 //! The queries that a payment shard answers.
 
-use super::{CartRef, Command, Outcome, Payments, RuleResult, orders};
+use super::{CartRef, Command, Outcome, Payments, RuleResult, orders, placed_before};
 use crate::batch::{BatchRecord, Load};
 use crate::context::View;
 use crate::ledger::{Ledger, Read, find_adjustment};
@@ -9,6 +9,7 @@ use kassa_contract::ledger::{LedgerOp, LedgerTime, Unfinished};
 use kassa_contract::orders::{Locator, Purchase};
 use kassa_contract::request::{Answer, Refusal, UserId};
 use kassa_contract::v1::AdjustmentId;
+use kassa_protocols::breaks;
 use std::sync::Arc;
 
 pub enum Query {
@@ -45,7 +46,7 @@ impl Payments {
             }
             Query::Order(order) => Ok(orders::existing(view, order).map(|record| record.order.into()).into()),
             Query::Placed(purchase) => {
-                Ok(orders::placed_before(view, purchase).expect("an order stays for good").into())
+                Ok(placed_before(view, purchase).expect("an order stays for good").into())
             }
         }
     }
@@ -72,6 +73,9 @@ impl Sharded for Payments {
             matches!(batch.load, Load::Users { .. }) && id.index().is_some_and(|index| batch.covers(index))
         } else if let Command::Commit(txn) = command {
             self.prepared().get(txn).is_some_and(|prepared| prepared.user == *id)
+        } else if let Command::Expire(_) = command {
+            // An expiry gives a hold's wallet part back, and the command does not say whose holds expire.
+            !breaks::is("read-overtakes-expiry")
         } else {
             command.user() == Some(id) || command.order().is_some_and(|order| order.may_be_of(id))
         };

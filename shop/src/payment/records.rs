@@ -6,9 +6,10 @@ use crate::keys;
 use crate::ledger::Cart;
 use crate::machine::{Key, decode, key_in};
 use crate::receipt::{CartPayment, Receipt};
+use kassa_contract::currency::Amounts;
 use kassa_contract::money::Money;
 use kassa_contract::orders::Ref;
-use kassa_contract::request::{Answer, OrderId, Refusal, UserId};
+use kassa_contract::request::{Answer, OrderId, UserId};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, OpId, TxnId};
 use kassa_protocols::tables::State;
@@ -26,17 +27,15 @@ pub struct User {
     /// The user's newest order of `/v1`. Each order links to the previous one.
     #[serde(skip)]
     pub newest_order: Option<Ref>,
+    /// The money in named currencies. `credit` has that in the unnamed one.
+    #[serde(skip)]
+    pub balances: Amounts,
 }
 
 impl User {
     #[must_use]
     pub const fn new(incarnation: Incarnation, credit: Money) -> Self {
-        Self { incarnation, credit, kept: false, newest_order: None }
-    }
-
-    pub(super) fn credit_after_refund(&self, amount: Money) -> Result<Money, Refusal> {
-        let overflow = || Refusal::BadAmount("the credit would overflow by the refund".to_owned());
-        self.credit.checked_add(amount).ok_or_else(overflow)
+        Self { incarnation, credit, kept: false, newest_order: None, balances: Amounts::new() }
     }
 }
 

@@ -1,5 +1,9 @@
-//! Refunds. One command updates the order, credits the wallet if the order was paid from it, and queues any restock.
+//! Refunds. One command updates the order, credits the wallet's part, and queues any moves of units.
+//!
+//! A refund of units is either a *cancellation* of units that have not been shipped, or a *return* of units that have left.
 
+use super::lines::LineFinder;
+use super::wallet::Income;
 use super::{Outcome, Payments, orders};
 use crate::ledger::OrderEvent;
 use kassa_contract::money::Money;
@@ -7,11 +11,11 @@ use kassa_contract::orders::{
     Fingerprint, LineName, Locator, Order, OrderState, Payment, REFUNDED_LINES_MAX, REFUNDS_MAX, Refund,
     RefundRequest, Returned,
 };
+use kassa_contract::pricing::bad_amount;
 use kassa_contract::request::Refusal;
 use kassa_contract::v1::Declined;
 use kassa_protocols::breaks;
 use kassa_protocols::tables::State;
-use std::collections::BTreeMap;
 
 impl Payments {
     /// Decides a refund. The order must be paid, and its refunds together may exceed neither its total nor its units.
@@ -29,73 +33,116 @@ impl Payments {
             }
             Some(_) => return Err(Declined::IdReused.into()),
             None if order.state != OrderState::Paid => return Err(Declined::NotPaid(order.state).into()),
+            None if asked.unshipped && !order.ship => {
+                let why =
+                    "nothing to cancel: the order was placed without `ship`, so its units left with the sale";
+                return Err(Declined::AlreadyShipped(why.to_owned()).into());
+            }
             None => {}
         }
+        // A cancellation of all remaining units is exempt from the limits, or committed units could never be freed. An order has
+        // at most one such refund.
+        let cancels_rest = asked.unshipped && asked.lines.is_empty();
         let lines_before: usize = order.refunds.iter().map(|refund| refund.lines.len()).sum();
-        if order.refunds.len() >= REFUNDS_MAX || lines_before + asked.lines.len() > REFUNDED_LINES_MAX {
+        let is_full =
+            order.refunds.len() >= REFUNDS_MAX || lines_before + asked.lines.len() > REFUNDED_LINES_MAX;
+        if is_full && (!cancels_rest || breaks::is("full-order-keeps-units")) {
             return Err(Declined::TooManyRefunds.into());
         }
-        let lines = refunded_lines(order, &asked.lines)?;
-        let amount = refunded_amount(order, &lines, asked.amount)?;
-        let mut user = self.kept_user(view, &order.name.customer);
-        if order.payment == Some(Payment::Wallet) {
-            user.credit = user.credit_after_refund(amount)?;
-        }
-        let (id, reason, time) = (asked.id.clone(), asked.reason.clone(), self.ledger.head().time);
-        let refund = Refund { id, amount, reason, time, lines, request };
-        Ok(self.decide(view, record, &user, OrderEvent::Refunded(refund)))
+        let lines = if cancels_rest { unshipped_lines(order)? } else { named_lines(order, asked)? };
+        let (amount, tax) = amount_and_tax(order, &lines, asked)?;
+        let refund = Refund {
+            id: asked.id.clone(),
+            amount,
+            reason: asked.reason.clone(),
+            time: self.ledger.head().time,
+            lines,
+            request,
+            tax,
+            wallet_part: wallet_part(order, amount, asked.to_wallet),
+            unshipped: asked.unshipped,
+        };
+        let (customer, credit) = (&order.name.customer, (order.currency, order.refunded_to_wallet(&refund)));
+        self.kept_user(view, customer).check_room(view, customer, credit, Income::Refund)?;
+        Ok(self.decide(view, &record, OrderEvent::Refunded(refund)))
     }
 }
 
-fn refunded_lines(order: &Order, asked: &[(LineName, Returned)]) -> Result<Vec<(usize, Returned)>, Declined> {
-    // Maps each SKU to the index of its line, or to `None` if several lines have the SKU.
-    let mut line_of = BTreeMap::new();
-    for (index, line) in order.lines.iter().enumerate() {
-        line_of.entry(&line.sku).and_modify(|known| *known = None).or_insert(Some(index));
+/// All committed units. If nothing has been shipped, also the lines without stock, such as postage.
+fn unshipped_lines(order: &Order) -> Result<Vec<(usize, Returned)>, Declined> {
+    let rest = order.lines.iter().zip(order.progress()).map(|(line, progress)| {
+        let is_unused_fee = !line.stock && order.shipments.is_empty();
+        let quantity =
+            if is_unused_fee { line.quantity.saturating_sub(progress.refunded) } else { progress.committed };
+        Returned { quantity, restock: line.stock }
+    });
+    let lines: Vec<_> = rest.enumerate().filter(|(_, it)| it.quantity > 0).collect();
+    if lines.is_empty() {
+        return Err(Declined::AlreadyShipped(
+            "nothing to cancel: all units are shipped or cancelled".to_owned(),
+        ));
     }
-    let index_of = |name: &LineName| match name {
-        LineName::Index(index) => {
-            usize::try_from(*index).ok().filter(|index| *index < order.lines.len()).ok_or_else(|| {
-                format!(
-                    "there is no line {index}: the order has the lines 0 to {}",
-                    order.lines.len().saturating_sub(1)
-                )
-            })
-        }
-        LineName::Sku(sku) => line_of
-            .get(sku)
-            .ok_or_else(|| format!("no line of the order has the SKU \"{sku}\""))?
-            .ok_or_else(|| format!("several lines of the order have the SKU \"{sku}\": name one by `line`")),
-    };
-    let mut refunded = order.refunded_units();
+    Ok(lines)
+}
+
+fn named_lines(order: &Order, asked: &RefundRequest) -> Result<Vec<(usize, Returned)>, Declined> {
+    let (finder, mut progress) = (LineFinder::new(order), order.progress());
     let check = |(name, Returned { quantity, restock }): &(LineName, Returned)| {
-        let index = index_of(name).map_err(Declined::BadLine)?;
-        let (line, quantity) = (&order.lines[index], *quantity);
-        let left = line.quantity.saturating_sub(refunded[index]);
+        let index = finder.index_of(name)?;
+        let (line, progress, quantity) = (&order.lines[index], &mut progress[index], *quantity);
+        let left = line.quantity.saturating_sub(progress.refunded);
         if quantity > left {
-            let text = format!(
+            let why = format!(
                 "line {index} has {left} units that are not refunded, and the refund is of {quantity}"
             );
-            return Err(Declined::RefundExceedsOrder(text));
+            return Err(Declined::RefundExceedsOrder(why));
         }
-        refunded[index] += quantity;
+        let (committed, with_customer) = (progress.committed, left.saturating_sub(progress.committed));
+        if asked.unshipped && line.stock {
+            if quantity > committed && !breaks::is("shipped-units-cancelled") {
+                let why =
+                    format!("cannot cancel {quantity} of line {index}: it has {committed} left to ship");
+                return Err(Declined::AlreadyShipped(why));
+            }
+            progress.committed = committed.saturating_sub(quantity);
+        } else if quantity > with_customer && !breaks::is("unshipped-units-returned") {
+            let why =
+                format!("cannot take back {quantity} of line {index}: the customer has {with_customer}");
+            return Err(Declined::NotShipped(why + "; cancel other units with `unshipped`"));
+        }
+        progress.refunded += quantity;
         Ok((index, Returned { quantity, restock: *restock && line.stock }))
     };
-    asked.iter().map(check).collect()
+    asked.lines.iter().map(check).collect()
 }
 
-fn refunded_amount(
+fn amount_and_tax(
     order: &Order,
     lines: &[(usize, Returned)],
-    asked: Option<Money>,
-) -> Result<Money, Declined> {
-    let left = order.total.checked_sub(order.refunded()).unwrap_or_default();
-    let price = |(index, it): &(usize, Returned)| order.lines[*index].unit_price.checked_mul(it.quantity);
-    let amount = asked
-        .unwrap_or_else(|| lines.iter().filter_map(price).fold(Money::ZERO, Money::saturating_add).min(left));
+    asked: &RefundRequest,
+) -> Result<(Money, Money), Refusal> {
+    let Some(amount) = asked.amount else { return Ok(order.value_of(lines)) };
+    order.check_coins(amount).map_err(|why| bad_amount("/amount", why))?;
+    let (left, tax_left) = order.unrefunded();
     if amount > left && !breaks::is("refund-exceeds-total") {
-        let text = format!("{left} of the order's total is not refunded, and the refund is of {amount}");
-        return Err(Declined::RefundExceedsOrder(text));
+        let why = format!("{left} of the order's total is not refunded, and the refund is of {amount}");
+        return Err(Declined::RefundExceedsOrder(why).into());
     }
-    Ok(amount)
+    let Some(tax) = asked.tax else { return Ok((amount, order.tax_in(amount))) };
+    order.check_coins(tax).map_err(|why| bad_amount("/tax", why))?;
+    if tax > amount.min(tax_left) {
+        let why =
+            format!("cannot refund {tax} of tax: the refund is of {amount}, and {tax_left} of tax is left");
+        return Err(Declined::RefundExceedsOrder(why).into());
+    }
+    Ok((amount, tax))
+}
+
+/// The part of an external order's refund that goes to the wallet. The provider pays back first, up to what it has taken.
+fn wallet_part(order: &Order, amount: Money, to_wallet: bool) -> Money {
+    if order.payment == Some(Payment::Wallet) {
+        return Money::ZERO;
+    }
+    let paid_back = order.refunds.iter().map(|refund| order.refunded_externally(refund)).sum();
+    if to_wallet { amount } else { amount.saturating_sub(order.external_amount().saturating_sub(paid_back)) }
 }

@@ -46,8 +46,7 @@ impl Payments {
     /// If the order is not held, or the outbox is full.
     pub fn expire_offline(&mut self, state: &mut State, name: &OrderName) {
         let record = orders::find(state, Ref::of(name)).filter(|it| it.order.state == OrderState::Held);
-        let user = self.kept_user(state, &name.customer);
-        let outcome = self.decide(state, record.expect("the order is held"), &user, OrderEvent::Expired);
+        let outcome = self.decide(state, &record.expect("the order is held"), OrderEvent::Expired);
         assert!(matches!(outcome, Outcome::Decided(..)), "the outbox has room");
     }
 
@@ -81,11 +80,8 @@ impl Payments {
 
     fn import_order_record(&mut self, state: &mut State, order: Order, previous: Option<Ref>, shape: Shape) {
         let at = Ref::of(&order.name);
-        if let Some(time) = order.expires_at {
-            self.expiries.add(state, time, at);
-        }
         let reserved = order.payment.map(|_| (FINISHED, shape.shards));
-        save(state, &orders::key(at), &OrderRecord { order, reserved, previous });
+        self.save_order(state, at, None, &OrderRecord { order, reserved, previous });
     }
 
     /// Applies a ledger entry to its order, unless the restored record already has that version of the order or a later
@@ -108,8 +104,9 @@ impl Payments {
             if let Some(time) = record.order.expires_at {
                 Expiries::remove(state, time, at);
             }
-            decision.event.apply_to(&mut record.order);
-            save(state, &orders::key(at), &record);
+            let before = record.order.clone();
+            decision.apply(&mut record.order);
+            self.save_order(state, at, Some(&before), &record);
         }
     }
 }
@@ -194,8 +191,13 @@ impl Restorable for Payments {
             };
             let placed =
                 if let Change::Placed(order) = &posting.change { Some(Ref::of(&order.name)) } else { None };
-            let newest_order = placed.or(before.and_then(|user| user.newest_order));
-            User { incarnation, credit, kept, newest_order }
+            let (previous, balances) =
+                before.map(|user| (user.newest_order, user.balances)).unwrap_or_default();
+            let mut user = User { incarnation, credit, kept, newest_order: placed.or(previous), balances };
+            if let currency @ Some(_) = posting.change.currency() {
+                user.set_balance(currency, posting.currency_balance);
+            }
+            user
         });
     }
 

@@ -1,9 +1,12 @@
-//! The writes of `/v1` to an item: setting its price, and adjusting or counting its units.
+//! The writes of `/v1` to an item: changing its prices and locations, and adjusting, counting or transferring its units.
 
 use super::{Item, Outcome, Stock};
 use crate::context::Context;
 use crate::ledger::{Accounts, Change, adjusted_before};
+use kassa_contract::items::{LOCATIONS_MAX, Listing};
+use kassa_contract::money::Money;
 use kassa_contract::orders::Fingerprint;
+use kassa_contract::pricing::bad_amount;
 use kassa_contract::request::{Answer, ItemId, Refusal};
 use kassa_contract::v1::{Adjusted, Adjustment, Declined, ItemRow, Recount, StockAdjustment, V1Answer};
 use kassa_protocols::breaks;
@@ -13,34 +16,45 @@ use kassa_protocols::tables::State;
 /// An adjustment that has passed its checks.
 enum Checked {
     Repeat(Adjusted),
-    /// A new adjustment, and the number of units that are available after it.
-    New(u64, Adjustment),
+    New(Adjustment),
 }
 
 impl Stock {
-    /// Creates the item or sets its price, and makes the row's adjustment. A refusal of either changes nothing.
+    /// Creates or changes the item, and makes the row's adjustment. A refusal of either changes nothing.
     pub(super) fn put(&mut self, cx: &mut Context, key: OpId, row: &ItemRow) -> Result<Answer, Refusal> {
-        let ItemRow { sku, price, if_version, adjustment } = row;
+        let ItemRow { sku, if_version, adjustment, .. } = row;
         let before = self.item(cx.records, sku);
-        let item = before.clone().unwrap_or(Item::new(Incarnation(0), *price, 0));
-        cx.once(key, item.incarnation, |cx| {
+        cx.once(key, before.as_ref().map_or(Incarnation(0), |item| item.incarnation), |cx| {
+            let item = changed_by(row, before.clone())?;
             let checked = adjustment.as_ref().map(|it| self.check(cx.records, sku, &item, it)).transpose();
-            // Skip the `if_version` check if the request repeats an earlier adjustment with the same price. The first
+            // Skip the `if_version` check if the request repeats an earlier adjustment, and changes nothing else. The first
             // attempt has raised the item's version, so the repeat would fail the check.
-            if !matches!(checked, Ok(Some(Checked::Repeat(_)))) || item.price != *price {
+            if !matches!(checked, Ok(Some(Checked::Repeat(_)))) || before.as_ref() != Some(&item) {
                 self.check_version(cx.records, sku, *if_version)?;
             }
             let checked = checked?;
-            let item = Item { price: *price, kept: true, ..item };
             if before.as_ref() != Some(&item) {
-                let is_repriced = before.is_some_and(|before| before.price != *price);
-                self.save(cx.records, sku, &item, is_repriced.then_some(Change::Repriced));
+                self.save_changed(cx.records, sku, before, &item);
             }
-            if let Some(checked) = checked {
-                self.carry_out(cx.records, sku, item, checked);
+            if let Some((checked, asked)) = checked.zip(adjustment.as_ref()) {
+                self.carry_out(cx.records, sku, asked, checked);
             }
             Ok(V1Answer::Account(self.items.find(cx.records, &sku.0).expect("the item is saved")).into())
         })
+    }
+
+    /// Saves an item with an entry for each kind of change, and opens the accounts of its new locations.
+    fn save_changed(&mut self, view: &mut State, sku: &ItemId, before: Option<Item>, item: &Item) {
+        let is_repriced = before.as_ref().is_some_and(|before| before.price != item.price);
+        self.save(view, sku, item, is_repriced.then_some(Change::Repriced));
+        let old = before.and_then(|before| before.listing);
+        if old != item.listing {
+            let (old, new) = (old.unwrap_or_default(), item.listing.clone().unwrap_or_default());
+            self.save(view, sku, item, Some(Change::Listed(new.clone())));
+            for location in new.locations.difference(&old.locations) {
+                self.save(view, &sku.at(location), &empty_location(), None);
+            }
+        }
     }
 
     pub(super) fn adjust(
@@ -51,7 +65,7 @@ impl Stock {
     ) -> Result<Answer, Refusal> {
         let item = self.existing(view, sku)?;
         let checked = self.check(view, sku, &item, it)?;
-        Ok(V1Answer::Adjusted(self.carry_out(view, sku, item, checked)).into())
+        Ok(V1Answer::Adjusted(self.carry_out(view, sku, it, checked)).into())
     }
 
     fn check_version(&self, view: &mut State, sku: &ItemId, wanted: Option<u64>) -> Result<(), Refusal> {
@@ -74,33 +88,122 @@ impl Stock {
         if let Some(before) = adjusted_before(view, &sku.0, &it.id, request)? {
             return Ok(Checked::Repeat(before));
         }
-        self.check_version(view, sku, it.if_version)?;
+        let (id, account) = self.location(view, sku, item, &it.location)?;
+        self.check_version(view, &id, it.if_version)?;
+        let promised =
+            account.held + if breaks::is("count-ignores-committed") { 0 } else { account.committed };
         let delta = match it.units {
             Recount::By(delta) => i128::from(delta),
-            Recount::To(_) if item.reserved > 0 && !breaks::is("count-passes-reservation") => {
+            Recount::To(_) if account.reserved > 0 && !breaks::is("count-passes-reservation") => {
                 return Err(Declined::ItemBusy.into());
             }
-            Recount::To(count) if count < item.held => return Err(Declined::CountBelowHeld(item.held).into()),
-            Recount::To(count) => i128::from(count) - i128::from(item.on_hand()),
+            Recount::To(count) if count < promised => return Err(Declined::CountBelowHeld(promised).into()),
+            Recount::To(count) => {
+                i128::from(count) - i128::from(account.available + account.reserved + promised)
+            }
         };
-        item.check_room(delta)?;
-        let available = u64::try_from(i128::from(item.available) + delta)
-            .map_err(|_| Declined::OutOfStock { item: sku.clone(), held: item.held })?;
-        Ok(Checked::New(
-            available,
-            Adjustment { id: it.id.clone(), delta, reason: it.reason.clone(), request },
-        ))
+        if let Some(from) = &it.from {
+            if *from == it.location || !matches!(it.units, Recount::By(1..)) {
+                return Err(bad_amount(
+                    "/from",
+                    "a transfer needs a positive `delta` and two different locations",
+                ));
+            }
+            let (id, source) = self.location(view, sku, item, from)?;
+            check_delta(id, &source, -delta)?;
+        }
+        check_delta(id, &account, delta)?;
+        Ok(Checked::New(Adjustment {
+            id: it.id.clone(),
+            delta,
+            reason: it.reason.clone(),
+            request,
+            currency: None,
+        }))
     }
 
-    fn carry_out(&mut self, view: &mut State, sku: &ItemId, item: Item, checked: Checked) -> Adjusted {
-        match checked {
-            Checked::Repeat(before) => before,
-            Checked::New(available, adjustment) => {
-                let item = Item { available, kept: true, ..item };
-                self.ledger.adjust(view, &self.items, &sku.0, &item, adjustment)
-            }
+    /// The id and the record of one of the item's locations. `item` may name a location that is not saved yet.
+    fn location(
+        &self,
+        view: &mut State,
+        sku: &ItemId,
+        item: &Item,
+        location: &str,
+    ) -> Result<(ItemId, Item), Declined> {
+        let id = sku.at(location);
+        if location.is_empty() {
+            Ok((id, item.clone()))
+        } else if item.listing.as_ref().is_some_and(|listing| listing.locations.contains(location)) {
+            let record = self.item(view, &id).unwrap_or_else(empty_location);
+            Ok((id, record))
+        } else {
+            Err(Declined::LocationNotFound(sku.clone(), location.into()))
         }
     }
+
+    fn carry_out(
+        &mut self,
+        view: &mut State,
+        sku: &ItemId,
+        asked: &StockAdjustment,
+        checked: Checked,
+    ) -> Adjusted {
+        let adjustment = match checked {
+            Checked::Repeat(before) => return before,
+            Checked::New(adjustment) => adjustment,
+        };
+        if let Some(from) = &asked.from {
+            let (id, delta) = (sku.at(from), -adjustment.delta);
+            let source = self.adjusted_by(view, &id, delta);
+            self.save(
+                view,
+                &id,
+                &source,
+                Some(Change::Transferred(Adjustment { delta, ..adjustment.clone() })),
+            );
+        }
+        let id = sku.at(&asked.location);
+        let account = self.adjusted_by(view, &id, adjustment.delta);
+        self.ledger.adjust(view, &self.items, &id.0, &account, adjustment)
+    }
+
+    fn adjusted_by(&self, view: &mut State, id: &ItemId, delta: i128) -> Item {
+        let account = self.item(view, id).unwrap_or_else(empty_location);
+        let available =
+            u64::try_from(i128::from(account.available) + delta).expect("the delta has been checked");
+        Item { available, kept: true, ..account }
+    }
+}
+
+/// The item with the row's prices, locations and `for_sale`. Fields that the row lacks stay as they were `before`.
+fn changed_by(row: &ItemRow, before: Option<Item>) -> Result<Item, Declined> {
+    let had_price = before.as_ref().is_some_and(|item| item.price_in(None).is_some());
+    let mut item = before.unwrap_or(Item::new(Incarnation(0), Money::ZERO, 0));
+    let Listing { prices, off_sale, mut locations, .. } =
+        item.listing.take().map(|it| *it).unwrap_or_default();
+    locations.extend(row.locations.iter().cloned());
+    if locations.len() > LOCATIONS_MAX {
+        return Err(Declined::TooManyLocations);
+    }
+    item.set_listing(Listing {
+        prices: row.prices.clone().unwrap_or(prices),
+        lacks_price: row.keeps_price && !had_price,
+        off_sale: row.for_sale.map_or(off_sale, |for_sale| !for_sale),
+        locations,
+    });
+    Ok(Item { price: if row.keeps_price { item.price } else { row.price }, kept: true, ..item })
+}
+
+fn empty_location() -> Item {
+    Item { kept: true, ..Item::new(Incarnation(0), Money::ZERO, 0) }
+}
+
+/// Checks that the account's available units can change by `delta`.
+fn check_delta(id: ItemId, account: &Item, delta: i128) -> Result<(), Refusal> {
+    if i128::from(account.available) + delta < 0 {
+        return Err(Declined::OutOfStock { item: id, held: account.held }.into());
+    }
+    account.check_room(delta)
 }
 
 impl Outcome {

@@ -4,6 +4,7 @@ use super::ReservedLine;
 use crate::batch::BatchRecord;
 use crate::delivery::Delivery;
 use crate::ledger::{ColdRead, Move, Read};
+use kassa_contract::currency::Currency;
 use kassa_contract::ledger::{DeliveryNo, LedgerTime};
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, ItemId, OrderId, Refusal};
@@ -18,6 +19,8 @@ pub type Units = SmallVec<[(ItemId, u64); 1]>;
 pub type Reserved = SmallVec<[ReservedLine; 1]>;
 /// The price of each reserved item, in the order of the reservation's lines.
 pub type Prices = SmallVec<[Money; 1]>;
+/// Like [`Prices`], with `None` for an item that has no price in the purchase's currency.
+pub type Quotes = SmallVec<[Option<Money>; 1]>;
 /// The transactions that one payment shard confirms or releases at one stock shard.
 pub type Txns = SmallVec<[TxnId; 1]>;
 
@@ -27,6 +30,8 @@ pub enum Purpose {
     Cart(OrderId),
     /// A purchase of `/v1`.
     Order(Box<Move>),
+    /// A purchase in a named currency. Sent from cluster level 3 on.
+    OrderIn(Box<Move>, Currency),
 }
 
 /// A command to one stock shard. A `watermark` is the transaction id below which the sending payment shard's
@@ -119,6 +124,8 @@ pub enum Outcome {
     Priced(Prices),
     /// All deliveries of the payment shard up to this one are applied.
     Delivered(DeliveryNo),
+    /// All lines of a purchase are reserved, but some items have no price.
+    Quoted(Quotes),
     /// The query needs a disk read, which another thread carries out.
     #[serde(skip)]
     Cold(Box<ColdRead>),
@@ -165,12 +172,23 @@ impl Command {
         }
     }
 
-    /// Whether the command sets an item's units on hand.
+    /// Whether the command sets an account's units on hand.
     #[must_use]
     pub fn is_count(&self) -> bool {
-        let is_count = |it: &StockAdjustment| matches!(it.units, Recount::To(_));
-        matches!(self, Self::Adjust { adjustment, .. } if is_count(adjustment))
-            || matches!(self, Self::Put { row, .. } if row.adjustment.as_ref().is_some_and(is_count))
+        self.counted().is_some()
+    }
+
+    /// The account whose units on hand the command sets.
+    #[must_use]
+    pub fn counted(&self) -> Option<ItemId> {
+        let (sku, adjustment) = if let Self::Adjust { item, adjustment } = self {
+            (item, &**adjustment)
+        } else if let Self::Put { row, .. } = self {
+            (&row.sku, row.adjustment.as_ref()?)
+        } else {
+            return None;
+        };
+        matches!(adjustment.units, Recount::To(_)).then(|| sku.at(&adjustment.location))
     }
 
     /// Describes for operators how the command affects this item. `reserved` tracks the item's open reservations from
@@ -185,6 +203,7 @@ impl Command {
             Self::Create { price, .. } => format!("create at {price}"),
             Self::Add { units, .. } => format!("add {units}"),
             Self::Subtract { units, .. } => format!("subtract {units}"),
+            Self::Put { row, .. } if row.keeps_price => "change the item".to_owned(),
             Self::Put { row, .. } => format!("set the price to {}", row.price),
             Self::Adjust { adjustment, .. } => format!("adjustment {}", adjustment.id),
             Self::Deliver { deliveries, .. } => {

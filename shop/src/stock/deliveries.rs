@@ -2,7 +2,7 @@
 
 use super::{Outcome, Stock};
 use crate::delivery::Delivery;
-use crate::ledger::{Change, Move, MoveKind};
+use crate::ledger::{Change, Move};
 use kassa_contract::ledger::DeliveryNo;
 use kassa_contract::request::ItemId;
 use kassa_protocols::breaks;
@@ -23,9 +23,10 @@ impl Stock {
     /// Otherwise a capture that arrives before the coordinator's `Confirm` would find no held units to sell, and the
     /// late `Confirm` would then leave the units held for ever.
     pub(super) fn deliver(&mut self, view: &mut State, payment: ShardNo, deliveries: &[Delivery]) -> Outcome {
-        let mut mark = self.mark(payment);
+        let applied = self.mark(payment);
+        let mut mark = applied;
         for Delivery { number, confirm, cause, lines } in deliveries {
-            if *number <= mark && !breaks::is("delivery-repeated") {
+            if *number <= applied && !breaks::is("delivery-repeated") {
                 continue;
             }
             mark = mark.max(*number);
@@ -38,23 +39,12 @@ impl Stock {
         Outcome::Delivered(mark)
     }
 
-    /// Sells, holds, releases or restocks `asked` units of an item. Moves fewer if a restock would exceed the limit of
+    /// Moves `asked` units of an account, as `cause` says. Moves fewer if a restock would exceed the limit of
     /// stock, or if the item has too few units, which happens only after `kassa recover` has rebuilt a cluster that
     /// lost data.
     pub(super) fn move_units(&mut self, view: &mut State, id: &ItemId, asked: u64, cause: &Move) {
         let Some(mut item) = self.item(view, id) else { return };
-        let units = asked.min(match cause.kind {
-            MoveKind::Sell | MoveKind::Hold => item.available,
-            MoveKind::Capture | MoveKind::Release => item.held,
-            MoveKind::Restock(_) => item.room(),
-        });
-        match cause.kind {
-            MoveKind::Sell => item.available -= units,
-            MoveKind::Hold => (item.available, item.held) = (item.available - units, item.held + units),
-            MoveKind::Capture => item.held -= units,
-            MoveKind::Release => (item.available, item.held) = (item.available + units, item.held - units),
-            MoveKind::Restock(_) => item.available += units,
-        }
+        let units = item.shift(asked, cause.kind.route());
         self.save(view, id, &item, Some(Change::Moved { cause: cause.clone(), units, left: asked - units }));
     }
 }

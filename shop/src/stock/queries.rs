@@ -7,7 +7,7 @@ use crate::ledger::{Ledger, find_adjustment};
 use crate::machine::{Effect, Sharded};
 use kassa_contract::ledger::{LedgerOp, LedgerTime, Unfinished};
 use kassa_contract::request::{Answer, ItemId, Refusal};
-use kassa_contract::v1::AdjustmentId;
+use kassa_contract::v1::{AdjustmentId, Declined};
 
 pub enum Query {
     Item(ItemId),
@@ -20,7 +20,9 @@ impl Stock {
         Ok(match query {
             Query::Item(id) => {
                 let item = self.existing(view, id)?;
-                Outcome::Done(Answer::Item { item: id.clone(), stock: item.available, price: item.price })
+                // Carts take their prices from this answer, so it must not show zero for a price that was never set.
+                let price = item.price_in(None).ok_or_else(|| Declined::NoPrice(id.clone(), None))?;
+                Outcome::Done(Answer::Item { item: id.clone(), stock: item.available, price })
             }
             Query::Ledger(op) => self.ledger.read(view, &self.items, op, Unfinished::default()).into(),
             Query::Adjustment(item, id) => {

@@ -2,7 +2,7 @@
 //! bypass the log.
 
 use super::{Item, Owed, Stock};
-use crate::ledger::{Change, Move, MoveKind};
+use crate::ledger::{Change, Move, MoveKind, Pool};
 use kassa_contract::request::ItemId;
 use kassa_protocols::ids::TxnId;
 use kassa_protocols::tables::State;
@@ -46,10 +46,12 @@ impl Stock {
             // A batch of test data has replaced the item, so the sale is void.
             Owed::Sale(life, _) if item.as_ref().is_some_and(|item| item.incarnation != *life) => return 0,
             Owed::Sale(_, sale) => (sale.units, held.min(on_hand.saturating_sub(sale.units))),
-            Owed::Move(cause, units) => match cause.kind {
-                MoveKind::Sell => (*units, held.min(on_hand.saturating_sub(*units))),
-                MoveKind::Capture => (*units, held.max(*units).min(on_hand)),
-                MoveKind::Hold | MoveKind::Release | MoveKind::Restock(_) => return 0,
+            Owed::Move(cause, units) => match cause.kind.route().0 {
+                _ if !cause.kind.is_sale() => return 0,
+                Pool::Held => (*units, held.max(*units).min(on_hand)),
+                Pool::Available | Pool::Committed | Pool::Outside => {
+                    (*units, held.min(on_hand.saturating_sub(*units)))
+                }
             },
         };
         self.set_held(state, id, held);

@@ -9,11 +9,12 @@ use crate::ledger::{
 };
 use crate::restore::{Restorable, Shape};
 use bytes::Bytes;
+use kassa_contract::items::stock_shard;
 use kassa_contract::ledger::{Balance, LedgerAnswer, LedgerOp, Unfinished};
-use kassa_contract::orders::{Order, OrderName, OrderState};
+use kassa_contract::orders::{Order, OrderName, UnitsByAccount};
 use kassa_contract::request::ItemId;
+use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, Module, ShardNo};
-use kassa_protocols::placement::shard_of;
 use kassa_protocols::tables::State;
 use std::collections::BTreeMap;
 
@@ -29,18 +30,15 @@ impl Owed {
     /// The change to each item that an entry of payment's ledger requires. `find_order` looks up the entry's order.
     pub fn of(entry: &Entry, find_order: impl FnOnce(&OrderName) -> Option<Order>) -> Vec<(ItemId, Self)> {
         let Some(change) = entry.posting().map(|posting| &posting.change) else { return Vec::new() };
-        let moves = |cause: Move, units: BTreeMap<ItemId, u64>| {
-            units.into_iter().map(|(item, units)| (item, Self::Move(cause.clone(), units))).collect()
+        let owed = |(cause, units): (Move, UnitsByAccount)| {
+            units.into_iter().map(move |(item, units)| (item, Self::Move(cause.clone(), units)))
         };
         match (change, entry.decides()) {
-            (Change::Placed(order), _) => {
-                moves(Move::first(order.name.clone(), order.state == OrderState::Held), order.units())
-            }
-            (Change::Decided(decision), Some(Cause::Order(name, version))) => {
+            (Change::Placed(order), _) => Move::of_placed(order).into_iter().flat_map(owed).collect(),
+            (Change::Decided(decision), Some(Cause::Order(name, _))) => {
                 // If the order is missing, the audit reports that.
-                let Some(order) = find_order(&name) else { return Vec::new() };
-                let (cause, units) = decision.event.moves(&order);
-                moves(Move { version, ..cause }, units)
+                let Some(mut order) = find_order(&name) else { return Vec::new() };
+                decision.apply(&mut order).into_iter().flat_map(owed).collect()
             }
             _ => {
                 let mut sales = BTreeMap::new();
@@ -92,7 +90,8 @@ impl Restorable for Stock {
     }
 
     fn home(key: &[u8], shards: u16) -> ShardNo {
-        shard_of(if key[0] == ADJUSTMENTS { account_of_adjustment(key) } else { &key[1..] }, shards)
+        let account = if key[0] == ADJUSTMENTS { account_of_adjustment(key) } else { &key[1..] };
+        stock_shard(&String::from_utf8_lossy(account), shards)
     }
 
     fn import(&mut self, state: &mut State, key: Bytes, stored: Bytes, _: Shape) -> u64 {
@@ -113,11 +112,20 @@ impl Restorable for Stock {
     }
 
     fn replay(&mut self, state: &mut State, entry: Entry, _: bool, _: Shape) {
-        self.ledger.replay::<Items>(state, entry, |_, posting| {
+        self.ledger.replay::<Items>(state, entry, |before, posting| {
             let Balance::Item { incarnation, price, on_hand, held, kept } = posting.balance else {
                 unreachable!("the accounts of stock are items")
             };
-            Item { incarnation, price, available: on_hand - held, reserved: 0, held, kept }
+            let (committed, listing) = (posting.committed, before.and_then(|item| item.listing));
+            let available = on_hand - held - committed;
+            let mut item =
+                Item { incarnation, price, available, reserved: 0, held, kept, committed, listing };
+            if let Change::Listed(listing) = &posting.change
+                && !breaks::is("restore-forgets-recall")
+            {
+                item.set_listing((**listing).clone());
+            }
+            item
         });
     }
 

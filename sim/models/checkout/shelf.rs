@@ -75,6 +75,7 @@ impl Shelf {
                     | Outcome::Delivered(_) => {
                         panic!("a reserve is granted or not: {outcome:?}")
                     }
+                    _ => todo!(),
                 };
                 vec![Message::Vote { shard, txn: *txn, vote }]
             }

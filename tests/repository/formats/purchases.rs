@@ -66,10 +66,23 @@ fn name(id: &str) -> OrderName {
 /// Transaction `n` buys two units of tea, and postage.
 fn place(n: u64, id: &str, terms: Terms) -> payment::Command {
     let lines = vec![
-        PurchaseLine { sku: "tea".into(), quantity: 2, unit_price: None, stock: true },
-        PurchaseLine { sku: "post".into(), quantity: 1, unit_price: Some(money("4.95")), stock: false },
+        PurchaseLine { sku: "tea".into(), quantity: 2, unit_price: None, stock: true, ..Default::default() },
+        PurchaseLine {
+            sku: "post".into(),
+            quantity: 1,
+            unit_price: Some(money("4.95")),
+            stock: false,
+            ..Default::default()
+        },
     ];
-    let purchase = Purchase { name: name(id), lines, discount: money("1"), expected_total: None, terms };
+    let purchase = Purchase {
+        name: name(id),
+        lines,
+        discount: money("1"),
+        expected_total: None,
+        terms,
+        ..Default::default()
+    };
     payment::Command::Place(ReservedPurchase {
         purchase: purchase.into(),
         txn: txn(n),
@@ -113,7 +126,12 @@ impl Shop {
     }
 
     fn adjust(&mut self) {
-        let gift = |delta| WalletAdjustment { id: "gift".into(), delta, reason: "birthday".to_owned() };
+        let gift = |delta| WalletAdjustment {
+            id: "gift".into(),
+            delta,
+            reason: "birthday".to_owned(),
+            currency: None,
+        };
         self.payment.apply(payment::Command::Put { user: "bob".into(), adjustment: Some(gift(5)) });
         // A repeat, and then the same id with another amount.
         for delta in [7, 7, 8] {
@@ -124,10 +142,17 @@ impl Shop {
             units,
             reason: "shelf".to_owned(),
             if_version: None,
+            ..Default::default()
         };
         for (key, sku) in [(6, "tea"), (7, "mug")] {
             let adjustment = Some(recount("count", Recount::To(50)));
-            let row = ItemRow { sku: sku.into(), price: money("7.25"), if_version: None, adjustment };
+            let row = ItemRow {
+                sku: sku.into(),
+                price: money("7.25"),
+                if_version: None,
+                adjustment,
+                ..Default::default()
+            };
             self.stock.apply(stock::Command::Put { key: OpId(key), row: row.into() });
         }
         for units in [-3, -3, -4] {
@@ -199,7 +224,13 @@ impl Shop {
         self.payment.apply(place(7, "never", Terms::Wallet));
         for id in ["wallet", "card"] {
             let lines = vec![(LineName::Sku("tea".into()), Returned { quantity: 1, restock: true })];
-            let refund = RefundRequest { id: "1".into(), lines, amount: None, reason: "returned".to_owned() };
+            let refund = RefundRequest {
+                id: "1".into(),
+                lines,
+                amount: None,
+                reason: "returned".to_owned(),
+                ..Default::default()
+            };
             self.payment.apply(Refund { order: Locator::Name(name(id)), refund: refund.into() });
         }
         // A hold expires at the first full second after its time.

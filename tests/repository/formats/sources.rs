@@ -70,6 +70,14 @@ fn search(module: &str, items: &[Item], found: &mut BTreeSet<String>) {
                 }
                 _ => None,
             },
+            Item::Macro(call) if call.mac.path.is_ident("extensible") => {
+                let structs: syn::File = call.mac.parse_body().unwrap();
+                for item in structs.items {
+                    let Item::Struct(ItemStruct { ident, .. }) = item else { continue };
+                    found.insert(format!("{module}::{ident}"));
+                }
+                None
+            }
             Item::Mod(inner) if inner.ident != "tests" => {
                 inner
                     .content

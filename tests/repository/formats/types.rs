@@ -120,7 +120,24 @@ fn of_level_2() -> Vec<Type> {
 }
 
 fn of_level_3() -> Vec<Type> {
-    vec![postcard::<ledger::ForkReason>("ForkReason")]
+    vec![
+        postcard::<ledger::ForkReason>("ForkReason"),
+        // The added fields of extensible structs.
+        postcard::<orders::PurchaseAdded>("PurchaseAdded"),
+        postcard::<orders::PurchaseLineAdded>("PurchaseLineAdded"),
+        postcard::<orders::RefundRequestAdded>("RefundRequestAdded"),
+        postcard::<orders::OrderAdded>("OrderAdded"),
+        postcard::<orders::LineAdded>("LineAdded"),
+        postcard::<orders::RefundAdded>("RefundAdded"),
+        postcard::<v1::ItemRowAdded>("ItemRowAdded"),
+        postcard::<v1::StockAdjustmentAdded>("StockAdjustmentAdded"),
+        postcard::<v1::WalletAdjustmentAdded>("WalletAdjustmentAdded"),
+        postcard::<v1::AdjustmentAdded>("AdjustmentAdded"),
+        postcard::<v1::AdjustedAdded>("AdjustedAdded"),
+        postcard::<kassa_contract::ledger::AccountAdded>("AccountAdded"),
+        postcard::<ledger::PostingAdded>("PostingAdded"),
+        postcard::<ledger::DecisionAdded>("DecisionAdded"),
+    ]
 }
 
 fn of_operators() -> Vec<Type> {

@@ -31,8 +31,13 @@ impl Workload {
     /// Lets clients use `/v1` from now on, if the plan allows it. Call this once the cluster has a ledger.
     pub fn open_v1(&mut self, rng: &mut impl Rng) {
         if self.plan.uses_v1 && !self.is_closing && !std::mem::replace(&mut self.is_v1_open, true) {
-            let row =
-                ItemRow { sku: ItemId(own_id(rng)), price: self.unit, if_version: None, adjustment: None };
+            let row = ItemRow {
+                sku: ItemId(own_id(rng)),
+                price: self.unit,
+                if_version: None,
+                adjustment: None,
+                ..Default::default()
+            };
             self.errands
                 .extend([V1Op::PutItem(row), V1Op::PutCustomer(UserId(own_id(rng)), None)].map(Op::from));
         }
@@ -108,7 +113,13 @@ impl Workload {
         for _ in 0..rng.random_range(1..4) {
             let sku = self.item_id(self.own_or_made_item(rng)?);
             let unit_price = rng.random_ratio(1, 4).then(|| self.units(3));
-            lines.push(PurchaseLine { sku, quantity: rng.random_range(1..4), unit_price, stock: true });
+            lines.push(PurchaseLine {
+                sku,
+                quantity: rng.random_range(1..4),
+                unit_price,
+                stock: true,
+                ..Default::default()
+            });
         }
         if rng.random_ratio(1, 5) {
             lines.push(PurchaseLine {
@@ -116,6 +127,7 @@ impl Workload {
                 quantity: 1,
                 unit_price: Some(self.unit),
                 stock: false,
+                ..Default::default()
             });
         }
         let terms = match rng.random_range(0..10) {
@@ -129,6 +141,7 @@ impl Workload {
             discount: self.units(rng.random_range(0..2)),
             expected_total: None,
             terms,
+            ..Default::default()
         })
     }
 
@@ -159,7 +172,13 @@ impl Workload {
         let amount = (lines.is_empty() || rng.random_ratio(1, 4)).then(|| self.price(rng.random_range(0..3)));
         Some(V1Op::Refund(
             order,
-            RefundRequest { id: few_ids(3, rng), lines, amount, reason: "returned".to_owned() },
+            RefundRequest {
+                id: few_ids(3, rng),
+                lines,
+                amount,
+                reason: "returned".to_owned(),
+                ..Default::default()
+            },
         ))
     }
 
@@ -167,8 +186,13 @@ impl Workload {
         let ItemInfo { id: sku, price, is_repriced } = self.shop.items[self.own_or_made_item(rng)?].clone();
         let plenty = self.plan.plenty;
         let units = Recount::By(rng.random_range(0..=plenty).cast_signed() - (plenty / 3).cast_signed());
-        let it =
-            StockAdjustment { id: few_ids(12, rng), units, reason: "found".to_owned(), if_version: None };
+        let it = StockAdjustment {
+            id: few_ids(12, rng),
+            units,
+            reason: "found".to_owned(),
+            if_version: None,
+            ..Default::default()
+        };
         Some(match rng.random_range(0..10) {
             0..3 => V1Op::AdjustStock(sku, it),
             3..6 => V1Op::AdjustStock(
@@ -183,6 +207,7 @@ impl Workload {
                     price,
                     if_version: None,
                     adjustment: rng.random_bool(0.5).then_some(it),
+                    ..Default::default()
                 })
             }
         })
@@ -191,7 +216,8 @@ impl Workload {
     fn about_wallet(&self, rng: &mut impl Rng) -> Option<V1Op> {
         let user = self.shop.users[self.made_user(rng)?].clone();
         let delta = self.some_credit(rng).to_units() * if rng.random_ratio(1, 3) { -1 } else { 1 };
-        let it = WalletAdjustment { id: few_ids(8, rng), delta, reason: "goodwill".to_owned() };
+        let it =
+            WalletAdjustment { id: few_ids(8, rng), delta, reason: "goodwill".to_owned(), currency: None };
         Some(match rng.random_range(0..6) {
             0..3 => V1Op::AdjustWallet(user, it),
             3 => V1Op::FindWalletAdjustment(user, it.id),

@@ -18,7 +18,7 @@ use kassa_shop::checkout::coordinator::Coordinator;
 use kassa_shop::checkout::outgoing::ToStock;
 use kassa_shop::checkout::step::{Checkout, Step, Subject, Then};
 use kassa_shop::machine::Sharded;
-use kassa_shop::payment::{self, CartRef, Charge, Command};
+use kassa_shop::payment::{self, CartRef, Charge, Command, units_to_reserve};
 
 impl PaymentShard {
     /// Starts a coordinator when this pod becomes leader. The coordinator also finishes the charges that earlier leaders left
@@ -58,9 +58,15 @@ impl PaymentShard {
 
     /// Starts an attempt to reserve the units of a purchase, or of a cart's current lines.
     pub(super) fn attempt(&mut self, now: Time, checkout: Checkout<Requester>, in_turn: bool) {
-        let Some(CartRef { order: id, incarnation, .. }) = checkout.subject.cart() else {
-            self.mark_attempt(checkout.requester);
-            return self.coordinate(now, |c| c.begin_purchase(now, checkout, in_turn));
+        let CartRef { order: id, incarnation, .. } = match &checkout.subject {
+            Subject::Cart(cart) => cart,
+            Subject::Purchase(purchase) => {
+                let Ok(units) = self.service.look(|_, view| units_to_reserve(view, purchase)) else {
+                    return self.after_read_index(PaymentWait::Recheck(Box::new(checkout)));
+                };
+                self.mark_attempt(checkout.requester);
+                return self.coordinate(now, |c| c.begin_purchase_of(now, checkout, units, in_turn));
+            }
         };
         let batch = self.batch_of(id);
         if batch.as_ref().is_some_and(|batch| batch.incarnation > *incarnation) {
@@ -203,7 +209,7 @@ impl PaymentShard {
             // The outcome depends on the cart's edits, which a crash could still undo. So hold the answer back until they are
             // durable.
             Subject::Cart(_) => self.carts.hold(checkout.requester, HeldReply::Outcome(outcome)),
-            Subject::Purchase(_) => self.service.reply(checkout.requester, outcome),
+            Subject::Purchase(_) => self.answer_purchase(checkout, outcome),
         }
     }
 
@@ -217,9 +223,7 @@ impl PaymentShard {
     pub(super) fn refuse_checkout(&mut self, now: Time, checkout: Checkout<Requester>, refusal: Refusal) {
         let cart = match &checkout.subject {
             Subject::Cart(cart) => cart.clone(),
-            Subject::Purchase(purchase) => {
-                return self.refuse_purchase(checkout.requester, purchase, refusal);
-            }
+            Subject::Purchase(_) => return self.recheck_purchase(now, checkout, Some(refusal)),
         };
         let overtaken = self.payments_of(&cart).is_none_or(|it| it.charge().is_some() || it.closed);
         // `OrderNotFound` is sent in any case, since starting again would not find the cart either.
@@ -230,7 +234,13 @@ impl PaymentShard {
     }
 
     pub(super) fn handle_vote(&mut self, now: Time, shard: ShardNo, txn: TxnId, vote: Vote) {
-        self.mark(txn, Stage::Voted { shard, granted: matches!(vote, Vote::Granted(_) | Vote::Priced(_)) });
+        self.mark(
+            txn,
+            Stage::Voted {
+                shard,
+                granted: matches!(vote, Vote::Granted(_) | Vote::Priced(_) | Vote::Quoted(_)),
+            },
+        );
         self.coordinate(now, |c| c.voted(now, shard, txn, vote));
     }
 

@@ -24,6 +24,7 @@ use crate::io::{RoundBuffer, Routes};
 use blocking::{Blocking, Decision};
 use bytes::Bytes;
 use kassa_contract::ledger::LedgerOp;
+use kassa_contract::level::Level;
 use kassa_contract::request::{Answer, OrderId, Outcome, Refusal};
 use kassa_protocols::breaks;
 use kassa_protocols::eventual;
@@ -51,7 +52,7 @@ pub enum PaymentWait {
     Finished(Vec<TxnId>),
     Fold(OrderId),
     Place(TxnId),
-    /// A capture, a release or a refund. The `Time` is the client's deadline.
+    /// A change of an order, such as a capture or a refund. The `Time` is the client's deadline.
     Decision(Requester, Time),
     /// Nothing waits for the outcome. The command loads a batch of test data, or records that stock has acknowledged deliveries.
     Unattended,
@@ -66,6 +67,8 @@ pub enum PaymentWait {
     Judged(Requester, Refusal),
     /// A checkout that is about to be refused. If the cart was paid meanwhile, the client is told of the payment instead.
     Refuse(Box<Checkout<Requester>>, Refusal),
+    /// A purchase that seems to need no reservation, because it is a repeat or will be refused.
+    Recheck(Box<Checkout<Requester>>),
     /// The question of a stock shard's leader about its reservations.
     Doubt(PodId, ShardNo, Vec<TxnId>),
 }
@@ -82,6 +85,8 @@ pub struct PaymentShard {
     courier: Courier<(Requester, Outcome)>,
     /// The cluster time as of the last tick. The duration of a new hold starts from it.
     pub cluster_time: Option<ClusterTime>,
+    /// The cluster level as of the last tick.
+    pub level: Level,
     /// The locks and decisions of the blocking two-phase commit. `None` unless the cluster is configured to use that protocol.
     blocking: Option<Box<Blocking>>,
     /// The carts whose edits are being replaced with the resulting lines, by a `Fold` command that is not applied yet.
@@ -115,6 +120,7 @@ impl PaymentShard {
             outgoing: Outgoing::new(timing),
             courier: Courier::new(config.limits.delivery_message_bytes),
             cluster_time: None,
+            level: Level::FIRST,
             blocking,
             folding: BTreeSet::new(),
             carts_awaited_since: None,
@@ -229,7 +235,7 @@ impl PaymentShard {
         match Typed::of(&request.op, request.key, self.shards) {
             Typed::Purchase(_, purchase) => self.purchase(now, requester, purchase, deadline),
             Typed::Payment(_, Access::Write(command)) if command.order().is_some() => {
-                self.submit(command, PaymentWait::Decision(requester, deadline))
+                self.propose_decision(now, requester, command, deadline)
             }
             Typed::Payment(_, Access::Query(payment::Query::Ledger(LedgerOp::Carts { after, limit }))) => {
                 self.after_read_index(PaymentWait::Scan(requester, after, limit))
@@ -274,7 +280,9 @@ impl PaymentShard {
             | PaymentWait::Owner(requester, ..)
             | PaymentWait::Judged(requester, _)
             | PaymentWait::Scan(requester, ..) => self.service.ask_again(requester),
-            PaymentWait::Refuse(checkout, _) => self.service.ask_again(checkout.requester),
+            PaymentWait::Refuse(checkout, _) | PaymentWait::Recheck(checkout) => {
+                self.service.ask_again(checkout.requester)
+            }
             PaymentWait::Fold(order) => drop(self.folding.remove(&order)),
             // The coordinator holds the requesters of these commands, and `drop_checkouts` tells them to ask again.
             PaymentWait::Charge(_)
@@ -393,6 +401,7 @@ impl PaymentShard {
             }
             PaymentWait::Judged(requester, refusal) => self.refuse_edit(requester, refusal),
             PaymentWait::Refuse(checkout, refusal) => self.refuse_checkout(now, *checkout, refusal),
+            PaymentWait::Recheck(checkout) => self.recheck_purchase(now, *checkout, None),
             PaymentWait::Doubt(from, stock, txns) => self.send_fates(from, stock, txns),
         }
     }

@@ -1,18 +1,21 @@
-//! Serves the orders of `/v1` at their shard's leader. A purchase runs through the coordinator, as a checkout does. A capture, a
-//! release or a refund is a single command, and is answered once the courier has delivered its effects to stock.
+//! Serves the orders of `/v1` at their shard's leader. A purchase runs through the coordinator, as a checkout does. Each later
+//! change of an order is a single command, and is answered once the courier has delivered its effects to stock.
 
 use super::{PaymentShard, PaymentWait};
 use crate::group::{Requester, Waiter};
 use crate::io::message::Message;
 use crate::io::{Routes, Stage};
+use kassa_contract::currency::Currency;
 use kassa_contract::ledger::DeliveryNo;
+use kassa_contract::level::Level;
 use kassa_contract::money::Money;
-use kassa_contract::orders::Purchase;
+use kassa_contract::orders::{OrderName, Purchase};
 use kassa_contract::request::{Outcome, Refusal};
+use kassa_contract::v1::Declined;
 use kassa_protocols::ids::{Module, Shard, ShardNo, TxnId};
 use kassa_protocols::time::Time;
 use kassa_shop::checkout::step::{Checkout, Subject, Then};
-use kassa_shop::payment::{self, Command, Query, ReservedPurchase, placed_before};
+use kassa_shop::payment::{self, Command, Query, ReservedPurchase, placed_before, units_to_reserve};
 use std::sync::Arc;
 
 impl PaymentShard {
@@ -23,17 +26,20 @@ impl PaymentShard {
         purchase: Arc<Purchase>,
         deadline: Time,
     ) {
-        if self.service.look(|_, view| placed_before(view, &purchase)).is_some() {
+        let is_placed = self.service.look(|_, view| placed_before(view, &purchase)).is_some();
+        if is_placed && purchase.replaces.is_none() {
             self.service.read(Some(Query::Placed(purchase)), Waiter::Requester(requester));
         } else if self.cluster_time.is_none() {
             self.service.ask_again(requester);
         } else {
             let key = requester.key.expect("a purchase is a write");
-            self.attempt(
-                now,
-                Checkout { subject: Subject::Purchase(purchase), key, requester, deadline, since: now },
-                false,
-            );
+            let checkout =
+                Checkout { subject: Subject::Purchase(purchase), key, requester, deadline, since: now };
+            if is_placed {
+                self.after_read_index(PaymentWait::Recheck(Box::new(checkout)));
+            } else {
+                self.attempt(now, checkout, false);
+            }
         }
     }
 
@@ -48,38 +54,81 @@ impl PaymentShard {
 
     pub(super) fn place_applied(&mut self, now: Time, txn: TxnId, outcome: payment::Outcome) {
         self.mark(txn, Stage::ChargeApplied);
-        let sold = outcome.sold();
+        let sale = outcome.sale();
         let outcome = if let payment::Outcome::Decided(order) = outcome {
             if let Some(checkout) = self.charged(now, txn) {
-                self.count_sold(sold);
-                self.service.reply(checkout.requester, Outcome::Done((*order).into()));
+                self.count_sale(sale);
+                self.answer_purchase(&checkout, Outcome::Done((*order).into()));
             }
             return;
         } else if let payment::Outcome::Refused(refusal) = outcome {
             Outcome::Refused(refusal)
         } else if let payment::Outcome::Done(placed_before) = outcome {
             Outcome::Done(placed_before)
+        } else if let payment::Outcome::QueueFull(_) = outcome {
+            Outcome::Refused(Declined::StockBehind.into())
         } else {
             unreachable!("a purchase is placed, refused or a repeat, and not {outcome:?}")
         };
         self.coordinate(now, |c| c.release(now, txn, Then::Respond(outcome)));
     }
 
-    /// Passes stock's refusal of a purchase to the client, now that a majority has confirmed that this pod still leads. If an
-    /// order with the same id was placed meanwhile, the request is answered as a repeat of that order instead.
-    pub(super) fn refuse_purchase(&mut self, requester: Requester, purchase: &Purchase, refusal: Refusal) {
-        let result = self.service.look(|_, view| placed_before(view, purchase)).unwrap_or(Err(refusal));
+    /// Looks at a purchase again, now that a majority has confirmed that this pod still leads. A repeat gets its order. A new purchase
+    /// gets payment's refusal, or else the refusal `of_stock`. If there is neither, the purchase begins.
+    pub(super) fn recheck_purchase(
+        &mut self,
+        now: Time,
+        checkout: Checkout<Requester>,
+        of_stock: Option<Refusal>,
+    ) {
+        let Subject::Purchase(purchase) = &checkout.subject else { unreachable!("a cart is no purchase") };
+        let result = self.service.look(|_, view| {
+            placed_before(view, purchase)
+                .or_else(|| units_to_reserve(view, purchase).err().or(of_stock).map(Err))
+        });
+        let Some(result) = result else { return self.attempt(now, checkout, false) };
         let outcome = result.map_or_else(Outcome::Refused, Outcome::Done);
         self.service.out().counts.not_charged(&outcome);
-        self.service.reply(requester, outcome);
+        self.answer_purchase(&checkout, outcome);
     }
 
-    fn count_sold(&mut self, sold: Money) {
-        let counts = &mut self.service.out().counts;
-        counts.sold = counts.sold.saturating_add(sold);
+    /// Answers a purchase. If the purchase names a hold to replace, the answer reveals how that hold has ended, and so waits for stock.
+    pub(super) fn answer_purchase(&mut self, checkout: &Checkout<Requester>, outcome: Outcome) {
+        if let Subject::Purchase(purchase) = &checkout.subject
+            && let Some(hold) = purchase.replaced()
+        {
+            self.answer_after_deliveries(&hold, checkout.requester, outcome, checkout.deadline);
+        } else {
+            self.service.reply(checkout.requester, outcome);
+        }
     }
 
-    /// Answers a capture, a release or a refund once stock has applied its deliveries. A repeated or declined request waits
+    fn count_sale(&mut self, sale: Option<(Option<Currency>, Money)>) {
+        let (counts, Some((currency, total))) = (&mut self.service.out().counts, sale) else { return };
+        let sold = currency
+            .map_or(&mut counts.sold, |currency| counts.sold_by_currency.entry(currency).or_default());
+        *sold = sold.saturating_add(total);
+    }
+
+    /// Proposes a command that changes an existing order.
+    pub(super) fn propose_decision(
+        &mut self,
+        now: Time,
+        requester: Requester,
+        mut command: Command,
+        deadline: Time,
+    ) {
+        if self.level >= Level::COMMERCE && !self.service.machine().is_upgraded() {
+            self.submit(Command::Upgrade, PaymentWait::Unattended);
+        }
+        if let Command::Extend { now: time, .. } = &mut command {
+            let Some(cluster_time) = self.cluster_time else { return self.service.ask_again(requester) };
+            *time = cluster_time.latest(now);
+        }
+        self.submit(command, PaymentWait::Decision(requester, deadline));
+    }
+
+    /// Answers a change of an order once stock has applied its deliveries. A repeated or declined request waits
     /// for stock too, since its answer also reveals how the hold has ended.
     pub(super) fn decision_applied(
         &mut self,
@@ -87,9 +136,9 @@ impl PaymentShard {
         deadline: Time,
         outcome: payment::Outcome,
     ) {
-        let sold = outcome.sold();
+        let sale = outcome.sale();
         let (order, declined) = if let payment::Outcome::Decided(order) = outcome {
-            self.count_sold(sold);
+            self.count_sale(sale);
             (order, None)
         } else if let payment::Outcome::Unchanged(order, declined) = outcome {
             (order, declined)
@@ -99,8 +148,18 @@ impl PaymentShard {
         let name = order.name.clone();
         let outcome =
             declined.map_or_else(|| Outcome::Done((*order).into()), |why| Outcome::Refused(why.into()));
+        self.answer_after_deliveries(&name, requester, outcome, deadline);
+    }
+
+    fn answer_after_deliveries(
+        &mut self,
+        order: &OrderName,
+        requester: Requester,
+        outcome: Outcome,
+        deadline: Time,
+    ) {
         let queues = self.service.machine().outbox();
-        if let Some((requester, outcome)) = self.courier.hold(queues, &name, (requester, outcome), deadline) {
+        if let Some((requester, outcome)) = self.courier.hold(queues, order, (requester, outcome), deadline) {
             self.service.reply(requester, outcome);
         }
     }

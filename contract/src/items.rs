@@ -1,0 +1,69 @@
+//! An item's locations, and the terms on which the item is sold.
+//!
+//! Stock keeps one *account* for each location of an item. The item's own account is its unnamed location. The id of a named
+//! location's account is the SKU, a control character, and the location's id. All accounts of an item are in the shard of its SKU.
+
+use crate::currency::Amounts;
+use crate::ids::ItemId;
+use kassa_protocols::ids::ShardNo;
+use kassa_protocols::placement::shard_of;
+use serde::{Deserialize, Serialize};
+use smol_str::{SmolStr, format_smolstr};
+use std::collections::BTreeSet;
+
+/// The most named locations of an item.
+pub const LOCATIONS_MAX: usize = 64;
+/// Sorts before every character of an id, so that an item's locations follow the item in a list of accounts.
+const SEPARATOR: char = '\u{1f}';
+
+/// The id of a location. The empty id means the unnamed location.
+pub type LocationId = SmolStr;
+
+/// Splits the id of a stock account into its SKU and its location.
+#[must_use]
+pub fn split_account(account: &str) -> (&str, &str) {
+    account.split_once(SEPARATOR).unwrap_or((account, ""))
+}
+
+/// The stock shard that has this account.
+#[must_use]
+pub fn stock_shard(account: &str, shards: u16) -> ShardNo {
+    shard_of(split_account(account).0.as_bytes(), shards)
+}
+
+impl ItemId {
+    /// The account that has this item's units at `location`.
+    #[must_use]
+    pub fn at(&self, location: &str) -> Self {
+        if location.is_empty() { self.clone() } else { Self(format_smolstr!("{self}{SEPARATOR}{location}")) }
+    }
+
+    /// The item to which this account belongs, if the account is a named location.
+    #[must_use]
+    pub fn parent(&self) -> Option<Self> {
+        self.0.split_once(SEPARATOR).map(|(sku, _)| sku.into())
+    }
+}
+
+/// What belongs to an item as a whole, apart from its price in the unnamed currency.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Listing {
+    pub prices: Amounts,
+    /// The item was never given a price in the unnamed currency, so its `price` of zero must not be charged.
+    pub lacks_price: bool,
+    /// The item refuses new purchases.
+    pub off_sale: bool,
+    pub locations: BTreeSet<LocationId>,
+}
+
+/// An item's units at one named location.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct LocationUnits {
+    pub id: LocationId,
+    /// How many ledger entries the location has.
+    pub version: u64,
+    pub available: u64,
+    pub reserved: u64,
+    pub held: u64,
+    pub committed: u64,
+}

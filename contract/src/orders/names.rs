@@ -1,0 +1,136 @@
+//! How orders and requests are identified.
+
+use crate::extensible::Id;
+use crate::ids::{OrderId, UserId};
+use base64::Engine;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use kassa_protocols::encoding;
+use ring::digest::{Context, SHA256};
+use serde::{Deserialize, Serialize};
+use smol_str::SmolStr;
+use std::fmt;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
+
+/// A hash of a parsed request. It tells a repeat from another request under the same id.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct Fingerprint(pub [u8; 16]);
+
+impl Fingerprint {
+    #[must_use]
+    pub fn of(request: &impl Serialize) -> Self {
+        let mut bytes = Vec::with_capacity(256);
+        encoding::append(request, &mut bytes);
+        Self(xxh3_128(&bytes).to_be_bytes())
+    }
+}
+
+/// What the shop calls an order. The id is unique for its customer.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct OrderName {
+    pub customer: UserId,
+    pub id: OrderId,
+}
+
+impl Id for OrderName {
+    const ESCAPE: Self = Self { customer: UserId(SmolStr::ESCAPE), id: OrderId(SmolStr::new_inline("")) };
+}
+
+/// An order's name in 24 bytes: the hash that places its customer, and 128 bits of SHA-256 over both ids. So any pod can route a
+/// ref without an index.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Ref(pub [u8; 24]);
+
+impl Ref {
+    #[must_use]
+    pub fn of(OrderName { customer, id }: &OrderName) -> Self {
+        let mut both = Context::new(&SHA256);
+        for part in [customer.as_str(), id.as_str()] {
+            both.update(&(part.len() as u64).to_be_bytes());
+            both.update(part.as_bytes());
+        }
+        let mut bytes = [0; 24];
+        bytes[..8].copy_from_slice(&xxh3_64(customer.0.as_bytes()).to_be_bytes());
+        bytes[8..].copy_from_slice(&both.finish().as_ref()[..16]);
+        Self(bytes)
+    }
+
+    /// `None` unless the text has 32 characters of base64url.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        URL_SAFE_NO_PAD.decode(text).ok()?.try_into().ok().map(Self)
+    }
+}
+
+impl fmt::Display for Ref {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&URL_SAFE_NO_PAD.encode(self.0))
+    }
+}
+
+impl fmt::Debug for Ref {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+/// How a request names an order.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Locator {
+    Name(OrderName),
+    Ref(Ref),
+}
+
+impl Locator {
+    #[must_use]
+    pub fn to_ref(&self) -> Ref {
+        match self {
+            Self::Name(name) => Ref::of(name),
+            Self::Ref(known) => *known,
+        }
+    }
+
+    /// The hash that places the order's customer.
+    #[must_use]
+    pub fn customer_hash(&self) -> u64 {
+        match self {
+            Self::Name(name) => xxh3_64(name.customer.0.as_bytes()),
+            Self::Ref(Ref(bytes)) => u64::from_be_bytes(bytes.as_chunks().0[0]),
+        }
+    }
+
+    /// Whether the order may be of this customer. A ref tells only a hash.
+    #[must_use]
+    pub fn may_be_of(&self, customer: &UserId) -> bool {
+        self.customer_hash() == xxh3_64(customer.0.as_bytes())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn name(customer: &str, id: &str) -> OrderName {
+        OrderName { customer: customer.into(), id: id.into() }
+    }
+
+    #[test]
+    fn a_ref_is_placed_with_its_customer_and_keeps_its_ids_apart() {
+        let known = Ref::of(&name("17850", "536365"));
+        assert_eq!(Ref::parse(&known.to_string()), Some(known));
+        assert!(
+            Locator::Ref(known).may_be_of(&"17850".into()) && !Locator::Ref(known).may_be_of(&"1785".into())
+        );
+        assert_ne!(known.0[8..], Ref::of(&name("178505", "36365")).0[8..]);
+        assert_eq!(Ref::parse(&known.to_string()[..28]), None);
+    }
+
+    /// Shops keep refs, and orders keep fingerprints, for good.
+    #[test]
+    fn refs_and_fingerprints_never_change() {
+        assert_eq!(Ref::of(&name("17850", "536365")).to_string(), "VLMxAS6T2DZCmFwkfCD-0HXiXgZhOHTl");
+        assert_eq!(
+            u128::from_be_bytes(Fingerprint::of(&name("a", "b")).0),
+            0x60d4_8003_7c14_8547_6645_9aa2_86c5_48c9
+        );
+    }
+}

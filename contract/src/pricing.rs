@@ -1,0 +1,205 @@
+//! The arithmetic of an order's money: its total, each line's part of that total, and what a refund is worth.
+//!
+//! An order with a currency is counted in whole coins, so its amounts can be divided. Each division rounds a running sum down,
+//! and gives each part the difference from the sum before. The parts therefore add up exactly: 100 in thirds is 33, 33 and 34.
+
+use crate::currency::Coin;
+use crate::money::Money;
+use crate::orders::{Line, Order, Payment, Refund, Returned};
+use crate::request::Refusal;
+use crate::v1::Declined;
+
+impl Line {
+    /// Quantity × unit price, or [`Money::MAX`] if that overflows.
+    fn price(&self) -> Money {
+        self.unit_price.checked_mul(self.quantity).unwrap_or(Money::MAX)
+    }
+
+    fn discounted_price(&self) -> Money {
+        self.price().saturating_sub(self.discount)
+    }
+}
+
+impl Order {
+    /// The smallest coin of the order's currency. The unnamed currency has none.
+    #[must_use]
+    pub fn coin(&self) -> Option<Coin> {
+        self.currency.map(|_| Coin::new(self.decimals))
+    }
+
+    /// The price of all lines, before discounts and added tax. `None` if money cannot hold it.
+    #[must_use]
+    pub fn subtotal(&self) -> Option<Money> {
+        let add = |sum: Money, line: &Line| sum.checked_add(line.unit_price.checked_mul(line.quantity)?);
+        self.lines.iter().try_fold(Money::ZERO, add)
+    }
+
+    /// Computes what the order's `total` has to be.
+    ///
+    /// # Errors
+    /// If an amount is too large, or is no whole number of coins.
+    pub fn checked_total(&self) -> Result<Money, Refusal> {
+        let excess =
+            |cost| format!("the discount of {} is more than the lines cost, which is {cost}", self.discount);
+        if self.currency.is_none() {
+            let too_large = || Refusal::BadAmount("the lines cost more than an amount can hold".to_owned());
+            let cost = self.subtotal().ok_or_else(too_large)?;
+            return cost.checked_sub(self.discount).ok_or_else(|| Refusal::BadAmount(excess(cost)));
+        }
+        if self.subtotal().is_none_or(|subtotal| subtotal >= Money::LIMIT) {
+            return Err(bad_amount("/lines", "the lines cost too much: their sum must be below 10^15"));
+        }
+        for (index, line) in self.lines.iter().enumerate() {
+            self.check_line(line)
+                .map_err(|(field, why)| bad_amount(format!("/lines/{index}/{field}"), why))?;
+        }
+        self.check_coins(self.discount).map_err(|why| bad_amount("/discount", why))?;
+        let cost: Money = self.lines.iter().map(Line::discounted_price).sum();
+        if self.discount > cost {
+            return Err(bad_amount("/discount", excess(cost)));
+        }
+        let totals = self.line_totals();
+        if let Some(index) = self.lines.iter().zip(&totals).position(|(line, total)| line.tax > *total) {
+            let why = format!("the included tax is more than the line's total, which is {}", totals[index]);
+            return Err(bad_amount(format!("/lines/{index}/tax"), why));
+        }
+        let total: Money = totals.into_iter().sum();
+        if total >= Money::LIMIT {
+            return Err(bad_amount("/lines", "the total with tax is too large: it must be below 10^15"));
+        }
+        Ok(total)
+    }
+
+    /// The error names the line's faulty field, and says what is wrong.
+    fn check_line(&self, line: &Line) -> Result<(), (&'static str, String)> {
+        let product = |why| format!("{} × {} = {why}", line.quantity, line.unit_price);
+        self.check_coins(line.price()).map_err(|why| ("unit_price", product(why)))?;
+        self.check_coins(line.discount).map_err(|why| ("discount", why))?;
+        self.check_coins(line.tax).map_err(|why| ("tax", why))?;
+        if line.discount > line.price() {
+            let why = format!(
+                "the discount of {} is more than the line costs, which is {}",
+                line.discount,
+                line.price()
+            );
+            return Err(("discount", why));
+        }
+        Ok(())
+    }
+
+    /// # Errors
+    /// If the amount cannot be paid with coins of the order's currency. The text says what can.
+    pub fn check_coins(&self, amount: Money) -> Result<(), String> {
+        match self.currency.zip(self.coin()) {
+            Some((currency, coin)) if !coin.divides(amount) => Err(format!(
+                "{amount} cannot be paid in {currency}: an amount is a multiple of {}",
+                coin.value()
+            )),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Each line's part of the total. Without a currency, the order's discount cannot be shared, and is not subtracted.
+    #[must_use]
+    pub fn line_totals(&self) -> Vec<Money> {
+        let Some(coin) = self.coin() else { return self.lines.iter().map(Line::price).collect() };
+        let all_coins = coin.count(self.lines.iter().map(Line::discounted_price).sum());
+        let (mut coins_so_far, mut shared_so_far) = (0, Money::ZERO);
+        let total = |line: &Line| {
+            coins_so_far += coin.count(line.discounted_price());
+            let shared = coin.share(self.discount, coins_so_far, all_coins);
+            let share = shared.saturating_sub(std::mem::replace(&mut shared_so_far, shared));
+            let added_tax = if self.tax_included { Money::ZERO } else { line.tax };
+            line.discounted_price().saturating_sub(share).saturating_add(added_tax)
+        };
+        self.lines.iter().map(total).collect()
+    }
+
+    #[must_use]
+    pub fn tax(&self) -> Money {
+        self.lines.iter().map(|line| line.tax).sum()
+    }
+
+    /// The order's discount and those of its lines, together.
+    #[must_use]
+    pub fn discounts(&self) -> Money {
+        self.lines.iter().map(|line| line.discount).chain([self.discount]).sum()
+    }
+
+    /// The part of the total that the wallet pays.
+    #[must_use]
+    pub fn wallet_amount(&self) -> Money {
+        if self.payment == Some(Payment::Wallet) { self.total } else { self.wallet_part }
+    }
+
+    /// The part of the total that an outside provider takes.
+    #[must_use]
+    pub fn external_amount(&self) -> Money {
+        self.total.saturating_sub(self.wallet_amount())
+    }
+
+    #[must_use]
+    pub fn refunded(&self) -> Money {
+        self.refunds.iter().map(|refund| refund.amount).sum()
+    }
+
+    /// The part of one of the order's refunds that went to the wallet.
+    #[must_use]
+    pub fn refunded_to_wallet(&self, refund: &Refund) -> Money {
+        if self.payment == Some(Payment::Wallet) { refund.amount } else { refund.wallet_part }
+    }
+
+    /// The part of one of the order's refunds that the provider has to pay.
+    #[must_use]
+    pub fn refunded_externally(&self, refund: &Refund) -> Money {
+        refund.amount.saturating_sub(self.refunded_to_wallet(refund))
+    }
+
+    /// The parts of the total and of the tax that are not refunded.
+    #[must_use]
+    pub fn unrefunded(&self) -> (Money, Money) {
+        let refunded_tax = self.refunds.iter().map(|refund| refund.tax).sum();
+        (self.total.saturating_sub(self.refunded()), self.tax().saturating_sub(refunded_tax))
+    }
+
+    /// The default amount and tax of a refund of these units. With a currency, those are the units' parts of their lines' totals
+    /// and taxes. Without one, units are refunded at their price. Neither result is more than what is left to refund.
+    ///
+    /// # Panics
+    /// If the order lacks one of the lines.
+    #[must_use]
+    pub fn value_of(&self, lines: &[(usize, Returned)]) -> (Money, Money) {
+        let (amount_left, tax_left) = self.unrefunded();
+        let Some(coin) = self.coin() else {
+            let prices =
+                lines.iter().filter_map(|(index, it)| self.lines[*index].unit_price.checked_mul(it.quantity));
+            return (amount_left.min(prices.sum()), Money::ZERO);
+        };
+        let (totals, mut refunded) = (self.line_totals(), self.refunded_units());
+        let (mut amount, mut tax) = (Money::ZERO, Money::ZERO);
+        for &(index, Returned { quantity, .. }) in lines {
+            let (line, before) = (&self.lines[index], refunded[index]);
+            refunded[index] = before.saturating_add(quantity);
+            let part_of = |whole| {
+                let share = |units: u64| coin.share(whole, units.into(), line.quantity.into());
+                share(refunded[index]).saturating_sub(share(before))
+            };
+            amount = amount.saturating_add(part_of(totals[index]));
+            tax = tax.saturating_add(part_of(line.tax));
+        }
+        (amount.min(amount_left), tax.min(tax_left))
+    }
+
+    /// The default tax of a refund that names its amount: the same share as in what is left to refund.
+    #[must_use]
+    pub fn tax_in(&self, amount: Money) -> Money {
+        let (amount_left, tax_left) = self.unrefunded();
+        let share = |coin: Coin| coin.share(tax_left, coin.count(amount), coin.count(amount_left));
+        self.coin().map(share).unwrap_or_default().min(amount)
+    }
+}
+
+/// Refuses the amount in one field of a request. `pointer` is the field's JSON Pointer.
+pub fn bad_amount(pointer: impl Into<String>, why: impl Into<String>) -> Refusal {
+    Declined::BadAmount { pointer: pointer.into(), why: why.into() }.into()
+}

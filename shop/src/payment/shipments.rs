@@ -1,0 +1,78 @@
+//! Shipments, with which an order's committed units leave the warehouse. Shipments and cancellations are commands in one log, so no
+//! unit is both shipped and put on sale again.
+
+use super::lines::LineFinder;
+use super::{Outcome, Payments, RuleResult, orders};
+use crate::ledger::OrderEvent;
+use kassa_contract::orders::{
+    Fingerprint, LineName, Locator, Order, OrderState, SHIPMENTS_MAX, SHIPPED_LINES_MAX, Shipment,
+    ShipmentRequest,
+};
+use kassa_contract::v1::Declined;
+use kassa_protocols::breaks;
+use kassa_protocols::tables::State;
+
+impl Payments {
+    pub(super) fn ship(&mut self, view: &mut State, order: &Locator, asked: &ShipmentRequest) -> RuleResult {
+        let (record, request) = (orders::existing(view, order)?, Fingerprint::of(asked));
+        let order = &record.order;
+        match order.shipments.iter().find(|it| it.id == asked.id) {
+            Some(before) if before.request == request => {
+                return Ok(Outcome::Unchanged(Box::new(record.order), None));
+            }
+            Some(_) => return Err(Declined::IdReused.into()),
+            None if order.state != OrderState::Paid => return Err(Declined::NotPaid(order.state).into()),
+            None if !order.ship => {
+                let why =
+                    "nothing to ship: the order was placed without `ship`, so its units left with the sale";
+                return Err(Declined::NothingToShip(why.to_owned()).into());
+            }
+            None => {}
+        }
+        // A shipment of all remaining units is exempt from the limits, or committed units could never leave. An order has at
+        // most one such shipment.
+        let lines_before: usize = order.shipments.iter().map(|shipment| shipment.lines.len()).sum();
+        let is_full =
+            order.shipments.len() >= SHIPMENTS_MAX || lines_before + asked.lines.len() > SHIPPED_LINES_MAX;
+        if is_full && (!asked.lines.is_empty() || breaks::is("full-order-keeps-units")) {
+            return Err(Declined::TooManyShipments.into());
+        }
+        let shipment = Shipment {
+            id: asked.id.clone(),
+            reference: asked.reference.clone(),
+            time: self.ledger.head().time,
+            version: order.version + 1,
+            lines: if asked.lines.is_empty() {
+                remaining_lines(order)?
+            } else {
+                named_lines(order, &asked.lines)?
+            },
+            request,
+        };
+        Ok(self.decide(view, &record, OrderEvent::Shipped(shipment)))
+    }
+}
+
+fn remaining_lines(order: &Order) -> Result<Vec<(usize, u64)>, Declined> {
+    let committed = order.progress().into_iter().map(|line| line.committed).enumerate();
+    let lines: Vec<_> = committed.filter(|(_, units)| *units > 0).collect();
+    if lines.is_empty() {
+        return Err(Declined::NothingToShip("nothing to ship: no units of the order are left".to_owned()));
+    }
+    Ok(lines)
+}
+
+fn named_lines(order: &Order, asked: &[(LineName, u64)]) -> Result<Vec<(usize, u64)>, Declined> {
+    let (finder, mut progress) = (LineFinder::new(order), order.progress());
+    let check = |(name, quantity): &(LineName, u64)| {
+        let index = finder.index_of(name)?;
+        let left = progress[index].committed;
+        progress[index].committed = left.checked_sub(*quantity).ok_or_else(|| {
+            Declined::NothingToShip(format!(
+                "cannot ship {quantity} of line {index}: it has {left} left to ship"
+            ))
+        })?;
+        Ok((index, *quantity))
+    };
+    asked.iter().map(check).collect()
+}

@@ -9,8 +9,8 @@ use super::bulk::Checkouts;
 use super::document::{Document, Operation};
 use super::key::Key;
 use super::problem::Code::{
-    InsufficientCredit, ItemNotFound, OrderFull, OrderNotFound, OrderPaid, OutOfStock, PaymentMismatch,
-    PaymentNotFound, UserNotFound,
+    InsufficientCredit, ItemNotFound, NoPrice, NotForSale, OrderFull, OrderNotFound, OrderPaid, OutOfStock,
+    PaymentMismatch, PaymentNotFound, UserNotFound,
 };
 use super::problem::Problem;
 use super::shop::Shop;
@@ -51,7 +51,7 @@ fn add_routes(shop: &mut Contract, kind: OpKind) {
         OpKind::RemoveOrder => shop.delete("/orders/remove/{order_id}", RemoveOrder)
             .gives::<OrderNamed>("Remove an order that is not paid.", &[OrderNotFound, OrderPaid]),
         OpKind::AddItem => {
-            let refusals = &[OrderNotFound, ItemNotFound, OrderPaid, OrderFull];
+            let refusals = &[OrderNotFound, ItemNotFound, OrderPaid, OrderFull, NoPrice];
             let one = |(order, item)| AddItem { order, item, units: 1 };
             shop.post("/orders/addItem/{order_id}/{item_id}", one)
                 .gives::<Order>("Add one unit of an item.", refusals);
@@ -73,7 +73,7 @@ fn add_routes(shop: &mut Contract, kind: OpKind) {
         OpKind::Checkout => {
             shop.post("/orders/checkout/{order_id}", Checkout).gives::<CheckedOut>(
                 "Sell the items of an order and charge its user, all or nothing.",
-                &[OrderNotFound, ItemNotFound, UserNotFound, OutOfStock, InsufficientCredit, PaymentMismatch],
+                &[OrderNotFound, ItemNotFound, UserNotFound, OutOfStock, InsufficientCredit, PaymentMismatch, NotForSale],
             );
             shop.post_checkouts("/orders/checkout_many/{order_ids}")
                 .gives::<Checkouts>("Check out up to 128 orders. Each is paid or refused by itself.", &[]);
@@ -88,7 +88,7 @@ fn add_routes(shop: &mut Contract, kind: OpKind) {
         OpKind::CreateItem => shop.post("/stock/item/create/{price}", CreateItem)
             .gives::<ItemNamed>("Create an item without stock.", &[]),
         OpKind::FindItem => shop.get("/stock/find/{item_id}", FindItem)
-            .gives::<Item>("Show price and stock of an item.", &[ItemNotFound]),
+            .gives::<Item>("Show price and stock of an item.", &[ItemNotFound, NoPrice]),
         OpKind::AddStock => shop
             .post("/stock/add/{item_id}/{amount}", |(item, Units(units))| AddStock { item, units })
             .gives::<Stock>("Add units.", &[ItemNotFound]),

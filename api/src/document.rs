@@ -17,10 +17,10 @@ use utoipa::openapi::{
 
 const ABOUT: &str = "Orders, stock and payments of a shop. Begin with the routes under `/v1`, which take the shop's own ids. \
     The others work on the same accounts. A 2xx answer means that the change is durable. A 4xx, 429 or 503 means that nothing changed. After a 504 \
-    the outcome is open: repeat the request to learn it. The id of an order, a refund or an adjustment makes that safe for good. \
+    the outcome is open: repeat the request to learn it. The id of an order, a shipment, a refund or an adjustment makes that safe for good. \
     Other requests need the `Idempotency-Key` of the answer.";
 const KEY_ABOUT: &str = "Repeat a request with the same key, method and path within 10 minutes: the first outcome is \
-    given again, and nothing changes. Every answer carries its key. Under `/v1` only a change of price needs one.";
+    given again, and nothing changes. Every answer carries its key. Under `/v1` only a change of an item's prices or `for_sale` needs one.";
 const TRACEPARENT_ABOUT: &str = "The caller's span, as W3C Trace Context writes it. If it is sampled, kassa keeps the trace of \
     this request. A malformed value is ignored.";
 const REQUEST_ID_ABOUT: &str = "Log it: `kassa trace` explains a request by this id.";

@@ -3,7 +3,9 @@
 use super::answers;
 use super::problem::{Code, Problem};
 use axum::response::Response;
-use kassa_contract::orders::{OrderState, REFUNDED_LINES_MAX, REFUNDS_MAX};
+use kassa_contract::currency::CURRENCIES_MAX;
+use kassa_contract::items::{LOCATIONS_MAX, split_account};
+use kassa_contract::orders::{OrderState, REFUNDED_LINES_MAX, REFUNDS_MAX, SHIPMENTS_MAX, SHIPPED_LINES_MAX};
 use kassa_contract::request::{ItemId, NotReplaced, Outcome, Refusal};
 use kassa_contract::v1::Declined;
 use kassa_shop::order::ITEMS_MAX;
@@ -88,9 +90,20 @@ pub(super) fn refuse(refusal: Refusal) -> Problem {
     }
 }
 
-fn out_of_stock(item: &ItemId) -> Problem {
-    let problem = Problem::new(Code::OutOfStock, format!("there are not enough units of item \"{item}\""));
-    Problem { item: Some(item.as_str().into()), ..problem }
+fn out_of_stock(account: &ItemId) -> Problem {
+    let (sku, location) = split_account(&account.0);
+    let place = if location.is_empty() { String::new() } else { format!(" at \"{location}\"") };
+    about(account, Code::OutOfStock, format!("there are not enough units of item \"{sku}\"{place}"))
+}
+
+/// A problem that names the item and the location of a stock account.
+fn about(account: &ItemId, code: Code, detail: String) -> Problem {
+    let (sku, location) = split_account(&account.0);
+    Problem {
+        item: Some(sku.into()),
+        location: (!location.is_empty()).then(|| location.into()),
+        ..Problem::new(code, detail)
+    }
 }
 
 fn decline(why: Declined) -> Problem {
@@ -106,17 +119,48 @@ fn decline(why: Declined) -> Problem {
         Declined::OrderIs(OrderState::Paid | OrderState::Held) => {
             (Code::OrderPaid, "another request has paid the order: read the order to see its payment, which only a refund undoes".to_owned())
         }
-        Declined::NotPaid(state) => (Code::OrderNotPaid, format!("the order is {}: only a paid order can be refunded", <&str>::from(state))),
+        Declined::NotPaid(state) => (Code::OrderNotPaid, format!("the order is {}: only a paid order can be refunded or shipped", <&str>::from(state))),
         Declined::BadLine(what) => (Code::BadLine, what),
         Declined::RefundExceedsOrder(what) => (Code::RefundExceedsOrder, what),
         Declined::TooManyRefunds => (Code::OrderFull, format!("an order takes {REFUNDS_MAX} refunds, with {REFUNDED_LINES_MAX} lines together")),
         Declined::CountBelowHeld(held) => {
-            (Code::CountBelowHeld, format!("{held} units are held for orders, and a count includes them: release some of those orders first"))
+            (Code::CountBelowHeld, format!("{held} units are held or committed for orders, and a count includes them: release or cancel some of those orders first"))
         }
         Declined::StockBehind => (Code::Overloaded, "a stock shard of this order is down or far behind; nothing was done: try again soon".to_owned()),
         Declined::ItemBusy => (Code::ItemBusy, "units of the item are being sold just now: count again soon, or send a `delta`".to_owned()),
-    _ => todo!(),
-};
+        Declined::BadAmount { pointer, why } => return Problem::at(Code::BadAmount, pointer, why),
+        Declined::HoldTooLong => {
+            return Problem::at(Code::BadBody, "/expires_at".to_owned(), "the time is more than a week from now: send an earlier one");
+        }
+        Declined::NoPrice(sku, currency) => {
+            let price = currency.map_or_else(|| "`price` for sales without a currency".to_owned(), |it| format!("price in {it}"));
+            return about(&sku, Code::NoPrice, format!("item \"{sku}\" has no {price}: give the item one"));
+        }
+        Declined::NotForSale(sku) => return about(&sku, Code::NotForSale, format!("item \"{sku}\" is not for sale")),
+        Declined::LimitExceeded { sku, limit, has } => {
+            let detail = format!("the order exceeds the limit of {limit} for item \"{sku}\": the customer has {has} in other orders");
+            return about(&sku, Code::LimitExceeded, detail);
+        }
+        Declined::LocationNotFound(sku, location) => {
+            let detail = format!("item \"{sku}\" has no location \"{location}\": check the id, or add it to the item's `locations`");
+            return about(&sku.at(&location), Code::LocationNotFound, detail);
+        }
+        Declined::OrderReplaced(by) => {
+            let detail = format!("order \"{by}\" has replaced this hold: go on with that order");
+            return Problem { replaced_by: Some(by.as_str().into()), ..Problem::new(Code::OrderReplaced, detail) };
+        }
+        Declined::NothingToShip(what) => (Code::NothingToShip, what),
+        Declined::AlreadyShipped(what) => (Code::AlreadyShipped, what),
+        Declined::NotShipped(what) => (Code::NotShipped, what),
+        Declined::TooManyShipments => {
+            let limit = format!("an order takes {SHIPMENTS_MAX} shipments, with {SHIPPED_LINES_MAX} lines together");
+            (Code::OrderFull, limit + ": leave `lines` out to ship all that remains")
+        }
+        Declined::TooManyCurrencies => (Code::TooManyCurrencies, format!("the wallet has {CURRENCIES_MAX} currencies, and takes no other")),
+        Declined::TooManyLocations => {
+            (Code::TooManyLocations, format!("an item takes {LOCATIONS_MAX} locations, including those that it has already"))
+        }
+    };
     Problem::new(code, detail)
 }
 

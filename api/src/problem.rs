@@ -89,6 +89,16 @@ codes! {
     NotReady = SERVICE_UNAVAILABLE, "not_ready", "Not ready";
     NotSupported = NOT_IMPLEMENTED, "not_supported", "Not supported by this cluster";
     OutcomeUnknown = GATEWAY_TIMEOUT, "outcome_unknown", "Outcome unknown";
+    LocationNotFound = NOT_FOUND, "location_not_found", "No such location";
+    NoPrice = CONFLICT, "no_price", "No price in this currency";
+    NotForSale = CONFLICT, "not_for_sale", "Item not for sale";
+    LimitExceeded = CONFLICT, "limit_exceeded", "Customer's limit exceeded";
+    OrderReplaced = CONFLICT, "order_replaced", "Order replaced";
+    NothingToShip = CONFLICT, "nothing_to_ship", "Nothing to ship";
+    AlreadyShipped = CONFLICT, "already_shipped", "Units already shipped";
+    NotShipped = CONFLICT, "not_shipped", "Units not shipped";
+    TooManyCurrencies = CONFLICT, "too_many_currencies", "Too many currencies";
+    TooManyLocations = CONFLICT, "too_many_locations", "Too many locations";
 }
 
 impl Code {
@@ -104,12 +114,16 @@ impl Code {
 pub struct Problem {
     pub code: Code,
     pub detail: Cow<'static, str>,
-    /// The id of the item that is out of stock or was not found.
+    /// The SKU of the item that the problem is about.
     pub item: Option<Box<str>>,
     /// For an item that is out of stock: the units that are held for unpaid orders, and may come back.
     pub held: Option<u64>,
     /// For an invalid body: a JSON Pointer to the invalid value.
     pub pointer: Option<Box<str>>,
+    /// The named location of `item` that the problem is about.
+    pub location: Option<Box<str>>,
+    /// For a replaced hold: the id of the order that has taken the hold over.
+    pub replaced_by: Option<Box<str>>,
 }
 
 /// The body of every error.
@@ -122,21 +136,43 @@ pub struct ProblemDetails<'a> {
     detail: &'a str,
     /// The kind of error, for programs to match. A code never changes.
     code: &'a str,
-    /// The id of the item that is out of stock. Under `/v1`, an `item_not_found` error also names its item here.
+    /// The id of the item that is out of stock, not for sale or above its limit, or that lacks a price or a location. Under `/v1`,
+    /// an `item_not_found` error also names its item here.
     #[serde(skip_serializing_if = "Option::is_none")]
     item_id: Option<&'a str>,
     /// With `out_of_stock` under `/v1`: how many units of the item are held for unpaid orders, and may go back on sale.
     #[serde(skip_serializing_if = "Option::is_none")]
     held: Option<u64>,
-    /// A JSON Pointer to the invalid value in the request's body. Only `bad_body` errors have this field.
+    /// A JSON Pointer to the invalid value in the request's body. Every `bad_body` error has this field, and a `bad_amount`
+    /// error may have it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pointer: Option<&'a str>,
+    /// The item's named location that is out of stock, or was not found.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    location: Option<&'a str>,
+    /// With `order_replaced`: the id of the customer's order that has taken the hold over.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    replaced_by: Option<&'a str>,
 }
 
 impl Problem {
     #[must_use]
     pub fn new(code: Code, detail: impl Into<Cow<'static, str>>) -> Self {
-        Self { code, detail: detail.into(), item: None, held: None, pointer: None }
+        Self {
+            code,
+            detail: detail.into(),
+            item: None,
+            held: None,
+            pointer: None,
+            location: None,
+            replaced_by: None,
+        }
+    }
+
+    /// A problem with the value at `pointer` in the request's body.
+    pub(crate) fn at(code: Code, pointer: String, what: impl std::fmt::Display) -> Self {
+        let detail = format!("{}: {what}", if pointer.is_empty() { "the body" } else { &pointer });
+        Self { pointer: Some(pointer.into()), ..Self::new(code, detail) }
     }
 
     #[must_use]
@@ -156,6 +192,8 @@ impl Serialize for Problem {
             item_id: self.item.as_deref(),
             held: self.held,
             pointer: self.pointer.as_deref(),
+            location: self.location.as_deref(),
+            replaced_by: self.replaced_by.as_deref(),
         };
         details.serialize(serializer)
     }

@@ -145,7 +145,8 @@ pub async fn orders(cluster: &impl Cluster, settled: &Settled, shard: Shard) -> 
                 quantity: it.units,
                 unit_price: it.price.to_string(),
                 stock: true,
-                refunded: 0,
+                total: shapes::Decimal(it.price.checked_mul(it.units).unwrap_or_default()),
+                ..OrderLine::default()
             });
             orders.push(Order {
                 r#ref: None,
@@ -161,7 +162,9 @@ pub async fn orders(cluster: &impl Cluster, settled: &Settled, shard: Shard) -> 
                 refunded: "0".to_owned(),
                 refunds: Vec::new(),
                 created_at: shapes::time(entry.time),
-                expires_at: None,
+                paid_at: Some(shapes::time(entry.time)),
+                wallet_amount: shapes::Decimal(*amount),
+                ..Order::default()
             });
         } else if let Some(at) = newest.get(&key).filter(|_| *event == CartEvent::Refunded) {
             (orders[*at].version, orders[*at].refunded) = (2, amount.to_string());

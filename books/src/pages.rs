@@ -3,6 +3,7 @@
 use super::cursor::{Anchor, Cursor};
 use super::{Cluster, Error, Result, accounts, entries, unexpected};
 use futures_util::future::try_join_all;
+use kassa_contract::items::{LOCATIONS_MAX, split_account};
 use kassa_contract::ledger::{Account, AccountId, LedgerAnswer, LedgerOp};
 use kassa_contract::orders::{Locator, Order, OrderName, Ref};
 use kassa_contract::request::UserId;
@@ -15,6 +16,8 @@ use xxhash_rust::xxh3::xxh3_64;
 const CALLS_MAX: usize = 64;
 /// A page of orders ends once it has reached this many bytes of JSON.
 const BYTES_MAX: usize = 1 << 20;
+/// A page of items ends once its items have this many locations, which make about as many bytes.
+const PAGE_LOCATIONS_MAX: usize = 128 * LOCATIONS_MAX;
 
 pub struct Page<T> {
     pub data: Vec<T>,
@@ -25,7 +28,7 @@ pub struct Page<T> {
 }
 
 fn home(cluster: &impl Cluster, module: Module, id: &AccountId) -> Shard {
-    Shard { module, no: shard_of(id.as_bytes(), cluster.shards()) }
+    Shard { module, no: shard_of(split_account(id).0.as_bytes(), cluster.shards()) }
 }
 
 fn room(limit: u16, taken: usize) -> u16 {
@@ -42,7 +45,7 @@ pub async fn find(cluster: &impl Cluster, module: Module, ids: &[AccountId]) -> 
 }
 
 /// Returns one page of the list of all stored items or customers, which goes shard by shard. An account that exists during
-/// the whole listing appears on exactly one page.
+/// the whole listing appears on exactly one page. A location appears only within its item.
 ///
 /// # Errors
 /// If a shard does not answer, or the cursor is of another list.
@@ -61,11 +64,24 @@ pub async fn list(
         }
         Some(_) => return Err(Error::BadCursor),
     });
-    let mut data = Vec::new();
+    let (mut data, mut locations, mut has_seen_location) = (Vec::new(), 0, false);
+    let is_location = |account: &Account| !split_account(&account.id).1.is_empty();
     for _ in 0..CALLS_MAX {
-        let limit = room(limit, data.len());
-        let Some((shard, after)) = next.take_if(|_| limit > 0) else { break };
-        let page = accounts(cluster, shard, LedgerOp::Accounts { after, limit }).await?;
+        let wanted = usize::from(room(limit, data.len()));
+        let Some((shard, after)) = next.take_if(|_| wanted > 0 && locations < PAGE_LOCATIONS_MAX) else {
+            break;
+        };
+        // A shard lists locations as accounts of their own. Where there are some, ask for enough to fill the page without them.
+        let limit = if has_seen_location { wanted * (1 + LOCATIONS_MAX) } else { wanted };
+        let limit = limit.try_into().unwrap_or(u16::MAX);
+        let mut page = accounts(cluster, shard, LedgerOp::Accounts { after, limit }).await?;
+        has_seen_location |= page.accounts.iter().any(is_location);
+        page.accounts.retain(|account| !is_location(account));
+        if page.accounts.len() > wanted {
+            page.accounts.truncate(wanted);
+            page.next = page.accounts.last().map(|account| account.id.clone());
+        }
+        locations += page.accounts.iter().map(|account| account.locations.len()).sum::<usize>();
         data.extend(page.accounts);
         next = match page.next {
             Some(after) => Some((shard, Some(after))),

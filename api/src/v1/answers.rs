@@ -4,7 +4,7 @@ use crate::outcome;
 use crate::problem::{Problem, ProblemDetails};
 use kassa_books::shapes::{Customer, Entry, Item, ItemOrCustomer, Order};
 use kassa_contract::request::{Answer, Refusal};
-use kassa_contract::v1::{V1Answer, V1Op};
+use kassa_contract::v1::{Declined, V1Answer, V1Op};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -86,7 +86,18 @@ pub struct Rows {
 }
 
 impl Rows {
-    pub fn add(&mut self, row: &V1Op, result: Result<Answer, Refusal>) {
+    pub fn add(&mut self, row: &V1Op, mut result: Result<Answer, Refusal>) {
+        // The shard knows nothing of rows, so its pointer begins at the purchase or the adjustment.
+        if let Err(Refusal::V1(why)) = &mut result
+            && let Declined::BadAmount { pointer, .. } = &mut **why
+        {
+            let index = self.done.len() + self.refused.len();
+            *pointer = if matches!(row, V1Op::Purchase(_)) {
+                format!("/orders/{index}{pointer}")
+            } else {
+                format!("/rows/{index}/adjustment{pointer}")
+            };
+        }
         let problem = match show(result) {
             Ok(shown) => return self.done.push(shown),
             Err(problem) => problem,

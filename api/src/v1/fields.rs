@@ -2,21 +2,23 @@
 //!
 //! Parsing stops at the first value that exceeds a limit, so no oversized or deeply nested value is ever built.
 
+use super::containers::Object;
+use super::currencies::IsoCurrency;
 use crate::arguments::Argument;
 use crate::problem::{Code, Problem};
-use kassa_contract::ledger::AccountId;
+use kassa_books::shapes::ledger_time;
+use kassa_contract::items::LocationId;
+use kassa_contract::ledger::{AccountId, LedgerTime};
 use kassa_contract::money::{Money, MoneyError};
 use kassa_contract::orders::Payment;
 use kassa_contract::request::{ItemId, UNITS_MAX};
 use kassa_contract::v1::{TEXT_BYTES_MAX, check_id};
-use serde::de::value::MapAccessDeserializer;
-use serde::de::{DeserializeOwned, Error, MapAccess, SeqAccess, Visitor};
+use serde::de::{DeserializeOwned, Error, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_path_to_error::{Path, Segment};
 use std::fmt;
-use std::marker::PhantomData;
 use utoipa::openapi::RefOr;
-use utoipa::openapi::schema::{ObjectBuilder, Schema, Type};
+use utoipa::openapi::schema::{KnownFormat, ObjectBuilder, Schema, SchemaFormat, Type};
 
 /// The most characters of a client's text that an error message quotes.
 const QUOTED_CHARS_MAX: usize = 160;
@@ -24,9 +26,7 @@ const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 /// Builds the error for an invalid body. `pointer` locates the invalid value, as a JSON Pointer (RFC 6901).
 pub fn bad_body(pointer: impl Into<String>, what: impl fmt::Display) -> Problem {
-    let pointer = pointer.into();
-    let detail = format!("{}: {what}", if pointer.is_empty() { "the body" } else { &pointer });
-    Problem { pointer: Some(pointer.into()), ..Problem::new(Code::BadBody, detail) }
+    Problem::at(Code::BadBody, pointer.into(), what)
 }
 
 /// Parses a JSON body. An empty body counts as `{}`.
@@ -73,61 +73,11 @@ fn explain(error: &serde_json::Error, path: Option<&Path>) -> Problem {
     bad_body(pointer, what)
 }
 
-fn shorten(text: &str) -> String {
+/// Cuts a client's text to the length that an error message may quote.
+pub fn shorten(text: &str) -> String {
     text.char_indices()
         .nth(QUOTED_CHARS_MAX)
         .map_or_else(|| text.to_owned(), |(at, _)| format!("{}…", &text[..at]))
-}
-
-/// A struct that must be written as a JSON object. By default serde would also accept an array of the fields.
-pub struct Object<T>(pub T);
-
-impl<'de, T: Deserialize<'de>> Deserialize<'de> for Object<T> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Fields<T>(PhantomData<T>);
-        impl<'de, T: Deserialize<'de>> Visitor<'de> for Fields<T> {
-            type Value = T;
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("an object")
-            }
-            fn visit_map<A: MapAccess<'de>>(self, fields: A) -> Result<T, A::Error> {
-                T::deserialize(MapAccessDeserializer::new(fields))
-            }
-        }
-        deserializer.deserialize_map(Fields(PhantomData)).map(Self)
-    }
-}
-
-/// A JSON array of 1 to `MAX` objects.
-pub struct List<T, const MAX: usize>(pub Vec<T>);
-
-impl<'de, T: Deserialize<'de>, const MAX: usize> Deserialize<'de> for List<T, MAX> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Elements<T>(usize, PhantomData<T>);
-        impl<'de, T: Deserialize<'de>> Visitor<'de> for Elements<T> {
-            type Value = Vec<T>;
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                write!(f, "a list of 1 to {} objects", self.0)
-            }
-            fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<Vec<T>, A::Error> {
-                let mut list = Vec::new();
-                while let Some(Object(element)) = elements.next_element()? {
-                    if list.len() == self.0 {
-                        return Err(Error::custom(format!(
-                            "the list is too long: send 1 to {} elements",
-                            self.0
-                        )));
-                    }
-                    list.push(element);
-                }
-                if list.is_empty() {
-                    return Err(Error::custom(format!("the list is empty: send 1 to {} elements", self.0)));
-                }
-                Ok(list)
-            }
-        }
-        deserializer.deserialize_seq(Elements(MAX, PhantomData)).map(Self)
-    }
 }
 
 /// Reads a string with `parse`. `allowed` describes the expected value, for the error when the value is not a string.
@@ -193,6 +143,7 @@ macro_rules! fields {
 const UNITS: i64 = UNITS_MAX.cast_signed();
 const HOLD_SECONDS_MAX: i64 = kassa_contract::orders::HOLD_SECONDS_MAX as i64;
 const AMOUNT: &str = "an amount in quotes, such as \"7.25\"";
+const TIME: &str = "a time with its zone, as in RFC 3339, such as \"2026-03-01T09:30:00Z\"";
 
 fields! {
     Id(AccountId): Text { allowed: "an id in quotes", parse: id }, ItemId::schema();
@@ -203,10 +154,24 @@ fields! {
     SignedAmount(i128): Text { allowed: AMOUNT, parse: signed_amount }, decimal("-?").description(Some("Money to add, or to take if it begins with a minus."));
     PaidBy(Payment): Text { allowed: "\"wallet\" or \"external\"", parse: payment }, text().enum_values(Some(["wallet", "external"]))
         .description(Some("`wallet` pays at once. `external` is an outside provider, and opens an unknown customer."));
+    /// A location's id, or the empty text for the unnamed location.
+    Location(LocationId): Text { allowed: "a location's id in quotes", parse: location }, text();
+    Time(LedgerTime): Text { allowed: TIME, parse: time }, text().format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime)));
+    /// The only value of a refund's `to`.
+    ToWallet(bool): Text { allowed: "\"wallet\"", parse: to_wallet }, text().enum_values(Some(["wallet"]));
     Quantity(u64): Whole(1, UNITS), whole(1, UNITS);
     Count(u64): Whole(0, UNITS), whole(0, UNITS);
     Delta(i64): Whole(-UNITS, UNITS), whole(-UNITS, UNITS);
     HoldSeconds(u32): Whole(1, HOLD_SECONDS_MAX), whole(1, HOLD_SECONDS_MAX);
+}
+
+impl<'de> Deserialize<'de> for IsoCurrency {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(Text {
+            allowed: "a currency's code in quotes, such as \"EUR\"",
+            parse: Self::look_up,
+        })
+    }
 }
 
 fn text() -> ObjectBuilder {
@@ -223,6 +188,19 @@ fn whole(min: i64, max: i64) -> ObjectBuilder {
 
 fn id(text: &str) -> Result<AccountId, String> {
     check_id(text).map(|()| text.into()).map_err(|what| format!("the id {what}"))
+}
+
+fn location(text: &str) -> Result<LocationId, String> {
+    if text.is_empty() { Ok(LocationId::default()) } else { id(text) }
+}
+
+fn time(text: &str) -> Result<LedgerTime, String> {
+    text.parse().map(ledger_time).map_err(|_| format!("\"{}\" is not {TIME}", shorten(text)))
+}
+
+fn to_wallet(text: &str) -> Result<bool, String> {
+    let wrong = || format!("a refund cannot go to \"{}\": send \"wallet\", or leave this out", shorten(text));
+    (text == "wallet").then_some(true).ok_or_else(wrong)
 }
 
 fn note(text: &str) -> Result<String, String> {

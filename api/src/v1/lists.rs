@@ -6,6 +6,7 @@ use super::path_ids::PathIds;
 use super::pod::{Pod, check_ledger};
 use super::query::{self, Query};
 use crate::document::Document;
+use crate::level::check_level;
 use crate::problem::{Code, Problem};
 use axum::Json;
 use axum::extract::rejection::RawPathParamsRejection;
@@ -16,7 +17,9 @@ use kassa_books::feed::{self, Part, Start};
 use kassa_books::pages;
 use kassa_books::shapes::{Customer, Entry, Event, Item, ItemOrCustomer, List, Order};
 use kassa_contract::ledger::AccountId;
+use kassa_contract::level::Level;
 use kassa_contract::request::{ItemId, Refusal, UserId};
+use kassa_contract::v1::Declined;
 use kassa_protocols::ids::Module::{self, Payment, Stock};
 use kassa_runtime::Handle;
 use std::time::Duration;
@@ -54,6 +57,7 @@ impl Read {
         match self {
             Self::Accounts(_) => &["limit", "cursor", "id"],
             Self::Account(_) => &[],
+            Self::Statement(Stock) => &["limit", "cursor", "location"],
             Self::Statement(_) | Self::Orders => &["limit", "cursor"],
             Self::Feed => &["limit", "cursor", "from", "part"],
         }
@@ -88,7 +92,10 @@ impl Read {
                 Json(ItemOrCustomer::from(found)).into_response()
             }
             Self::Statement(module) => {
-                let id = ids.account();
+                let id = match &query.location {
+                    Some(location) => location_account(handle, &pod, ids.account(), location).await?,
+                    None => ids.account(),
+                };
                 let page = pages::statement(&pod, module, &id, cursor, query.limit).await?;
                 let page = page.ok_or_else(|| not_found(module, &id))?;
                 let list = List::new(page.data.iter().filter_map(Entry::of), page.cursor);
@@ -123,6 +130,7 @@ impl Read {
                 operation.gives::<Customer>("Show a customer.", &codes(&[Code::UserNotFound]))
             }
             Self::Statement(Stock) => operation
+                .may_refuse(&[Code::LocationNotFound])
                 .gives::<Entries>("List an item's entries, newest first.", &statement(Code::ItemNotFound)),
             Self::Statement(_) => operation
                 .gives::<Entries>("List a customer's entries, newest first.", &statement(Code::UserNotFound)),
@@ -170,6 +178,24 @@ async fn events(pod: &Pod, cluster_id: &str, query: Query) -> Result<List<Event>
         Some(Event::of(*shard, entry)?.in_history(cluster_id, page.forks.get(shard).copied()))
     });
     Ok(List { has_more: page.has_more, truncated: page.truncated, ..List::new(events, Some(page.cursor)) })
+}
+
+/// The id of the stock account of an item's location, if the item and the location exist.
+async fn location_account(
+    handle: &Handle,
+    pod: &Pod,
+    sku: AccountId,
+    location: &str,
+) -> Result<AccountId, Problem> {
+    check_level(handle, Level::COMMERCE)?;
+    let item = pages::find(pod, Stock, std::slice::from_ref(&sku))
+        .await?
+        .pop()
+        .ok_or_else(|| not_found(Stock, &sku))?;
+    if !item.listing.locations.contains(location) {
+        return Err(refuse(Declined::LocationNotFound(ItemId(sku), location.into()).into()));
+    }
+    Ok(ItemId(sku).at(location).0)
 }
 
 fn not_found(module: Module, id: &AccountId) -> Problem {

@@ -2,12 +2,14 @@
 //!
 //! # Layout
 //! - `routes` has all writes, and the reads of one order or adjustment. A route builds an operation from `path_ids` and one of
-//!   the `bodies`, whose `fields` validate themselves. `answers` converts the result to JSON.
+//!   the `bodies`, whose `fields`, `containers` and `currencies` validate themselves. `answers` converts the result to JSON.
 //! - [`lists`] reads accounts, statements and the feed, with the parameters in `query`. It reaches the shards through [`Pod`].
 //!   The operators' port serves these routes too, for the console.
 
 mod answers;
 mod bodies;
+mod containers;
+mod currencies;
 mod fields;
 pub mod lists;
 mod path_ids;

@@ -19,6 +19,7 @@ pub struct Query {
     pub cursor: Option<String>,
     pub ids: Vec<AccountId>,
     pub from: Option<Start>,
+    pub location: Option<AccountId>,
     pub part: Option<Part>,
 }
 
@@ -68,12 +69,15 @@ impl Query {
                 self.limit = limit.ok_or(format!("is not a whole number from 1 to {LIMIT_MAX}"))?;
             }
             "cursor" => self.cursor = Some(value.to_owned()),
-            "id" if value.is_empty() => {
+            "id" | "location" if value.is_empty() => {
                 return Err("is empty: send an id, or leave the parameter out".to_owned());
             }
             "id" => {
                 let ItemId(id) = Argument::parse(value).map_err(|(_, what)| what)?;
                 self.ids.extend(Some(id).filter(|id| !self.ids.contains(id)));
+            }
+            "location" => {
+                self.location = Some(<ItemId as Argument>::parse(value).map_err(|(_, what)| what)?.0)
             }
             "from" => {
                 let wrong = "is not `start`, `now` or a time such as 2026-03-01T09:30:00Z; in a zone, write `+` as %2B";
@@ -109,6 +113,9 @@ pub fn describe(name: &str) -> (&'static str, Schema) {
                 "Only these accounts, all on one page: it takes no `cursor`, and `limit` has no effect. Unknown ones are left out.",
                 ids.into(),
             )
+        }
+        "location" => {
+            ("List the entries of this location of the item.", <ItemId as Argument>::schema().into())
         }
         "from" => ("Without a cursor: `start` (the default), `now`, or a time in RFC 3339.", text().into()),
         _ => (

@@ -1,10 +1,11 @@
 //! The table of `/v1` routes, except for the lists. Each row adds a route to the server and an operation to the OpenAPI document.
 
 use super::answers::{self, CustomersPut, ItemsPut, OrdersPlaced, Rows};
-use super::bodies::{
-    Bulk, Capture, CustomerRows, ItemRows, NewPrice, NoFields, Purchase, Purchases, Refund, StockAdjustment,
-    WalletAdjustment,
-};
+use super::bodies::customers::{CustomerRows, WalletAdjustment};
+use super::bodies::items::{ItemRows, NewPrice, StockAdjustment};
+use super::bodies::orders::{Capture, Extension, Refund, Shipment};
+use super::bodies::purchases::{Purchase, Purchases};
+use super::bodies::{Body, Bulk, NoFields};
 use super::fields;
 use super::lists::Taken;
 use super::path_ids::PathIds;
@@ -14,6 +15,7 @@ use crate::access::Right;
 use crate::body::Received;
 use crate::document::{Document, Operation};
 use crate::key::Key;
+use crate::level::check_level;
 use crate::problem::Code::{self, *};
 use crate::problem::Problem;
 use crate::shop::Shop;
@@ -24,11 +26,10 @@ use axum::routing::{MethodFilter, on};
 use axum::{Json, Router};
 use kassa_books::pages;
 use kassa_books::shapes::{Customer, Entry, Item, Order};
+use kassa_contract::level::Level;
 use kassa_contract::request::{Answer, ItemId, Op, RequestId, UserId};
 use kassa_contract::v1::{V1Answer, V1Op};
-use serde::de::DeserializeOwned;
 use std::sync::Arc;
-use utoipa::ToSchema;
 use utoipa::openapi::HttpMethod::{self, Get, Post, Put};
 
 pub struct Routes<'a> {
@@ -37,19 +38,38 @@ pub struct Routes<'a> {
 }
 
 /// Makes a request's operations from its path and body. As a trait object, it lets all routes share one compiled handler.
-type Parse = dyn Fn(&PathIds, &[u8]) -> Result<Vec<Arc<V1Op>>, Problem> + Sync;
+type Parse = dyn Fn(&PathIds, &[u8]) -> Result<Parsed, Problem> + Sync;
+
+struct Parsed {
+    needs_level_3: bool,
+    ops: Vec<Arc<V1Op>>,
+}
+
+/// The paths of an order's routes, in the order in which [`Routes::add_order`] takes them.
+macro_rules! order_paths {
+    ($order:literal) => {
+        [
+            $order,
+            concat!($order, "/capture"),
+            concat!($order, "/release"),
+            concat!($order, "/extend"),
+            concat!($order, "/refunds/{refund}"),
+            concat!($order, "/shipments/{shipment}"),
+        ]
+    };
+}
 
 impl Routes<'_> {
     #[rustfmt::skip]
     pub fn add_all(&mut self) {
         let (item, customer) = (|it: &PathIds| ItemId(it.account()), |it: &PathIds| UserId(it.account()));
-        self.write(Put, "/v1/items/{sku}", "put_item", |it, body: NewPrice| Ok(body.into_op(it.account(), None)))
-            .gives::<Item>("Create an item, or set its price.", &[VersionMismatch]);
+        self.write(Put, "/v1/items/{sku}", "put_item", |it, body: NewPrice| body.check(it.account(), "").map(V1Op::PutItem))
+            .gives::<Item>("Create an item, or set its prices, its locations and whether it is for sale.", &[VersionMismatch, TooManyLocations]);
         self.bulk::<ItemRows>("/v1/items", "put_items")
             .gives::<ItemsPut>("Create or change up to 128 items. Each is done or refused by itself.", &[]);
         let path = "/v1/items/{sku}/adjustments/{id}";
         self.write(Put, path, "adjust_stock", move |it, body: StockAdjustment| Ok(V1Op::AdjustStock(item(it), body.check(it.last(), "")?)))
-            .gives::<Entry>("Add, take or count units.", &[ItemNotFound, OutOfStock, IdReused, VersionMismatch, CountBelowHeld, ItemBusy]);
+            .gives::<Entry>("Add, take, count or transfer units.", &[ItemNotFound, LocationNotFound, OutOfStock, IdReused, VersionMismatch, CountBelowHeld, ItemBusy]);
         self.read(path, "get_stock_adjustment", move |it| V1Op::FindStockAdjustment(item(it), it.last()))
             .gives::<Entry>("Show an adjustment of stock.", &[ItemNotFound, AdjustmentNotFound]);
 
@@ -58,35 +78,42 @@ impl Routes<'_> {
         self.bulk::<CustomerRows>("/v1/customers", "put_customers")
             .gives::<CustomersPut>("Open or adjust up to 128 customers. Each is done or refused by itself.", &[]);
         let path = "/v1/customers/{customer}/adjustments/{id}";
-        self.write(Put, path, "adjust_wallet", move |it, body: WalletAdjustment| Ok(V1Op::AdjustWallet(customer(it), body.with_id(it.last()))))
-            .gives::<Entry>("Add money to a wallet, or take some.", &[UserNotFound, InsufficientCredit, IdReused]);
+        self.write(Put, path, "adjust_wallet", move |it, body: WalletAdjustment| Ok(V1Op::AdjustWallet(customer(it), body.check(it.last(), "")?)))
+            .gives::<Entry>("Add money to a wallet, or take some.", &[UserNotFound, InsufficientCredit, IdReused, TooManyCurrencies]);
         self.read(path, "get_wallet_adjustment", move |it| V1Op::FindWalletAdjustment(customer(it), it.last()))
             .gives::<Entry>("Show an adjustment of a wallet.", &[UserNotFound, AdjustmentNotFound]);
 
         self.write(Put, "/v1/customers/{customer}/orders/{id}", "place_order", |it, body: Purchase| body.into_op(it.order_name(), ""))
             .gives::<Order>(
                 "Make a purchase. A repeat shows the order as it is now.",
-                &[ItemNotFound, UserNotFound, OutOfStock, InsufficientCredit, IdReused, TotalMismatch, OrderReleased],
+                &[ItemNotFound, UserNotFound, OutOfStock, InsufficientCredit, IdReused, TotalMismatch, OrderReleased,
+                    LocationNotFound, NoPrice, NotForSale, LimitExceeded, OrderNotFound, OrderPaid, OrderExpired, OrderReplaced],
             );
         self.bulk::<Purchases>("/v1/orders", "place_orders")
             .gives::<OrdersPlaced>("Make up to 128 purchases. Each is done or refused by itself.", &[]);
-        self.add_order(["/v1/customers/{customer}/orders/{id}", "/v1/customers/{customer}/orders/{id}/capture",
-            "/v1/customers/{customer}/orders/{id}/release", "/v1/customers/{customer}/orders/{id}/refunds/{refund}"], "");
-        self.add_order(["/v1/orders/{ref}", "/v1/orders/{ref}/capture", "/v1/orders/{ref}/release", "/v1/orders/{ref}/refunds/{refund}"], "_by_ref");
+        self.add_order(order_paths!("/v1/customers/{customer}/orders/{id}"), "");
+        self.add_order(order_paths!("/v1/orders/{ref}"), "_by_ref");
     }
 
-    /// Adds the four routes that act on one order. It is called once for each way to address an order: by customer and id, or
+    /// Adds the routes that act on one order. It is called once for each way to address an order: by customer and id, or
     /// by the `ref` that kassa assigned. `by` is appended to the OpenAPI operation ids.
     #[rustfmt::skip]
-    fn add_order(&mut self, [order, capture, release, refund]: [&'static str; 4], by: &str) {
+    fn add_order(&mut self, [order, capture, release, extend, refund, shipment]: [&'static str; 6], by: &str) {
         self.read(order, &format!("get_order{by}"), |it| V1Op::FindOrder(it.order()))
             .gives::<Order>("Show an order.", &[OrderNotFound]);
         self.write(Post, capture, &format!("capture_order{by}"), |it, body: Capture| Ok(V1Op::Capture(it.order(), body.reference.map(|it| it.0))))
-            .gives::<Order>("Sell the units of a hold, once the provider has the money.", &[OrderNotFound, OrderPaid, OrderReleased, OrderExpired]);
+            .gives::<Order>("Sell the units of a hold, once the provider has the money.", &[OrderNotFound, OrderPaid, OrderReleased, OrderExpired, OrderReplaced]);
         self.write(Post, release, &format!("release_order{by}"), |it, NoFields {}| Ok(V1Op::Release(it.order())))
-            .gives::<Order>("End a hold, and make sure that the order is never paid.", &[OrderNotFound, OrderPaid, OrderExpired]);
+            .gives::<Order>("End a hold, and make sure that the order is never paid.", &[OrderNotFound, OrderPaid, OrderExpired, OrderReplaced]);
         self.write(Put, refund, &format!("refund_order{by}"), |it, body: Refund| Ok(V1Op::Refund(it.order(), body.check(it.last())?)))
-            .gives::<Order>("Refund lines or an amount.", &[BadLine, OrderNotFound, OrderNotPaid, IdReused, RefundExceedsOrder, OrderFull]);
+            .gives::<Order>(
+                "Refund lines or an amount, or cancel units that have not been shipped.",
+                &[BadLine, OrderNotFound, OrderNotPaid, IdReused, RefundExceedsOrder, OrderFull, AlreadyShipped, NotShipped, TooManyCurrencies],
+            );
+        self.write(Post, extend, &format!("extend_order{by}"), |it, body: Extension| Ok(V1Op::Extend(it.order(), body.expires_at.0)))
+            .gives::<Order>("Move the end of a hold to a later time.", &[OrderNotFound, OrderPaid, OrderReleased, OrderExpired, OrderReplaced]);
+        self.write(Put, shipment, &format!("ship_order{by}"), |it, body: Shipment| Ok(V1Op::Ship(it.order(), body.check(it.last())?)))
+            .gives::<Order>("Ship committed units.", &[BadLine, OrderNotFound, OrderNotPaid, IdReused, NothingToShip, OrderFull]);
     }
 
     fn read(
@@ -95,26 +122,34 @@ impl Routes<'_> {
         name: &str,
         op: impl Fn(&PathIds) -> V1Op + Sync + 'static,
     ) -> Operation<'_> {
-        self.add(Get, path, name, Box::new(move |ids, _| Ok(vec![op(ids).into()])))
+        self.add(
+            Get,
+            path,
+            name,
+            Box::new(move |ids, _| Ok(Parsed { needs_level_3: false, ops: vec![op(ids).into()] })),
+        )
     }
 
-    fn write<B: DeserializeOwned + ToSchema>(
+    fn write<B: Body>(
         &mut self,
         method: HttpMethod,
         path: &'static str,
         name: &str,
         op: impl Fn(&PathIds, B) -> Result<V1Op, Problem> + Sync + 'static,
     ) -> Operation<'_> {
-        let parse = move |ids: &PathIds, body: &[u8]| Ok(vec![op(ids, fields::parse(body)?)?.into()]);
-        self.add(method, path, name, Box::new(parse)).takes::<B>(fields::parse::<B>(b"").is_err())
+        let parse = move |ids: &PathIds, body: &[u8]| {
+            let body: B = fields::parse(body)?;
+            Ok(Parsed { needs_level_3: body.needs_level_3(), ops: vec![op(ids, body)?.into()] })
+        };
+        self.add(method, path, name, Box::new(parse)).takes::<B>(!B::MAY_BE_EMPTY)
     }
 
-    fn bulk<B: Bulk + DeserializeOwned + ToSchema>(
-        &mut self,
-        path: &'static str,
-        name: &str,
-    ) -> Operation<'_> {
-        self.add(Post, path, name, Box::new(|_, body| fields::parse::<B>(body)?.into_ops())).takes::<B>(true)
+    fn bulk<B: Bulk>(&mut self, path: &'static str, name: &str) -> Operation<'_> {
+        let parse = |_: &PathIds, body: &[u8]| {
+            let body: B = fields::parse(body)?;
+            Ok(Parsed { needs_level_3: body.needs_level_3(), ops: body.into_ops()? })
+        };
+        self.add(Post, path, name, Box::new(parse)).takes::<B>(true)
     }
 
     fn add(
@@ -164,8 +199,11 @@ async fn serve(
     is_bulk: bool,
 ) -> Result<Response, Problem> {
     Query::parse(query.as_deref().unwrap_or_default(), &[])?;
-    let ops = parse(&PathIds::parse(path)?, body)?;
+    let Parsed { needs_level_3, ops } = parse(&PathIds::parse(path)?, body)?;
     check_ledger(&shop.handle)?;
+    if needs_level_3 {
+        check_level(&shop.handle, Level::COMMERCE)?;
+    }
     // A bulk request has one operation per row, and row `n` is traced under the request id plus `n`. So the trace that is found
     // by the request id shows only the first row.
     let request = |n: u64, op: Arc<V1Op>| kassa_contract::request::Request {

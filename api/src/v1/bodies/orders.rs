@@ -1,0 +1,168 @@
+//! The bodies that change an existing order: captures, extensions, refunds and shipments.
+
+use super::Body;
+use crate::problem::Problem;
+use crate::v1::containers::List;
+use crate::v1::fields::{Amount, Count, Id, Note, Quantity, Time, ToWallet, bad_body};
+use kassa_contract::ledger::AccountId;
+use kassa_contract::orders::{
+    LineName, REFUNDED_LINES_MAX, RefundRequest, Returned, SHIPPED_LINES_MAX, ShipmentRequest,
+};
+use kassa_contract::request::ItemId;
+use serde::Deserialize;
+use utoipa::ToSchema;
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Capture {
+    /// The payment provider's id of the payment. A repeated capture must send the same id.
+    #[schema(value_type = Option<String>, max_length = 256)]
+    pub reference: Option<Note>,
+}
+
+impl Body for Capture {
+    const MAY_BE_EMPTY: bool = true;
+}
+
+/// The new end of a hold, at most a week from now. A time before the hold's present end changes nothing.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Extension {
+    #[schema(inline)]
+    pub expires_at: Time,
+}
+
+impl Body for Extension {
+    fn needs_level_3(&self) -> bool {
+        true
+    }
+}
+
+/// A refund of all or part of an order. Send at least one of `lines`, `amount` and `unshipped`.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = NewRefund, examples(json!({"lines": [{"line": 0, "quantity": 1, "restock": true}], "reason": "broken"})))]
+pub struct Refund {
+    #[schema(value_type = Option<Vec<RefundLine>>, min_items = 1, max_items = 4096)]
+    lines: Option<List<RefundLine, REFUNDED_LINES_MAX>>,
+    /// The money to refund. The default is the units' part of their lines' totals, or their price if the order has no currency.
+    /// The default is at most the part of the order's total that is not yet refunded.
+    #[schema(value_type = Option<String>, pattern = r"^[0-9]{1,15}(\.[0-9]{1,18})?$")]
+    amount: Option<Amount>,
+    #[schema(inline)]
+    reason: Note,
+    /// The tax that `amount` contains. The default is the same share as in the rest of the order. Allowed only with `amount`.
+    #[schema(value_type = Option<String>, pattern = r"^[0-9]{1,15}(\.[0-9]{1,18})?$")]
+    tax: Option<Amount>,
+    /// Cancels units that have not been shipped. Without `lines`, all such units are cancelled, and if nothing has been shipped,
+    /// also the lines without stock.
+    unshipped: Option<bool>,
+    /// `wallet` makes the whole refund store credit. By default the provider pays back first, and the wallet gets the rest.
+    #[schema(value_type = Option<String>, pattern = "^wallet$")]
+    to: Option<ToWallet>,
+}
+
+/// Units to refund from one line of the order. Name that line by either `line` or `sku`.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RefundLine {
+    /// The index of the order's line, from 0.
+    #[schema(value_type = Option<u64>, maximum = 9_007_199_254_740_991_u64)]
+    line: Option<Count>,
+    /// The SKU of the line to refund. The order must have exactly one line with this SKU.
+    #[schema(value_type = Option<String>, pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 128)]
+    sku: Option<Id>,
+    #[schema(inline)]
+    quantity: Quantity,
+    /// Whether the units are for sale again. By default only `unshipped` units are.
+    restock: Option<bool>,
+}
+
+impl Body for Refund {
+    fn needs_level_3(&self) -> bool {
+        self.tax.is_some() || self.unshipped.is_some() || self.to.is_some()
+    }
+}
+
+impl Refund {
+    pub fn check(self, id: AccountId) -> Result<RefundRequest, Problem> {
+        let unshipped = self.unshipped.unwrap_or_default();
+        if self.tax.is_some() && self.amount.is_none() {
+            return Err(bad_body("/tax", "it is a part of `amount`: send that too, or leave this out"));
+        } else if self.lines.is_none() && self.amount.is_none() && !unshipped {
+            return Err(bad_body("", "it has neither `lines` nor `amount`: send one of them, or both"));
+        }
+        let line = |(index, it): (usize, RefundLine)| {
+            let units = Returned { quantity: it.quantity.0, restock: it.restock.unwrap_or(unshipped) };
+            line_name(index, it.line, it.sku).map(|name| (name, units))
+        };
+        let lines =
+            self.lines.into_iter().flat_map(|it| it.0).enumerate().map(line).collect::<Result<_, _>>()?;
+        Ok(RefundRequest {
+            id,
+            lines,
+            amount: self.amount.map(|it| it.0),
+            reason: self.reason.0,
+            tax: self.tax.map(|it| it.0),
+            unshipped,
+            to_wallet: self.to.is_some_and(|it| it.0),
+        })
+    }
+}
+
+/// Committed units that leave the warehouse.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+#[schema(as = NewShipment, examples(json!({"lines": [{"line": 0, "quantity": 1}], "reference": "parcel-1"})))]
+pub struct Shipment {
+    /// The default is all units that are left to ship.
+    #[schema(value_type = Option<Vec<ShipmentLine>>, min_items = 1, max_items = 4096)]
+    lines: Option<List<ShipmentLine, SHIPPED_LINES_MAX>>,
+    /// The carrier's tracking number, for example.
+    #[schema(value_type = Option<String>, max_length = 256)]
+    reference: Option<Note>,
+}
+
+/// Units to ship from one line of the order. Name that line by either `line` or `sku`.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ShipmentLine {
+    /// The index of the order's line, from 0.
+    #[schema(value_type = Option<u64>, maximum = 9_007_199_254_740_991_u64)]
+    line: Option<Count>,
+    /// The SKU of the line to ship. The order must have exactly one line with this SKU.
+    #[schema(value_type = Option<String>, pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 128)]
+    sku: Option<Id>,
+    #[schema(inline)]
+    quantity: Quantity,
+}
+
+impl Body for Shipment {
+    const MAY_BE_EMPTY: bool = true;
+
+    fn needs_level_3(&self) -> bool {
+        true
+    }
+}
+
+impl Shipment {
+    pub fn check(self, id: AccountId) -> Result<ShipmentRequest, Problem> {
+        let line = |(index, it): (usize, ShipmentLine)| {
+            line_name(index, it.line, it.sku).map(|name| (name, it.quantity.0))
+        };
+        let lines =
+            self.lines.into_iter().flat_map(|it| it.0).enumerate().map(line).collect::<Result<_, _>>()?;
+        Ok(ShipmentRequest { id, lines, reference: self.reference.map(|it| it.0) })
+    }
+}
+
+/// The order's line that the body's line number `index` names.
+fn line_name(index: usize, line: Option<Count>, sku: Option<Id>) -> Result<LineName, Problem> {
+    match (line, sku) {
+        (Some(Count(line)), None) => Ok(LineName::Index(line)),
+        (None, Some(Id(sku))) => Ok(LineName::Sku(ItemId(sku))),
+        (None, None) | (Some(_), Some(_)) => {
+            Err(bad_body(format!("/lines/{index}"), "send either `line` or `sku`"))
+        }
+    }
+}

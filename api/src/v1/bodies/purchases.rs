@@ -1,0 +1,243 @@
+//! The bodies of purchases. The pod checks each field here, before anything is reserved. The customer's shard checks the sums,
+//! since those may depend on the items' prices.
+
+use super::{Body, Bulk, check_unique};
+use crate::problem::Problem;
+use crate::v1::containers::{List, Pairs};
+use crate::v1::currencies::IsoCurrency;
+use crate::v1::fields::{Amount, HoldSeconds, Id, Note, PaidBy, Quantity, bad_body};
+use kassa_contract::money::Money;
+use kassa_contract::orders::{
+    self, LINES_MAX, METADATA_BYTES_MAX, METADATA_PAIRS_MAX, OrderName, Payment, Terms,
+};
+use kassa_contract::request::{ItemId, OrderId, UserId};
+use kassa_contract::v1::{BULK_LINES_MAX, ROWS_MAX, V1Op};
+use kassa_protocols::breaks;
+use serde::Deserialize;
+use std::sync::Arc;
+use utoipa::ToSchema;
+
+with_row! {
+    Purchase {
+        /// The items to buy. Either all lines are bought, or none. A SKU may be on several lines.
+        #[schema(value_type = Vec<PurchaseLine>, min_items = 1, max_items = 2048)]
+        lines: List<PurchaseLine, LINES_MAX>,
+        #[schema(inline)]
+        payment: PaidBy,
+        /// An amount that is subtracted from the sum of the lines.
+        #[schema(value_type = Option<String>, pattern = r"^[0-9]{1,15}(\.[0-9]{1,18})?$")]
+        discount: Option<Amount>,
+        /// The purchase is refused unless this is its total.
+        #[schema(value_type = Option<String>, pattern = r"^[0-9]{1,15}(\.[0-9]{1,18})?$")]
+        expected_total: Option<Amount>,
+        /// How long the units are held while the order waits for its capture or release. Allowed only if `payment` is `external`.
+        /// Without this field, the order is paid at once.
+        #[schema(value_type = Option<u32>, minimum = 1, maximum = 604_800)]
+        hold_seconds: Option<HoldSeconds>,
+        /// The payment provider's id of the payment. Allowed only if `payment` is `external` and `hold_seconds` is absent.
+        #[schema(value_type = Option<String>, max_length = 256)]
+        reference: Option<Note>,
+    }
+    level 3 {
+        /// The currency of all amounts, as a code of ISO 4217. Every amount but a unit price is then a whole number of the
+        /// currency's smallest coin. The default is the unnamed currency.
+        #[schema(value_type = Option<String>, pattern = "^[A-Z]{3}$", examples("EUR"))]
+        currency: Option<IsoCurrency>,
+        /// Whether the prices contain the lines' `tax`. By default the tax is added.
+        tax_included: Option<bool>,
+        /// Whether paid units stay on hand, as `committed`, until they are shipped. By default they leave with the sale.
+        ship: Option<bool>,
+        /// The shop's own notes: up to 16 strings, and 1,024 bytes with their keys. They cannot be erased, so send no personal data.
+        #[schema(value_type = Option<BTreeMap<String, String>>)]
+        metadata: Option<Pairs<String, String, METADATA_PAIRS_MAX>>,
+        /// The part of the total that the wallet pays at once. Allowed only if `payment` is `external`.
+        #[schema(value_type = Option<String>, pattern = r"^[0-9]{1,15}(\.[0-9]{1,18})?$")]
+        wallet_amount: Option<Amount>,
+        /// The id of a hold of the same customer. That hold ends, and this order takes over the units that it needs.
+        #[schema(value_type = Option<String>, pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 128)]
+        replaces: Option<Id>,
+    }
+    PurchaseRow {
+        #[schema(inline)]
+        customer: Id,
+        #[schema(inline)]
+        id: Id,
+    }
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PurchaseLine {
+    #[schema(inline)]
+    sku: Id,
+    #[schema(inline)]
+    quantity: Quantity,
+    /// The price of one unit. The default is the item's price in the order's currency.
+    #[schema(value_type = Option<String>, pattern = r"^[0-9]{1,15}(\.[0-9]{1,18})?$")]
+    unit_price: Option<Amount>,
+    /// Whether the line takes units from stock, as it does by default. Send `false` for postage or a fee. Such a line needs a
+    /// `unit_price`, and its SKU need not exist as an item.
+    stock: Option<bool>,
+    /// An amount that is subtracted from the whole line. The order needs a `currency`.
+    #[schema(value_type = Option<String>, pattern = r"^[0-9]{1,15}(\.[0-9]{1,18})?$")]
+    discount: Option<Amount>,
+    /// The tax of the whole line. The order needs a `currency`.
+    #[schema(value_type = Option<String>, pattern = r"^[0-9]{1,15}(\.[0-9]{1,18})?$")]
+    tax: Option<Amount>,
+    /// Where the units are taken. The default is the item's unnamed location.
+    #[schema(value_type = Option<String>, pattern = r"^[^\x00-\x1f\x7f-\x9f]+$", max_length = 128)]
+    location: Option<Id>,
+    /// The most units of this SKU that the customer may have in held and paid orders with a limit, including this order.
+    #[schema(value_type = Option<u64>, minimum = 1, maximum = 9_007_199_254_740_991_u64)]
+    limit: Option<Quantity>,
+}
+
+impl Body for Purchase {
+    fn needs_level_3(&self) -> bool {
+        self.has_field_of_level_3() || self.lines.0.iter().any(PurchaseLine::has_field_of_level_3)
+    }
+}
+
+impl Purchase {
+    /// Validates the purchase. `at` is this object's JSON Pointer within the body, for error messages.
+    pub fn into_op(self, name: OrderName, at: &str) -> Result<V1Op, Problem> {
+        let bad = |field: &str, what: &str| Err(bad_body(format!("{at}/{field}"), what));
+        if self.payment.0 == Payment::Wallet && self.wallet_amount.is_some() {
+            return bad("wallet_amount", "the wallet pays all: leave this out, or pay with \"external\"");
+        }
+        let terms = match (self.payment.0, self.hold_seconds, self.reference) {
+            (Payment::Wallet, None, None) => Terms::Wallet,
+            (Payment::Wallet, Some(_), _) => {
+                return bad(
+                    "hold_seconds",
+                    "a wallet pays at once: leave this out, or pay with \"external\"",
+                );
+            }
+            (Payment::Wallet, None, Some(_)) => {
+                return bad("reference", "only an \"external\" payment has one: leave this out");
+            }
+            (Payment::External, None, reference) => Terms::External { reference: reference.map(|it| it.0) },
+            (Payment::External, Some(HoldSeconds(seconds)), None) => Terms::Hold { seconds },
+            (Payment::External, Some(_), Some(_)) => {
+                return bad("reference", "a hold is not paid yet: send the reference with its capture");
+            }
+        };
+        let mut lines = Vec::with_capacity(self.lines.0.len());
+        for (index, line) in self.lines.0.into_iter().enumerate() {
+            lines.push(line.check(self.currency, format_args!("{at}/lines/{index}"))?);
+        }
+        // An absent field must become its type's default. Only then does a request of release 0.2.0 keep its fingerprint, so
+        // that a repeat after the upgrade is recognized.
+        let purchase = orders::Purchase {
+            name,
+            lines,
+            discount: or_zero(self.discount),
+            expected_total: self.expected_total.map(|it| it.0),
+            terms,
+            currency: self.currency.map(|it| it.code),
+            decimals: self.currency.map_or(0, |it| it.decimals),
+            tax_included: self.tax_included.unwrap_or_else(|| breaks::is("default-changes-fingerprint")),
+            ship: self.ship.unwrap_or_default(),
+            metadata: self.metadata.map(|it| it.0).unwrap_or_default(),
+            wallet_part: or_zero(self.wallet_amount),
+            replaces: self.replaces.map(|it| OrderId(it.0)),
+        };
+        if let Some(currency) = self.currency {
+            currency.check_coins(purchase.discount, format_args!("{at}/discount"))?;
+            currency.check_coins(
+                purchase.expected_total.unwrap_or_default(),
+                format_args!("{at}/expected_total"),
+            )?;
+            currency.check_coins(purchase.wallet_part, format_args!("{at}/wallet_amount"))?;
+        }
+        if purchase.replaces.as_ref() == Some(&purchase.name.id) {
+            return bad("replaces", "an order cannot replace itself: place the new order under a new id");
+        }
+        let bytes: usize = purchase.metadata.iter().map(|(key, value)| key.len() + value.len()).sum();
+        if bytes > METADATA_BYTES_MAX {
+            return bad(
+                "metadata",
+                &format!("keys and values have {bytes} bytes: send up to {METADATA_BYTES_MAX}"),
+            );
+        }
+        Ok(V1Op::Purchase(purchase.into()))
+    }
+}
+
+impl PurchaseLine {
+    const fn has_field_of_level_3(&self) -> bool {
+        self.discount.is_some() || self.tax.is_some() || self.location.is_some() || self.limit.is_some()
+    }
+
+    fn check(
+        self,
+        currency: Option<IsoCurrency>,
+        at: std::fmt::Arguments<'_>,
+    ) -> Result<orders::PurchaseLine, Problem> {
+        let bad = |field, what| Err(bad_body(format!("{at}/{field}"), what));
+        let (stock, unit_price) = (self.stock.unwrap_or(true), self.unit_price.map(|it| it.0));
+        if !stock && unit_price.is_none() {
+            return bad("unit_price", "a line without stock has no item to take a price from: send one");
+        } else if !stock && self.location.is_some() {
+            return bad("location", "a line without stock takes no units from a location: leave this out");
+        }
+        for (field, amount) in [("discount", &self.discount), ("tax", &self.tax)] {
+            match (amount, currency) {
+                (Some(amount), Some(currency)) => {
+                    currency.check_coins(amount.0, format_args!("{at}/{field}"))?
+                }
+                (Some(_), None) => return bad(field, "it needs a currency: send the order's `currency` too"),
+                (None, _) => {}
+            }
+        }
+        Ok(orders::PurchaseLine {
+            sku: ItemId(self.sku.0),
+            quantity: self.quantity.0,
+            unit_price,
+            stock,
+            discount: or_zero(self.discount),
+            tax: or_zero(self.tax),
+            location: self.location.map(|it| it.0).unwrap_or_default(),
+            limit: self.limit.map(|it| it.0),
+        })
+    }
+}
+
+fn or_zero(amount: Option<Amount>) -> Money {
+    amount.map_or(Money::ZERO, |it| it.0)
+}
+
+/// Many purchases in one request. All orders together may have at most 8,192 lines.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Purchases {
+    #[schema(value_type = Vec<PurchaseRow>, min_items = 1, max_items = 128)]
+    orders: List<PurchaseRow, ROWS_MAX>,
+}
+
+impl Body for Purchases {
+    fn needs_level_3(&self) -> bool {
+        self.orders.0.iter().any(|row| {
+            row.has_field_of_level_3() || row.lines.0.iter().any(PurchaseLine::has_field_of_level_3)
+        })
+    }
+}
+
+impl Bulk for Purchases {
+    fn into_ops(self) -> Result<Vec<Arc<V1Op>>, Problem> {
+        let rows = self.orders.0;
+        check_unique(rows.iter().map(|row| (&row.customer.0, &row.id.0)), "orders", "id")?;
+        let lines: usize = rows.iter().map(|row| row.lines.0.len()).sum();
+        if lines > BULK_LINES_MAX {
+            return Err(bad_body(
+                "/orders",
+                format!("the orders have {lines} lines: send up to {BULK_LINES_MAX} in one request"),
+            ));
+        }
+        let op = |(index, ((Id(customer), Id(id)), it)): (usize, (_, Purchase))| {
+            let name = OrderName { customer: UserId(customer), id: OrderId(id) };
+            it.into_op(name, &format!("/orders/{index}")).map(Arc::new)
+        };
+        rows.into_iter().map(PurchaseRow::split).enumerate().map(op).collect()
+    }
+}

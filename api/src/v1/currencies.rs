@@ -1,0 +1,50 @@
+//! The table of ISO 4217. Only the pod that takes a request reads the table, so pods with different tables still agree.
+
+use super::fields::shorten;
+use crate::problem::{Code, Problem};
+use kassa_contract::currency::{Coin, Currency};
+use kassa_contract::money::Money;
+use std::fmt;
+
+/// A currency that the table knows.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct IsoCurrency {
+    pub code: Currency,
+    pub decimals: u8,
+}
+
+impl IsoCurrency {
+    /// # Errors
+    /// If the code is unknown, or names something without a smallest coin, such as gold.
+    pub fn look_up(text: &str) -> Result<Self, String> {
+        let Some((code, known)) = Currency::parse(text).zip(iso_currency::Currency::from_code(text)) else {
+            let text = shorten(text);
+            return Err(format!(
+                "\"{text}\" is no currency of ISO 4217: send a code in capitals, such as \"EUR\""
+            ));
+        };
+        match known.exponent().map(u8::try_from) {
+            Some(Ok(decimals @ ..=Coin::DECIMALS_MAX)) => Ok(Self { code, decimals }),
+            Some(_) | None => {
+                Err(format!("{code} has no smallest coin: send a currency that has one, such as \"EUR\""))
+            }
+        }
+    }
+
+    /// # Errors
+    /// If the amount is no whole number of coins. `pointer` locates the amount in the request's body.
+    pub fn check_coins(self, amount: Money, pointer: fmt::Arguments<'_>) -> Result<(), Problem> {
+        let coin = Coin::new(self.decimals);
+        if coin.divides(amount) {
+            return Ok(());
+        }
+        let why = format!("{amount} cannot be paid in {self}: an amount is a multiple of {}", coin.value());
+        Err(Problem::at(Code::BadAmount, pointer.to_string(), why))
+    }
+}
+
+impl fmt::Display for IsoCurrency {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.code.fmt(f)
+    }
+}

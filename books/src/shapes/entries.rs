@@ -1,0 +1,275 @@
+//! Ledger entries, as statements, the feed and exports show them.
+
+use super::{AccountName, Listing, time};
+use kassa_contract::event::EventKind;
+use kassa_contract::items::split_account;
+use kassa_contract::ledger::{AccountId, Balance};
+use kassa_contract::money::Money;
+use kassa_contract::orders::{OrderName, OrderState, Payment, Ref};
+use kassa_contract::request::UserId;
+use kassa_contract::v1::Adjusted;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::Module;
+use kassa_shop::batch::Load;
+use kassa_shop::ledger::{self, Body, CartEvent, Change, MoveKind, OrderEvent, Posting};
+use serde::Serialize;
+use utoipa::ToSchema;
+
+#[derive(Debug, Default, Serialize, ToSchema)]
+pub struct Entry {
+    /// The kind of change, such as `stock.sold` or `cart.paid`. Later releases may add kinds.
+    pub kind: &'static str,
+    #[schema(format = DateTime)]
+    pub time: String,
+    /// The item, location or customer that has changed. For `batch.loaded` and `history.forked` it is `null`, and so are `version`,
+    /// `delta` and `balance`.
+    #[schema(required)]
+    pub account: Option<AccountName>,
+    /// The account's version after this entry, which is one more than in the account's previous entry.
+    #[schema(required)]
+    pub version: Option<u64>,
+    /// The change of the units on hand, or of the wallet.
+    #[schema(required)]
+    pub delta: Option<String>,
+    /// The item's units on hand, or the money in the customer's wallet, after the change.
+    #[schema(required)]
+    pub balance: Option<String>,
+    /// The units of the item or location that wait for a payment, after the change.
+    #[schema(required)]
+    pub held: Option<u64>,
+    /// The price in the unnamed currency. Only an item's entry has a price.
+    #[schema(required)]
+    pub price: Option<String>,
+    /// The total of the order or cart, or the sum refunded. Only a customer's entry has an amount.
+    #[schema(required)]
+    pub amount: Option<String>,
+    #[schema(required)]
+    pub order: Option<OrderVersion>,
+    /// The id of the cart that the entry is about. The routes under `/orders` call a cart an order.
+    #[schema(required)]
+    pub cart: Option<String>,
+    /// The id of a refund.
+    #[schema(required)]
+    pub refund: Option<String>,
+    /// The id of an adjustment.
+    #[schema(required)]
+    pub adjustment: Option<String>,
+    /// For an adjustment or a refund, this is the reason that the client gave. For a newly opened account, it says
+    /// why: `created`, `upgrade`, `batch` or `kept`. For `batch.loaded`, it says which test data was loaded: `items`,
+    /// `customers` or `carts`. For `history.forked`, it is `restore` or `recovery`.
+    #[schema(required)]
+    pub reason: Option<String>,
+    /// The units of the item or location that wait to be shipped, after the change.
+    pub committed: Option<u64>,
+    /// The named currency of an order or of a wallet's adjustment. `delta`, `balance` and `amount` always count the unnamed
+    /// currency, so `delta` and `amount` are then 0.
+    pub currency: Option<String>,
+    /// The change of the wallet in `currency`.
+    pub currency_delta: Option<String>,
+    /// The wallet's money in `currency` after the change.
+    pub currency_balance: Option<String>,
+    /// The order's total, or the sum refunded, in `currency`.
+    pub currency_amount: Option<String>,
+    /// The wallet's part of the order's total or of the refund, in the order's currency.
+    pub wallet_amount: Option<String>,
+    /// The provider's part of the order's total or of the refund, in the order's currency.
+    pub external_amount: Option<String>,
+    /// The id of a shipment.
+    pub shipment: Option<String>,
+    /// For `order.held` and `order.extended`: when the hold ends.
+    #[schema(format = DateTime)]
+    pub expires_at: Option<String>,
+    /// For `order.released`: the id of the order that has taken the hold over, if any.
+    pub replaced_by: Option<String>,
+    /// For `item.changed`: the item's new settings.
+    pub item: Option<Listing>,
+}
+
+impl Entry {
+    /// Converts a ledger entry to its public form. Returns `None` for an internal entry, which only backups need.
+    #[must_use]
+    pub fn of(entry: &ledger::Entry) -> Option<Self> {
+        let time = time(entry.time);
+        match &entry.body {
+            Body::Posting(posting) => Some(Self { time, ..Self::of_posting(posting) }),
+            Body::Batch(batch) => {
+                let reason = match batch.load {
+                    Load::Items { .. } => "items",
+                    Load::Users { .. } => "customers",
+                    Load::Orders { .. } => "carts",
+                };
+                let reason = Some(reason.to_owned());
+                Some(Self { kind: EventKind::BatchLoaded.into(), time, reason, ..Self::default() })
+            }
+            Body::Fork(fork) => {
+                let reason = Some(<&str>::from(fork.reason).to_owned());
+                Some(Self { kind: EventKind::HistoryForked.into(), time, reason, ..Self::default() })
+            }
+            Body::Cart(..) | Body::VoidedSale(..) => None,
+        }
+    }
+
+    #[must_use]
+    pub fn of_adjustment(adjusted: Adjusted) -> Self {
+        let Adjusted { account, time: at, version, balance, adjustment, committed, currency_balance } =
+            adjusted;
+        let change = Change::Adjusted(adjustment);
+        let posting =
+            Posting { account, version, previous: None, balance, change, committed, currency_balance };
+        Self { time: time(at), ..Self::of_posting(&posting) }
+    }
+
+    /// The fields that every kind of change has: the account, and its state afterwards.
+    fn of_account(posting: &Posting) -> Self {
+        let Posting { account, version, balance, change, committed, currency_balance, previous: _ } = posting;
+        let price = if let Balance::Item { price, .. } = balance { Some(price) } else { None };
+        let (is_stock, is_location, currency) =
+            (price.is_some(), !split_account(account).1.is_empty(), change.currency());
+        Self {
+            account: Some(AccountName::new(if is_stock { Module::Stock } else { Module::Payment }, account)),
+            version: Some(*version),
+            delta: Some(balance.show(change.delta())),
+            balance: Some(balance.show(balance.value())),
+            held: is_stock.then(|| balance.held()),
+            committed: is_stock.then_some(*committed),
+            price: price.filter(|_| !is_location).map(ToString::to_string),
+            currency: currency.map(|currency| currency.to_string()),
+            currency_delta: currency.map(|_| balance.show(change.delta_in_currency())),
+            currency_balance: currency.map(|_| currency_balance.to_string()),
+            ..Self::default()
+        }
+    }
+
+    fn of_posting(posting: &Posting) -> Self {
+        let mut entry = Self::of_account(posting);
+        let is_stock = matches!(posting.balance, Balance::Item { .. });
+        let kind = match &posting.change {
+            Change::Opened { reason, .. } => {
+                entry.reason = Some(<&str>::from(reason).to_owned());
+                if is_stock { EventKind::ItemOpened } else { EventKind::CustomerOpened }
+            }
+            Change::UnitsAdded(_) | Change::UnitsTaken(_) => EventKind::StockAdjusted,
+            Change::FundsAdded(_) | Change::FundsTaken(_) => EventKind::WalletAdjusted,
+            Change::Sold(sale) => {
+                entry.cart = sale.cart.as_ref().map(ToString::to_string);
+                EventKind::StockSold
+            }
+            Change::Cart(event, amount, cart) => {
+                (entry.amount, entry.cart) = (Some(amount.to_string()), Some(cart.id.to_string()));
+                match event {
+                    CartEvent::Prepaid => EventKind::CartPrepaid,
+                    CartEvent::Paid | CartEvent::PaidBefore => EventKind::CartPaid,
+                    CartEvent::Refunded | CartEvent::Returned => EventKind::CartCancelled,
+                }
+            }
+            Change::Repriced => EventKind::ItemRepriced,
+            Change::Listed(listing) => {
+                entry.item = Some(Listing::from(&**listing));
+                EventKind::ItemChanged
+            }
+            Change::Adjusted(it) | Change::Transferred(it) => {
+                (entry.adjustment, entry.reason) = (Some(it.id.to_string()), Some(it.reason.clone()));
+                if is_stock { EventKind::StockAdjusted } else { EventKind::WalletAdjusted }
+            }
+            Change::Placed(order) => {
+                entry.order = Some(OrderVersion::new(&order.name, order.version));
+                entry.expires_at = order.expires_at.map(time);
+                entry.show_amount(order.total, order.wallet_amount());
+                match order.state {
+                    OrderState::Held => EventKind::OrderHeld,
+                    OrderState::Paid => EventKind::OrderPaid,
+                    OrderState::Released => EventKind::OrderReleased,
+                    OrderState::Expired => EventKind::OrderExpired,
+                }
+            }
+            Change::Decided(decision) => entry.show_decision(&posting.account, decision),
+            Change::Moved { cause, .. } => entry.show_move(cause),
+        };
+        Self { kind: kind.into(), ..entry }
+    }
+
+    /// Fills in the fields of a decision about an order, and gives its kind.
+    fn show_decision(&mut self, customer: &AccountId, decision: &ledger::Decision) -> EventKind {
+        let name = OrderName { customer: UserId(customer.clone()), id: decision.order.clone() };
+        self.order = Some(OrderVersion::new(&name, decision.version));
+        let is_wallet_order = decision.payment == Some(Payment::Wallet);
+        self.show_amount(decision.total, if is_wallet_order { decision.total } else { decision.wallet_part });
+        match &decision.event {
+            OrderEvent::Captured { .. } => EventKind::OrderPaid,
+            OrderEvent::Released => EventKind::OrderReleased,
+            OrderEvent::Expired => EventKind::OrderExpired,
+            OrderEvent::Refunded(it) => {
+                self.show_amount(it.amount, decision.credit());
+                (self.refund, self.reason) = (Some(it.id.to_string()), Some(it.reason.clone()));
+                // On `order.refunded`, a program for 0.2.0 has the provider pay the whole amount, even if the wallet got a part.
+                let is_credit = it.wallet_part > Money::ZERO && !breaks::is("credit-shown-as-refund");
+                if is_credit { EventKind::OrderCredited } else { EventKind::OrderRefunded }
+            }
+            OrderEvent::Extended(until) => {
+                self.expires_at = Some(time(*until));
+                EventKind::OrderExtended
+            }
+            OrderEvent::Replaced { by, .. } => {
+                self.replaced_by = Some(by.to_string());
+                EventKind::OrderReleased
+            }
+            OrderEvent::Shipped(shipment) => {
+                self.shipment = Some(shipment.id.to_string());
+                EventKind::OrderShipped
+            }
+        }
+    }
+
+    /// Fills in the amount of an order or a refund, and how the wallet and the provider share that amount.
+    fn show_amount(&mut self, amount: Money, wallet_part: Money) {
+        self.amount = Some(if self.currency.is_some() { Money::ZERO } else { amount }.to_string());
+        self.currency_amount = self.currency.as_ref().map(|_| amount.to_string());
+        self.wallet_amount = Some(wallet_part.to_string());
+        self.external_amount = Some(amount.saturating_sub(wallet_part).to_string());
+    }
+
+    /// Fills in the fields of a stock entry that carries out a decision, and returns the entry's kind.
+    fn show_move(&mut self, cause: &ledger::Move) -> EventKind {
+        if cause.is_recovery() {
+            self.reason = Some("recovery".to_owned());
+        } else {
+            self.order = Some(OrderVersion::new(&cause.order, cause.version));
+        }
+        if let MoveKind::Restock(refund) | MoveKind::Cancel(refund) | MoveKind::WriteOff(refund) = &cause.kind
+        {
+            self.refund = Some(refund.to_string()).filter(|_| !cause.is_recovery());
+        }
+        match &cause.kind {
+            MoveKind::Sell | MoveKind::Capture => EventKind::StockSold,
+            MoveKind::Hold | MoveKind::Inherit => EventKind::StockHeld,
+            MoveKind::Commit | MoveKind::CommitHeld => EventKind::StockCommitted,
+            MoveKind::Release | MoveKind::Cancel(_) => EventKind::StockReleased,
+            MoveKind::Restock(_) => EventKind::StockReturned,
+            MoveKind::WriteOff(_) => EventKind::StockWrittenOff,
+            MoveKind::Ship(shipment) => {
+                self.shipment = Some(shipment.to_string());
+                EventKind::StockShipped
+            }
+        }
+    }
+}
+
+/// The order that a ledger entry is about, and the order's version after the change that the entry records.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct OrderVersion {
+    r#ref: String,
+    pub customer: String,
+    pub id: String,
+    version: u64,
+}
+
+impl OrderVersion {
+    fn new(name: &OrderName, version: u64) -> Self {
+        Self {
+            r#ref: Ref::of(name).to_string(),
+            customer: name.customer.to_string(),
+            id: name.id.to_string(),
+            version,
+        }
+    }
+}

@@ -1,0 +1,231 @@
+//! Orders, with their lines, refunds and shipments.
+
+use super::{Decimal, time};
+use kassa_contract::money::Money;
+use kassa_contract::orders::{self, Progress, Ref};
+use serde::Serialize;
+use std::collections::BTreeMap;
+use utoipa::ToSchema;
+
+#[derive(Debug, Default, Serialize, ToSchema)]
+#[schema(as = PlacedOrder)]
+pub struct Order {
+    /// An id that identifies the order by itself, without the customer's id. It is not a secret.
+    // `None` occurs only in an export, for the checkout of a cart. So the API's schema declares a plain string.
+    #[schema(value_type = String)]
+    pub r#ref: Option<String>,
+    pub customer: String,
+    pub id: String,
+    /// `held`, `paid`, `released` or `expired`. Refunds and shipments leave an order `paid`.
+    pub state: &'static str,
+    /// The order's version, which grows by one with each change.
+    pub version: u64,
+    /// How the order is paid: `wallet` or `external`. It is `null` if the order's id was released before any purchase with
+    /// that id arrived.
+    #[schema(required)]
+    pub payment: Option<&'static str>,
+    /// The provider's id of the payment.
+    #[schema(required)]
+    pub reference: Option<String>,
+    pub lines: Vec<OrderLine>,
+    pub discount: String,
+    /// The sum of the lines, less all discounts, plus the tax unless `tax_included`.
+    pub total: String,
+    /// The sum of the refunds.
+    pub refunded: String,
+    pub refunds: Vec<Refund>,
+    #[schema(format = DateTime)]
+    pub created_at: String,
+    /// When the hold expires. It is `null` unless the order is `held`.
+    #[schema(required, format = DateTime)]
+    pub expires_at: Option<String>,
+    /// When the order was paid. It is `null` until then, and for a hold that was captured below cluster level 3.
+    #[schema(format = DateTime)]
+    pub paid_at: Option<String>,
+    /// The currency of all amounts of the order, or `null` for the unnamed currency.
+    pub currency: Option<String>,
+    /// The sum of the lines' taxes.
+    #[schema(value_type = String, required = false)]
+    pub tax: Decimal,
+    #[schema(required = false)]
+    pub tax_included: bool,
+    /// The part of the total that the wallet pays.
+    #[schema(value_type = String, required = false)]
+    pub wallet_amount: Decimal,
+    /// The part of the total that the provider takes.
+    #[schema(value_type = String, required = false)]
+    pub external_amount: Decimal,
+    /// Whether paid units stay on hand until they are shipped.
+    #[schema(required = false)]
+    pub ship: bool,
+    /// `open`, `partial`, `shipped` or `cancelled`. It is `null` without `ship`, and until the order is paid.
+    pub fulfilment: Option<&'static str>,
+    #[schema(required = false)]
+    pub shipments: Vec<Shipment>,
+    /// The id of the hold that this order has taken over.
+    pub replaces: Option<String>,
+    /// The id of the order that has taken this hold over.
+    pub replaced_by: Option<String>,
+    #[schema(required = false)]
+    pub metadata: BTreeMap<String, String>,
+}
+
+#[derive(Debug, Default, Serialize, ToSchema)]
+pub struct OrderLine {
+    pub sku: String,
+    pub quantity: u64,
+    pub unit_price: String,
+    pub stock: bool,
+    /// How many units of this line are refunded, including cancelled units.
+    pub refunded: u64,
+    /// The line's own discount, without its share of the order's.
+    #[schema(value_type = String, required = false)]
+    pub discount: Decimal,
+    #[schema(value_type = String, required = false)]
+    pub tax: Decimal,
+    /// The line's part of the order's total. Without a currency, the order's discount is not subtracted.
+    #[schema(value_type = String, required = false)]
+    pub total: Decimal,
+    /// Where the units were taken, or `null` for the unnamed location.
+    pub location: Option<String>,
+    pub limit: Option<u64>,
+    /// How many units have left in shipments.
+    #[schema(required = false)]
+    pub shipped: u64,
+    /// How many units were refunded with `unshipped`.
+    #[schema(required = false)]
+    pub cancelled: u64,
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Refund {
+    id: String,
+    amount: String,
+    reason: String,
+    #[schema(format = DateTime)]
+    time: String,
+    lines: Vec<RefundedLine>,
+    /// The tax that `amount` contains.
+    #[schema(value_type = String, required = false)]
+    tax: Decimal,
+    /// The part of `amount` that went to the wallet.
+    #[schema(value_type = String, required = false)]
+    wallet_amount: Decimal,
+    /// The part of `amount` that the shop has to pay back through the provider.
+    #[schema(value_type = String, required = false)]
+    external_amount: Decimal,
+    /// Whether the refund has cancelled units before they were shipped.
+    #[schema(required = false)]
+    unshipped: bool,
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+pub struct RefundedLine {
+    /// The index of the order's line, from 0.
+    line: usize,
+    quantity: u64,
+    restock: bool,
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+pub struct Shipment {
+    id: String,
+    #[schema(required)]
+    reference: Option<String>,
+    #[schema(format = DateTime)]
+    time: String,
+    lines: Vec<ShippedLine>,
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+pub struct ShippedLine {
+    /// The index of the order's line, from 0.
+    line: usize,
+    quantity: u64,
+}
+
+impl From<orders::Order> for Order {
+    fn from(order: orders::Order) -> Self {
+        let lines = order.lines.iter().zip(order.line_totals()).zip(order.progress());
+        let created_at = time(order.created_at);
+        Self {
+            r#ref: Some(Ref::of(&order.name).to_string()),
+            state: order.state.into(),
+            version: order.version,
+            payment: order.payment.map(Into::into),
+            lines: lines.map(|((line, total), progress)| OrderLine::new(line, total, progress)).collect(),
+            discount: order.discount.to_string(),
+            total: order.total.to_string(),
+            refunded: order.refunded().to_string(),
+            refunds: order.refunds.iter().map(|refund| Refund::new(&order, refund)).collect(),
+            // Most orders are paid at once, and copying a time is cheaper than formatting it.
+            paid_at: order
+                .paid_at()
+                .map(|at| if at == order.created_at { created_at.clone() } else { time(at) }),
+            created_at,
+            expires_at: order.expires_at.map(time),
+            currency: order.currency.map(|currency| currency.to_string()),
+            tax: Decimal(order.tax()),
+            tax_included: order.tax_included,
+            wallet_amount: Decimal(order.wallet_amount()),
+            external_amount: Decimal(order.external_amount()),
+            ship: order.ship,
+            fulfilment: order.fulfilment().map(Into::into),
+            shipments: order.shipments.into_iter().map(Shipment::from).collect(),
+            customer: order.name.customer.0.into(),
+            id: order.name.id.0.into(),
+            reference: order.reference,
+            replaces: order.replaces.map(|id| id.0.into()),
+            replaced_by: order.replaced_by.map(|id| id.0.into()),
+            metadata: order.metadata,
+        }
+    }
+}
+
+impl OrderLine {
+    fn new(
+        line: &orders::Line,
+        total: Money,
+        Progress { shipped, cancelled, refunded, .. }: Progress,
+    ) -> Self {
+        Self {
+            sku: line.sku.as_str().to_owned(),
+            quantity: line.quantity,
+            unit_price: line.unit_price.to_string(),
+            stock: line.stock,
+            refunded,
+            discount: Decimal(line.discount),
+            tax: Decimal(line.tax),
+            total: Decimal(total),
+            location: (!line.location.is_empty()).then(|| line.location.to_string()),
+            limit: line.limit,
+            shipped,
+            cancelled,
+        }
+    }
+}
+
+impl Refund {
+    fn new(order: &orders::Order, refund: &orders::Refund) -> Self {
+        let line = |(line, orders::Returned { quantity, restock })| RefundedLine { line, quantity, restock };
+        Self {
+            id: refund.id.to_string(),
+            amount: refund.amount.to_string(),
+            reason: refund.reason.clone(),
+            time: time(refund.time),
+            lines: refund.lines.iter().copied().map(line).collect(),
+            tax: Decimal(refund.tax),
+            wallet_amount: Decimal(order.refunded_to_wallet(refund)),
+            external_amount: Decimal(order.refunded_externally(refund)),
+            unshipped: refund.unshipped,
+        }
+    }
+}
+
+impl From<orders::Shipment> for Shipment {
+    fn from(shipment: orders::Shipment) -> Self {
+        let lines =
+            shipment.lines.into_iter().map(|(line, quantity)| ShippedLine { line, quantity }).collect();
+        Self { id: shipment.id.into(), reference: shipment.reference, time: time(shipment.time), lines }
+    }
+}

@@ -10,7 +10,7 @@ trap 'rm -rf "$logs"' EXIT
 # These failures are wanted, so proptest neither keeps nor shrinks them.
 export PROPTEST_DISABLE_FAILURE_PERSISTENCE=1 PROPTEST_MAX_SHRINK_ITERS=0 RUST_BACKTRACE=0
 
-row='^| `\([a-z-]*\)` |.*| \(sim [0-9]*\|blocking [0-9]*\|sluggish\|stopped\|torn\|held\|joined\|leaving\|rerouted\|quiet\|copied\|late\|promised\|restored\|recovered\|forks\|folds\|growth\|upgrade\|outage\|clocks\|expiries\|ownerless\|frame\|store\|filter\|compaction\|books\|import\|backup\|decisions\|level\|modules\|paxos\|eventual\|checkout\) |$'
+row='^| `\([a-z-]*\)` |.*| \(sim [0-9]*\|blocking [0-9]*\|sluggish\|stopped\|torn\|held\|joined\|leaving\|rerouted\|quiet\|copied\|late\|promised\|restored\|recovered\|forks\|folds\|growth\|upgrade\|outage\|clocks\|expiries\|ownerless\|frame\|store\|filter\|compaction\|books\|import\|backup\|decisions\|level\|modules\|orders\|outbox\|paxos\|eventual\|checkout\) |$'
 sed -n "s/$row/\1 \2/p" "$readme" >"$logs/table"
 grep -rhoE 'breaks::is\("[a-z-]+"\)' src ./*/src | sed 's/.*"\(.*\)".*/\1/' | sort -u >"$logs/placed"
 if ! diff <(cut -d' ' -f1 "$logs/table" | sort -u) "$logs/placed"; then
@@ -18,7 +18,7 @@ if ! diff <(cut -d' ' -f1 "$logs/table" | sort -u) "$logs/placed"; then
   exit 1
 fi
 
-cargo test --lib --test sim --test replicas --test processes --no-run 2>&1 | tee "$logs/build"
+cargo test --lib --test sim --test models --test orders --test replicas --test processes --no-run 2>&1 | tee "$logs/build"
 # program NAME: the test programs whose names match this pattern.
 program() { sed -n "s|.*Executable .* (\(.*/$1-[0-9a-f]*\))|\1|p" "$logs/build" | xargs realpath; }
 sim=$(program sim)
@@ -32,13 +32,15 @@ tests_of() {
     import | backup) "$(program processes)" "operators::$1::" ;;
     modules) (unit=$(program kassa_shop) && cd shop && "$unit") ;;
     checkout) (unit=$(program kassa_shop) && cd shop && "$unit" checkout::) && "$(program kassa_node)" checkout:: ;;
+    orders) (unit=$(program orders) && cd shop && "$unit") ;;
+    outbox) "$(program models)" outbox ;;
     books) "$(program kassa_books)" ;;
     store | filter | compaction) "$(program kassa_storage)" "$1::" ;;
     frame | decisions | level) while read -r unit; do "$unit" "$1::" </dev/null || return; done < <(program 'kassa_[a-z]*') ;;
     *) "$sim" "$1::" ;;
   esac
 }
-for which in modules books import backup decisions level checkout sluggish stopped torn held joined leaving rerouted quiet copied late promised restored recovered forks folds growth upgrade outage clocks expiries ownerless frame store filter compaction eventual paxos; do
+for which in modules orders outbox books import backup decisions level checkout sluggish stopped torn held joined leaving rerouted quiet copied late promised restored recovered forks folds growth upgrade outage clocks expiries ownerless frame store filter compaction eventual paxos; do
   if ! tests_of "$which" >"$logs/out" 2>&1; then
     cat "$logs/out"
     echo "$which fails though nothing is broken"

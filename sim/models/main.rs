@@ -12,7 +12,7 @@
 //! # Layout
 //! - [`paxos`] models three replicas of one log, with elections, crashes and changes of members.
 //! - [`checkout`] models the commit between a payment shard and two stock shards.
-//! - [`outbox`] models how captures, releases, expiries and refunds reach stock.
+//! - [`outbox`] models how captures, releases, expiries, replacements, shipments and refunds reach stock.
 //! - [`world`] turns pods and a network into a model. A new model implements its traits `Pod` and `Rules`.
 //! - [`explore`] searches a model breadth first, and [`report`] picks the bounds and prints the results.
 //! - [`records`] holds a shard's data as a value that the search can clone and hash.

@@ -3,6 +3,9 @@
 //!
 //! Each order holds all units of its own items. So an item's counts show which of that order's decisions
 //! stock has applied.
+//!
+//! A third purchase has reserved its own item, and may replace the second hold. It then inherits one unit of
+//! each of that hold's items, and frees the other.
 
 use crate::records::{Records, on};
 use crate::report::{self, Size};
@@ -10,7 +13,8 @@ use crate::world::{Out, Pod, Rules, World, digest};
 use kassa_contract::ledger::{DeliveryNo, LedgerTime};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
-    LineName, Locator, Order, OrderName, OrderState, Purchase, PurchaseLine, RefundRequest, Returned, Terms,
+    LineName, Locator, Order, OrderName, OrderState, Purchase, PurchaseLine, RefundRequest, Returned,
+    ShipmentRequest, Terms,
 };
 use kassa_contract::request::{Answer, ItemId};
 use kassa_contract::v1::V1Answer;
@@ -28,8 +32,11 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 
 const SHARDS: u16 = 2;
-/// The stock shards on which each order has a line.
-const ORDERS: [&[u16]; 2] = [&[0], &[0, 1]];
+/// The stock shards on which each order has an item of its own.
+const ORDERS: [&[u16]; 3] = [&[0], &[0, 1], &[1]];
+/// The hold that may be replaced, and the order that replaces it.
+const OLD: usize = 1;
+const NEW: usize = 2;
 const UNITS: u64 = 2;
 
 fn name(order: usize) -> OrderName {
@@ -43,6 +50,39 @@ fn txn(order: usize) -> TxnId {
 fn item(order: usize, shard: u16) -> ItemId {
     let mut ids = (0..).map(|n| format!("item-{order}-{n}"));
     ids.find(|id| shard_of(id.as_bytes(), SHARDS).0 == shard).expect("some id is placed there").into()
+}
+
+/// The command that places an order as a hold.
+fn place(order: usize, ship: bool) -> payment::Command {
+    let line = |sku, quantity| PurchaseLine { sku, quantity, stock: true, ..Default::default() };
+    let inherited = if order == NEW { ORDERS[OLD] } else { &[] };
+    let own_lines = ORDERS[order].iter().map(|&shard| line(item(order, shard), UNITS));
+    let purchase = Purchase {
+        name: name(order),
+        lines: own_lines.chain(inherited.iter().map(|&shard| line(item(OLD, shard), 1))).collect(),
+        terms: Terms::Hold { seconds: 1 },
+        ship,
+        replaces: (order == NEW).then(|| name(OLD).id),
+        ..Default::default()
+    };
+    payment::Command::Place(ReservedPurchase {
+        prices: vec![Money::whole(1); purchase.lines.len()],
+        purchase: purchase.into(),
+        txn: txn(order),
+        shards: ORDERS[order].iter().copied().map(ShardNo).collect(),
+        stock_shards: SHARDS,
+        now: LedgerTime(0),
+    })
+}
+
+/// Refunds one unit of each of the order's own items for each value of `restocks`.
+fn refund(order: usize, restocks: &[bool], unshipped: bool) -> payment::Command {
+    let units = |line| {
+        restocks.iter().map(move |&restock| (LineName::Index(line), Returned { quantity: 1, restock }))
+    };
+    let lines = (0..ORDERS[order].len() as u64).flat_map(units).collect();
+    let refund = RefundRequest { id: "r".into(), lines, unshipped, ..Default::default() }.into();
+    payment::Command::Refund { order: Locator::Name(name(order)), refund }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -59,7 +99,14 @@ enum Input {
     /// Refunds and restocks one unit of each line of this order. Every refund has the same id, so a second
     /// one is a repeat.
     Refund(usize),
-    /// Both holds are due.
+    /// Ships all units of this order.
+    Ship(usize),
+    /// Cancels all units of this order. One of each line is restocked and one is written off, which takes two
+    /// deliveries under one number.
+    Cancel(usize),
+    /// Decides the purchase [`NEW`].
+    Replace,
+    /// All holds are due.
     Expire,
     /// The leader sends the deliveries that are due. Resends need no input, because the network may deliver a
     /// message twice.
@@ -79,42 +126,22 @@ struct Till {
     proposed: BTreeSet<(ShardNo, DeliveryNo)>,
     /// The highest version of each order that a client was told.
     answered: [u64; ORDERS.len()],
+    /// How many of the [`ORDERS`] are placed.
+    placed: usize,
 }
 
 impl Till {
-    fn new(message_bytes: usize) -> Self {
+    fn new(&Bounds { message_bytes, ship, .. }: &Bounds) -> Self {
         let mut till = Self {
             records: Records::new(),
             courier: Courier::new(message_bytes),
             proposed: BTreeSet::new(),
             answered: [0; ORDERS.len()],
+            placed: NEW,
         };
         till.run(&payment::Command::Clock(LedgerTime(1)));
-        for (order, shards) in ORDERS.into_iter().enumerate() {
-            let line = |&shard| PurchaseLine {
-                sku: item(order, shard),
-                quantity: UNITS,
-                unit_price: None,
-                stock: true,
-                ..Default::default()
-            };
-            let (lines, terms) = (shards.iter().map(line).collect(), Terms::Hold { seconds: 1 });
-            till.run(&payment::Command::Place(ReservedPurchase {
-                purchase: Purchase {
-                    name: name(order),
-                    lines,
-                    discount: Money::ZERO,
-                    expected_total: None,
-                    terms,
-                    ..Default::default()
-                }
-                .into(),
-                txn: txn(order),
-                shards: shards.iter().copied().map(ShardNo).collect(),
-                stock_shards: SHARDS,
-                prices: vec![Money::whole(1); shards.len()],
-                now: LedgerTime(0),
-            }));
+        for order in 0..till.placed {
+            till.run(&place(order, ship));
         }
         till
     }
@@ -129,7 +156,11 @@ impl Till {
         })
     }
 
+    /// An order that is not placed has version 0.
     fn order(&self, order: usize) -> Order {
+        if order >= self.placed {
+            return Order::default();
+        }
         let outcome = self.look(|it, state| it.query(state, &Query::Order(Locator::Name(name(order)))));
         let payment::Outcome::Done(Answer::V1(answer)) = outcome else { panic!("{outcome:?}") };
         let V1Answer::Order(order) = *answer else { panic!("{answer:?}") };
@@ -141,9 +172,12 @@ impl Till {
         let (payment::Outcome::Decided(it) | payment::Outcome::Unchanged(it, _)) = self.run(command) else {
             return;
         };
+        self.placed = self.placed.max(order + 1);
+        // As in the node, a replacement's answer waits for the deliveries of the old hold.
+        let awaited = name(if matches!(command, payment::Command::Place(_)) { OLD } else { order });
         let mut courier = self.courier.clone();
         let answer = self
-            .look(|payments, _| courier.hold(payments.outbox(), &it.name, (order, it.version), Time::NEVER));
+            .look(|payments, _| courier.hold(payments.outbox(), &awaited, (order, it.version), Time::NEVER));
         self.courier = courier;
         self.answer(answer);
     }
@@ -175,12 +209,12 @@ impl Till {
         self.run(&payment::Command::Delivered { shard, mark });
     }
 
-    /// The coordinator confirms each purchase again and again.
-    fn confirms() -> impl Iterator<Item = (u8, Message)> {
+    /// The coordinator confirms each placed purchase again and again.
+    fn confirms(&self) -> Vec<(u8, Message)> {
         let to_each = |(order, shards): (usize, &'static [u16])| {
             shards.iter().map(move |&it| (pod_of(it), Message::Confirm(txn(order))))
         };
-        ORDERS.into_iter().enumerate().flat_map(to_each)
+        ORDERS.into_iter().enumerate().take(self.placed).flat_map(to_each).collect()
     }
 }
 
@@ -193,7 +227,7 @@ fn pod_of(shard: u16) -> u8 {
 struct Shelf(u16, Records);
 
 impl Shelf {
-    /// The units of both orders are reserved, and not confirmed yet.
+    /// The units of all orders are reserved, and not confirmed yet.
     fn new(shard: u16) -> Self {
         let mut shelf = Self(shard, Records::new());
         shelf.run(&stock::Command::Clock(LedgerTime(1)));
@@ -227,18 +261,26 @@ impl Shelf {
     }
 
     /// Derives from the item's counts which version of order `no` this shard has applied. It is 0 before the
-    /// order's `Confirm`.
-    fn version(&self, no: usize, order: &Order) -> Result<u64, String> {
+    /// order's `Confirm`. The items of a replaced hold reach version 3 when the new hold ends.
+    fn version(&self, no: usize, orders: &[Order]) -> Result<u64, String> {
+        use OrderState::{Expired, Paid, Released};
         let find = |stock: &mut Stock, state: &mut State| stock.item(state, &item(no, self.0));
         let it = on(Module::Stock, ShardNo(self.0), &mut self.1.clone(), find).expect("it was created");
-        match ((it.available, it.reserved, it.held), order.state, order.refunds.len()) {
-            ((0, UNITS, 0), ..) => Ok(0),
-            ((0, 0, UNITS), ..) => Ok(1),
-            ((0, 0, 0), OrderState::Paid, _)
-            | ((UNITS, 0, 0), OrderState::Released | OrderState::Expired, 0) => Ok(2),
-            ((1, 0, 0), OrderState::Paid, 1) => Ok(3),
-            (units, state, refunds) => Err(format!(
-                "stock has moved what was not decided: {units:?} are available, reserved and held for an order that is {state:?}, with {refunds} refunds"
+        let (units, order) = ((it.available, it.reserved, it.held, it.committed), &orders[no]);
+        let (state, refunds, shipments) = (order.state, order.refunds.len(), order.shipments.len());
+        let state_of_new = order.replaced_by.as_ref().map(|_| orders[NEW].state);
+        match (units, state, state_of_new) {
+            ((0, UNITS, 0, 0), ..) => Ok(0),
+            ((0, 0, UNITS, 0), ..) if order.version > 0 => Ok(1),
+            ((UNITS, 0, 0, 0), Released | Expired, None) => Ok(2),
+            ((0, 0, 0, 0), Paid, _) if !order.ship => Ok(2),
+            ((0, 0, 0, UNITS), Paid, _) if order.ship => Ok(2),
+            ((1, 0, 0, 0), Paid, _) if (refunds, shipments) == (1, 0) => Ok(3),
+            ((0, 0, 0, 0), Paid, _) if (refunds, shipments) == (0, 1) => Ok(3),
+            ((1, 0, 1, 0), _, Some(_)) => Ok(2),
+            ((1, 0, 0, 0), _, Some(Paid)) | ((UNITS, 0, 0, 0), _, Some(Released | Expired)) => Ok(3),
+            _ => Err(format!(
+                "stock has moved what was not decided: {units:?} are available, reserved, held and committed for {order:?}"
             )),
         }
     }
@@ -274,19 +316,13 @@ impl Pod for Part {
                 till.decide(order, &payment::Command::Capture { order: at(order), reference: None })
             }
             Input::Release(order) => till.decide(order, &payment::Command::Release(at(order))),
-            Input::Refund(order) => {
-                let returned = |line| (LineName::Index(line), Returned { quantity: 1, restock: true });
-                let lines = (0..ORDERS[order].len() as u64).map(returned).collect();
-                let refund = RefundRequest {
-                    id: "r".into(),
-                    lines,
-                    amount: None,
-                    reason: String::new(),
-                    ..Default::default()
-                }
-                .into();
-                till.decide(order, &payment::Command::Refund { order: at(order), refund });
+            Input::Refund(order) => till.decide(order, &refund(order, &[true], false)),
+            Input::Cancel(order) => till.decide(order, &refund(order, &[true, false], true)),
+            Input::Ship(order) => {
+                let shipment = ShipmentRequest { id: "s".into(), ..Default::default() }.into();
+                till.decide(order, &payment::Command::Ship { order: at(order), shipment });
             }
+            Input::Replace => till.decide(NEW, &place(NEW, false)),
             Input::Expire => _ = till.run(&payment::Command::Expire(LedgerTime(1_000))),
             Input::Send => out.send.extend(till.send()),
             Input::Shorten(shard, mark) => till.shorten(shard, mark),
@@ -298,7 +334,7 @@ impl Pod for Part {
     }
 
     fn says(&self) -> Vec<(u8, Message)> {
-        if matches!(self, Self::Till(_)) { Till::confirms().collect() } else { Vec::new() }
+        if let Self::Till(till) = self { till.confirms() } else { Vec::new() }
     }
 
     fn is_over(&self, _from: u8, _sender: &Self, _message: &Message) -> bool {
@@ -313,9 +349,11 @@ struct Bounds {
     asked: &'static [Input],
     decisions: u8,
     takeovers: u8,
-    /// The size limit of a message. With 1, each message has one delivery. With [`WHOLE`], it has the shard's
-    /// whole queue.
+    /// The size limit of a message. With 1, each message has the deliveries of one decision. With [`WHOLE`],
+    /// it has the shard's whole queue.
     message_bytes: usize,
+    /// Whether the first two holds are placed with `ship`.
+    ship: bool,
 }
 
 /// The decisions and the takeovers so far.
@@ -326,7 +364,7 @@ impl Rules for Bounds {
     type Books = Books;
 
     fn pods(&self) -> Vec<Part> {
-        std::iter::once(Part::Till(Till::new(self.message_bytes)))
+        std::iter::once(Part::Till(Till::new(self)))
             .chain((0..SHARDS).map(Shelf::new).map(Part::Shelf))
             .collect()
     }
@@ -373,7 +411,9 @@ fn behind(
     version: impl Fn(usize) -> u64,
 ) -> Result<Option<usize>, String> {
     for (shelf, order) in shelves.iter().flat_map(|shelf| shelf.orders().map(move |order| (shelf, order))) {
-        if shelf.version(order, &orders[order])? < version(order) {
+        let is_inherited = order == OLD && version(NEW) > 0;
+        let wanted = if is_inherited { 1 + version(NEW) } else { version(order) };
+        if shelf.version(order, orders)? < wanted {
             return Ok(Some(order));
         }
     }
@@ -386,7 +426,7 @@ fn comes_to_rest(mut till: Till, mut shelves: Vec<Shelf>, orders: &[Order]) -> R
     (0..SHARDS).for_each(|shard| till.courier.resend(ShardNo(shard)));
     let mut before = None;
     while before.replace(digest(&(&till, &shelves))) != before {
-        for (to, message) in till.send().into_iter().chain(Till::confirms()) {
+        for (to, message) in till.send().into_iter().chain(till.confirms()) {
             let shelf = &mut shelves[usize::from(to) - 1];
             shelf.deliver(&message).into_iter().for_each(|mark| till.acknowledged(ShardNo(shelf.0), mark));
         }
@@ -405,16 +445,25 @@ fn comes_to_rest(mut till: Till, mut shelves: Vec<Shelf>, orders: &[Order]) -> R
 const WHOLE: usize = usize::MAX;
 const RACE: &[Input] = &[Input::Capture(1), Input::Release(1), Input::Expire, Input::Refund(1)];
 const QUEUE: &[Input] = &[Input::Capture(0), Input::Refund(0), Input::Release(1)];
+const REPLACE: &[Input] = &[Input::Replace, Input::Release(OLD), Input::Capture(NEW)];
+const REPLACE_RACE: &[Input] = &[Input::Replace, Input::Expire, Input::Capture(OLD), Input::Capture(NEW)];
+const CANCEL: &[Input] = &[Input::Capture(0), Input::Ship(0), Input::Cancel(0)];
+
+const BASE: Bounds =
+    Bounds { name: "race", asked: RACE, decisions: 2, takeovers: 0, message_bytes: WHOLE, ship: false };
 
 const SMALL: &[Bounds] = &[
-    Bounds { name: "race", asked: RACE, decisions: 2, takeovers: 0, message_bytes: WHOLE },
-    Bounds { name: "queue", asked: QUEUE, decisions: 2, takeovers: 1, message_bytes: WHOLE },
+    BASE,
+    Bounds { name: "queue", asked: QUEUE, takeovers: 1, ..BASE },
+    Bounds { name: "replace", asked: REPLACE, message_bytes: 1, ..BASE },
+    Bounds { name: "cancel", asked: CANCEL, decisions: 3, message_bytes: 1, ship: true, ..BASE },
 ];
 
 /// Larger searches, which `MODEL_BOUNDS=full` adds.
 const FULL: &[Bounds] = &[
-    Bounds { name: "queue in parts", asked: QUEUE, decisions: 2, takeovers: 1, message_bytes: 1 },
-    Bounds { name: "race, takeover", asked: RACE, decisions: 3, takeovers: 1, message_bytes: WHOLE },
+    Bounds { name: "queue in parts", asked: QUEUE, takeovers: 1, message_bytes: 1, ..BASE },
+    Bounds { name: "race, takeover", decisions: 3, takeovers: 1, ..BASE },
+    Bounds { name: "replace, race", asked: REPLACE_RACE, takeovers: 1, ..BASE },
 ];
 
 #[test]

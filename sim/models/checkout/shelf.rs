@@ -72,10 +72,10 @@ impl Shelf {
                     | Outcome::Acknowledged
                     | Outcome::Cold(_)
                     | Outcome::Priced(_)
+                    | Outcome::Quoted(_)
                     | Outcome::Delivered(_) => {
                         panic!("a reserve is granted or not: {outcome:?}")
                     }
-                    _ => todo!(),
                 };
                 vec![Message::Vote { shard, txn: *txn, vote }]
             }

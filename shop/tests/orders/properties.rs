@@ -1,0 +1,183 @@
+//! Random scripts. They run through the same checks as the written ones, and a failing test prints its script.
+
+use crate::commands::decimals;
+use crate::shop::Shop;
+use kassa_contract::money::Money;
+use kassa_contract::orders::{Fingerprint, Order, OrderName, Purchase, PurchaseLine, Terms};
+use proptest::prelude::*;
+use proptest::test_runner::TestRng;
+
+fn play(shop: &mut Shop, command: &str) {
+    println!("{command}");
+    goldenscript::generate(shop, &format!("{command}\n---\n")).expect("the command is valid");
+}
+
+/// A source of choices that proptest can replay.
+#[derive(Debug)]
+struct Dice(TestRng);
+
+fn dice() -> impl Strategy<Value = Dice> {
+    Just(()).prop_perturb(|(), rng| Dice(rng))
+}
+
+impl Dice {
+    /// A number from 0 to `max`. Both ends are frequent, and so are small numbers.
+    fn up_to(&mut self, max: u64) -> u64 {
+        let any = self.0.next_u64() % (max + 1);
+        self.pick(&[0, max, any % 10, any % 10, any % 1_000, any, any, any])
+    }
+
+    fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+        choices[self.0.next_u32() as usize % choices.len()]
+    }
+
+    /// Replaces each `{a|b|c}` with one of its choices.
+    fn expand(&mut self, template: &str) -> String {
+        let mut text = template.to_owned();
+        while let Some(end) = text.find('}') {
+            let start = text[..end].rfind('{').expect("braces come in pairs");
+            let choice = self.pick(&text[start + 1..end].split('|').collect::<Vec<_>>()).to_owned();
+            text.replace_range(start..=end, &choice);
+        }
+        text
+    }
+}
+
+/// Places a valid order with `ship`, whose lines have random discounts and taxes.
+fn random_order(shop: &mut Shop, dice: &mut Dice, currency: &str) -> Order {
+    let (decimals, is_included) = (decimals(currency), dice.pick(&[false, true]));
+    let coins_max = dice.pick(&[20, 100_000, 10_u64.pow(14 + u32::from(decimals))]);
+    let (mut lines, mut discount_max, is_taxed_fully) = (String::new(), 0, dice.pick(&[false, true]));
+    for _ in 0..=dice.up_to(3) {
+        let quantity = dice.pick(&[1, 2, 3, 7, 11, 999_983]);
+        let price = dice.up_to(coins_max / quantity);
+        let discount = dice.up_to(quantity * price);
+        let value = quantity * price - discount;
+        // An included tax has to fit into what the order's discount leaves of the line.
+        let (tax_max, share_max) = match (is_included, is_taxed_fully) {
+            (false, _) => (coins_max, value),
+            (true, true) => (value, 0),
+            (true, false) => (value / 2, value / 2),
+        };
+        let [price, discount, tax] =
+            [price, discount, dice.up_to(tax_max)].map(|coins| format!("{coins}e-{decimals}"));
+        lines += &format!(" '{quantity} mug price={price} discount={discount} tax={tax}'");
+        discount_max += share_max;
+    }
+    let (discount, included) = (dice.up_to(discount_max), if is_included { " tax_included" } else { "" });
+    play(shop, &format!("(item mug)\n(add mug 9000000)\n(deposit 9e14 currency={currency})"));
+    play(
+        shop,
+        &format!("(buy a{lines} currency={currency} discount={discount}e-{decimals} wallet ship{included})"),
+    );
+    shop.orders().remove(0)
+}
+
+/// Ships, cancels and takes back random units, and at last all that remain.
+fn refund_everything(shop: &mut Shop, dice: &mut Dice, order: &Order) {
+    // For each line: its committed units, and its units at the customer.
+    let mut lines: Vec<(u64, u64)> = order.lines.iter().map(|line| (line.quantity, 0)).collect();
+    for _ in 0..dice.up_to(24) {
+        let index = dice.pick(&[0, 1, 2, 3][..lines.len()]);
+        let (committed, shipped) = &mut lines[index];
+        let command = dice.pick(&["ship a", "refund a", "refund a unshipped"]);
+        let source = if command == "refund a" { &mut *shipped } else { committed };
+        let parts = [dice.up_to(*source / 2), dice.up_to(source.div_ceil(2))];
+        *source -= parts[0] + parts[1];
+        if command == "ship a" {
+            *shipped += parts[0] + parts[1];
+        }
+        let named: Vec<_> =
+            parts.iter().filter(|units| **units > 0).map(|units| format!("'{units} {index}'")).collect();
+        if !named.is_empty() {
+            play(shop, &format!("({command} {})", named.join(" ")));
+        }
+    }
+    play(shop, "refund a unshipped");
+    for (index, (_, shipped)) in lines.iter().enumerate().filter(|(_, (_, shipped))| *shipped > 0) {
+        play(shop, &format!("(refund a '{shipped} {index}')"));
+    }
+}
+
+/// Templates of requests, for [`Dice::expand`]. The words in capitals stand for the entries of [`EXTREMES`].
+const REQUESTS: &[&str] = &[
+    "buy ORDER LINE{| LINE} PAYMENT{| ship| ship}{||| replaces=ORDER}{||| discount=AMOUNT}",
+    "buy ORDER TAXED{| TAXED} NAMED PAYMENT{| ship| ship}{| tax_included}{||| discount=AMOUNT}",
+    "buy ORDER TAXED NAMED PAYMENT ship{| replaces=ORDER}",
+    "{capture|capture|release} ORDER",
+    "{extend ORDER|wait_until} {1|604800|604801}",
+    "extend ORDER 18446744073709551615",
+    "ship ORDER{| 'UNITS 0'| 'UNITS 0' 'UNITS {0|1|18446744073709551615}'}",
+    "refund ORDER unshipped{| to_wallet}{|| amount=AMOUNT}",
+    "refund ORDER 'UNITS 0{| no_restock}'{|| 'UNITS {0|1}'}{| unshipped}{| to_wallet}",
+    "refund ORDER amount=AMOUNT{| tax=AMOUNT}{| to_wallet}",
+    "{deposit|fill} AMOUNT{| NAMED}",
+    "count ACCOUNT {0|UNITS|9007199254740991}",
+    "add ACCOUNT '{1|-1|9007199254740991|9223372036854775807|-9223372036854775808}'{| from=''| from=north}",
+];
+
+/// Values at and beyond the ends of each range. An entry may use the entries below it.
+const EXTREMES: &[(&str, &str)] = &[
+    ("LINE", "'GOODS'"),
+    ("TAXED", "'GOODS{| tax=AMOUNT}{||| discount=AMOUNT}'"),
+    ("GOODS", "UNITS {ACCOUNT|ACCOUNT|fee no_stock} price=AMOUNT{||| limit=UNITS}"),
+    ("PAYMENT", "{wallet|wallet_amount={0|AMOUNT}|hold={1|604800}{| wallet_amount=AMOUNT}}"),
+    ("NAMED", "currency={CLF|CLF|JPY}"),
+    ("ORDER", "{a|b|c|d}"),
+    ("ACCOUNT", "{mug|mug@north}"),
+    ("UNITS", "{1|1|1|1|3|170141|9007199254740990|9007199254740991|18446744073709551615}"),
+    ("AMOUNT", "{0|1e-18|0.0001|1|1|333333333333333|999999999999999{|.9999|.999999999999999999}}"),
+];
+
+proptest! {
+    #[test]
+    fn default_refunds_give_back_exactly_the_total_and_the_tax(mut dice in dice()) {
+        for currency in ["JPY", "EUR", "KWD", "CLF"] {
+            let mut shop = Shop::new();
+            let order = random_order(&mut shop, &mut dice, currency);
+            refund_everything(&mut shop, &mut dice, &order);
+            let refunds = shop.orders().remove(0).refunds;
+            assert_eq!(refunds.iter().map(|it| it.amount).sum::<Money>(), order.total);
+            assert_eq!(refunds.iter().map(|it| it.tax).sum::<Money>(), order.tax());
+            assert!(refunds.iter().all(|it| order.check_coins(it.amount).and(order.check_coins(it.tax)).is_ok()));
+            assert_eq!(Ok(shop.wallet().balance(order.currency)), Money::parse("9e14"));
+        }
+    }
+
+    #[test]
+    fn the_shares_of_a_discount_add_up_and_are_fair_to_a_coin(mut dice in dice()) {
+        let currency = dice.pick(&["JPY", "EUR", "KWD", "CLF"]);
+        let order = random_order(&mut Shop::new(), &mut dice, currency);
+        let coins = |amount: Money| amount.to_units() / 10_i128.pow(18 - u32::from(order.decimals));
+        let values = order.lines.iter().map(|it| coins(it.unit_price) * i128::from(it.quantity) - coins(it.discount));
+        let (whole, mut shared) = (values.clone().sum::<i128>(), 0);
+        for ((line, value), total) in order.lines.iter().zip(values).zip(order.line_totals()) {
+            let share = value - coins(total) + if order.tax_included { 0 } else { coins(line.tax) };
+            assert!((share * whole - coins(order.discount) * value).abs() < whole.max(1));
+            shared += share;
+        }
+        assert_eq!(shared, coins(order.discount));
+    }
+
+    #[test]
+    fn extreme_requests_trip_no_assertion_and_lose_nothing(mut dice in dice()) {
+        let mut shop = Shop::new();
+        play(&mut shop, "(item mug locations=north)\n(add mug 9007199254740991)\n(add mug@north 9007199254740990)");
+        play(&mut shop, "(fill 1)\n(fill 0 currency=CLF)");
+        for _ in 0..80 {
+            let request = dice.pick(REQUESTS).to_owned();
+            let template = EXTREMES.iter().fold(request, |text, (name, choices)| text.replace(name, choices));
+            play(&mut shop, &dice.expand(&template));
+        }
+    }
+
+    /// Otherwise a purchase that is repeated across the upgrade to level 3 would get `id_reused`.
+    #[test]
+    fn a_purchase_without_new_fields_keeps_its_fingerprint(quantity: u64, seconds: u32) {
+        let (name, terms) = (OrderName { customer: "ann".into(), id: "a".into() }, Terms::Hold { seconds });
+        let released_lines = vec![("mug", quantity, None::<Money>, true)];
+        let released = Fingerprint::of(&(&name, released_lines, Money::ZERO, None::<Money>, &terms));
+        let lines = vec![PurchaseLine { sku: "mug".into(), quantity, stock: true, ..Default::default() }];
+        assert_eq!(Purchase { name, lines, terms, ..Default::default() }.fingerprint(), released);
+    }
+}

@@ -1,0 +1,85 @@
+//! Prints orders, wallets and stock for the scripts.
+
+use crate::shop::Shop;
+use kassa_contract::currency::Currency;
+use kassa_contract::money::Money;
+use kassa_contract::orders::{Order, Payment, Refund};
+use kassa_contract::request::Refusal;
+
+/// One line for each order, refund, balance and stock account. A command prints the lines that it has changed.
+pub fn state(shop: &mut Shop) -> Vec<String> {
+    let (mut lines, mut orders, wallet) = (Vec::new(), shop.orders(), shop.wallet());
+    orders.sort_by(|a, b| a.name.id.cmp(&b.name.id));
+    for order in &orders {
+        lines.push(summary(order));
+        lines.extend(order.refunds.iter().zip(1..).map(|(it, number)| refund(order, it, number)));
+    }
+    for currency in wallet.balances.keys().copied().map(Some).chain([None]) {
+        let balance = wallet.balance(currency);
+        let room = Money::MAX.saturating_sub(balance);
+        let (words, amount) = if room < balance { ("its bound minus ", room) } else { ("", balance) };
+        lines.push(format!("wallet: {words}{}", money(amount, currency)));
+    }
+    for account in shop.stock_accounts() {
+        let pools = [
+            (account.reserved, "reserved"),
+            (account.balance.held(), "held"),
+            (account.committed, "committed"),
+        ];
+        let available =
+            account.balance.value() - pools.iter().map(|(units, _)| i128::from(*units)).sum::<i128>();
+        let mut parts = vec![format!("{available} available")];
+        parts.extend(
+            pools.iter().filter(|(units, _)| *units > 0).map(|(units, pool)| format!("{units} {pool}")),
+        );
+        parts.extend(account.listing.prices.iter().map(|(currency, price)| format!("at {price} {currency}")));
+        parts.extend(account.listing.off_sale.then(|| "not for sale".to_owned()));
+        lines.push(format!("{}: {}", account.id.replace(char::is_control, "@"), parts.join(", ")));
+    }
+    lines
+}
+
+pub fn refusal(refusal: &Refusal) -> String {
+    let why = if let Refusal::V1(why) = refusal { format!("{why:?}") } else { format!("{refusal:?}") };
+    format!("refused: {}", why.replace("\\u{1f}", "@"))
+}
+
+fn summary(order: &Order) -> String {
+    let mut state = <&str>::from(order.state).to_owned();
+    state.extend(order.expires_at.map(|time| format!(" until {}", time.0 / 1_000)));
+    state.extend(order.paid_at().map(|time| format!(" at {}", time.0 / 1_000)));
+    let mut total = format!("total {}", money(order.total, order.currency));
+    if order.lines.len() > 1 && order.currency.is_some() {
+        total += &format!(
+            " = {}",
+            order.line_totals().iter().map(Money::to_string).collect::<Vec<_>>().join(" + ")
+        );
+    }
+    let mut parts = vec![state, total];
+    parts.extend(unless_zero("tax", order.tax()));
+    parts.extend(unless_zero("from the wallet", order.wallet_part));
+    parts.extend(order.replaced_by.as_ref().map(|id| format!("replaced by {id}")));
+    parts.extend(order.fulfilment().map(|it| format!("fulfilment {}", <&str>::from(it))));
+    format!("order {}: {}", order.name.id, parts.join(", "))
+}
+
+fn refund(order: &Order, refund: &Refund, number: u32) -> String {
+    let mut parts = vec![money(refund.amount, order.currency)];
+    parts.extend(unless_zero("tax", refund.tax));
+    if order.payment == Some(Payment::External) && refund.wallet_part > Money::ZERO {
+        parts.push(format!(
+            "by the provider {}, to the wallet {}",
+            order.refunded_externally(refund),
+            refund.wallet_part
+        ));
+    }
+    format!("refund {number} of {}: {}", order.name.id, parts.join(", "))
+}
+
+fn money(amount: Money, currency: Option<Currency>) -> String {
+    currency.map_or(amount.to_string(), |currency| format!("{amount} {currency}"))
+}
+
+fn unless_zero(label: &str, amount: Money) -> Option<String> {
+    (amount > Money::ZERO).then(|| format!("{label} {amount}"))
+}

@@ -8,8 +8,7 @@
 //!
 //! # Layout
 //! - [`pages`] and [`feed`] serve lists, statements and events, and continue from a [`cursor`]. [`shapes`] has their JSON.
-//! - [`cut`] closes a cut, which [`audit`], [`report`] and [`export`] read. `orders` rebuilds orders from entries, and `held`
-//!   checks held units.
+//! - [`cut`] closes a cut, which [`audit`], [`report`] and [`export`] read. `orders` rebuilds orders from entries.
 //! - [`backup`] copies records and ledgers, and [`backup::restore`] builds a new cluster from the copy.
 //! - [`recovery`] makes stock agree with payment after most disks were lost.
 //! - [`trim`] drops old entries.
@@ -20,7 +19,6 @@ pub mod cursor;
 pub mod cut;
 pub mod export;
 pub mod feed;
-mod held;
 mod orders;
 pub mod pages;
 pub mod recovery;

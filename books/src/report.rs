@@ -1,13 +1,16 @@
 //! The sums of one day. They come from payment's entries alone, since a sale's entry at stock may fall after midnight.
 
 use super::{Cluster, Result, heads, read, seek, shards_of};
+use kassa_contract::currency::Currency;
 use kassa_contract::ledger::{LedgerOp, LedgerTime, Sales};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{OrderState, Payment};
 use kassa_protocols::ids::Module;
 use kassa_shop::ledger::{CartEvent, Change, Entry, OrderEvent};
+use std::collections::BTreeMap;
 use std::ops::Range;
 
+/// The counts cover all currencies. The amounts outside of `currencies` are in the unnamed currency.
 #[derive(Debug, Default)]
 pub struct Report {
     /// The time up to which the report has read the ledgers.
@@ -24,15 +27,89 @@ pub struct Report {
     pub funds_taken: Money,
     pub prepaid: Money,
     pub prepayments_returned: Money,
+    pub shipments: u64,
+    pub units_shipped: u128,
+    pub currencies: BTreeMap<Currency, Sums>,
+}
+
+/// The counts and amounts of one currency.
+#[derive(Debug, Default)]
+pub struct Sums {
+    pub sales: Sales,
+    /// The part of the sales that outside providers paid.
+    pub external: Sales,
+    /// The tax that the sales contain.
+    pub tax: Money,
+    pub refunded_tax: Money,
+    pub funds_added: Money,
+    pub funds_taken: Money,
+}
+
+impl Sums {
+    /// What one change adds to the sums of its currency.
+    fn of(change: &Change) -> Self {
+        let mut sums = Self { sales: change.sales_in_currency(), ..Self::default() };
+        if let Change::Placed(order) = change {
+            sums.split(order.payment, order.wallet_part, order.tax());
+        } else if let Change::Decided(decision) = change {
+            if let OrderEvent::Refunded(refund) = &decision.event {
+                sums.split(decision.payment, refund.wallet_part, refund.tax);
+            } else {
+                sums.split(decision.payment, decision.wallet_part, decision.tax);
+            }
+        } else if let Change::FundsAdded(_) | Change::FundsTaken(_) | Change::Adjusted(_) = change {
+            let delta = change.delta_in_currency();
+            [sums.funds_added, sums.funds_taken] =
+                [delta, delta.saturating_neg()].map(|units| Money::from_units(units).unwrap_or_default());
+        }
+        sums
+    }
+
+    /// Fills in the tax and the provider's part, if `sales` has a sale or a refund.
+    fn split(&mut self, payment: Option<Payment>, wallet_part: Money, tax: Money) {
+        let Sales { sales, sold, refunds, refunded } = self.sales;
+        [self.tax, self.refunded_tax] =
+            [sales, refunds].map(|count| if count > 0 { tax } else { Money::ZERO });
+        let is_all_wallet = wallet_part > Money::ZERO && wallet_part == sold.max(refunded);
+        if payment == Some(Payment::External) && !is_all_wallet {
+            let [sold, refunded] = [sold, refunded].map(|amount| amount.saturating_sub(wallet_part));
+            self.external = Sales { sales, sold, refunds, refunded };
+        }
+    }
+
+    fn add(&mut self, other: &Self) {
+        self.sales.add(other.sales);
+        self.external.add(other.external);
+        self.tax = self.tax.saturating_add(other.tax);
+        self.refunded_tax = self.refunded_tax.saturating_add(other.refunded_tax);
+        self.funds_added = self.funds_added.saturating_add(other.funds_added);
+        self.funds_taken = self.funds_taken.saturating_add(other.funds_taken);
+    }
 }
 
 impl Report {
+    /// The sums of the unnamed currency, with only its own counts.
+    #[must_use]
+    pub fn unnamed(&self) -> Sums {
+        let Self { mut sales, mut external, funds_added, funds_taken, .. } = *self;
+        for named in self.currencies.values() {
+            for (all, named) in [(&mut sales, named.sales), (&mut external, named.external)] {
+                (all.sales, all.refunds) = (all.sales - named.sales, all.refunds - named.refunds);
+            }
+        }
+        Sums { sales, external, funds_added, funds_taken, ..Sums::default() }
+    }
+
     fn add(&mut self, change: &Change) {
+        let sums = Sums::of(change);
         self.sales.add(change.sales());
-        if matches!(change, Change::Placed(it) if it.payment == Some(Payment::External))
-            || matches!(change, Change::Decided(it) if it.payment == Some(Payment::External))
-        {
-            self.external.add(change.sales());
+        if let Some(currency) = change.currency() {
+            self.currencies.entry(currency).or_default().add(&sums);
+            self.external.add(Sales { sold: Money::ZERO, refunded: Money::ZERO, ..sums.external });
+        } else {
+            self.external.add(sums.external);
+            self.funds_added = self.funds_added.saturating_add(sums.funds_added);
+            self.funds_taken = self.funds_taken.saturating_add(sums.funds_taken);
         }
         self.units += if let Change::Placed(order) = change {
             let sold = order.lines.iter().filter(|line| line.stock && order.state == OrderState::Paid);
@@ -44,21 +121,16 @@ impl Report {
         } else {
             change.decision().iter().flat_map(|it| &it.lines).map(|line| u128::from(line.units)).sum()
         };
-        let (sum, amount) = match change {
-            Change::FundsAdded(amount) => (&mut self.funds_added, amount),
-            Change::FundsTaken(amount) => (&mut self.funds_taken, amount),
-            Change::Cart(CartEvent::Prepaid, amount, _) => (&mut self.prepaid, amount),
-            Change::Cart(CartEvent::Returned, amount, _) => (&mut self.prepayments_returned, amount),
-            Change::Adjusted(it) => {
-                let sum = if it.delta < 0 { &mut self.funds_taken } else { &mut self.funds_added };
-                (sum, &Money::from_units(it.delta.saturating_abs()).unwrap_or_default())
-            }
-            Change::Cart(..) | Change::Opened { .. } | Change::Placed(_) | Change::Decided(_) => return,
-            Change::Repriced | Change::Moved { .. } => return,
-            Change::UnitsAdded(_) | Change::UnitsTaken(_) | Change::Sold(_) => return,
-            _ => todo!(),
-        };
-        *sum = sum.saturating_add(*amount);
+        if let Change::Cart(CartEvent::Prepaid, amount, _) = change {
+            self.prepaid = self.prepaid.saturating_add(*amount);
+        } else if let Change::Cart(CartEvent::Returned, amount, _) = change {
+            self.prepayments_returned = self.prepayments_returned.saturating_add(*amount);
+        } else if let Change::Decided(decision) = change
+            && let OrderEvent::Shipped(shipment) = &decision.event
+        {
+            self.shipments += 1;
+            self.units_shipped += shipment.lines.iter().map(|(_, units)| u128::from(*units)).sum::<u128>();
+        }
     }
 }
 

@@ -29,6 +29,9 @@ pub trait Restorable: Sharded {
     /// stores all batches.
     fn home(key: &[u8], shards: u16) -> ShardNo;
 
+    /// Whether a backed-up record has fields of cluster level 3.
+    fn is_extended(key: &[u8], stored: &[u8]) -> bool;
+
     /// Stores one record from the backup's copy of the tables. Batches of test data go to [`Self::import_batch`]
     /// instead. Returns the highest Paxos ballot round in the record's transaction ids, or 0. The restored cluster must
     /// start above that round, so that new transaction ids sort after the old ones.

@@ -6,11 +6,16 @@ use comfy_table::{Table, presets};
 use kassa_books::recovery::{Repairs, Uncovered};
 use kassa_books::shapes;
 use kassa_contract::fail::{self, Exit};
+use kassa_contract::items::split_account;
+use kassa_contract::money::Money;
+use kassa_contract::orders::UnitsByAccount;
 use kassa_contract::print;
+use kassa_contract::request::ItemId;
 use kassa_contract::text::escape;
 use kassa_maintenance::data;
 use kassa_maintenance::recover::{self, Summary};
 use kassa_protocols::ids::{Module, PodId};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 #[derive(Args, Clone, Debug)]
@@ -76,7 +81,17 @@ fn describe_sources(Summary { dirs, sources, missing, .. }: &Summary) -> String 
 
 /// What the recovery has changed in the books, as lines. There are none if stock and payment agreed.
 fn describe(repairs: &Repairs) -> Vec<String> {
-    let Repairs { completed, oversold, uncovered, held, trimmed } = repairs;
+    let Repairs {
+        completed,
+        oversold,
+        uncovered,
+        held,
+        committed,
+        unshippable,
+        withdrawn,
+        reopened,
+        trimmed,
+    } = repairs;
     let mut lines = Vec::new();
     if *completed > 0 {
         lines.push(format!("\nStock has made {completed} entries for decisions of payment that it lacked."));
@@ -92,25 +107,41 @@ fn describe(repairs: &Repairs) -> Vec<String> {
         lines.extend((!rows.is_empty()).then(|| format!("\n{title}")));
         lines.extend(rows);
     };
-    list(
-        "These units were paid for, and stock does not have them. Count these items:",
-        oversold.iter().map(|(item, units)| format!("  item \"{}\": {units}", escape(&item.0))).collect(),
-    );
-    let hold = |Uncovered { order, item }: &Uncovered| {
-        let [customer, id, item] = [&order.customer.0, &order.id.0, &item.0].map(|id| escape(id));
-        format!("  order \"{id}\" of customer \"{customer}\": too few units of item \"{item}\"")
+    let units = |units: &UnitsByAccount| {
+        units.iter().map(|(id, units)| format!("  {}: {units}", account(id))).collect()
+    };
+    let changes = |pool: &str, changes: &BTreeMap<ItemId, (u64, u64)>| {
+        let row = |(id, (before, after)): (_, &(u64, u64))| {
+            format!("  {}: {before} were {pool}, and {after} are now", account(id))
+        };
+        changes.iter().map(row).collect()
     };
     list(
+        "Orders name these items and locations, which stock lacked and has opened again. Check their prices, and count them:",
+        reopened.iter().map(|id| format!("  {}", account(id))).collect(),
+    );
+    list("These units were paid for, and stock does not have them. Count these items:", units(oversold));
+    list(
+        "Orders wait for these units, which stock did not have and now counts as committed. If they are not on the shelf, record \
+         the shipment that took them, or cancel them with \"restock\": false:",
+        units(unshippable),
+    );
+    list(
+        "These units are taken off sale, since a lost transfer may have moved them to a location above. Count all locations:",
+        units(withdrawn),
+    );
+    list(
+        "The committed units of these items differed from their open orders, so a payment, a shipment or a cancellation is lost. \
+         A surplus is written off. Check these items' orders before you ship, and count the items:",
+        changes("committed", committed),
+    );
+    list(
         "Stock cannot cover these holds, so they have expired. Your provider may have taken their money:",
-        uncovered.iter().map(hold).collect(),
+        uncovered.iter().map(describe_hold).collect(),
     );
     list(
         "The held units of these items differed from their open holds. An order that is lost may have been paid for:",
-        held.iter()
-            .map(|(item, (before, after))| {
-                format!("  item \"{}\": {before} were held, and {after} are now", escape(&item.0))
-            })
-            .collect(),
+        changes("held", held),
     );
     if !lines.is_empty() {
         lines.push(
@@ -119,4 +150,21 @@ fn describe(repairs: &Repairs) -> Vec<String> {
         );
     }
     lines
+}
+
+fn describe_hold(Uncovered { order, item, wallet_part, currency }: &Uncovered) -> String {
+    let [customer, id] = [&order.customer.0, &order.id.0].map(|id| escape(id));
+    let row = format!("  order \"{id}\" of customer \"{customer}\": too few units of {}", account(item));
+    match currency {
+        _ if *wallet_part == Money::ZERO => row,
+        Some(currency) => format!("{row}; {wallet_part} {currency} went back to the wallet"),
+        None => format!("{row}; {wallet_part} went back to the wallet"),
+    }
+}
+
+fn account(id: &ItemId) -> String {
+    match split_account(&id.0) {
+        (sku, "") => format!("item \"{}\"", escape(sku)),
+        (sku, location) => format!("item \"{}\" at \"{}\"", escape(sku), escape(location)),
+    }
 }

@@ -4,93 +4,17 @@
 //! acknowledgement, only payment's ledger has the decision. So the ledgers are read too. Otherwise the units of a captured hold
 //! could still be held in the old copy, and the recovery would put them on sale again.
 
-use super::Repairs;
-use super::shards::{Replica, Shards};
-use crate::audit::LATE_MS_MAX;
+use super::Recovery;
+use super::shards::Shards;
 use crate::backup::Result;
-use kassa_contract::ledger::LedgerTime;
-use kassa_contract::orders::{Order, OrderName, OrderState};
+use kassa_contract::orders::{Order, OrderState};
 use kassa_contract::request::ItemId;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::ShardNo;
-use kassa_protocols::placement::shard_of;
 use kassa_shop::delivery::Delivery;
-use kassa_shop::ledger::{Cause, Entry, Move, MoveKind};
+use kassa_shop::ledger::{Entry, MoveKind, Pool};
 use kassa_shop::payment::{self, Payments};
-use kassa_shop::stock::{Owed, Stock};
-use std::collections::{BTreeSet, HashSet};
-use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
-
-/// Which decisions stock has carried out.
-///
-/// A running stock shard carries out a decision within a minute ([`LATE_MS_MAX`]). So only the entries of the shard's last
-/// minute of activity are kept in memory, and all older decisions count as carried out. Only seconds with an entry count
-/// towards that minute, because a shard that was down carried out nothing.
-pub struct CarriedOut {
-    /// For each stock shard, the time of the first decision that the shard may lack.
-    since: Vec<LedgerTime>,
-    /// A hash of the item and the decision, for each stock entry from `since` on, and for each stock entry of an open hold.
-    entries: HashSet<u64>,
-}
-
-fn fingerprint(item: &ItemId, cause: &Cause) -> u64 {
-    BuildHasherDefault::<DefaultHasher>::new().hash_one((item, cause))
-}
-
-impl CarriedOut {
-    /// Reads stock's ledgers to learn which recent decisions stock has carried out. `open_holds` are the holds that payment
-    /// considers open. Their entries are kept whatever their age: payment's copy may be outdated, and stock may have ended
-    /// such a hold long ago.
-    pub fn read(shards: &mut Shards, open_holds: &BTreeSet<OrderName>) -> Result<Self> {
-        let mut known = Self { since: Vec::new(), entries: HashSet::new() };
-        for replica in &mut shards.stock {
-            let since = last_minute_of_work(replica)?.max(replica.head().trimmed);
-            let mut from = if open_holds.is_empty() { replica.seek(since) } else { replica.head().floor };
-            while let Some(entries) = replica.read(&mut from)? {
-                for entry in &entries {
-                    let Some((item, cause)) = entry.carries_out() else { continue };
-                    if entry.time >= since
-                        || matches!(&cause, Cause::Order(name, _) if open_holds.contains(name))
-                    {
-                        known.entries.insert(fingerprint(&ItemId(item.clone()), &cause));
-                    }
-                }
-            }
-            known.since.push(since);
-        }
-        Ok(known)
-    }
-
-    /// Whether stock has yet to carry out, for this item, a decision that was made at `time`.
-    pub fn lacks(&self, item: &ItemId, cause: &Cause, time: LedgerTime) -> bool {
-        let shards = u16::try_from(self.since.len()).expect("a shard's number has 16 bits");
-        time >= self.since[usize::from(shard_of(item.0.as_bytes(), shards).0)]
-            && !self.entries.contains(&fingerprint(item, cause))
-    }
-
-    /// Whether stock has yet to carry out the order's first decision (its sale or hold) for this item.
-    pub fn lacks_order(&self, item: &ItemId, order: &Order) -> bool {
-        self.lacks(item, &Cause::Order(order.name.clone(), 1), order.created_at)
-    }
-}
-
-/// Returns the time from which the shard's ledger has about a minute of activity left, counting only seconds that have an
-/// entry. The shard may lack decisions from that time on. Zero if the whole ledger has less activity.
-fn last_minute_of_work(replica: &mut Replica<Stock>) -> Result<LedgerTime> {
-    if breaks::is("outage-counts-as-work") {
-        return Ok(LedgerTime(replica.head().time.0.saturating_sub(LATE_MS_MAX)));
-    }
-    // Count a little more than a minute, because the entries that this recovery has written may take up one of the seconds.
-    let wanted = usize::try_from(LATE_MS_MAX / 1_000 + 2).expect("a minute has few seconds");
-    let (mut seconds, mut from) = (BTreeSet::new(), replica.head().floor);
-    while let Some(entries) = replica.read(&mut from)? {
-        seconds.extend(entries.iter().map(|entry| entry.time.0 / 1_000));
-        while seconds.len() > wanted {
-            seconds.pop_first();
-        }
-    }
-    Ok(LedgerTime(seconds.first().filter(|_| seconds.len() == wanted).map_or(0, |second| second * 1_000)))
-}
+use kassa_shop::stock::Owed;
 
 /// Confirms the reservations of purchases that payment has charged, and releases all others. The leaders that coordinated
 /// those purchases are gone, and cannot finish them.
@@ -110,29 +34,6 @@ pub fn end_reservations(shards: &mut Shards) -> Result<()> {
     shards.limit_memory()
 }
 
-/// Carries out the deliveries in payment's outboxes, and empties the outboxes. If stock lacks even the order's original sale
-/// or hold, the delivery is skipped: [`follow_ledgers`] later handles all decisions about that order.
-pub fn empty_queues(shards: &mut Shards, known: &mut CarriedOut, repairs: &mut Repairs) -> Result<()> {
-    for payment in (0..shards.plan.shards).map(ShardNo) {
-        let no = usize::from(payment.0);
-        for (to, queue) in take_queues(shards, no) {
-            let mark = shards.stock[usize::from(to.0)].machine.mark(payment);
-            for Delivery { cause, lines, .. } in queue.into_iter().filter(|it| it.number > mark) {
-                let order = Payments::find_order(&mut shards.payment[no].state, &cause.order);
-                for (item, units) in lines {
-                    if order.as_ref().is_none_or(|order| !known.lacks_order(&item, order)) {
-                        let decision = Cause::Order(cause.order.clone(), cause.version);
-                        known.entries.insert(fingerprint(&item, &decision));
-                        carry_out(shards, &item, Owed::Move(cause.clone(), units), repairs);
-                    }
-                }
-            }
-            shards.limit_memory()?;
-        }
-    }
-    Ok(())
-}
-
 /// Takes all deliveries out of the outbox of one payment shard.
 pub fn take_queues(shards: &mut Shards, payment: usize) -> Vec<(ShardNo, Vec<Delivery>)> {
     let replica = &mut shards.payment[payment];
@@ -144,83 +45,121 @@ pub fn take_queues(shards: &mut Shards, payment: usize) -> Vec<(ShardNo, Vec<Del
     queues
 }
 
-/// One of two passes over payment's ledgers. Releases and restocks are carried out before sales, since a sale in one payment
-/// shard may need the units that another shard released.
+/// The passes over payment's decisions, in order. The ledgers of different payment shards do not tell which of two decisions came
+/// first. So units return before any are taken, and leave only at the end.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
+    /// Restocks, and the releases of units that stock is known to hold.
     Returns,
-    Sales,
+    /// All other moves within the units on hand.
+    Shifts,
+    Departures,
 }
 
-/// Carries out the decisions in payment's ledgers that stock lacks.
-pub fn follow_ledgers(shards: &mut Shards, known: &CarriedOut, repairs: &mut Repairs) -> Result<()> {
-    if breaks::is("recovery-ignores-ledgers") {
-        return Ok(());
-    }
-    let since = known.since.iter().copied().min().unwrap_or_default();
-    for pass in [Pass::Returns, Pass::Sales] {
-        for no in 0..shards.payment.len() {
-            let mut from = shards.payment[no].seek(since);
-            while let Some(entries) = shards.payment[no].read(&mut from)? {
-                entries.iter().for_each(|entry| follow(shards, known, (no, entry), pass, repairs));
-                shards.limit_memory()?;
-            }
-        }
-    }
-    Ok(())
-}
-
-/// Moves the units for one of payment's ledger entries, for each item whose stock shard has not done so. Depending on
-/// `pass`, makes only the moves that return units, or only those that take units.
-fn follow(
-    shards: &mut Shards,
-    known: &CarriedOut,
-    (payment, entry): (usize, &Entry),
-    pass: Pass,
-    repairs: &mut Repairs,
-) {
-    let Some(decision) = entry.decides() else { return };
-    let state = &mut shards.payment[payment].state;
-    let mut lacking = Owed::of(entry, |name| Payments::find_order(state, name));
-    lacking.retain(|(item, _)| known.lacks(item, &decision, entry.time));
-    let order = match &decision {
-        Cause::Order(name, _) if !lacking.is_empty() => Payments::find_order(state, name),
-        Cause::Order(..) | Cause::Checkout(_) => None,
-    };
-    for (item, owed) in lacking {
-        let unknown_order = order.as_ref().filter(|order| known.lacks_order(&item, order));
-        match (unknown_order.map(|order| order.state), owed) {
-            // Skip an open hold that stock has never seen. `holds::cover` later checks whether enough units are left for it.
-            (Some(OrderState::Held), _) => {}
-            // The hold has ended, and this copy of stock never held its units. So write the entry without moving any units:
-            // a real release would free the units of another hold.
-            (Some(OrderState::Released | OrderState::Expired), Owed::Move(cause, units)) => {
-                if pass == Pass::Returns {
-                    let (stock, state) = shards.stock_of(&item);
-                    stock.pass_over(state, &item, units, cause);
+impl Recovery<'_> {
+    /// Carries out the decisions in payment's ledgers and outboxes that stock lacks, and empties the outboxes.
+    pub(super) fn catch_up(&mut self) -> Result<()> {
+        let queued: Vec<_> =
+            (0..self.shards.plan.shards).map(|no| self.take_unapplied(ShardNo(no))).collect();
+        for pass in [Pass::Returns, Pass::Shifts, Pass::Departures] {
+            for (no, deliveries) in queued.iter().enumerate() {
+                let mut from = self.shards.payment[no].seek(self.known.earliest());
+                while !breaks::is("recovery-ignores-ledgers")
+                    && let Some(entries) = self.shards.payment[no].read(&mut from)?
+                {
+                    for entry in &entries {
+                        let lacking = self.lacking(no, entry);
+                        self.follow(no, lacking, pass);
+                    }
+                    self.shards.limit_memory()?;
+                }
+                for Delivery { cause, lines, .. } in deliveries {
+                    let owed =
+                        lines.iter().map(|(item, units)| (item.clone(), Owed::Move(cause.clone(), *units)));
+                    self.follow(no, owed.collect(), pass);
+                    self.shards.limit_memory()?;
                 }
             }
-            (_, owed) if pass_of(&owed) == pass => carry_out(shards, &item, owed, repairs),
-            (_, Owed::Sale(..) | Owed::Move(..)) => {}
+        }
+        Ok(())
+    }
+
+    /// Empties a payment shard's outbox, and returns the deliveries that stock has not applied. Their moves count as carried out
+    /// from now on, so that the ledger's entries do not repeat them.
+    fn take_unapplied(&mut self, payment: ShardNo) -> Vec<Delivery> {
+        let mut unapplied = Vec::new();
+        for (to, queue) in take_queues(&mut self.shards, payment.0.into()) {
+            let mark = self.shards.stock[usize::from(to.0)].machine.mark(payment);
+            unapplied.extend(queue.into_iter().filter(|delivery| delivery.number > mark));
+        }
+        for Delivery { cause, lines, .. } in &unapplied {
+            lines.iter().for_each(|(item, _)| self.known.add(item, cause));
+        }
+        unapplied
+    }
+
+    /// The changes that an entry of payment asks for, and that stock has not made.
+    fn lacking(&mut self, payment: usize, entry: &Entry) -> Vec<(ItemId, Owed)> {
+        let Some(decision) = entry.decides() else { return Vec::new() };
+        let state = &mut self.shards.payment[payment].state;
+        let mut lacking = Owed::of(entry, |name| Payments::find_order(state, name));
+        lacking.retain(|(item, owed)| self.known.lacks(item, &decision, owed.kind(), entry.time));
+        lacking
+    }
+
+    /// Makes those changes of one decision that belong to `pass`.
+    fn follow(&mut self, payment: usize, lacking: Vec<(ItemId, Owed)>, pass: Pass) {
+        let order = match lacking.first() {
+            Some((_, Owed::Move(cause, _))) => {
+                Payments::find_order(&mut self.shards.payment[payment].state, &cause.order)
+            }
+            Some((_, Owed::Sale(..))) | None => None,
+        };
+        let never_held = order.as_ref().map(|order| self.known.never_held(order)).unwrap_or_default();
+        let Order { state, ship, replaces, replaced_by, .. } = order.unwrap_or_default();
+        for (item, owed) in lacking {
+            if pass == Pass::Returns && (ship || item.parent().is_some()) {
+                self.reopen(&item);
+            }
+            let is_unknown = never_held.contains_key(&item);
+            let own_pass = match owed.kind() {
+                // `cover` later checks whether enough units are left for an open hold.
+                Some(MoveKind::Hold) if state == OrderState::Held => continue,
+                Some(MoveKind::Restock(_)) => Pass::Returns,
+                Some(MoveKind::Release) if replaces.is_none() && !is_unknown => Pass::Returns,
+                Some(kind) if kind.route().1 != Pool::Outside => Pass::Shifts,
+                Some(_) | None => Pass::Departures,
+            };
+            match owed {
+                _ if own_pass != pass => {}
+                // The hold has ended, and this copy of stock never held its units. So its entries need not move any.
+                Owed::Move(cause, units) if is_unknown && replaces.is_none() && replaced_by.is_none() => {
+                    let (stock, records) = self.shards.stock_of(&item);
+                    stock.move_part(records, &item, cause, units, 0);
+                }
+                Owed::Move(..) | Owed::Sale(..) => self.carry_out(&item, owed),
+            }
         }
     }
-}
 
-const fn pass_of(owed: &Owed) -> Pass {
-    if matches!(owed, Owed::Move(Move { kind: MoveKind::Release | MoveKind::Restock(_), .. }, _)) {
-        Pass::Returns
-    } else {
-        Pass::Sales
+    pub(super) fn reopen(&mut self, account: &ItemId) {
+        let (stock, state) = self.shards.stock_of(account);
+        if stock.reopen(state, account) {
+            self.repairs.reopened.insert(account.clone());
+        }
     }
-}
 
-fn carry_out(shards: &mut Shards, item: &ItemId, owed: Owed, repairs: &mut Repairs) {
-    let (stock, state) = shards.stock_of(item);
-    let missing = stock.find_units_for(state, item, &owed);
-    stock.complete(state, item, owed);
-    repairs.completed += 1;
-    if missing > 0 {
-        let oversold = repairs.oversold.entry(item.clone()).or_default();
-        *oversold = oversold.saturating_add(missing);
+    fn carry_out(&mut self, item: &ItemId, owed: Owed) {
+        if let Owed::Move(cause, units) = &owed {
+            self.expected.count(item, &cause.kind, *units);
+        }
+        let (stock, state) = self.shards.stock_of(item);
+        let missing = stock.find_units_for(state, item, &owed);
+        stock.complete(state, item, owed);
+        self.repairs.completed += 1;
+        if missing > 0 {
+            let oversold = self.repairs.oversold.entry(item.clone()).or_default();
+            *oversold = oversold.saturating_add(missing);
+        }
     }
 }

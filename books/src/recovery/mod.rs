@@ -5,23 +5,32 @@
 //! 1. All ledgers get a new epoch, a number that invalidates the cursors from before the recovery.
 //! 2. `catch_up` carries out the decisions that stock lacks: unfinished confirmations, queued deliveries, and those that only a lost
 //!    copy of stock had.
-//! 3. `holds` ends the open holds that the remaining units cannot cover, and sets each item's held units from the other holds.
+//! 3. `paid` sets each account's committed units from the orders that have units to ship.
+//! 4. `holds` ends the open holds that the remaining units cannot cover, and sets each item's held units from the other holds.
 //!
-//! Apart from the entry that marks the recovery, only the formats of level 2 are written.
+//! In a cluster at level 2, only the formats of that level are written.
 
+mod carried_out;
 mod catch_up;
+mod expected;
 mod holds;
+mod paid;
 mod shards;
 
 use crate::backup::Result;
 use crate::backup::restore::Tables;
-use catch_up::CarriedOut;
+use carried_out::CarriedOut;
+use expected::Expected;
+use holds::Hold;
+use kassa_contract::currency::Currency;
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::level::Level;
-use kassa_contract::orders::OrderName;
+use kassa_contract::money::Money;
+use kassa_contract::orders::{OrderName, OrderState, UnitsByAccount};
 use kassa_contract::request::ItemId;
+use kassa_protocols::collect::CollectTree;
 use shards::Shards;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Copy, Debug)]
 pub struct Plan {
@@ -47,6 +56,14 @@ pub struct Repairs {
     pub uncovered: Vec<Uncovered>,
     /// The items whose held units did not match their open holds, with the held units before and after the repair.
     pub held: BTreeMap<ItemId, (u64, u64)>,
+    /// Likewise for committed units and the orders with units to ship. A surplus is written off.
+    pub committed: BTreeMap<ItemId, (u64, u64)>,
+    /// The units that orders have yet to ship, and that stock did not have. The recovery has added them as committed units.
+    pub unshippable: UnitsByAccount,
+    /// The units that are taken off sale, because another location of their item lacked units that were paid for.
+    pub withdrawn: UnitsByAccount,
+    /// The items and locations that orders name, and that the surviving copy of stock lacked.
+    pub reopened: BTreeSet<ItemId>,
     /// The time up to which payment's ledger is trimmed, if a copy of stock is older than that. The copy may then lack sales that
     /// can no longer be found.
     pub trimmed: Option<LedgerTime>,
@@ -57,6 +74,17 @@ pub struct Uncovered {
     pub order: OrderName,
     /// The first of the order's items that has too few units.
     pub item: ItemId,
+    /// The money that the expiry has given back to the wallet.
+    pub wallet_part: Money,
+    pub currency: Option<Currency>,
+}
+
+/// The state that the steps of a recovery share.
+struct Recovery<'a> {
+    shards: Shards<'a>,
+    known: CarriedOut,
+    expected: Expected,
+    repairs: Repairs,
 }
 
 /// Makes the stock shards in `tables` agree with the payment shards. Changes nothing in a cluster without a ledger, which
@@ -74,12 +102,28 @@ pub fn settle(tables: &dyn Tables, plan: Plan) -> Result<Repairs> {
 
     shards.begin_epoch();
     catch_up::end_reservations(&mut shards)?;
-    let open_holds = holds::open_names(&mut shards);
-    let mut known = CarriedOut::read(&mut shards, &open_holds)?;
-    drop(open_holds);
-    catch_up::empty_queues(&mut shards, &mut known, &mut repairs)?;
-    catch_up::follow_ledgers(&mut shards, &known, &mut repairs)?;
-    holds::cover(&mut shards, &known, &mut repairs)?;
-    shards.finish()?;
-    Ok(repairs)
+    let (holds, to_ship) = open_orders(&mut shards);
+    let known = CarriedOut::read(&mut shards, &holds.iter().map(|hold| hold.name.clone()).collect_tree())?;
+    let mut recovery = Recovery { expected: Expected::read(&mut shards), shards, known, repairs };
+    recovery.catch_up()?;
+    recovery.commit(to_ship)?;
+    recovery.cover(holds)?;
+    recovery.withdraw_elsewhere()?;
+    recovery.shards.finish()?;
+    Ok(recovery.repairs)
+}
+
+/// The open holds, and the units that the paid orders have yet to ship.
+fn open_orders(shards: &mut Shards) -> (Vec<Hold>, UnitsByAccount) {
+    let (mut holds, mut to_ship) = (Vec::new(), UnitsByAccount::new());
+    shards.each_order(|payment, order| {
+        for (account, units) in order.committed_units() {
+            let sum = to_ship.entry(account).or_default();
+            *sum = sum.saturating_add(units);
+        }
+        if order.state == OrderState::Held {
+            holds.push(Hold { created_at: order.created_at, payment, name: order.name });
+        }
+    });
+    (holds, to_ship)
 }

@@ -3,11 +3,12 @@
 use super::Plan;
 use crate::backup::Result;
 use crate::backup::restore::Tables;
-use kassa_contract::ledger::{Head, LedgerAnswer, LedgerOp, LedgerTime, Position};
+use kassa_contract::items::stock_shard;
+use kassa_contract::ledger::{Account, Head, LedgerAnswer, LedgerOp, LedgerTime, Position};
 use kassa_contract::level::Level;
+use kassa_contract::orders::Order;
 use kassa_contract::request::ItemId;
 use kassa_protocols::ids::Shard;
-use kassa_protocols::placement::shard_of;
 use kassa_protocols::tables::{Disk, State};
 use kassa_shop::ledger::{self, Entry, ForkReason, Ledger};
 use kassa_shop::machine::Saved;
@@ -58,8 +59,39 @@ impl<'a> Shards<'a> {
 
     /// The stock shard that has the item.
     pub fn stock_of(&mut self, item: &ItemId) -> (&mut Stock, &mut State) {
-        let replica = &mut self.stock[usize::from(shard_of(item.0.as_bytes(), self.plan.shards).0)];
+        let replica = &mut self.stock[usize::from(stock_shard(&item.0, self.plan.shards).0)];
         (&mut replica.machine, &mut replica.state)
+    }
+
+    /// Calls `each` with every order, and the number of its payment shard.
+    pub fn each_order(&mut self, mut each: impl FnMut(usize, Order)) {
+        for (no, replica) in self.payment.iter_mut().enumerate() {
+            let mut page = Some(None);
+            while let Some(after) = page {
+                let LedgerAnswer::Orders { orders, next } =
+                    replica.ask(LedgerOp::Orders { after, limit: u16::MAX })
+                else {
+                    unreachable!("a list of orders is answered with orders")
+                };
+                orders.into_iter().for_each(|order| each(no, order));
+                page = next.map(Some);
+            }
+        }
+    }
+
+    pub fn each_stock_account(&mut self, mut each: impl FnMut(Account)) {
+        for replica in &mut self.stock {
+            let mut page = Some(None);
+            while let Some(after) = page {
+                let LedgerAnswer::Accounts { accounts, next, .. } =
+                    replica.ask(LedgerOp::Accounts { after, limit: u16::MAX })
+                else {
+                    unreachable!("a list of accounts is answered with accounts")
+                };
+                accounts.into_iter().for_each(&mut each);
+                page = next.map(Some);
+            }
+        }
     }
 
     /// Writes the changed records to disk and frees their memory, if the records exceed the memory limit.

@@ -331,6 +331,12 @@ impl Entry {
         self.sale().map(|(item, sale)| (item, Cause::Checkout(sale.txn)))
     }
 
+    /// The move of an order's units that an entry of stock records.
+    #[must_use]
+    pub fn moved(&self) -> Option<&Move> {
+        if let Change::Moved { cause, .. } = &self.posting()?.change { Some(cause) } else { None }
+    }
+
     /// The item and the sale, if this entry confirms a reservation.
     #[must_use]
     pub const fn sale(&self) -> Option<(&AccountId, &Sale)> {

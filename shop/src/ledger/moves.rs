@@ -126,7 +126,7 @@ impl Move {
         ]
     }
 
-    /// The cause to record when `kassa recover` corrects an item's held units. No order has asked for that change, so
+    /// The cause to record when `kassa recover` corrects an account's units. No order has asked for that change, so
     /// the order's id is empty and its version is 0.
     #[must_use]
     pub fn recovery(kind: MoveKind) -> Self {

@@ -8,14 +8,15 @@ use super::{CARTS, Outcome, Payments, USERS, Users};
 use crate::batch::{BATCHES, BatchRecord, store_batch};
 use crate::ledger::{
     ADJUSTMENTS, Cart, Change, ColdRead, Entry, Ledger, OrderEvent, Posting, account_of_adjustment,
-    import_account,
+    decode_account, import_account,
 };
 use crate::machine::{decode, save};
 use crate::restore::{Restorable, Shape};
 use bytes::Bytes;
 use kassa_contract::ledger::{Balance, LedgerAnswer, LedgerOp};
-use kassa_contract::orders::{Locator, Order, OrderName, OrderState, Ref};
+use kassa_contract::orders::{Line, Locator, Order, OrderName, OrderState, Ref, Refund};
 use kassa_contract::request::UserId;
+use kassa_contract::v1::Adjusted;
 use kassa_protocols::ids::{Ballot, Module, OpId, ShardNo, TxnId};
 use kassa_protocols::placement::{shard_of, shard_of_hash};
 use kassa_protocols::tables::State;
@@ -145,6 +146,20 @@ impl Restorable for Payments {
                 let order = Locator::Ref(Ref(*key.last_chunk().expect("the key has a ref")));
                 shard_of_hash(order.customer_hash(), shards)
             }
+        }
+    }
+
+    fn is_extended(key: &[u8], stored: &[u8]) -> bool {
+        match key[0] {
+            USERS => !decode_account::<User>(stored).0.balances.is_empty(),
+            ADJUSTMENTS => decode::<Adjusted>(stored).adjustment.is_extended(),
+            orders::ORDERS => {
+                let OrderRecord { order, .. } = decode(stored);
+                order.is_extended()
+                    || order.lines.iter().any(Line::is_extended)
+                    || order.refunds.iter().any(Refund::is_extended)
+            }
+            _ => false,
         }
     }
 

@@ -3,8 +3,10 @@
 
 use super::{Item, Owed, Stock};
 use crate::ledger::{Change, Move, MoveKind, Pool};
+use kassa_contract::items::{Listing, split_account};
+use kassa_contract::money::Money;
 use kassa_contract::request::ItemId;
-use kassa_protocols::ids::TxnId;
+use kassa_protocols::ids::{Incarnation, TxnId};
 use kassa_protocols::tables::State;
 
 impl Stock {
@@ -36,34 +38,98 @@ impl Stock {
         item.held
     }
 
-    /// Prepares an item so that [`Self::complete`] can apply the `owed` sale, although lost data has left the item's
-    /// counts wrong. Shifts units between held and available: a capture needs held units, and other sales need
-    /// available ones. Returns how many of the sold units are not on hand at all.
-    pub fn find_units_for(&mut self, state: &mut State, id: &ItemId, owed: &Owed) -> u64 {
-        let item = self.item(state, id);
-        let (on_hand, held) = item.as_ref().map_or((0, 0), |item| (item.available + item.held, item.held));
-        let (units, held) = match owed {
-            // A batch of test data has replaced the item, so the sale is void.
-            Owed::Sale(life, _) if item.as_ref().is_some_and(|item| item.incarnation != *life) => return 0,
-            Owed::Sale(_, sale) => (sale.units, held.min(on_hand.saturating_sub(sale.units))),
-            Owed::Move(cause, units) => match cause.kind.route().0 {
-                _ if !cause.kind.is_sale() => return 0,
-                Pool::Held => (*units, held.max(*units).min(on_hand)),
-                Pool::Available | Pool::Committed | Pool::Outside => {
-                    (*units, held.min(on_hand.saturating_sub(*units)))
-                }
-            },
-        };
-        self.set_held(state, id, held);
-        units.saturating_sub(on_hand)
+    /// Sets the number of an account's committed units. Up to `lost` further units were paid for by orders that no longer
+    /// exist. Those are written off, so that they are not sold again.
+    ///
+    /// Returns how many of the committed units were not on hand. They are added, because otherwise their orders would ship or
+    /// cancel the units of other orders.
+    pub fn set_committed(&mut self, state: &mut State, id: &ItemId, committed: u64, lost: u64) -> u64 {
+        self.gather(state, id, Pool::Committed, committed.saturating_add(lost));
+        let found = self.item(state, id).map_or(0, |item| item.committed);
+        let (surplus, missing) = (found.saturating_sub(committed), committed.saturating_sub(found));
+        self.correct(state, id, MoveKind::WriteOff("".into()), surplus.min(lost));
+        self.correct(state, id, MoveKind::Cancel("".into()), surplus.saturating_sub(lost));
+        self.correct(state, id, MoveKind::Restock("".into()), missing);
+        self.correct(state, id, MoveKind::Commit, missing);
+        missing
     }
 
-    /// Writes a ledger entry which says that stock has moved none of the `units` that payment's decision asked for. A
-    /// recovery uses this for an order that was released or has expired, so that the decision has its matching entry in
-    /// stock's ledger.
-    pub fn pass_over(&mut self, state: &mut State, id: &ItemId, units: u64, cause: Move) {
-        if let Some(item) = self.item(state, id) {
-            self.save(state, id, &item, Some(Change::Moved { cause, units: 0, left: units }));
+    /// Prepares an account so that [`Self::complete`] can apply the `owed` sale or shipment, although lost data has left the
+    /// account's counts wrong. Returns how many units have to leave the account, and are not on hand.
+    pub fn find_units_for(&mut self, state: &mut State, id: &ItemId, owed: &Owed) -> u64 {
+        match owed {
+            // A batch of test data has replaced the item, so the sale is void.
+            Owed::Sale(life, _) if self.item(state, id).is_some_and(|item| item.incarnation != *life) => 0,
+            Owed::Sale(_, sale) => self.gather(state, id, Pool::Available, sale.units),
+            Owed::Move(cause, units) => {
+                let (from, to) = cause.kind.route();
+                if to == Pool::Outside {
+                    return self.gather(state, id, from, *units);
+                } else if cause.kind.is_sale() {
+                    self.gather(state, id, from, *units);
+                }
+                0
+            }
         }
+    }
+
+    /// Fills `pool` up to `units`, first with available units, then with held ones, and last with committed ones. Returns how
+    /// many units the pool still lacks.
+    fn gather(&mut self, state: &mut State, id: &ItemId, pool: Pool, units: u64) -> u64 {
+        let Some(Item { available, held, committed, .. }) = self.item(state, id) else { return units };
+        let (wanted, kind) = match pool {
+            Pool::Held => (units.saturating_sub(held), Some(MoveKind::Hold)),
+            Pool::Committed => (units.saturating_sub(committed), Some(MoveKind::Commit)),
+            Pool::Available | Pool::Outside => (units, None),
+        };
+        let mut missing = wanted.saturating_sub(available);
+        for (units, frees) in [(held, MoveKind::Release), (committed, MoveKind::Cancel("".into()))] {
+            if frees.route().0 != pool {
+                self.correct(state, id, frees, missing.min(units));
+                missing = missing.saturating_sub(units);
+            }
+        }
+        if let Some(kind) = kind {
+            self.correct(state, id, kind, wanted - missing);
+        }
+        missing
+    }
+
+    /// Moves units with a ledger entry that names no order.
+    pub fn correct(&mut self, state: &mut State, id: &ItemId, kind: MoveKind, units: u64) {
+        if units > 0 {
+            self.complete(state, id, Owed::Move(Move::recovery(kind), units));
+        }
+    }
+
+    /// Writes the ledger entry for a move of `asked` units, but moves at most `units_max`. A recovery uses this for a hold that
+    /// has ended, if stock never held all of its units.
+    pub fn move_part(&mut self, state: &mut State, id: &ItemId, cause: Move, asked: u64, units_max: u64) {
+        if let Some(mut item) = self.item(state, id) {
+            let units = item.shift(asked.min(units_max), cause.kind.route());
+            self.save(state, id, &item, Some(Change::Moved { cause, units, left: asked - units }));
+        }
+    }
+
+    /// Opens an account without units, if only a lost copy of stock had the account. A lost item gets no price. Returns whether
+    /// the account was missing. Needs cluster level 3.
+    pub fn reopen(&mut self, state: &mut State, id: &ItemId) -> bool {
+        if self.item(state, id).is_some() {
+            return false;
+        }
+        let (sku, location) = split_account(&id.0);
+        let (sku, empty) =
+            (ItemId::from(sku), Item { kept: true, ..Item::new(Incarnation(0), Money::ZERO, 0) });
+        let found = self.item(state, &sku);
+        let plain = Listing { lacks_price: found.is_none(), ..Listing::default() };
+        let mut item = Item { kept: true, ..found.unwrap_or_else(|| empty.clone()) };
+        let mut listing = item.listing.take().map_or(plain, |listing| *listing);
+        listing.locations.extend((!location.is_empty()).then(|| location.into()));
+        item.set_listing(listing.clone());
+        self.save(state, &sku, &item, Some(Change::Listed(listing.into())));
+        if !location.is_empty() {
+            self.save(state, id, &empty, None);
+        }
+        true
     }
 }

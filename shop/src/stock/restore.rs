@@ -4,15 +4,17 @@
 use super::{ITEMS, Item, Items, Stock};
 use crate::batch::{BATCHES, BatchRecord, store_batch};
 use crate::ledger::{
-    ADJUSTMENTS, Body, Cause, Change, ColdRead, Entry, Ledger, Move, Sale, account_of_adjustment,
-    import_account,
+    ADJUSTMENTS, AccountRecord, Body, Cause, Change, ColdRead, Entry, Ledger, Move, MoveKind, Sale,
+    account_of_adjustment, decode_account, import_account,
 };
+use crate::machine::decode;
 use crate::restore::{Restorable, Shape};
 use bytes::Bytes;
 use kassa_contract::items::stock_shard;
 use kassa_contract::ledger::{Balance, LedgerAnswer, LedgerOp, Unfinished};
 use kassa_contract::orders::{Order, OrderName, UnitsByAccount};
 use kassa_contract::request::ItemId;
+use kassa_contract::v1::Adjusted;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Incarnation, Module, ShardNo};
 use kassa_protocols::tables::State;
@@ -27,6 +29,12 @@ pub enum Owed {
 }
 
 impl Owed {
+    /// The kind of an order's move. One decision can ask an account for two moves, which differ in their kinds.
+    #[must_use]
+    pub const fn kind(&self) -> Option<&MoveKind> {
+        if let Self::Move(cause, _) = self { Some(&cause.kind) } else { None }
+    }
+
     /// The change to each item that an entry of payment's ledger requires. `find_order` looks up the entry's order.
     pub fn of(entry: &Entry, find_order: impl FnOnce(&OrderName) -> Option<Order>) -> Vec<(ItemId, Self)> {
         let Some(change) = entry.posting().map(|posting| &posting.change) else { return Vec::new() };
@@ -92,6 +100,14 @@ impl Restorable for Stock {
     fn home(key: &[u8], shards: u16) -> ShardNo {
         let account = if key[0] == ADJUSTMENTS { account_of_adjustment(key) } else { &key[1..] };
         stock_shard(&String::from_utf8_lossy(account), shards)
+    }
+
+    fn is_extended(key: &[u8], stored: &[u8]) -> bool {
+        match key[0] {
+            ITEMS => decode_account::<Item>(stored).0.extension().is_some(),
+            ADJUSTMENTS => decode::<Adjusted>(stored).is_extended(),
+            _ => false,
+        }
     }
 
     fn import(&mut self, state: &mut State, key: Bytes, stored: Bytes, _: Shape) -> u64 {

@@ -4,14 +4,14 @@ use clap::Args;
 use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use kassa_books::report::Report;
+use kassa_books::report::{Report, Sums};
 use kassa_books::shapes::{ledger_time, time};
 use kassa_client::operate::Cluster;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::print;
 use kassa_maintenance::live::LiveBooks;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::ops::Range;
 
 #[derive(Args, Clone, Debug)]
@@ -51,6 +51,9 @@ pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
         funds_taken,
         prepaid,
         prepayments_returned,
+        shipments,
+        units_shipped,
+        ref currencies,
     } = report;
     let incomplete: Vec<String> = [
         (as_of.0 + 1 < times.end.0).then(|| format!("the day had not ended at {}", time(as_of))),
@@ -61,6 +64,8 @@ pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
     .flatten()
     .collect();
     print::line(&if args.json {
+        let currencies: Value =
+            currencies.iter().map(|(code, sums)| (code.to_string(), as_json(sums))).collect();
         let report = json!({
             "day": date.to_string(), "zone": args.zone, "from": time(times.start), "until": time(times.end), "as_of": time(as_of),
             "complete": incomplete.is_empty(), "incomplete": incomplete,
@@ -69,26 +74,62 @@ pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
             "sold_external": external.sold.to_string(), "refunded_external": external.refunded.to_string(),
             "funds_added": funds_added.to_string(), "funds_taken": funds_taken.to_string(),
             "prepaid": prepaid.to_string(), "prepayments_returned": prepayments_returned.to_string(),
+            "shipments": shipments, "units_shipped": units_shipped.to_string(), "currencies": currencies,
         });
         report.to_string()
     } else {
-        let rows = [
-            format!("{date} in {}", args.zone),
-            format!("  sold                  {} in {} checkouts, {units} units", sales.sold, sales.sales),
-            format!("    external            {} in {}", external.sold, external.sales),
-            format!("  refunded              {} in {} refunds", sales.refunded, sales.refunds),
-            format!("    external            {} in {}", external.refunded, external.refunds),
-            format!("  wallets topped up     {funds_added}"),
-            format!("  wallets adjusted down {funds_taken}"),
-            format!("  prepaid for carts     {prepaid}"),
-            format!("  prepayments returned  {prepayments_returned}"),
-        ];
-        rows.into_iter()
+        std::iter::once(format!("{date} in {}", args.zone))
+            .chain(rows(&report))
             .chain(incomplete.iter().map(|why| format!("incomplete: {why}")))
             .collect::<Vec<_>>()
             .join("\n")
     });
     Ok(Exit::Done)
+}
+
+fn as_json(Sums { sales, external, tax, refunded_tax, funds_added, funds_taken }: &Sums) -> Value {
+    json!({
+        "sales": sales.sales, "sold": sales.sold.to_string(), "tax": tax.to_string(),
+        "refunds": sales.refunds, "refunded": sales.refunded.to_string(), "refunded_tax": refunded_tax.to_string(),
+        "sold_external": external.sold.to_string(), "refunded_external": external.refunded.to_string(),
+        "funds_added": funds_added.to_string(), "funds_taken": funds_taken.to_string(),
+    })
+}
+
+/// The report as text. A shop with named currencies gets a block for each currency.
+fn rows(report: &Report) -> Vec<String> {
+    let Report { sales, units, shipments, units_shipped, prepaid, prepayments_returned, .. } = report;
+    let shipped = (*shipments > 0)
+        .then(|| format!("  shipped               {units_shipped} units in {shipments} shipments"));
+    let mut unnamed = rows_of(&report.unnamed());
+    unnamed.push(format!("  prepaid for carts     {prepaid}"));
+    unnamed.push(format!("  prepayments returned  {prepayments_returned}"));
+    if report.currencies.is_empty() {
+        unnamed[0] += &format!(", {units} units");
+        return unnamed.into_iter().chain(shipped).collect();
+    }
+    let mut rows = vec![format!("  sold                  {units} units in {} checkouts", sales.sales)];
+    rows.extend(shipped);
+    for (currency, sums) in &report.currencies {
+        rows.push(format!("in {currency}"));
+        rows.extend(rows_of(sums));
+        rows.push(format!("  tax in sales          {}", sums.tax));
+        rows.push(format!("  tax in refunds        {}", sums.refunded_tax));
+    }
+    rows.push("without a currency".to_owned());
+    rows.extend(unnamed);
+    rows
+}
+
+fn rows_of(Sums { sales, external, funds_added, funds_taken, .. }: &Sums) -> Vec<String> {
+    vec![
+        format!("  sold                  {} in {} checkouts", sales.sold, sales.sales),
+        format!("    external            {} in {}", external.sold, external.sales),
+        format!("  refunded              {} in {} refunds", sales.refunded, sales.refunds),
+        format!("    external            {} in {}", external.refunded, external.refunds),
+        format!("  wallets topped up     {funds_added}"),
+        format!("  wallets adjusted down {funds_taken}"),
+    ]
 }
 
 /// The date that is meant, and its times. A day has 23 or 25 hours when the zone's clocks change.

@@ -9,12 +9,14 @@ use super::Work;
 use super::shards::{Replica, states};
 use crate::backup::reader::Merged;
 use crate::backup::{Result, Target};
+use kassa_contract::items::stock_shard;
 use kassa_contract::orders::OrderName;
 use kassa_contract::request::ItemId;
+use kassa_protocols::breaks;
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, Shard};
 use kassa_protocols::placement::shard_of;
-use kassa_shop::ledger::Cause;
+use kassa_shop::ledger::MoveKind;
 use kassa_shop::payment::Payments;
 use kassa_shop::stock::{Owed, Stock};
 use std::collections::{BTreeMap, HashMap};
@@ -35,7 +37,9 @@ impl<T: Target> Work<'_, T> {
             Merged::open(moment, all.map(|shard| (shard, moment.noted(shard))).collect()).await?;
         // `open` has the decisions of payment for which no stock entry has been seen yet. `count` numbers them, so that they
         // are carried out in the order in which they were made: a hold must come before its capture.
-        let (mut open, mut count) = (HashMap::<(Cause, ItemId), (u64, Owed)>::new(), 0);
+        let (mut open, mut count) = (HashMap::new(), 0_u64);
+        // A replacement's reserved and inherited units reach an account separately, so the key includes the kind of move.
+        let kind = |kind: Option<&MoveKind>| kind.filter(|_| !breaks::is("restore-ignores-kind")).cloned();
         while let Some((.., entry)) = entries.next().await? {
             if let Some(cause) = entry.decides() {
                 let find_order = |name: &OrderName| {
@@ -44,19 +48,18 @@ impl<T: Target> Work<'_, T> {
                 };
                 for (item, owed) in Owed::of(&entry, find_order) {
                     count += 1;
-                    open.insert((cause.clone(), item), (count, owed));
+                    open.insert((cause.clone(), item, kind(owed.kind())), (count, owed));
                 }
             } else if let Some((item, cause)) = entry.carries_out() {
-                open.remove(&(cause, ItemId(item.clone())));
+                open.remove(&(cause, ItemId(item.clone()), kind(entry.moved().map(|it| &it.kind))));
             }
             self.memory.step([])?;
         }
         let open: BTreeMap<_, _> =
-            open.into_iter().map(|((_, item), (place, owed))| (place, (item, owed))).collect_tree();
+            open.into_iter().map(|((_, item, _), (place, owed))| (place, (item, owed))).collect_tree();
         let completed = open.len() as u64;
         for (item, owed) in open.into_values() {
-            let Replica { machine, state, .. } =
-                &mut stock[usize::from(shard_of(item.0.as_bytes(), shards).0)];
+            let Replica { machine, state, .. } = &mut stock[usize::from(stock_shard(&item.0, shards).0)];
             machine.complete(state, &item, owed);
             self.memory.step(states(stock))?;
         }

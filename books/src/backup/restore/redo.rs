@@ -7,9 +7,10 @@
 use super::shards::{Replica, states};
 use super::{Work, carts};
 use crate::backup::reader::Merged;
-use crate::backup::{Result, Target};
+use crate::backup::{Result, Target, levels};
+use kassa_contract::items::stock_shard;
 use kassa_contract::level::Level;
-use kassa_protocols::ids::{Shard, ShardNo};
+use kassa_protocols::ids::{Module, Shard, ShardNo};
 use kassa_protocols::placement::shard_of;
 use kassa_shop::batch::{BatchRecord, Load};
 use kassa_shop::ledger::{Body, Entry, Ledger};
@@ -69,6 +70,9 @@ impl<T: Target> Work<'_, T> {
                     self.import_batch(decode(&stored), replicas)?;
                     continue;
                 }
+                if self.level < Level::COMMERCE && M::is_extended(&key, &stored) {
+                    self.level = Level::COMMERCE;
+                }
                 let Replica { machine, state, .. } = &mut replicas[place(M::home(&key, self.shape.shards))];
                 self.round = self.round.max(machine.import(state, key, stored, self.shape));
                 self.memory.step(states(replicas))?;
@@ -106,9 +110,14 @@ impl<T: Target> Work<'_, T> {
                 continue;
             }
             self.round = self.round.max(round(&entry));
+            self.level = self.level.max(levels::of_entry(&entry));
             if let Some(owner) = entry.owner() {
-                let Replica { machine, state, .. } =
-                    &mut replicas[place(shard_of(owner.as_bytes(), shape.shards))];
+                let home = if M::MODULE == Module::Stock {
+                    stock_shard(owner, shape.shards)
+                } else {
+                    shard_of(owner.as_bytes(), shape.shards)
+                };
+                let Replica { machine, state, .. } = &mut replicas[place(home)];
                 machine.replay(state, entry, is_scanned, shape);
             } else if let Body::Batch(batch) = &entry.body
                 && loaded.insert(batch.incarnation)
@@ -120,10 +129,6 @@ impl<T: Target> Work<'_, T> {
             } else if let Body::Fork(fork) = &entry.body
                 && forks.insert(fork.epoch)
             {
-                // A fork entry marks an earlier restore or recovery, and is written only from `Level::FORKS` on. So the
-                // cluster had reached that level, even if the manifest does not say so: `kassa backup` of 0.2.0 records no
-                // levels.
-                self.level = self.level.max(Level::FORKS);
                 replicas
                     .iter_mut()
                     .for_each(|it| it.machine.replay(&mut it.state, entry.clone(), is_scanned, shape));

@@ -1,15 +1,17 @@
 """A cluster of `kassa up` behind nginx, whose pods can be killed, and a client of `/v1` that asks until it knows."""
 
 import contextlib
+import csv
 import http.client
 import json
 import os
 import signal
 import subprocess
 import tempfile
+import threading
 import time
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
@@ -41,6 +43,8 @@ class Cluster:
     program: str
     data: Path
     port: int
+    # The most resident memory of any pod that was killed, in KiB.
+    killed_peak_kib: int = field(default=0, init=False)
 
     def send(self, method: str, target: str, body: Json | None = None) -> Json:
         """Gives the answer, or the problem of a refusal."""
@@ -65,11 +69,33 @@ class Cluster:
         command = [self.program, *arguments, "--url", f"http://127.0.0.1:{self.port + port}"]
         return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
 
+    def import_rows(self, rows: Iterable[Iterable[object]], *flags: str) -> None:
+        with tempfile.NamedTemporaryFile("w", newline="", encoding="utf-8") as file:
+            csv.writer(file).writerows(rows)
+            file.flush()
+            self.run("import", file.name, "--decimal", "point", *flags, port=-100)
+
     def pid(self, pod: int) -> int:
         return int((self.data / f"pod-{pod}" / "pid").read_text())
 
     def kill(self, pod: int) -> None:
         os.kill(self.pid(pod), signal.SIGKILL)
+
+    def kill_in_turn(self, is_over: threading.Event) -> int:
+        """Kills one pod after the other, a second after all are ready. Returns the number of kills."""
+        kills = 0
+        while not is_over.wait(1):
+            self.killed_peak_kib = max(self.killed_peak_kib, self.peak_kib(kills % PODS))
+            self.kill(kills % PODS)
+            kills += 1
+            time.sleep(0.5)
+            self.wait_until_ready()
+        return kills
+
+    def peak_kib(self, pod: int) -> int:
+        """The most resident memory that the pod has had since its last start."""
+        status = Path(f"/proc/{self.pid(pod)}/status").read_text()
+        return int(status.partition("VmHWM:")[2].split()[0])
 
     def wait_until_ready(self) -> None:
         deadline = time.monotonic() + PATIENCE_S

@@ -17,7 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from decimal import Decimal
 
-from cluster import PODS, Cluster, Json, path, start
+from cluster import Cluster, Json, path, start
 
 CLIENTS = 16
 OPENING_STOCK = 100_000
@@ -122,7 +122,8 @@ class Plan:
         self.requests[customer].append(("PUT", path(*account, "adjustments", name), body))
 
 
-def read(files: list[str]) -> Plan:
+def read_invoices(files: list[str]) -> dict[tuple[str, str], list[Line]]:
+    """The lines of each invoice, by the invoice's number and customer."""
     invoices: dict[tuple[str, str], list[Line]] = defaultdict(list)
     for name in sorted(files):
         with open(name, newline="", encoding="utf-8") as file:
@@ -130,8 +131,12 @@ def read(files: list[str]) -> Plan:
                 customer = row["CustomerID"].removesuffix(".0") or f"guest {row['InvoiceNo']}"
                 line = Line(row["StockCode"], int(row["Quantity"]), Decimal(row["UnitPrice"]))
                 invoices[row["InvoiceNo"], customer].append(line)
+    return invoices
+
+
+def read(files: list[str]) -> Plan:
     plan = Plan()
-    for (number, customer), lines in invoices.items():
+    for (number, customer), lines in read_invoices(files).items():
         plan.add(number, customer, lines)
     return plan
 
@@ -145,15 +150,12 @@ def open_accounts(cluster: Cluster, plan: Plan) -> None:
         ("customer", "balance"),
         *((customer, OPENING_BALANCE) for customer in plan.wallets),
     ]
-    for name, rows in [("items", items), ("customers", customers)]:
-        file = cluster.data.with_name(f"{name}.csv")
-        with file.open("w", newline="", encoding="utf-8") as out:
-            csv.writer(out).writerows(rows)
-        cluster.run("import", str(file), "--id", "opening", "--decimal", "point", port=-100)
+    for rows in (items, customers):
+        cluster.import_rows(rows, "--id", "opening")
 
 
 def replay(cluster: Cluster, plan: Plan, pause_s: float) -> None:
-    is_over, kills, began = threading.Event(), 0, time.monotonic()
+    is_over, began = threading.Event(), time.monotonic()
 
     def client(number: int) -> None:
         for customer, requests in plan.requests.items():
@@ -161,23 +163,13 @@ def replay(cluster: Cluster, plan: Plan, pause_s: float) -> None:
                 cluster.do(*request)
                 time.sleep(pause_s)
 
-    def kill() -> None:
-        nonlocal kills
-        for pod in itertools.cycle(range(PODS)):
-            if is_over.wait(1):
-                return
-            cluster.kill(pod)
-            kills += 1
-            time.sleep(0.5)
-            cluster.wait_until_ready()
-
     with ThreadPoolExecutor(CLIENTS + 1) as threads:
-        killer = threads.submit(kill)
+        killer = threads.submit(cluster.kill_in_turn, is_over)
         try:
             list(threads.map(client, range(CLIENTS)))
         finally:
             is_over.set()
-        killer.result()
+        kills = killer.result()
     print(f"{sum(map(len, plan.requests.values()))} requests in {time.monotonic() - began:.0f} s, {kills} pods killed")
 
 

@@ -222,7 +222,9 @@ pub fn import(bytes: &[u8]) {
     match kassa::cli::import::read(bytes, &kassa::cli::import::Options::default()) {
         Ok((_, rows)) => {
             let ids: std::collections::BTreeSet<&str> = rows.iter().map(|row| row.id.as_str()).collect();
-            assert_eq!(ids.len(), rows.len(), "an id is repeated");
+            let places: std::collections::BTreeSet<_> =
+                rows.iter().map(|row| (&row.id, &row.location)).collect();
+            assert_eq!(places.len(), rows.len(), "an id is repeated at a location");
             assert!(
                 ids.into_iter().all(|id| kassa_contract::v1::check_id(id).is_ok()),
                 "an id is not lawful"

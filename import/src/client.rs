@@ -1,13 +1,12 @@
 //! The HTTP requests of an import, sent over one connection to the cluster's `/v1` API.
 
-use super::rows::Row;
 use anyhow::{Context, anyhow, bail};
 use kassa_client::http::{Reply, Request, Target};
 use kassa_client::repeat::{self, Policy, REPEAT_FOR, Repeater};
 use kassa_contract::money::Money;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 /// The pause before a repeat doubles, so that an import yields to customers when the cluster is overloaded.
@@ -38,13 +37,43 @@ impl Refusal {
     fn new(id: String, problem: &Value) -> anyhow::Result<Self> {
         Ok(Self { id, code: text(&problem["code"])?, detail: text(&problem["detail"])? })
     }
+
+    /// Whether an item's write would have succeeded without its count.
+    pub fn is_of_count(&self) -> bool {
+        matches!(self.code.as_str(), "id_reused" | "item_busy" | "count_below_held")
+    }
 }
 
 /// An item or a customer, as the cluster has it.
 pub struct Account {
-    /// An item's price, or a customer's balance.
+    /// An item's price, or a customer's balance, in the unnamed currency.
     pub amount: String,
+    /// The prices or balances in named currencies, by their codes.
+    pub amounts: BTreeMap<String, String>,
+    /// The item has no price in the unnamed currency, so its `amount` of 0 must not be written back.
+    pub lacks_price: bool,
+    /// The item's units at the unnamed location.
+    pub on_hand: u64,
+    pub locations: Vec<String>,
     pub version: u64,
+}
+
+impl Account {
+    /// A pod of release 0.2.0 answers without the fields for currencies and locations.
+    fn new(found: &Value, amount_field: &str) -> anyhow::Result<Self> {
+        let entries = |field: &str| found[field].as_object().into_iter().flatten();
+        let amounts = entries("prices").chain(entries("balances"));
+        Ok(Self {
+            amount: text(&found[amount_field])?,
+            amounts: amounts
+                .map(|(code, amount)| Ok((code.clone(), text(amount)?)))
+                .collect::<anyhow::Result<_>>()?,
+            lacks_price: found["has_price"] == false,
+            on_hand: found["on_hand"].as_u64().unwrap_or_default(),
+            locations: entries("locations").map(|(id, _)| id.clone()).collect(),
+            version: found["version"].as_u64().context(NOT_KASSA)?,
+        })
+    }
 }
 
 impl Client {
@@ -70,7 +99,14 @@ impl Client {
             body: Some(json!({ "rows": rows }).to_string()),
             ..Request::post(path.to_owned(), key)
         };
-        let answer = parse(&self.ask(&request).await?)?;
+        let reply = self.ask(&request).await?;
+        if reply.status == 400 && names_new_field(&reply) {
+            bail!(
+                "the cluster answered 400: {}\ncurrencies and locations need cluster level 3: if a pod runs release 0.2.0, replace it, and run `kassa upgrade`",
+                reply.detail()
+            );
+        }
+        let answer = parse(&reply)?;
         let (done, refused) = (list(&answer["done"])?, list(&answer["refused"])?);
         if done.len() + refused.len() != rows.len() {
             bail!("the cluster answered for {} of {} rows", done.len() + refused.len(), rows.len());
@@ -78,17 +114,17 @@ impl Client {
         refused.iter().map(|row| Refusal::new(text(&row[id_field])?, &row["problem"])).collect()
     }
 
-    /// Looks up the accounts of at most 128 rows at `path`. Returns the accounts that exist, by id.
+    /// Looks up the accounts of at most 128 ids at `path`. Returns the accounts that exist, by id.
     pub async fn accounts(
         &mut self,
         path: &str,
         id_field: &str,
         amount_field: &str,
-        rows: &[Row],
+        ids: &[&str],
     ) -> anyhow::Result<HashMap<String, Account>> {
         let mut queries: Vec<String> = Vec::new();
-        for row in rows {
-            let parameter = format!("id={}", utf8_percent_encode(&row.id, ESCAPED));
+        for id in ids {
+            let parameter = format!("id={}", utf8_percent_encode(id, ESCAPED));
             match queries.last_mut() {
                 Some(query) if query.len() + parameter.len() < URI_BYTES_MAX => {
                     query.extend(["&", &parameter])
@@ -99,11 +135,7 @@ impl Client {
         let mut accounts = HashMap::new();
         for query in queries {
             for found in list(&parse(&self.ask(&Request::get(query)).await?)?["data"])? {
-                let version = found["version"].as_u64().context(NOT_KASSA)?;
-                accounts.insert(
-                    text(&found[id_field])?,
-                    Account { amount: text(&found[amount_field])?, version },
-                );
+                accounts.insert(text(&found[id_field])?, Account::new(found, amount_field)?);
             }
         }
         Ok(accounts)
@@ -118,7 +150,11 @@ impl Client {
         id: &str,
     ) -> anyhow::Result<Option<String>> {
         let answer = self.ask(&Request::get(adjustment_path(path, account, id))).await?;
-        if answer.status == 404 { Ok(None) } else { text(&parse(&answer)?["delta"]).map(Some) }
+        if answer.status == 404 {
+            return Ok(None);
+        }
+        let entry = parse(&answer)?;
+        text(&entry[if entry["currency"].is_null() { "delta" } else { "currency_delta" }]).map(Some)
     }
 
     /// Sends one adjustment. Returns the refusal, or `None` on success.
@@ -145,6 +181,13 @@ impl Client {
         answer
             .map_err(|why| anyhow!("the cluster has taken no request for {} s: {why}", REPEAT_FOR.as_secs()))
     }
+}
+
+/// Whether a problem points to a field that release 0.2.0 does not know.
+fn names_new_field(reply: &Reply) -> bool {
+    let problem: Value = serde_json::from_str(&reply.body).unwrap_or_default();
+    let field = problem["pointer"].as_str().and_then(|pointer| pointer.rsplit('/').next());
+    matches!(field, Some("prices" | "locations" | "location" | "currency"))
 }
 
 fn adjustment_path(path: &str, account: &str, id: &str) -> String {

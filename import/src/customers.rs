@@ -1,53 +1,106 @@
-//! Opens customers with their balances. An import never changes the wallet of a customer who exists.
+//! Opens customers with their balances. An import never changes a balance that exists.
+//!
+//! Every customer has a balance in the unnamed currency. A balance in a named currency begins with its first money and is never
+//! removed, so an import may open one for an existing customer without refilling what was spent.
 
 use super::batch::{Import, Outcome};
-use super::client::{Client, is_amount};
+use super::client::{Account, Client, is_amount};
 use super::fault::{Fault, quote};
 use super::rows::Row;
+use kassa_contract::money::Money;
 use kassa_contract::text::escape;
 use serde_json::json;
 
 const PATH: &str = "/v1/customers";
 
-pub async fn open(import: &Import, client: &mut Client, batch: &[Row]) -> anyhow::Result<Outcome> {
-    let customers = client.accounts(PATH, "id", "balance", batch).await?;
-    let (mut outcome, mut new) = (Outcome::default(), Vec::new());
-    for row in batch {
-        let Some(customer) = customers.get(&row.id) else {
-            let delta = row.amount.map(|balance| balance.to_string().into());
-            new.push(import.with_adjustment(json!({"id": row.id}), "delta", delta));
-            continue;
-        };
-        match disagreement(import, client, row, &customer.amount).await? {
-            Some(text) => outcome.refused.push(Fault::in_row(row.number, text)),
-            None => outcome.existing += 1,
+/// What to do with the row of an existing customer.
+enum Verdict {
+    Agrees,
+    OpensBalance,
+    Contradicts(Fault),
+}
+
+/// The rows of one customer that are to be sent.
+struct Opening<'r> {
+    rows: Vec<&'r Row>,
+    is_new: bool,
+    is_written: bool,
+}
+
+pub async fn open(import: &Import, client: &mut Client, batch: &[Vec<Row>]) -> anyhow::Result<Outcome> {
+    let ids: Vec<&str> = batch.iter().map(|rows| rows[0].id.as_str()).collect();
+    let customers = client.accounts(PATH, "id", "balance", &ids).await?;
+    let (mut outcome, mut openings) = (Outcome::default(), Vec::new());
+    for group in batch {
+        let (customer, refused_before) = (customers.get(&group[0].id), outcome.refused.len());
+        let mut rows = Vec::new();
+        for row in group {
+            let verdict = match customer {
+                Some(customer) => judge(import, client, row, group, customer).await?,
+                None => Verdict::OpensBalance,
+            };
+            match verdict {
+                Verdict::Agrees => {}
+                Verdict::OpensBalance => rows.push(row),
+                Verdict::Contradicts(fault) => outcome.refused.push(fault),
+            }
+        }
+        outcome.existing += usize::from(rows.is_empty() && outcome.refused.len() == refused_before);
+        // The unnamed balance goes with the write that creates the customer, since a rerun could not add that balance later.
+        rows.sort_by_key(|row| (row.amount.is_none(), row.currency));
+        openings.push(Opening { rows, is_new: customer.is_none(), is_written: false });
+    }
+    // A bulk request takes one adjustment for each customer.
+    let rounds = openings.iter().map(|opening| opening.rows.len()).max().unwrap_or_default();
+    for round in 0..rounds {
+        let body = |row: &&Row| import.with_adjustment(json!({"id": row.id}), row);
+        let bodies = openings.iter().filter_map(|opening| opening.rows.get(round)).map(body).collect();
+        let refusals = client.write(PATH, "id", bodies).await?;
+        for opening in &mut openings {
+            let Some(&row) = opening.rows.get(round) else { continue };
+            match refusals.iter().find(|refusal| refusal.id == row.id) {
+                Some(refusal) => outcome.refused.push(import.explain(refusal, std::slice::from_ref(row))),
+                None => opening.is_written = true,
+            }
         }
     }
-    let sent = new.len();
-    let refusals = client.write(PATH, "id", new).await?;
-    outcome.written = sent - refusals.len();
-    outcome.new = outcome.written;
-    outcome.refused.extend(refusals.iter().map(|refusal| import.explain(refusal, batch)));
+    openings.retain(|opening| opening.is_written);
+    outcome.written = openings.len();
+    outcome.new = openings.iter().filter(|opening| opening.is_new).count();
     Ok(outcome)
 }
 
-/// Returns a message if an existing customer's balance contradicts the row. There is no contradiction if an earlier run
-/// of this import gave the customer the row's balance, because the customer may have spent money since.
-async fn disagreement(
+/// Compares a row with an existing customer. There is no contradiction if an earlier run of this import gave the customer the
+/// row's balance, because the customer may have spent money since. `group` has all rows of the customer.
+async fn judge(
     import: &Import,
     client: &mut Client,
     row: &Row,
-    balance: &str,
-) -> anyhow::Result<Option<String>> {
-    let Some(wanted) = row.amount.filter(|wanted| !is_amount(balance, *wanted)) else { return Ok(None) };
-    let found = match client.adjustment(PATH, &row.id, &import.name).await? {
-        Some(opening) if is_amount(&opening, wanted) => return Ok(None),
-        Some(opening) => format!("got {} under the name {}", escape(&opening), quote(&import.name)),
-        None => format!("exists with a balance of {}", escape(balance)),
+    group: &[Row],
+    customer: &Account,
+) -> anyhow::Result<Verdict> {
+    let balance = row.currency.map_or(Some(&customer.amount), |it| customer.amounts.get(&it.to_string()));
+    let differs = |wanted: &Money| !is_amount(balance.map_or("0", String::as_str), *wanted);
+    let Some(wanted) = row.amount.filter(differs) else { return Ok(Verdict::Agrees) };
+    let name = quote(&import.name);
+    let found = match balance {
+        Some(balance) => match client.adjustment(PATH, &row.id, &import.adjustment_id(row)).await? {
+            Some(opening) if is_amount(&opening, wanted) => return Ok(Verdict::Agrees),
+            Some(opening) => format!("got {} under the name {name}", escape(&opening)),
+            None => format!("exists with a balance of {}", escape(balance)),
+        },
+        None if group.iter().any(|row| row.currency.is_none()) => return Ok(Verdict::OpensBalance),
+        // If this import has run without a currency before, the customer has the row's money already.
+        None => match client.adjustment(PATH, &row.id, &import.name).await? {
+            Some(opening) => format!("got {} without a currency under the name {name}", escape(&opening)),
+            None => return Ok(Verdict::OpensBalance),
+        },
     };
-    Ok(Some(format!(
-        "customer {} {found}, not {wanted}, and is left alone; \
+    let currency = row.currency.map(|it| format!(" {it}")).unwrap_or_default();
+    let text = format!(
+        "customer {} {found}, not {wanted}{currency}, and is left alone; \
          change a balance with PUT /v1/customers/{{customer}}/adjustments/{{id}}",
         quote(&row.id)
-    )))
+    );
+    Ok(Verdict::Contradicts(Fault::in_row(row.number, text)))
 }

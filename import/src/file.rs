@@ -5,6 +5,7 @@ use super::fault::{Fault, Faults};
 use super::header::{Header, Kind};
 use super::options::Options;
 use super::records::{Record, Records};
+use super::repeats::GroupSizes;
 use super::rows::{Findings, Reading, Row, RowReader};
 use std::io::{Cursor, Read, Seek};
 
@@ -23,6 +24,7 @@ pub struct Checked<'a, R> {
     source: R,
     decoder: Decoder,
     reading: Reading<'a>,
+    group_sizes: GroupSizes,
     /// The number of items or customers in the file, which is at least one.
     pub count: u64,
     /// How many rows `--skip-bad-rows` leaves out.
@@ -46,7 +48,9 @@ impl From<Fault> for Rejection {
 
 /// The result of one pass over a file.
 struct Pass {
-    good_rows: u64,
+    /// The number of different ids in the good rows.
+    ids: u64,
+    group_sizes: GroupSizes,
     bad_rows: u64,
     faults: Faults,
     /// The file could not be read to its end, as after a quote that is not closed.
@@ -62,30 +66,39 @@ impl<'a, R: Read + Seek> Checked<'a, R> {
         let today = jiff::ZonedDateTime::now().date();
         let reading =
             Reading { header, options, is_encoding_guessed: decoder.is_guess, today, hindsight: None };
-        let mut file = Self { source, decoder, reading, count: 0, bad_rows: 0, notes: Vec::new() };
+        let mut file = Self {
+            source,
+            decoder,
+            reading,
+            group_sizes: GroupSizes::default(),
+            count: 0,
+            bad_rows: 0,
+            notes: Vec::new(),
+        };
         let mut pass = file.check(|_| {})?;
         if pass.faults.count() > 0 {
-            let has_good_rows = pass.good_rows > 0 && !pass.is_cut_short;
+            let has_good_rows = pass.ids > 0 && !pass.is_cut_short;
             if !(options.skip_bad_rows && has_good_rows) {
                 return Err(Rejection { faults: pass.faults, has_good_rows });
             }
             file.reading.hindsight = Some(pass.findings.hindsight);
             pass = file.check(skipped)?;
-            if pass.good_rows == 0 || pass.is_cut_short {
+            if pass.ids == 0 || pass.is_cut_short {
                 return Err(Rejection { faults: pass.faults, has_good_rows: false });
             }
         }
         let (header, mut notes) = (&file.reading.header, pass.findings.notes.lines(options));
-        if pass.good_rows == 0 {
+        if pass.ids == 0 {
             let text = format!("no {} follows the header", header.kind.noun());
             notes.insert(0, text);
             return Err(Fault::in_row(header.row, notes.join("; ")).into());
         }
-        notes.insert(0, header.describe());
+        notes.insert(0, header.describe(options));
+        notes.extend(header.scope.warning());
         if header.row > 1 {
             notes.insert(1, format!("the header is row {}, and all above it is skipped", header.row));
         }
-        Ok(Self { count: pass.good_rows, bad_rows: pass.bad_rows, notes, ..file })
+        Ok(Self { count: pass.ids, bad_rows: pass.bad_rows, notes, group_sizes: pass.group_sizes, ..file })
     }
 
     pub const fn kind(&self) -> Kind {
@@ -98,18 +111,34 @@ impl<'a, R: Read + Seek> Checked<'a, R> {
         let (mut reader, has_bad_rows) = (RowReader::new(&self.reading), self.bad_rows > 0);
         let records = Records::new(self.decoder.decode(&mut self.source)?, self.reading.header.separator);
         let mut read = move |record: Record| match reader.read(&record) {
-            Err(_) if has_bad_rows => Ok(None),
+            Err(_) if has_bad_rows => Ok(Vec::new()),
             row => row.map_err(|mut faults| faults.remove(0)),
         };
-        Ok(records.filter_map(move |record| record.and_then(&mut read).transpose()))
+        Ok(records.flat_map(move |record| {
+            let (rows, fault) = record
+                .and_then(&mut read)
+                .map_or_else(|fault| (Vec::new(), Some(fault)), |rows| (rows, None));
+            rows.into_iter().map(Ok).chain(fault.map(Err))
+        }))
+    }
+
+    /// Like [`Self::rows`], but yields the rows of each id together. Call it only once.
+    pub fn groups(&mut self) -> Result<impl Iterator<Item = Result<Vec<Row>, Fault>>, Fault> {
+        Ok(std::mem::take(&mut self.group_sizes).group(self.rows()?))
     }
 
     fn check(&mut self, mut on_bad_row: impl FnMut(&Fault)) -> Result<Pass, Fault> {
         let mut reader = RowReader::new(&self.reading);
-        let (mut good_rows, mut bad_rows, mut faults, mut is_cut_short) = (0, 0, Faults::default(), false);
+        reader.check_header()?;
+        let (mut group_sizes, groups_rows) = (GroupSizes::default(), self.reading.header.groups_rows());
+        let (mut ids, mut bad_rows, mut faults, mut is_cut_short) = (0, 0, Faults::default(), false);
         for record in Records::new(self.decoder.decode(&mut self.source)?, self.reading.header.separator) {
             match record.map(|record| reader.read(&record)) {
-                Ok(Ok(row)) => good_rows += u64::from(row.is_some()),
+                Ok(Ok(rows)) => {
+                    for row in &rows {
+                        ids += u64::from(!groups_rows || group_sizes.add(row));
+                    }
+                }
                 Ok(Err(found)) => {
                     bad_rows += 1;
                     for fault in found {
@@ -125,6 +154,6 @@ impl<'a, R: Read + Seek> Checked<'a, R> {
         }
         let mut findings = reader.finish();
         faults.append(std::mem::take(&mut findings.late_faults));
-        Ok(Pass { good_rows, bad_rows, faults, is_cut_short, findings })
+        Ok(Pass { ids, group_sizes, bad_rows, faults, is_cut_short, findings })
     }
 }

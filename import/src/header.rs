@@ -1,10 +1,12 @@
 //! Finds the header, and from it the separator, the program that wrote the file, and the columns.
 
+use super::column::{Column, find_column, key};
 use super::encoding::Decoder;
 use super::fault::{Fault, quote};
-use super::number::CURRENCIES;
+use super::inventory::Inventory;
 use super::options::{Field, HandleIds, Options};
 use super::records::{Record, Records, trim};
+use super::scope::ScopeColumns;
 use kassa_client::csv;
 use std::io::{Read, Seek};
 
@@ -40,6 +42,12 @@ impl Kind {
             Self::Items => &[Field::Sku, Field::Price, Field::Stock],
             Self::Customers => &[Field::Customer, Field::Balance],
         }
+    }
+
+    fn has(self, field: Field) -> bool {
+        self.fields().contains(&field)
+            || field == Field::Currency
+            || (self, field) == (Self::Items, Field::Location)
     }
 }
 
@@ -101,24 +109,6 @@ const LAYOUTS: [Layout; 9] = {
 };
 
 #[derive(Clone, Debug)]
-pub struct Column {
-    pub index: usize,
-    pub name: String,
-}
-
-impl Column {
-    pub fn is_empty(&self, record: &Record) -> bool {
-        trim(record.cell(self.index)).is_empty()
-    }
-
-    /// A fault in this column. The message is the quoted cell, followed by `why`.
-    pub fn fault(&self, record: &Record, why: &str) -> Fault {
-        let cell = quote(record.cell(self.index).trim_matches(' '));
-        Fault::in_cell(record.row, &self.name, format!("{cell} {why}"))
-    }
-}
-
-#[derive(Clone, Debug)]
 pub struct Header {
     pub row: u64,
     pub separator: u8,
@@ -130,6 +120,9 @@ pub struct Header {
     /// The column of the items' prices or the customers' balances.
     pub amount: Option<Column>,
     pub stock: Option<Column>,
+    /// The columns of counts in Shopify's inventory export. They take the place of `stock`.
+    pub inventory: Option<Inventory>,
+    pub scope: ScopeColumns,
     /// The index of WooCommerce's "Type" column, which marks the parent products that only group others.
     pub product_type: Option<usize>,
     /// The column of Shopify's handle, a product's unique name that all its variants share.
@@ -167,6 +160,11 @@ impl Header {
         find_column(&self.columns, names)
     }
 
+    /// Whether an id may have several rows, for its currencies or its locations.
+    pub const fn groups_rows(&self) -> bool {
+        self.scope.currency.is_some() || self.scope.location.is_some() || self.inventory.is_some()
+    }
+
     /// The columns from which no field is taken.
     pub fn unread_columns(&self) -> impl Iterator<Item = Column> {
         let read =
@@ -189,20 +187,35 @@ impl Header {
     }
 
     /// Tells the user which column each field is read from, so that the user notices if a column was missed.
-    pub fn describe(&self) -> String {
+    pub fn describe(&self, options: &Options) -> String {
         let origin = match self.format {
             Format::Plain => "",
             Format::Kassa => " of a kassa export",
+            Format::Shopify if self.inventory.is_some() => " of a Shopify inventory export",
             Format::Shopify => " of a Shopify export",
             Format::WooCommerce => " of a WooCommerce export",
         };
         let columns = [Some(&self.id), self.amount.as_ref(), self.stock.as_ref()];
-        let fields = self.kind.fields().iter().zip(columns).map(|(field, column)| match column {
-            Some(column) => format!("{field} from {}", quote(&column.name)),
-            None if self.has_others => format!("no {field} (name its column with --column {field}=NAME)"),
-            None => format!("no {field}"),
-        });
-        format!("reading {}s{origin}: {}", self.kind.noun(), fields.collect::<Vec<_>>().join(", "))
+        let from = |field: Field, column: &Column| format!("{field} from {}", quote(&column.name));
+        let describe = |(&field, column)| match (column, &self.inventory, field) {
+            (_, Some(Inventory::States(states)), Field::Stock) => {
+                let names: Vec<String> = states.counts().map(|column| quote(&column.name)).collect();
+                format!("stock from {}", names.join(" or else "))
+            }
+            (_, Some(Inventory::Locations(_)), Field::Stock) => {
+                "stock from a column for each location".to_owned()
+            }
+            (Some(column), ..) => from(field, column),
+            (None, None, _) if self.has_others => {
+                format!("no {field} (name its column with --column {field}=NAME)")
+            }
+            (None, ..) => format!("no {field}"),
+        };
+        let mut fields: Vec<String> = self.kind.fields().iter().zip(columns).map(describe).collect();
+        let currency = options.currency.filter(|_| self.amount.is_some()).map(|it| format!("in {it}"));
+        fields.extend(currency.or_else(|| Some(from(Field::Currency, self.scope.currency.as_ref()?))));
+        fields.extend(self.scope.location.as_ref().map(|column| from(Field::Location, column)));
+        format!("reading {}s{origin}: {}", self.kind.noun(), fields.join(", "))
     }
 }
 
@@ -233,7 +246,7 @@ impl<'a> Candidate<'a> {
 
     fn fits(&self, layout: &Layout) -> bool {
         let has = |name: &str| !self.indexes(name).is_empty();
-        self.options.columns.iter().all(|(field, _)| layout.kind.fields().contains(field))
+        self.options.columns.iter().all(|(field, _)| layout.kind.has(*field))
             && layout.marks.iter().all(|name| has(name))
             // A user's own table may have both "Regular price" and "price". Such a table is not from WooCommerce.
             && !(layout.format == Format::WooCommerce && has("price"))
@@ -256,7 +269,7 @@ impl<'a> Candidate<'a> {
 
     fn into_header(self) -> Result<Header, Fault> {
         let Layout { format, kind, marks, .. } = *self.layout;
-        if self.options.columns.iter().any(|(field, _)| !kind.fields().contains(field)) {
+        if self.options.columns.iter().any(|(field, _)| !kind.has(*field)) {
             return Err(Fault::in_file(
                 "--column names fields of both items and customers, but a file has one kind",
             ));
@@ -264,7 +277,7 @@ impl<'a> Candidate<'a> {
         let has = |name: &&str| !self.indexes(name).is_empty();
         let has_both =
             ["sku", "customer", "balance"].iter().all(has) && ["price", "stock", "on_hand"].iter().any(has);
-        if has_both && self.options.columns.is_empty() {
+        if has_both && self.options.columns.iter().all(|(field, _)| *field == Field::Currency) {
             let advice = "choose with --column sku=sku or --column customer=customer";
             return Err(self.fault(format!("the header fits items and customers; {advice}")));
         }
@@ -272,6 +285,12 @@ impl<'a> Candidate<'a> {
         let columns: Vec<Column> = self.record.cells.iter().enumerate().map(name).collect();
         let handle = find_column(&columns, HANDLE).filter(|_| kind == Kind::Items);
         let (id, amount, stock) = self.field_columns(handle.as_ref())?;
+        let has_only_counts = kind == Kind::Items && amount.is_none();
+        let inventory =
+            if has_only_counts { self.counts_without_prices(&columns, stock.as_ref())? } else { None };
+        let format = if inventory.is_some() { Format::Shopify } else { format };
+        let scope = self.scope_columns(&columns, amount.as_ref(), stock.as_ref())?;
+        let scope_columns = [&scope.currency, &scope.location].into_iter().flatten().count();
         // Look for the columns `id_check` and `version`, which `kassa export` writes, in any format, since an edited
         // kassa export may no longer be recognized as one. But match them strictly, since "ID check" or "version" may
         // mean something else in a user's own table.
@@ -287,6 +306,8 @@ impl<'a> Candidate<'a> {
             id,
             amount,
             stock,
+            inventory,
+            scope,
             product_type: self.indexes("Type").first().copied(),
             handle,
             id_check,
@@ -294,7 +315,7 @@ impl<'a> Candidate<'a> {
             is_untouched_export: format == Format::Kassa
                 && self.separator == b','
                 && self.record.cells == marks,
-            has_others: self.rank().1 > self.rank().0,
+            has_others: self.rank().1 > self.rank().0 + scope_columns,
         })
     }
 
@@ -319,19 +340,61 @@ impl<'a> Candidate<'a> {
             (None, Some(_), None) => return Err(missing(0).or_advise("give --ids-from-handles all")),
             (None, None, None) => return Err(missing(0)),
         };
-        let (amount, stock) = (column(1)?, column(2)?);
-        if self.layout.kind == Kind::Items && amount.is_none() {
-            let Some(stock) = &stock else { return Err(missing(1)) };
-            // No price column was recognized. If a column has a name like "unit price", the user probably wants prices
-            // too, so do not silently import only the counts.
-            if self.options.column(Field::Stock).is_none()
-                && self.keys.iter().any(|key| key.contains("price"))
-            {
+        Ok((id, column(1)?, column(2)?))
+    }
+
+    /// Checks that a file of items without prices has counts. Returns their columns if the file is Shopify's inventory export.
+    fn counts_without_prices(
+        &self,
+        columns: &[Column],
+        stock: Option<&Column>,
+    ) -> Result<Option<Inventory>, Fault> {
+        let is_chosen = self.options.column(Field::Stock).is_some();
+        let inventory = Inventory::find(columns, stock.filter(|_| is_chosen))
+            .filter(|_| self.layout.format == Format::Plain);
+        let missing_price = || self.missing(Field::Price, self.wanted(self.layout)[1].1);
+        match (inventory, stock) {
+            (Some(Inventory::Locations(_)), _) if self.options.location.is_some() => Err(self.fault(
+                "the file has a column for each location; leave out --location, or choose a column with --column stock=NAME",
+            )),
+            (Some(inventory), _) => Ok(Some(inventory)),
+            (None, None) => Err(missing_price()),
+            // If a column has a name like "unit price", the user probably wants prices too, so do not silently import only the
+            // counts.
+            (None, Some(stock)) if !is_chosen && self.keys.iter().any(|key| key.contains("price")) => {
                 let flag = format!("--column stock={}", quote(&stock.name));
-                return Err(missing(1).or_advise(&format!("give {flag} to import only the counts")));
+                Err(missing_price().or_advise(&format!("give {flag} to import only the counts")))
             }
+            (None, Some(_)) => Ok(None),
         }
-        Ok((id, amount, stock))
+    }
+
+    /// The columns of the currency and the location.
+    fn scope_columns(
+        &self,
+        columns: &[Column],
+        amount: Option<&Column>,
+        stock: Option<&Column>,
+    ) -> Result<ScopeColumns, Fault> {
+        let options = self.options;
+        let has_only_counts = self.layout.kind == Kind::Items && amount.is_none();
+        let has_counts = has_only_counts || stock.is_some();
+        if !has_counts && options.named_location().or(options.column(Field::Location)).is_some() {
+            return Err(self.fault("a location is given, but the file has no column with the stock of items"));
+        }
+        let mut ignored = Vec::new();
+        let mut find = |field: Field, is_needed: bool| {
+            let name = options.column(field).map_or(field.to_string(), str::to_owned);
+            if is_needed && (has_only_counts || options.names_scope()) {
+                return self.column(field, &name);
+            }
+            ignored
+                .extend(find_column(columns, &[&name]).filter(|_| is_needed).map(|column| (field, column)));
+            Ok(None)
+        };
+        let currency = find(Field::Currency, amount.is_some())?;
+        let location = find(Field::Location, has_counts && options.location.as_deref() != Some(""))?;
+        Ok(ScopeColumns { currency, location, ignored })
     }
 
     /// Finds the column called `name`. Fails if there are several, or if there is none although `--column` named it.
@@ -363,15 +426,4 @@ impl<'a> Candidate<'a> {
     fn fault(&self, text: impl Into<String>) -> Fault {
         Fault::in_row(self.record.row, text)
     }
-}
-
-fn find_column(columns: &[Column], names: &[&str]) -> Option<Column> {
-    columns.iter().find(|column| names.iter().any(|name| key(name) == key(&column.name))).cloned()
-}
-
-/// Normalizes a column's name for comparison: ignores letter case, spaces, underscores, hyphens, brackets and currency signs.
-pub fn key(name: &str) -> String {
-    let counts = |c: &char| !(c.is_whitespace() || "_-()[]".contains(*c) || CURRENCIES.contains(c));
-    let key: String = trim(name).chars().filter(counts).flat_map(char::to_lowercase).collect();
-    if key.is_empty() { trim(name).to_owned() } else { key }
 }

@@ -1,37 +1,27 @@
 //! Reads the id of each row, and refuses ids that are duplicates or look damaged.
 
+use super::column::Column;
 use super::fault::{Fault, quote};
-use super::header::{Column, Format, Header};
+use super::header::{Format, Header};
 use super::notes::Note;
 use super::options::{HandleIds, Options};
 use super::records::{Record, trim};
+use super::repeats::{RepeatFinder, Repeats};
 use super::spelling;
 use kassa_client::csv;
 use kassa_contract::v1::check_id;
-use std::collections::HashMap;
-use xxhash_rust::xxh3::xxh3_128;
 
 /// The option value that Shopify writes for a product without variants.
 const NO_OPTION: &str = "Default Title";
 /// Spreadsheets drop an id's leading zeros. Up to this many are put back, to find the original id for an error message.
 const LEADING_ZEROS_MAX: usize = 20;
 
-/// A 128-bit hash of an id. It is a byte array, because the alignment of a `u128` would add padding to each map entry.
-type IdHash = [u8; 16];
-
-/// The duplicate ids of a file, each with the number of the row in which it occurs for the second time.
-#[derive(Default)]
-pub struct Repeats(HashMap<IdHash, u64>);
-
 pub struct IdReader<'a> {
     header: &'a Header,
     options: &'a Options,
     is_encoding_guessed: bool,
     option_columns: Vec<Column>,
-    first_rows: HashMap<IdHash, u64>,
-    pub repeats: Repeats,
-    /// The duplicate ids that an earlier pass over the file has found.
-    known_repeats: Option<&'a Repeats>,
+    pub repeats: RepeatFinder<'a>,
 }
 
 impl<'a> IdReader<'a> {
@@ -47,13 +37,17 @@ impl<'a> IdReader<'a> {
             options,
             is_encoding_guessed,
             option_columns: option_names.iter().filter_map(|name| header.column(&[name])).collect(),
-            first_rows: HashMap::new(),
-            repeats: Repeats::default(),
-            known_repeats,
+            repeats: RepeatFinder::new(known_repeats),
         }
     }
 
-    pub fn read(&mut self, record: &Record, notes: &mut Vec<Note>) -> Result<String, Fault> {
+    /// `scope` has the row's currency and location, within which the id must be unique.
+    pub fn read(
+        &mut self,
+        record: &Record,
+        scope: [&str; 2],
+        notes: &mut Vec<Note>,
+    ) -> Result<String, Fault> {
         let Header { id: column, handle, id_check, .. } = self.header;
         let handle =
             handle.as_ref().filter(|_| self.options.ids_from_handles.is_some() && !self.has_own_id(record));
@@ -69,7 +63,7 @@ impl<'a> IdReader<'a> {
                 self.read_unchecked(record, notes)?
             }
         };
-        self.check_unique(&id, record.row).map_err(|why| match handle {
+        self.check_unique(&id, scope, record.row).map_err(|why| match handle {
             Some(handle) => made_id_fault(record, handle, &id, &why),
             None => column.fault(record, &format!("{why}{}", self.handle_advice(HandleIds::All))),
         })?;
@@ -149,7 +143,7 @@ impl<'a> IdReader<'a> {
 
     /// Refuses an id that is invalid or looks like a mistake. The error is the rest of a sentence that the caller
     /// begins with the quoted id.
-    fn check_plausible(&self, id: &str, column: &Column, is_verbatim: bool) -> Result<(), String> {
+    pub fn check_plausible(&self, id: &str, column: &Column, is_verbatim: bool) -> Result<(), String> {
         if self.is_encoding_guessed && !spelling::is_western(id) {
             return Err("may be misread, since the file is not Unicode; \
                         save it as UTF-8, or name its encoding as in --encoding windows-1252"
@@ -165,18 +159,10 @@ impl<'a> IdReader<'a> {
         }
     }
 
-    /// Refuses an id that is also in another row. If an earlier pass has found the duplicates, the id's first row is
-    /// refused too, since nothing tells which row is right.
-    fn check_unique(&mut self, id: &str, row: u64) -> Result<(), String> {
-        let hash = xxh3_128(id.as_bytes()).to_le_bytes();
-        let first = *self.first_rows.entry(hash).or_insert(row);
-        let other = if first == row {
-            self.known_repeats.and_then(|repeats| repeats.0.get(&hash)).copied()
-        } else {
-            self.repeats.0.entry(hash).or_insert(row);
-            Some(first)
-        };
-        other.map_or(Ok(()), |other| Err(format!("is also in row {other}; keep one of the rows")))
+    fn check_unique(&mut self, id: &str, [currency, location]: [&str; 2], row: u64) -> Result<(), String> {
+        let Some(other) = self.repeats.duplicate(&[id, currency, location], row) else { return Ok(()) };
+        let advice = self.header.scope.flags_for_ignored().map(|flags| format!(", or give {flags}"));
+        Err(format!("is also in row {other}; keep one of the rows{}", advice.unwrap_or_default()))
     }
 
     /// Suggests `--ids-from-handles` for a Shopify file, since Shopify allows missing and duplicate SKUs. Empty for

@@ -1,4 +1,4 @@
-//! Writes the prices and the counts of items.
+//! Writes the prices and the counts of items. Items with a named currency or location are passed on to `listings`.
 //!
 //! A row of `kassa export` has an item's count and version. If the item has changed since, setting that count would
 //! undo the sales in between. So the write carries the version as `if_version`, and the item's shard checks the version
@@ -11,13 +11,24 @@
 use super::batch::{Import, Outcome};
 use super::client::{Account, Client, Refusal};
 use super::fault::{Fault, quote};
+use super::listings;
 use super::rows::Row;
 use serde_json::{Value, json};
 
-const PATH: &str = "/v1/items";
+pub const PATH: &str = "/v1/items";
 
-pub async fn write(import: &Import, client: &mut Client, batch: &[Row]) -> anyhow::Result<Outcome> {
-    let items = client.accounts(PATH, "sku", "price", batch).await?;
+pub async fn write(import: &Import, client: &mut Client, batch: Vec<Vec<Row>>) -> anyhow::Result<Outcome> {
+    let is_plain = |rows: &Vec<Row>| matches!(rows[..], [Row { currency: None, location: None, .. }]);
+    let (plain, others): (Vec<_>, Vec<_>) = batch.into_iter().partition(is_plain);
+    let plain: Vec<Row> = plain.into_iter().flatten().collect();
+    let mut outcome = write_plain(import, client, &plain).await?;
+    listings::write(import, client, &others, &mut outcome).await?;
+    Ok(outcome)
+}
+
+async fn write_plain(import: &Import, client: &mut Client, batch: &[Row]) -> anyhow::Result<Outcome> {
+    let skus: Vec<&str> = batch.iter().map(|row| row.id.as_str()).collect();
+    let items = client.accounts(PATH, "sku", "price", &skus).await?;
     let (mut outcome, mut sent, mut bodies) = (Outcome::default(), Vec::new(), Vec::new());
     for row in batch {
         match guarded_body(import, row, items.get(&row.id)) {
@@ -25,13 +36,7 @@ pub async fn write(import: &Import, client: &mut Client, batch: &[Row]) -> anyho
                 sent.push(row);
                 bodies.push(body);
             }
-            None => outcome.refused.push(Fault::in_row(
-                row.number,
-                format!(
-                    "item {} does not exist, and a new item needs a price; correct the SKU, or add a column of prices",
-                    quote(&row.id)
-                ),
-            )),
+            None => outcome.refused.push(unknown(row)),
         }
     }
     let refusals = client.write(PATH, "sku", bodies).await?;
@@ -66,8 +71,12 @@ fn guarded_body(import: &Import, row: &Row, item: Option<&Account>) -> Option<Va
         (None, Some(item)) => (item.amount.clone(), row.version.or(Some(item.version))),
         (None, None) => return None,
     };
-    let body = json!({"sku": row.id, "price": price, "if_version": if_version});
-    Some(import.with_adjustment(body, "count", row.stock.map(Value::from)))
+    let mut body = json!({"sku": row.id, "if_version": if_version});
+    match item.filter(|item| item.lacks_price && row.amount.is_none()) {
+        Some(item) => body["prices"] = json!(item.amounts),
+        None => body["price"] = json!(price),
+    }
+    Some(import.with_adjustment(body, row))
 }
 
 /// Retries the rows that were refused because their items have changed (`version_mismatch`). A stock count from
@@ -86,14 +95,13 @@ async fn write_changed<'r>(
         let is_stale =
             row.version.is_some() && client.adjustment(PATH, &row.id, &import.name).await?.is_none();
         stale.extend(is_stale.then_some(row));
-        match (row.amount, row.stock.filter(|_| !is_stale).map(Value::from)) {
+        match (row.amount, import.adjustment(row).filter(|_| !is_stale)) {
             (Some(price), count) => {
                 let body = json!({"sku": row.id, "price": price.to_string()});
-                bodies.push(import.with_adjustment(body, "count", count));
+                bodies.push(if count.is_some() { import.with_adjustment(body, row) } else { body });
             }
             (None, Some(count)) => {
-                let body = Import::adjustment("count", count);
-                refusals.extend(client.adjust(PATH, &row.id, &import.name, &body).await?);
+                refusals.extend(client.adjust(PATH, &row.id, &import.name, &count).await?);
             }
             (None, None) => {}
         }
@@ -103,7 +111,15 @@ async fn write_changed<'r>(
     Ok((stale, refusals))
 }
 
-fn left_out(row: &Row) -> Fault {
+pub fn unknown(row: &Row) -> Fault {
+    let text = format!(
+        "item {} does not exist, and a new item needs a price; correct the SKU, or import its price first",
+        quote(&row.id)
+    );
+    Fault::in_row(row.number, text)
+}
+
+pub fn left_out(row: &Row) -> Fault {
     let price = if row.amount.is_some() { "; the price is set" } else { "" };
     let text = format!(
         "the count of item {} is left out, since the item has changed after the export{price}",

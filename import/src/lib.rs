@@ -1,29 +1,36 @@
 //! `kassa import`: items or customers from a CSV file into a running cluster.
 //!
-//! The file is read twice: once to check all of it, and once to send it. Only a hash of each id stays in memory. With
+//! The file is read twice: once to check all of it, and once to send it. Only hashes of ids stay in memory. With
 //! `--skip-bad-rows`, an extra pass between the two lists the bad rows, since some faults are known only after the
 //! whole file is read.
 //!
 //! # Layout
 //! `source` opens the file, `encoding` turns its bytes into text, and `records` splits the text into cells. `header` finds the
-//! columns. `rows` reads each row, with `id`, `spelling` and `number` for its cells, and `shop` for the further columns of Shopify and
-//! WooCommerce. `fault` and `notes` collect what the user is told. `file` puts these steps together, and needs no cluster.
-//! `send` hands each `batch` of rows to `items` or `customers`, which write them through `client`.
+//! `column`s, with `inventory` for Shopify's inventory export. `rows` reads each row, with `id`, `spelling`, `number`, `currency` and
+//! `scope` for its cells, and `shop` for the further columns of Shopify and WooCommerce. `repeats` compares and groups the rows of one
+//! id. `fault` and `notes` collect what the user is told. `file` puts these steps together, and needs no cluster.
+//! `send` hands each `batch` of rows to `items`, `listings` or `customers`, which write them through `client`.
 
 mod batch;
 mod client;
+mod column;
+mod currency;
 mod customers;
 mod encoding;
 mod fault;
 mod file;
 mod header;
 mod id;
+mod inventory;
 mod items;
+mod listings;
 mod notes;
 mod number;
 mod options;
 mod records;
+mod repeats;
 mod rows;
+mod scope;
 mod send;
 mod shop;
 mod source;
@@ -52,7 +59,8 @@ use std::path::PathBuf;
 #[command(after_help = "\
 Example:
   kassa import products.csv --dry-run --print
-  kassa import products.csv --id opening-stock
+  kassa import products.csv --id opening-stock --currency EUR
+  kassa import stocktake.csv --id march-count --location berlin
   kassa import wallets.csv --id old-shop --column customer=Email --column balance=Credit
 
 Items have the columns sku, and price or stock or both. Customers have customer and optionally balance. The exports of
@@ -130,11 +138,13 @@ fn dry_run(args: &ImportArgs, file: &mut Checked<Source>) -> anyhow::Result<Exit
         return Ok(exit);
     }
     for row in file.rows()?.take_while(|_| !print::is_closed()) {
-        let Row { id, amount, stock, .. } = row?;
+        let Row { id, amount, currency, stock, location, .. } = row?;
+        let currency = currency.map(|it| format!(r#","currency":"{it}""#)).unwrap_or_default();
+        let location = location.map(|it| format!(r#","location":{}"#, json!(it))).unwrap_or_default();
         let (id, amount, stock) = (json!(id), json!(amount.map(|it| it.to_string())), json!(stock));
         print::line(&match kind {
-            Kind::Items => format!(r#"{{"sku":{id},"price":{amount},"stock":{stock}}}"#),
-            Kind::Customers => format!(r#"{{"customer":{id},"balance":{amount}}}"#),
+            Kind::Items => format!(r#"{{"sku":{id},"price":{amount}{currency},"stock":{stock}{location}}}"#),
+            Kind::Customers => format!(r#"{{"customer":{id},"balance":{amount}{currency}}}"#),
         });
     }
     say(&summary);
@@ -151,7 +161,7 @@ fn import(args: &ImportArgs, name: &str, file: &mut Checked<Source>) -> anyhow::
     let (import, count) = (batch::Import { kind: file.kind(), name }, file.count);
     let tally = kassa_client::runtime()?.block_on(async {
         repeat::reach(&targets).await?;
-        import.send(&targets, file.rows()?, count).await
+        import.send(&targets, file.groups()?, count).await
     })?;
     print::line(&tally.summary(import.kind, file.bad_rows));
     Ok(if tally.is_complete() && file.bad_rows == 0 { Exit::Done } else { Exit::Wrong })

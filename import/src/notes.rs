@@ -3,6 +3,7 @@
 use super::fault::{counted, quote};
 use super::options::Options;
 use super::shop::Caveat;
+use kassa_contract::items::LOCATIONS_MAX;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
@@ -23,6 +24,14 @@ pub enum Note {
     Uncounted,
     #[strum(to_string = "with a negative stock, which is counted as 0")]
     Oversold,
+    #[strum(to_string = "with \"not stocked\", so that location is left as it is")]
+    NotStocked,
+    #[strum(to_string = "with units that are committed or unavailable in Shopify, which are not counted")]
+    SetAside,
+    #[strum(to_string = "without a currency, so the amount is in the unnamed currency")]
+    UnnamedCurrency,
+    #[strum(to_string = "without a location, so the count is of the unnamed location")]
+    UnnamedLocation,
     #[strum(to_string = "with an id that is made from the handle and the options")]
     HandleId,
     #[strum(to_string = "without an id_check, so the id is taken as it is written")]
@@ -42,6 +51,8 @@ pub struct Notes {
     notes: BTreeMap<Note, RowList>,
     /// The rows that have each caveat, by the caveat and the name of the column that caused it.
     caveats: BTreeMap<(Caveat, String), RowList>,
+    /// The number of counts at each named location.
+    locations: BTreeMap<String, u64>,
 }
 
 impl Notes {
@@ -51,6 +62,10 @@ impl Notes {
 
     pub fn add_caveat(&mut self, caveat: Caveat, column: String, row: u64) {
         self.caveats.entry((caveat, column)).or_default().push(row);
+    }
+
+    pub fn add_count_at(&mut self, location: &str) {
+        *self.locations.entry(location.to_owned()).or_default() += 1;
     }
 
     /// Formats one line for each note and each caveat. A note's line names only its first row. A caveat's line lists
@@ -68,20 +83,35 @@ impl Notes {
                 rows.list()
             )
         });
-        notes.chain(caveats).collect()
+        let locations =
+            list_locations(&self.locations, "row").map(|list| format!("the counts are at {list}"));
+        locations.into_iter().chain(notes).chain(caveats).collect()
     }
+}
+
+/// Lists locations with how many items or rows name them, so that the user notices a mistyped one. `None` if there are none.
+pub fn list_locations(locations: &BTreeMap<String, u64>, noun: &str) -> Option<String> {
+    let show = |(name, count): (&String, &u64)| format!("{} ({})", quote(name), counted(*count, noun));
+    let mut shown: Vec<String> = locations.iter().take(LOCATIONS_MAX).map(show).collect();
+    shown.extend((locations.len() > LOCATIONS_MAX).then(|| "…".to_owned()));
+    (!shown.is_empty()).then(|| shown.join(", "))
 }
 
 #[derive(Default)]
 struct RowList {
     count: u64,
+    last: u64,
     ranges: Vec<RangeInclusive<u64>>,
     is_cut_short: bool,
 }
 
 impl RowList {
-    /// Adds a row number. Rows must be added in ascending order.
+    /// Adds a row number. Rows must be added in ascending order, and a repeated row counts once.
     fn push(&mut self, row: u64) {
+        if self.last == row {
+            return;
+        }
+        self.last = row;
         self.count += 1;
         if let Some(last) = self.ranges.last_mut().filter(|last| last.end() + 1 == row) {
             *last = *last.start()..=row;

@@ -4,10 +4,11 @@
 //! reading. The two readings of a number such as `1.234` differ by a factor of 1,000, so it is refused unless
 //! `--decimal` or the rest of the file settles the matter.
 
+use super::currency::{self, SIGNS};
 use clap::ValueEnum;
+use kassa_contract::currency::Currency;
 use kassa_contract::money::{Money, MoneyError};
 
-pub const CURRENCIES: [char; 10] = ['$', '€', '£', '¥', '₹', '₩', '₽', '₺', '₪', '฿'];
 /// Besides the point or the comma, these may separate thousands.
 const GROUP_MARKS: [char; 6] = [' ', '\u{a0}', '\u{2009}', '\u{202f}', '\'', '’'];
 
@@ -39,7 +40,7 @@ impl Mark {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unit {
-    Money,
+    Money(Option<Currency>),
     Pieces,
 }
 
@@ -61,6 +62,7 @@ pub struct Notation {
     is_export: bool,
     /// For each decimal mark, whether the file has a number that is valid only with that mark.
     seen: [bool; 2],
+    /// The sign of the amounts in the unnamed currency.
     currency: Option<char>,
 }
 
@@ -74,7 +76,11 @@ impl Notation {
     /// the quoted text.
     pub fn read(&mut self, text: &str, unit: Unit) -> Result<Number, String> {
         let (minus_before, text) = split_sign(text);
-        let text = if unit == Unit::Money { self.strip_currency(text)? } else { text };
+        let text = match unit {
+            Unit::Money(Some(currency)) => currency::strip(text, currency)?,
+            Unit::Money(None) => self.strip_currency(text)?,
+            Unit::Pieces => text,
+        };
         let (is_negative, digits) = if minus_before { (true, text) } else { split_sign(text) };
         let (magnitude, assumption) = self.read_digits(digits, unit)?;
         Ok(Number { magnitude, is_negative: is_negative && magnitude != Money::ZERO, assumption })
@@ -88,7 +94,7 @@ impl Notation {
 
     fn strip_currency<'a>(&mut self, text: &'a str) -> Result<&'a str, String> {
         let split = |sign| Some((sign, text.strip_prefix(sign).or_else(|| text.strip_suffix(sign))?));
-        let Some((sign, rest)) = CURRENCIES.into_iter().find_map(split) else { return Ok(text) };
+        let Some((sign, rest)) = SIGNS.into_iter().find_map(split) else { return Ok(text) };
         match *self.currency.get_or_insert(sign) {
             first if first == sign => Ok(rest.trim()),
             first => Err(format!(
@@ -108,7 +114,7 @@ impl Notation {
             }
             (_, [Err(MoneyError::NotANumber), Err(error)] | [Err(error), Err(_)]) => {
                 return Err(match (error, unit) {
-                    (MoneyError::NotANumber | MoneyError::Empty, Unit::Money) => {
+                    (MoneyError::NotANumber | MoneyError::Empty, Unit::Money(_)) => {
                         "is not a number such as 7.25".to_owned()
                     }
                     (MoneyError::NotANumber | MoneyError::Empty, Unit::Pieces) => {
@@ -137,7 +143,9 @@ impl Notation {
             "is ambiguous; give --decimal point if it means {point}, or --decimal comma if it means {comma}"
         );
         match (unit, point.to_whole(), comma.to_whole()) {
-            (Unit::Money, ..) if self.is_export && point < comma => Ok((point, Some((Mark::Point, doubt)))),
+            (Unit::Money(_), ..) if self.is_export && point < comma => {
+                Ok((point, Some((Mark::Point, doubt))))
+            }
             (Unit::Pieces, Some(_), None) => Ok((point, Some((Mark::Point, doubt)))),
             (Unit::Pieces, None, Some(_)) => Ok((comma, Some((Mark::Comma, doubt)))),
             _ => Err(doubt),

@@ -1,16 +1,25 @@
 //! The flags that say how a file is to be read.
 
 use super::number::Mark;
+use super::{currency, spelling};
 use clap::{Args, ValueEnum};
 use encoding_rs::Encoding;
+use kassa_contract::currency::Currency;
+use kassa_contract::v1::check_id;
 
 /// By default, the file decides everything.
 #[derive(Args, Clone, Debug, Default)]
 #[group(skip)]
 pub struct Options {
-    /// Take sku, price, stock, customer or balance from the column NAME; may be given several times
+    /// Take sku, price, stock, customer, balance, currency or location from the column NAME; may be given several times
     #[arg(long = "column", value_name = "FIELD=NAME", value_parser = parse_column)]
     pub(super) columns: Vec<(Field, String)>,
+    /// The currency of all prices or balances, such as EUR [default: the unnamed currency]
+    #[arg(long, value_name = "CODE", value_parser = parse_currency)]
+    pub(super) currency: Option<Currency>,
+    /// The location of all counts; '' ignores a column of locations [default: the unnamed location]
+    #[arg(long, value_name = "ID", value_parser = parse_location)]
+    pub(super) location: Option<String>,
     /// The decimal mark, for numbers such as 1.234 that have two readings
     #[arg(long, value_name = "MARK")]
     pub(super) decimal: Option<Mark>,
@@ -58,6 +67,8 @@ pub enum Field {
     Stock,
     Customer,
     Balance,
+    Currency,
+    Location,
 }
 
 impl Options {
@@ -65,6 +76,28 @@ impl Options {
     pub(super) fn column(&self, field: Field) -> Option<&str> {
         self.columns.iter().rfind(|(named, _)| *named == field).map(|(_, name)| name.as_str())
     }
+
+    pub(super) fn named_location(&self) -> Option<&str> {
+        self.location.as_deref().filter(|location| !location.is_empty())
+    }
+
+    /// Whether a flag names a currency or a location, or the column of one.
+    pub(super) fn names_scope(&self) -> bool {
+        let column = self.column(Field::Currency).or(self.column(Field::Location));
+        self.currency.is_some() || self.location.is_some() || column.is_some()
+    }
+}
+
+fn parse_currency(code: &str) -> Result<Currency, String> {
+    currency::parse(code.trim()).map_err(|why| format!("it {why}"))
+}
+
+fn parse_location(text: &str) -> Result<String, String> {
+    let location = spelling::restore(text.trim());
+    if !text.is_empty() {
+        check_id(&location).map_err(|why| format!("it {why}"))?;
+    }
+    Ok(location)
 }
 
 fn parse_column(text: &str) -> Result<(Field, String), &'static str> {
@@ -72,8 +105,9 @@ fn parse_column(text: &str) -> Result<(Field, String), &'static str> {
         .split_once('=')
         .filter(|(_, name)| !name.trim().is_empty())
         .ok_or("it looks like sku=Article")?;
-    let field = Field::from_str(field.trim(), true)
-        .map_err(|_| "the fields are sku, price, stock, customer and balance, as in sku=Article")?;
+    let field = Field::from_str(field.trim(), true).map_err(
+        |_| "the fields are sku, price, stock, customer, balance, currency and location, as in sku=Article",
+    )?;
     Ok((field, name.trim().to_owned()))
 }
 

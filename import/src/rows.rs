@@ -1,17 +1,24 @@
 //! Turns the records below the header into items or customers.
 
+use super::column::{Column, key};
+use super::currency;
 use super::fault::{Fault, Faults, quote};
-use super::header::{self, Column, Format, Header, Kind};
-use super::id::{IdReader, Repeats};
+use super::header::{Format, Header, Kind};
+use super::id::IdReader;
+use super::inventory::{Inventory, Quantity};
 use super::notes::{Note, Notes};
 use super::number::{Mark, Notation, Number, Unit};
 use super::options::Options;
 use super::records::{Record, trim};
+use super::repeats::Repeats;
+use super::scope::ScopeReader;
 use super::shop::{Caveat, CaveatFinder, SaleColumns};
 use jiff::civil::Date;
+use kassa_contract::currency::Currency;
 use kassa_contract::money::Money;
+use std::collections::BTreeSet;
 
-/// An item or a customer.
+/// An item or a customer, in one currency and at one location.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Row {
     /// The row's number as a spreadsheet shows it, counted from 1.
@@ -19,7 +26,11 @@ pub struct Row {
     pub id: String,
     /// An item's price, or a customer's balance. `None` if the file gives none.
     pub amount: Option<Money>,
+    /// The currency of `amount`. `None` is the unnamed currency.
+    pub currency: Option<Currency>,
     pub stock: Option<u64>,
+    /// The location of `stock`. `None` is the unnamed location.
+    pub location: Option<String>,
     /// The item's version when `kassa export` wrote the row. If the item has changed since, `stock` is not imported.
     pub version: Option<u64>,
 }
@@ -57,6 +68,7 @@ pub struct RowReader<'a> {
     header: &'a Header,
     options: &'a Options,
     ids: IdReader<'a>,
+    scope: ScopeReader<'a>,
     caveats: CaveatFinder,
     sale: Option<SaleColumns>,
     notation: Notation,
@@ -84,6 +96,24 @@ impl Remarks {
     fn remove(&mut self, unwanted: Caveat) {
         self.caveats.retain(|(caveat, _)| *caveat != unwanted);
     }
+
+    /// Leaves only the note that says why a row has nothing to import.
+    fn skip_row(&mut self) {
+        self.notes =
+            vec![if self.notes.contains(&Note::NotStocked) { Note::NotStocked } else { Note::Blank }];
+    }
+
+    /// Turns a quantity into a count, with a note if the two differ.
+    fn count_of(&mut self, quantity: Quantity) -> Option<u64> {
+        let (count, note) = match quantity {
+            Quantity::Empty => (None, None),
+            Quantity::NotStocked => (None, Some(Note::NotStocked)),
+            Quantity::Units(..0) => (Some(0), Some(Note::Oversold)),
+            Quantity::Units(units) => (u64::try_from(units).ok(), None),
+        };
+        self.notes.extend(note);
+        count
+    }
 }
 
 impl<'a> RowReader<'a> {
@@ -95,6 +125,7 @@ impl<'a> RowReader<'a> {
             header,
             options,
             ids: IdReader::new(header, options, reading.is_encoding_guessed, repeats),
+            scope: ScopeReader::new(header, options),
             caveats: CaveatFinder::new(header),
             sale: SaleColumns::find(header),
             notation: Notation::new(options.decimal, header.format != Format::Plain),
@@ -105,10 +136,24 @@ impl<'a> RowReader<'a> {
         }
     }
 
-    /// Reads one record as an item or a customer. Returns `None` if the record is skipped.
-    pub fn read(&mut self, record: &Record) -> Result<Option<Row>, Vec<Fault>> {
+    /// Checks the locations that the header names, so that a bad one is reported once, and not for each row.
+    pub fn check_header(&mut self) -> Result<(), Fault> {
+        let Some(Inventory::Locations(columns)) = &self.header.inventory else { return Ok(()) };
+        let mut locations = BTreeSet::new();
+        for column in columns {
+            if !locations.insert(self.scope.location_of(column, &self.ids)?) {
+                let text = "the location has several columns; keep one of them".to_owned();
+                return Err(Fault::in_cell(self.header.row, &column.name, text));
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads one record as an item or a customer. Returns no row if the record is skipped, and several if it has a column
+    /// for each location.
+    pub fn read(&mut self, record: &Record) -> Result<Vec<Row>, Vec<Fault>> {
         if record.row <= self.header.row || record.is_empty_from(0) {
-            return Ok(None);
+            return Ok(Vec::new());
         }
         self.check_width(record).map_err(|fault| vec![fault])?;
         // Look for caveats, such as "unpublished", before skipping the row. A parent product's row may be skipped, but
@@ -116,28 +161,38 @@ impl<'a> RowReader<'a> {
         let mut remarks = Remarks { notes: Vec::new(), caveats: self.caveats.find(record) };
         if let Some(reason) = self.reason_to_skip(record) {
             self.notes.add(reason, record.row);
-            return Ok(None);
+            return Ok(Vec::new());
         }
-        let row = if self.options.published_only && remarks.has(Caveat::Unpublished) {
+        let rows = if self.options.published_only && remarks.has(Caveat::Unpublished) {
             remarks.caveats.retain(|(caveat, _)| *caveat == Caveat::Unpublished);
-            None
+            Vec::new()
+        } else if let Some(Inventory::Locations(columns)) = &self.header.inventory {
+            self.read_locations(record, columns, &mut remarks).map_err(|fault| vec![fault])?
         } else {
-            self.read_row(record, &mut remarks)?
+            Vec::from_iter(self.read_row(record, &mut remarks)?)
         };
+        if self.header.groups_rows() {
+            rows.iter()
+                .try_for_each(|row| self.ids.repeats.check_agreement(row))
+                .map_err(|fault| vec![fault])?;
+        }
+        for location in rows.iter().filter_map(|row| row.location.as_ref()) {
+            self.notes.add_count_at(location);
+        }
         for note in remarks.notes {
             self.notes.add(note, record.row);
         }
         for (caveat, column) in remarks.caveats {
             self.notes.add_caveat(caveat, column, record.row);
         }
-        Ok(row)
+        Ok(rows)
     }
 
     pub fn finish(self) -> Findings {
         let hindsight = Hindsight {
             confirmed_marks: Mark::ALL.map(|mark| self.notation.confirms(mark)),
             has_row_without_surplus: self.has_row_without_surplus,
-            repeats: self.ids.repeats,
+            repeats: self.ids.repeats.found,
         };
         let mut late_faults =
             if hindsight.has_row_without_surplus { self.surplus } else { Faults::default() };
@@ -150,23 +205,72 @@ impl<'a> RowReader<'a> {
     }
 
     fn read_row(&mut self, record: &Record, remarks: &mut Remarks) -> Result<Option<Row>, Vec<Fault>> {
-        let id = self.ids.read(record, &mut remarks.notes);
-        let amount = self.read_amount(record).and_then(|amount| self.apply_sale(record, amount, remarks));
+        let (currency, location) = match (self.scope.currency(record), self.scope.location(record, &self.ids))
+        {
+            (Ok(currency), Ok(location)) => (currency, location),
+            (currency, location) => return Err(currency.err().into_iter().chain(location.err()).collect()),
+        };
+        let code = currency.map(|it| it.to_string());
+        let scope = [&code, &location].map(|name| name.as_deref().unwrap_or_default());
+        let id = self.ids.read(record, scope, &mut remarks.notes);
+        let amount = self
+            .read_amount(record, currency)
+            .and_then(|amount| self.apply_sale(record, amount, currency, remarks));
         let stock = self.read_stock(record, remarks);
-        let version =
-            if matches!(stock, Ok(Some(_))) { self.read_version(record, remarks) } else { Ok(None) };
+        let version = if matches!(stock, Ok(Some(_))) {
+            self.read_version(record, location.is_some(), remarks)
+        } else {
+            Ok(None)
+        };
         match (id, amount, stock, version) {
             (Ok(_), Ok(None), Ok(None), _) if self.header.kind == Kind::Items => {
-                remarks.notes = vec![Note::Blank];
+                remarks.skip_row();
                 Ok(None)
             }
             (Ok(id), Ok(amount), Ok(stock), Ok(version)) => {
-                Ok(Some(Row { number: record.row, id, amount, stock, version }))
+                let columns = &self.header.scope;
+                if columns.currency.is_some() && amount.is_some() && currency.is_none() {
+                    remarks.notes.push(Note::UnnamedCurrency);
+                }
+                if columns.location.is_some() && stock.is_some() && location.is_none() {
+                    remarks.notes.push(Note::UnnamedLocation);
+                }
+                let (currency, location) = (amount.and(currency), stock.and(location));
+                Ok(Some(Row { number: record.row, id, amount, currency, stock, location, version }))
             }
             (id, amount, stock, version) => {
                 Err([id.err(), amount.err(), stock.err(), version.err()].into_iter().flatten().collect())
             }
         }
+    }
+
+    /// Reads a record that has a column for each location.
+    fn read_locations(
+        &mut self,
+        record: &Record,
+        columns: &[Column],
+        remarks: &mut Remarks,
+    ) -> Result<Vec<Row>, Fault> {
+        let id = self.ids.read(record, ["", ""], &mut remarks.notes)?;
+        let mut rows = Vec::new();
+        for column in columns {
+            if let stock @ Some(_) = remarks.count_of(self.read_quantity(record, column)?) {
+                let (id, location) = (id.clone(), Some(self.scope.location_of(column, &self.ids)?));
+                rows.push(Row {
+                    number: record.row,
+                    id,
+                    amount: None,
+                    currency: None,
+                    stock,
+                    location,
+                    version: None,
+                });
+            }
+        }
+        if rows.is_empty() {
+            remarks.skip_row();
+        }
+        Ok(rows)
     }
 
     /// Checks for more cells than the header has. An unquoted separator within a value, as in `MUG,7,25` for a price of
@@ -199,10 +303,11 @@ impl<'a> RowReader<'a> {
         let Header { amount, stock, product_type, .. } = self.header;
         let lacks = |column: Option<&Column>| column.is_none_or(|column| column.is_empty(record));
         let is_parent = |index| {
-            let name = header::key(record.cell(index));
+            let name = key(record.cell(index));
             name.starts_with("variable") || name.starts_with("grouped")
         };
         match self.header.format {
+            Format::Shopify if self.header.inventory.is_some() => None,
             Format::Shopify
                 if !self.ids.has_own_id(record) && lacks(amount.as_ref()) && lacks(stock.as_ref()) =>
             {
@@ -217,9 +322,11 @@ impl<'a> RowReader<'a> {
         }
     }
 
-    fn read_amount(&mut self, record: &Record) -> Result<Option<Money>, Fault> {
+    fn read_amount(&mut self, record: &Record, currency: Option<Currency>) -> Result<Option<Money>, Fault> {
         let Some(column) = &self.header.amount else { return Ok(None) };
-        match self.read_money(record, column)? {
+        match self.read_money(record, column, currency)? {
+            // An item with a row for each location needs its price in only one of them.
+            None if self.header.scope.location.is_some() => Ok(None),
             None if self.header.kind == Kind::Items => Err(Fault::in_cell(
                 record.row,
                 &column.name,
@@ -235,6 +342,7 @@ impl<'a> RowReader<'a> {
         &mut self,
         record: &Record,
         regular: Option<Money>,
+        currency: Option<Currency>,
         remarks: &mut Remarks,
     ) -> Result<Option<Money>, Fault> {
         let Some(sale) = self.sale.as_ref().filter(|sale| !sale.price.is_empty(record)) else {
@@ -243,7 +351,7 @@ impl<'a> RowReader<'a> {
         let column = sale.price.clone();
         let (price, caveat) = if self.options.sale_prices {
             let is_running = sale.is_running(record, self.reading.today)?;
-            match self.read_money(record, &column)? {
+            match self.read_money(record, &column, currency)? {
                 reduced @ Some(_) if is_running && reduced < regular => (reduced, Caveat::Sale),
                 _ => (regular, Caveat::SaleNotRunning),
             }
@@ -258,6 +366,11 @@ impl<'a> RowReader<'a> {
     /// marked as out of stock gets 0. Drops the warnings that make no difference to the row, such as "out of stock"
     /// with a count of 0.
     fn read_stock(&mut self, record: &Record, remarks: &mut Remarks) -> Result<Option<u64>, Fault> {
+        if let Some(Inventory::States(states)) = &self.header.inventory {
+            let (quantity, has_others) = states.for_sale(|column| self.read_quantity(record, column))?;
+            remarks.notes.extend(has_others.then_some(Note::SetAside));
+            return Ok(remarks.count_of(quantity));
+        }
         let column = self.header.stock.as_ref();
         if column.is_none_or(|column| column.is_empty(record)) {
             remarks.remove(Caveat::Untracked);
@@ -265,7 +378,8 @@ impl<'a> RowReader<'a> {
         if self.options.stock_status && remarks.has(Caveat::Untracked) {
             return Ok(None);
         }
-        let count = column.map_or(Ok(None), |column| self.read_count(record, column, remarks))?;
+        let count = remarks
+            .count_of(column.map_or(Ok(Quantity::Empty), |column| self.read_quantity(record, column))?);
         if count.is_some() {
             remarks.remove(Caveat::InStockWithoutCount);
         }
@@ -279,30 +393,34 @@ impl<'a> RowReader<'a> {
         Ok(count)
     }
 
-    fn read_count(
-        &mut self,
-        record: &Record,
-        column: &Column,
-        remarks: &mut Remarks,
-    ) -> Result<Option<u64>, Fault> {
-        let format = self.header.format;
+    fn read_quantity(&mut self, record: &Record, column: &Column) -> Result<Quantity, Fault> {
+        let (format, cell) = (self.header.format, trim(record.cell(column.index)));
         // WooCommerce writes "parent" instead of a count for a variation that shares its parent's stock.
-        if format == Format::WooCommerce && trim(record.cell(column.index)).eq_ignore_ascii_case("parent") {
-            return Ok(None);
+        if format == Format::WooCommerce && cell.eq_ignore_ascii_case("parent") {
+            return Ok(Quantity::Empty);
         }
-        let Some(number) = self.read_number(record, column, Unit::Pieces)? else { return Ok(None) };
-        match (number.magnitude.to_whole(), number.is_negative) {
+        if self.header.inventory.is_some() && key(cell) == "notstocked" {
+            return Ok(Quantity::NotStocked);
+        }
+        let Some(number) = self.read_number(record, column, Unit::Pieces)? else {
+            return Ok(Quantity::Empty);
+        };
+        match (number.magnitude.to_whole().map(i128::from), number.is_negative) {
             (None, _) => Err(column.fault(record, "is not a whole number")),
-            (Some(count), false) => Ok(Some(count)),
-            (Some(_), true) if matches!(format, Format::Shopify | Format::WooCommerce) => {
-                remarks.notes.push(Note::Oversold);
-                Ok(Some(0))
+            (Some(units), false) => Ok(Quantity::Units(units)),
+            (Some(units), true) if matches!(format, Format::Shopify | Format::WooCommerce) => {
+                Ok(Quantity::Units(-units))
             }
             (Some(_), true) => Err(column.fault(record, "is negative, but the stock is a count of units")),
         }
     }
 
-    fn read_version(&mut self, record: &Record, remarks: &mut Remarks) -> Result<Option<u64>, Fault> {
+    fn read_version(
+        &mut self,
+        record: &Record,
+        has_location: bool,
+        remarks: &mut Remarks,
+    ) -> Result<Option<u64>, Fault> {
         let Header { version, id_check, .. } = self.header;
         if self.options.force_counts {
             return Ok(None);
@@ -312,6 +430,10 @@ impl<'a> RowReader<'a> {
             remarks.notes.extend(is_exported.then_some(Note::Unversioned));
             return Ok(None);
         };
+        if has_location {
+            let why = "is the item's version, which cannot guard a count at a named location; give --force-counts to set the count anyway";
+            return Err(column.fault(record, why));
+        }
         let advice = "correct the cell, or give --force-counts if the column is not that of a kassa export";
         let number = self.read_number(record, column, Unit::Pieces);
         let number = number.map_err(|fault| Fault { text: format!("{}; {advice}", fault.text), ..fault })?;
@@ -320,13 +442,25 @@ impl<'a> RowReader<'a> {
         version.map(Some).ok_or_else(|| column.fault(record, &format!("is not an item's version; {advice}")))
     }
 
-    fn read_money(&mut self, record: &Record, column: &Column) -> Result<Option<Money>, Fault> {
-        match self.read_number(record, column, Unit::Money)? {
-            Some(number) if number.is_negative => {
-                Err(column.fault(record, "is negative, which no price or balance can be"))
-            }
-            number => Ok(number.map(|number| number.magnitude)),
+    fn read_money(
+        &mut self,
+        record: &Record,
+        column: &Column,
+        currency: Option<Currency>,
+    ) -> Result<Option<Money>, Fault> {
+        let Some(number) = self.read_number(record, column, Unit::Money(currency))? else { return Ok(None) };
+        if number.is_negative {
+            return Err(column.fault(record, "is negative, which no price or balance can be"));
         }
+        if let Some(currency) = currency {
+            let fault = |why: String| column.fault(record, &why);
+            currency::check_signs(&column.name, currency).map_err(fault)?;
+            // A unit price may be finer than a coin.
+            if self.header.kind == Kind::Customers {
+                currency::check_coins(number.magnitude, currency).map_err(fault)?;
+            }
+        }
+        Ok(Some(number.magnitude))
     }
 
     fn read_number(&mut self, record: &Record, column: &Column, unit: Unit) -> Result<Option<Number>, Fault> {

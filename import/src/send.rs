@@ -4,12 +4,14 @@ use super::batch::{Import, Outcome};
 use super::client::Client;
 use super::fault::{Fault, counted};
 use super::header::Kind;
+use super::notes::list_locations;
 use super::rows::Row;
 use super::{customers, items};
 use kassa_client::{Target, progress};
 use kassa_contract::exit::say;
 use kassa_contract::fail;
 use kassa_contract::v1::ROWS_MAX;
+use std::collections::BTreeMap;
 use tokio::task::JoinSet;
 
 /// The number of concurrent requests, which is enough to keep the pods busy while each request waits for a disk sync.
@@ -18,7 +20,7 @@ const REQUESTS_IN_FLIGHT: usize = 8;
 #[derive(Debug, Default)]
 pub struct Tally {
     /// For items: the number that now match the file, even if an earlier run wrote them. For customers: the number that
-    /// this run has created.
+    /// this run has created, or given a balance in a new currency.
     written: u64,
     /// How many of the `written` accounts did not exist before this run.
     new: u64,
@@ -28,6 +30,10 @@ pub struct Tally {
     /// wrote the file, and the old counts would undo those changes. Their prices were imported.
     counts_left_out: u64,
     refused: u64,
+    /// For each location, the number of items to which this run has added it.
+    added_locations: BTreeMap<String, u64>,
+    /// The number of items that got their first named location, and still have units at the unnamed one.
+    with_unnamed_units: u64,
 }
 
 impl Tally {
@@ -57,29 +63,49 @@ impl Tally {
         self.existing += outcome.existing as u64;
         self.counts_left_out += outcome.counts_left_out.len() as u64;
         self.refused += outcome.refused.len() as u64;
+        self.with_unnamed_units += outcome.with_unnamed_units as u64;
+        for location in &outcome.added_locations {
+            *self.added_locations.entry(location.clone()).or_default() += 1;
+        }
+    }
+
+    /// Tells the user what to check after the import.
+    fn advise(&self) {
+        if let Some(list) = list_locations(&self.added_locations, "item") {
+            say(&format!("added the locations {list}"));
+        }
+        if self.with_unnamed_units > 0 {
+            say(&format!(
+                "the unnamed location still has units of {}; if this file has counted the same units, count the unnamed location as 0",
+                counted(self.with_unnamed_units, "item")
+            ));
+        }
+        if self.counts_left_out > 0 {
+            say(
+                "the counts that are left out could undo sales; if they are right, run again with --force-counts",
+            );
+        }
     }
 }
 
 impl Import {
-    /// Sends all rows to the cluster. A refused row is reported to the user, and does not stop the import.
+    /// Sends the rows of `count` ids to the cluster. A refused row is reported to the user, and does not stop the import.
     pub async fn send(
         &self,
         targets: &[Target],
-        rows: impl Iterator<Item = Result<Row, Fault>>,
+        groups: impl Iterator<Item = Result<Vec<Row>, Fault>>,
         count: u64,
     ) -> anyhow::Result<Tally> {
         let mut tally = Tally::default();
-        match self.send_all(targets, rows, count, &mut tally).await {
+        match self.send_all(targets, groups, count, &mut tally).await {
             Ok(()) => {
-                if tally.counts_left_out > 0 {
-                    say("the counts that are left out could undo sales; if they are right, run again with --force-counts");
-                }
+tally.advise();
                 Ok(tally)
             }
             Err(error) => Err(fail::impossible(format!(
                 "{error}\nthe import stopped after {} of {}; the same command finishes it and doubles nothing",
-                tally.rows(),
-                counted(count, "row")
+                tally.rows().min(count),
+                counted(count, self.kind.noun())
             ))
             .into()),
         }
@@ -88,7 +114,7 @@ impl Import {
     async fn send_all(
         &self,
         targets: &[Target],
-        mut rows: impl Iterator<Item = Result<Row, Fault>>,
+        mut groups: impl Iterator<Item = Result<Vec<Row>, Fault>>,
         count: u64,
         tally: &mut Tally,
     ) -> anyhow::Result<()> {
@@ -98,14 +124,14 @@ impl Import {
         let mut progress = progress::show("importing");
         loop {
             while let Some(mut client) = idle.pop() {
-                let batch: Vec<Row> = rows.by_ref().take(ROWS_MAX).collect::<Result<_, _>>()?;
+                let batch: Vec<Vec<Row>> = groups.by_ref().take(ROWS_MAX).collect::<Result<_, _>>()?;
                 if batch.is_empty() {
                     break;
                 }
                 let import = self.clone();
                 in_flight.spawn(async move {
                     let outcome = match import.kind {
-                        Kind::Items => items::write(&import, &mut client, &batch).await,
+                        Kind::Items => items::write(&import, &mut client, batch).await,
                         Kind::Customers => customers::open(&import, &mut client, &batch).await,
                     };
                     (client, outcome)
@@ -117,7 +143,7 @@ impl Import {
             idle.push(client);
             outcome.refused.iter().chain(&outcome.counts_left_out).for_each(|fault| say(&fault.to_string()));
             tally.add(&outcome);
-            progress(tally.rows(), count);
+            progress(tally.rows().min(count), count);
         }
     }
 }

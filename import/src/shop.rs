@@ -1,11 +1,12 @@
 //! The columns of Shopify and WooCommerce that change what a row's price or count means.
 //!
-//! kassa has one price and one count for an item, and sells an item only while it has units. If a row says more than
+//! A row gives an item one price and one count, and kassa sells an item only while it has units. If a row says more than
 //! that, such as a sale price, the row gets a [`Caveat`]. A caveat is always reported to the user. It changes the
 //! imported values only if the matching flag, such as `--sale-prices`, is given.
 
+use super::column::{Column, key};
 use super::fault::Fault;
-use super::header::{Column, Format, Header, Kind, key};
+use super::header::{Format, Header, Kind};
 use super::options::Options;
 use super::records::{Record, trim};
 use jiff::civil::Date;

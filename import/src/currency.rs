@@ -1,0 +1,54 @@
+//! Checks codes, signs and coins against ISO 4217, so that a dry run finds what the cluster would refuse.
+
+use kassa_contract::currency::{Coin, Currency};
+use kassa_contract::money::Money;
+
+pub const SIGNS: [char; 10] = ['$', '€', '£', '¥', '₹', '₩', '₽', '₺', '₪', '฿'];
+
+/// Reads a code in any letter case. Like the other errors here, the error is the rest of a sentence that begins with the text.
+pub fn parse(code: &str) -> Result<Currency, &'static str> {
+    Currency::parse(&code.to_ascii_uppercase())
+        .filter(|currency| coin(*currency).is_some())
+        .ok_or("is not a currency's code of ISO 4217, such as EUR, GBP or USD")
+}
+
+/// Removes the currency's code or sign from either end of an amount. Refuses the code or sign of another currency.
+pub fn strip(amount: &str, currency: Currency) -> Result<&str, String> {
+    check_signs(amount, currency)?;
+    let mut words = amount.split(|c: char| !c.is_ascii_alphabetic());
+    if let Some(other) = words.find_map(|word| parse(word).ok().filter(|other| *other != currency)) {
+        return Err(contradiction(&other.to_string(), currency));
+    }
+    let strip = |mark: String| amount.strip_prefix(&mark).or_else(|| amount.strip_suffix(&mark));
+    let mut marks = [currency.to_string(), symbol(currency)].into_iter().chain(SIGNS.map(String::from));
+    Ok(marks.find_map(strip).map_or(amount, str::trim))
+}
+
+/// Refuses a text with a sign that does not stand for the currency. One sign may stand for many currencies, as `$` does.
+pub fn check_signs(text: &str, currency: Currency) -> Result<(), String> {
+    let wrong = text.matches(SIGNS).find(|sign| !symbol(currency).contains(sign));
+    wrong.map_or(Ok(()), |sign| Err(contradiction(sign, currency)))
+}
+
+pub fn check_coins(amount: Money, currency: Currency) -> Result<(), String> {
+    match coin(currency).filter(|coin| !coin.divides(amount)) {
+        Some(coin) => {
+            Err(format!("is no multiple of {}, the smallest coin of {currency}; round it", coin.value()))
+        }
+        None => Ok(()),
+    }
+}
+
+fn contradiction(found: &str, currency: Currency) -> String {
+    format!("is in {found}, but the row's currency is {currency}; correct one of the two")
+}
+
+fn symbol(currency: Currency) -> String {
+    let code = currency.to_string();
+    iso_currency::Currency::from_code(&code).map_or(code, |known| known.symbol().symbol)
+}
+
+fn coin(currency: Currency) -> Option<Coin> {
+    let decimals = iso_currency::Currency::from_code(&currency.to_string())?.exponent()?;
+    u8::try_from(decimals).ok().map(Coin::new)
+}

@@ -1,0 +1,187 @@
+//! Writes the items whose rows name currencies or locations.
+//!
+//! An item's first write has its prices, its locations and one count. The route replaces `prices` as a whole, so the write merges
+//! the file's prices into the item's, and carries the item's version as `if_version`. If the item has changed since the lookup,
+//! both steps are repeated. A bulk request takes one adjustment for each SKU, so each further count follows in a later request.
+
+use super::batch::{Import, Outcome};
+use super::client::{Account, Client};
+use super::fault::{Fault, quote};
+use super::items::{self, PATH};
+use super::rows::Row;
+use kassa_protocols::breaks;
+use serde_json::{Value, json};
+
+/// How often an item's first write is tried. Each sale from the unnamed location raises the item's version.
+const ATTEMPTS_MAX: usize = 20;
+
+/// The rows of one SKU.
+struct Listing<'r> {
+    rows: &'r [Row],
+    /// The counts that are still to be sent, one for each location, in reverse order. The unnamed location is sent first, since
+    /// its count may depend on the item's version.
+    counts: Vec<&'r Row>,
+    /// Whether no count was refused or left out.
+    is_complete: bool,
+}
+
+pub async fn write(
+    import: &Import,
+    client: &mut Client,
+    batch: &[Vec<Row>],
+    outcome: &mut Outcome,
+) -> anyhow::Result<()> {
+    let mut pending: Vec<Listing> = batch.iter().map(|rows| Listing::new(rows)).collect();
+    let mut listed = Vec::new();
+    for _ in 0..ATTEMPTS_MAX {
+        listed.extend(write_first(import, client, &mut pending, outcome).await?);
+    }
+    for Listing { rows, .. } in pending {
+        let text = format!(
+            "item {} is unchanged, since it was sold or changed during each of {ATTEMPTS_MAX} attempts; run the same command again",
+            quote(&rows[0].id)
+        );
+        outcome.refused.push(Fault::in_row(rows[0].number, text));
+    }
+    while listed.iter().any(|listing| !listing.counts.is_empty()) {
+        write_next_counts(import, client, &mut listed, outcome).await?;
+    }
+    outcome.written += listed.iter().filter(|listing| listing.is_complete).count();
+    Ok(())
+}
+
+/// Tries the first write of each pending item, and returns the items that are written. Items to try again stay in `pending`.
+async fn write_first<'r>(
+    import: &Import,
+    client: &mut Client,
+    pending: &mut Vec<Listing<'r>>,
+    outcome: &mut Outcome,
+) -> anyhow::Result<Vec<Listing<'r>>> {
+    let skus: Vec<&str> = pending.iter().map(Listing::sku).collect();
+    let items = client.accounts(PATH, "sku", "price", &skus).await?;
+    let (mut sent, mut bodies, mut listed) = (Vec::new(), Vec::new(), Vec::new());
+    for mut listing in std::mem::take(pending) {
+        let item = items.get(listing.sku());
+        if item.is_none() && listing.rows.iter().all(|row| row.amount.is_none()) {
+            outcome.refused.push(items::unknown(&listing.rows[0]));
+            continue;
+        }
+        if let Some((row, item)) = listing.first_count().zip(item)
+            && row.version.is_some_and(|version| version != item.version)
+            && client.adjustment(PATH, &row.id, &import.name).await?.is_none()
+        {
+            outcome.counts_left_out.push(items::left_out(row));
+            listing.counts.pop();
+            listing.is_complete = false;
+        }
+        bodies.push(listing.first_body(import, item));
+        sent.push((listing, item));
+    }
+    let refusals = client.write(PATH, "sku", bodies).await?;
+    for (mut listing, item) in sent {
+        match refusals.iter().find(|refusal| refusal.id == listing.sku()) {
+            Some(refusal) if refusal.code == "version_mismatch" => pending.push(listing),
+            // Only this count is refused, so try again without the count.
+            Some(refusal) if refusal.is_of_count() && listing.first_count().is_some() => {
+                outcome.refused.extend(listing.counts.pop().map(|row| import.explain_count(refusal, row)));
+                pending.push(Listing { is_complete: false, ..listing });
+            }
+            Some(refusal) => outcome.refused.push(import.explain(refusal, listing.rows)),
+            None => {
+                listing.record_additions(item, outcome);
+                if listing.first_count().is_some() {
+                    listing.counts.pop();
+                }
+                listed.push(listing);
+            }
+        }
+    }
+    Ok(listed)
+}
+
+/// Sends one more count of each item that has one left.
+async fn write_next_counts(
+    import: &Import,
+    client: &mut Client,
+    listed: &mut [Listing<'_>],
+    outcome: &mut Outcome,
+) -> anyhow::Result<()> {
+    // The route takes no row with only an adjustment. Naming the location again changes nothing.
+    let body = |row: &&Row| import.with_adjustment(json!({"sku": row.id, "locations": [row.location]}), row);
+    let bodies = listed.iter().filter_map(|listing| listing.counts.last()).map(body).collect();
+    let refusals = client.write(PATH, "sku", bodies).await?;
+    for listing in listed {
+        if let Some(row) = listing.counts.pop()
+            && let Some(refusal) = refusals.iter().find(|refusal| refusal.id == row.id)
+        {
+            outcome.refused.push(import.explain_count(refusal, row));
+            listing.is_complete = false;
+        }
+    }
+    Ok(())
+}
+
+impl<'r> Listing<'r> {
+    fn new(rows: &'r [Row]) -> Self {
+        let mut counts: Vec<&Row> = rows.iter().filter(|row| row.stock.is_some()).collect();
+        counts.sort_by_key(|row| &row.location);
+        counts.dedup_by_key(|row| &row.location);
+        counts.reverse();
+        Self { rows, counts, is_complete: true }
+    }
+
+    fn sku(&self) -> &'r str {
+        &self.rows[0].id
+    }
+
+    /// The count that goes with the first write. After one count has failed, no other is tried, so that the prices get through.
+    fn first_count(&self) -> Option<&'r Row> {
+        self.counts.last().copied().filter(|_| self.is_complete)
+    }
+
+    fn locations(&self) -> Vec<&'r String> {
+        self.counts.iter().rev().filter_map(|row| row.location.as_ref()).collect()
+    }
+
+    /// `item` is the item as the cluster has it.
+    fn first_body(&self, import: &Import, item: Option<&Account>) -> Value {
+        let known = item.filter(|_| !breaks::is("import-replaces-prices"));
+        let before = known.map(|item| item.amounts.clone()).unwrap_or_default();
+        let (mut body, mut prices) = (json!({"sku": self.sku()}), before.clone());
+        for row in self.rows {
+            match (row.amount, row.currency) {
+                (Some(price), Some(currency)) => _ = prices.insert(currency.to_string(), price.to_string()),
+                (Some(price), None) => body["price"] = json!(price.to_string()),
+                (None, _) => {}
+            }
+        }
+        let locations = self.locations();
+        if !locations.is_empty() {
+            body["locations"] = json!(locations);
+        }
+        // The route needs at least one field to set.
+        let sends_prices = prices != before || (locations.is_empty() && body.get("price").is_none());
+        if sends_prices {
+            body["prices"] = json!(prices);
+        }
+        let count = self.first_count();
+        if sends_prices || count.is_some_and(|row| row.version.is_some()) {
+            body["if_version"] = json!(item.map_or(0, |item| item.version));
+        }
+        match count {
+            Some(row) => import.with_adjustment(body, row),
+            None => body,
+        }
+    }
+
+    /// Records the item and the locations that the first write has created. `before` is the item before that write.
+    fn record_additions(&self, before: Option<&Account>, outcome: &mut Outcome) {
+        let mut added = self.locations();
+        added.retain(|location| before.is_none_or(|item| !item.locations.contains(location)));
+        let keeps_unnamed_units = before.is_some_and(|item| item.on_hand > 0 && item.locations.is_empty())
+            && self.counts.iter().all(|row| row.location.is_some());
+        outcome.new += usize::from(before.is_none());
+        outcome.with_unnamed_units += usize::from(keeps_unnamed_units && !added.is_empty());
+        outcome.added_locations.extend(added.into_iter().cloned());
+    }
+}

@@ -1,0 +1,111 @@
+//! A row's *scope*: the currency of its amount, and the location of its count. Each comes from a column or from a flag.
+//!
+//! Release 0.2.0 ignored columns called `currency` and `location`, and a command that it accepted must keep its meaning. Otherwise
+//! the rerun of an old import would add its units and money a second time, at a named location or in a named currency. So these
+//! columns are read only if a flag names a currency or a location, or in a file of counts without prices, which 0.2.0 refused.
+
+use super::column::Column;
+use super::fault::{Fault, quote};
+use super::header::Header;
+use super::id::IdReader;
+use super::options::{Field, Options};
+use super::records::{Record, trim};
+use super::{currency, spelling};
+use kassa_contract::currency::Currency;
+use std::collections::HashMap;
+
+#[derive(Clone, Debug, Default)]
+pub struct ScopeColumns {
+    pub currency: Option<Column>,
+    pub location: Option<Column>,
+    /// The columns that are not read, because no flag asks for them.
+    pub ignored: Vec<(Field, Column)>,
+}
+
+impl ScopeColumns {
+    /// The flags that would read the ignored columns, if there are such columns.
+    pub fn flags_for_ignored(&self) -> Option<String> {
+        let flag = |(field, column): &(Field, Column)| format!("--column {field}={}", quote(&column.name));
+        (!self.ignored.is_empty()).then(|| self.ignored.iter().map(flag).collect::<Vec<_>>().join(" "))
+    }
+
+    pub fn warning(&self) -> Option<String> {
+        let fields: Vec<String> = self.ignored.iter().map(|(field, _)| field.to_string()).collect();
+        let (fields, flags) = (fields.join(" and "), self.flags_for_ignored()?);
+        Some(format!("all rows go to the unnamed {fields}; to read each row's own {fields}, give {flags}"))
+    }
+}
+
+pub struct ScopeReader<'a> {
+    header: &'a Header,
+    options: &'a Options,
+    /// The first spelling of each location, by its spelling in lower case.
+    spellings: HashMap<String, String>,
+}
+
+impl<'a> ScopeReader<'a> {
+    pub fn new(header: &'a Header, options: &'a Options) -> Self {
+        Self { header, options, spellings: HashMap::new() }
+    }
+
+    pub fn currency(&self, record: &Record) -> Result<Option<Currency>, Fault> {
+        let Some(column) = self.header.scope.currency.as_ref().filter(|it| !it.is_empty(record)) else {
+            return Ok(self.options.currency);
+        };
+        let currency =
+            currency::parse(trim(record.cell(column.index))).map_err(|why| column.fault(record, why))?;
+        match self.options.currency.filter(|flag| *flag != currency) {
+            Some(flag) => {
+                Err(column.fault(record, &contradiction(Field::Currency, &flag.to_string(), column)))
+            }
+            None => Ok(Some(currency)),
+        }
+    }
+
+    pub fn location(&mut self, record: &Record, ids: &IdReader) -> Result<Option<String>, Fault> {
+        let flag = self.options.named_location();
+        let Some(column) = self.header.scope.location.as_ref().filter(|it| !it.is_empty(record)) else {
+            return Ok(flag.map(str::to_owned));
+        };
+        let location =
+            self.read_name(record.cell(column.index), ids).map_err(|why| column.fault(record, &why))?;
+        match flag.filter(|flag| *flag != location) {
+            Some(flag) => Err(column.fault(record, &contradiction(Field::Location, &quote(flag), column))),
+            None => Ok(Some(location)),
+        }
+    }
+
+    /// The location after which a column of counts is named.
+    pub fn location_of(&mut self, column: &Column, ids: &IdReader) -> Result<String, Fault> {
+        self.read_name(&column.name, ids).map_err(|why| {
+            let why = why.replace("the row", "the column").replace("a row", "a column");
+            Fault::in_cell(self.header.row, &column.name, format!("the location {why}"))
+        })
+    }
+
+    /// A location is never removed, so its name gets the checks of an id.
+    fn read_name(&mut self, cell: &str, ids: &IdReader) -> Result<String, String> {
+        let is_verbatim = self.options.verbatim_ids;
+        let name = if is_verbatim {
+            self.header.unescape(cell).to_owned()
+        } else {
+            spelling::restore(self.header.unescape(trim(cell)))
+        };
+        ids.check_plausible(&name, &self.header.id, is_verbatim)?;
+        let first = self.spellings.entry(name.to_lowercase()).or_insert_with(|| name.clone());
+        if *first != name && !is_verbatim {
+            return Err(format!(
+                "is also written {}; use one spelling, or give --verbatim-ids if these are two locations",
+                quote(first)
+            ));
+        }
+        Ok(name)
+    }
+}
+
+fn contradiction(field: Field, flag: &str, column: &Column) -> String {
+    format!(
+        "contradicts --{field} {flag}; to read each row's own {field}, give --column {field}={} instead",
+        quote(&column.name)
+    )
+}

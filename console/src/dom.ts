@@ -1,4 +1,4 @@
-// Text from the cluster only ever becomes text nodes. Nothing in the console parses HTML.
+// Text from the cluster only ever becomes text nodes. Nothing in the console or the office parses HTML.
 
 export const byId = <E extends HTMLElement = HTMLElement>(id: string) => document.getElementById(id) as E;
 

@@ -4,7 +4,7 @@
 //! # Layout
 //! - [`config`] reads and validates the settings, and [`logging`] starts the log.
 //! - [`serve`] starts the pod, and stops it on a signal.
-//! - [`operator`] serves the console, the metrics and the operators' commands.
+//! - [`operator`] serves the console, the metrics and the operators' commands, and `office` serves the back office.
 //! - [`release`] recognizes a directory that another release wrote.
 //! - [`loss`] warns of too few replicas, and `faults` injects faults for tests and demonstrations.
 
@@ -12,6 +12,7 @@ pub mod config;
 mod faults;
 pub mod logging;
 pub mod loss;
+mod office;
 pub mod operator;
 pub mod release;
 pub mod serve;

@@ -19,7 +19,7 @@ pub use args::ServeArgs;
 pub use start::node_config;
 
 use crate::config::{self, Config};
-use crate::{faults, logging, loss, operator};
+use crate::{faults, logging, loss, office, operator};
 use anyhow::Context;
 use args::{read_settings, settings_in_effect};
 use kassa_api::{Front, Shop, port};
@@ -126,7 +126,8 @@ async fn serve(config: Config, limits: Limits, args: &ServeArgs) -> anyhow::Resu
     let cluster =
         operator::start(listener, sources, setup).context("the operators' port cannot be served")?;
     let (close, closed) = oneshot::channel::<()>();
-    let clients = port::spawn_shops(http, Front::with_routes(shop, moved_routes), limits.api.clone(), closed);
+    let front = Front::with_routes(shop, moved_routes.merge(office::routes()));
+    let clients = port::spawn_shops(http, front, limits.api.clone(), closed);
     let start = Start { config, limits, handle: handle.clone(), inbox, fabric, network, faults };
     let running = tokio::select! {
         running = start.run() => Some(running?),

@@ -369,6 +369,7 @@ async fn welcome(cluster: &Prepared, replicas: usize, token: Option<&Token>, sta
     }
     let console = Target::local(console_port(cluster.operator_ports[0])).url();
     print::line(&format!("  console    {console}   open it in a browser: kill a pod, and see sales go on"));
+    print::line(&format!("  office     {shop}/office   for the shop's staff: orders, refunds and stock"));
     if nginx.is_some() {
         print::line(&format!("  nginx      {shop}"));
     }

@@ -84,7 +84,7 @@ fn every_route_asks_for_its_right() {
 
     assert!(operations().len() > 20);
     for port in [port].into_iter().chain(find_program("nginx").map(|_| nginx)) {
-        for open in ["GET /readyz", "GET /healthz", "GET /docs", "GET /openapi.json"] {
+        for open in ["GET /readyz", "GET /healthz", "GET /docs", "GET /office", "GET /openapi.json"] {
             eventually(open, || status(port, open, "") == Some(200));
         }
         for request in operations() {

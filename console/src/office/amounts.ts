@@ -1,0 +1,60 @@
+// Exact money. An amount is a decimal string in JSON, and a bigint of 10^-18 in arithmetic. It is never a float.
+
+import type { Currency } from "./types";
+
+const DIGITS = 18;
+const ONE = 10n ** BigInt(DIGITS);
+
+/** The currencies of ISO 4217 that do not have two decimals. A browser's own table differs, for example for IQD and RSD. */
+const UNUSUAL_DECIMALS: [number, string][] = [
+  [0, "BIF CLP DJF GNF ISK JPY KMF KRW PYG RWF UGX UYI VND VUV XAF XOF XPF"],
+  [3, "BHD IQD JOD KWD LYD OMR TND"],
+  [4, "CLF UYW"],
+];
+
+const decimals = (currency: Currency) => UNUSUAL_DECIMALS.find(([, codes]) => currency && codes.includes(currency))?.[0] ?? 2;
+
+/** The value of the currency's smallest coin. */
+export const coin = (currency: Currency) => (currency ? ONE / 10n ** BigInt(decimals(currency)) : 1n);
+
+export function exact(amount: string): bigint {
+  const [whole, fraction = ""] = amount.split(".");
+  return BigInt(whole + fraction.padEnd(DIGITS, "0"));
+}
+
+/** The inverse of `exact`. Like kassa, it writes no trailing zeros. */
+export function decimal(amount: bigint): string {
+  if (amount < 0n) return `-${decimal(-amount)}`;
+  return `${amount / ONE}.${String(amount % ONE).padStart(DIGITS, "0")}`.replace(/\.?0*$/, "");
+}
+
+export const sum = (amounts: bigint[]) => amounts.reduce((total, amount) => total + amount, 0n);
+
+export const min = (...amounts: bigint[]) => amounts.reduce((least, amount) => (amount < least ? amount : least));
+
+const formats = new Map<Currency, Intl.NumberFormat>();
+
+/** Shows every digit of the amount. */
+export function money(amount: string | bigint, currency: Currency): string {
+  const digits = { minimumFractionDigits: decimals(currency), maximumFractionDigits: DIGITS };
+  const format = formats.get(currency) ?? new Intl.NumberFormat("en", currency ? { ...digits, style: "currency", currency } : digits);
+  formats.set(currency, format);
+  // Intl formats a string without converting it to a float.
+  return format.format((typeof amount === "string" ? amount : decimal(amount)) as `${number}`).replace("-", "−");
+}
+
+export const currencyName = (currency: Currency) => currency ?? "Shop currency";
+
+/** Reads what a person has typed. Some phones offer only a decimal comma, which is accepted where it cannot separate thousands. */
+export function parsePrice(typed: string): bigint {
+  const text = typed.trim().replace(/,(?=\d{1,2}$)/, ".");
+  if (!/^\d{1,15}(\.\d{1,18})?$/.test(text)) throw new Error(`“${typed}” is not an amount. Write it like 1234.50.`);
+  return exact(text);
+}
+
+/** Unlike a unit price, an amount that changes hands must be a whole number of coins. */
+export function parseAmount(typed: string, currency: Currency): bigint {
+  const amount = parsePrice(typed);
+  if (amount % coin(currency)) throw new Error(`An amount in ${currency} must be a multiple of ${decimal(coin(currency))}.`);
+  return amount;
+}

@@ -1,0 +1,72 @@
+// The back office: shows the view that the address names. `views/` only reads, and `actions/` has the forms that write.
+
+import { byId, onSubmit, say } from "../dom";
+import { resumeWrite } from "./actions/dialog";
+import { hasToken, learnRights, mayWrite, Problem, setToken } from "./api";
+import { ZONE } from "./dates";
+import { customerView } from "./views/customer";
+import { itemView } from "./views/item";
+import { orderView } from "./views/order";
+import { ordersView } from "./views/orders";
+import { searchView } from "./views/search";
+import { signInView } from "./views/sign-in";
+import { todayView } from "./views/today";
+import { empty, failure, go, heading, loading, refresh, signOut } from "./widgets";
+
+const view = byId("view");
+const query = byId<HTMLInputElement>("query");
+
+async function load(section: string, encodedId: string, parameters: URLSearchParams): Promise<Node[]> {
+  await learnRights();
+  const [id, text] = [decodeURIComponent(encodedId), parameters.get("q")];
+  if (section === "") return todayView(parameters);
+  if (section === "orders" && id) return orderView(id);
+  if (section === "orders") return text ? searchView(text) : ordersView(parameters);
+  if (section === "items" && id) return itemView(id, parameters.get("location") ?? "");
+  if (section === "customers" && id) return customerView(id);
+  return [heading("Not found"), empty("The office has no page with this address.")];
+}
+
+function errorView(error: Error): Node[] {
+  if (error instanceof Problem && error.isAboutToken) {
+    const refusal = hasToken() ? error.message : "";
+    setToken(null);
+    return signInView(refusal);
+  }
+  if (error instanceof Problem && error.code?.endsWith("_not_found")) return [heading("Not found"), empty(error.message)];
+  return [heading("This page could not be loaded"), failure(error, refresh)];
+}
+
+async function render() {
+  const [, section = "", id = "", search] = location.hash.match(/^#\/?([^/?]*)\/?([^?]*)(.*)/) ?? [];
+  const parameters = new URLSearchParams(search);
+  byId("to-today").ariaCurrent = section === "" ? "page" : null;
+  byId("to-orders").ariaCurrent = section === "orders" ? "page" : null;
+  query.value = parameters.get("q") ?? "";
+  const placeholder = loading();
+  view.replaceChildren(placeholder);
+  const content = await load(section, id, parameters).catch((error: Error) => error);
+  // The user may have gone on to another view meanwhile.
+  if (!placeholder.isConnected) return;
+  view.replaceChildren(...(Array.isArray(content) ? content : errorView(content)));
+  byId("sign-out").hidden = !hasToken();
+  byId("view-only").hidden = mayWrite() || !Array.isArray(content);
+  const title = view.querySelector("h1")!;
+  document.title = `${title.textContent} · kassa office`;
+  if (document.activeElement !== query) title.focus({ preventScroll: true });
+}
+
+addEventListener("refresh", render);
+addEventListener("hashchange", () => {
+  byId<HTMLDialogElement>("dialog").close();
+  say(byId("notice"), "");
+  render();
+});
+onSubmit("search", () => {
+  query.blur();
+  go("orders", { q: query.value.trim() });
+});
+byId("sign-out").onclick = signOut;
+say(byId("zone"), `Times are in your time zone, ${ZONE}.`);
+render();
+resumeWrite();

@@ -1,0 +1,86 @@
+// One order: its lines, its sums, its payment and its history.
+
+import { count, make } from "../../dom";
+import { type Action, actionButtons } from "../actions/dialog";
+import { cancel, refund, release, ship } from "../actions/order";
+import { exact, money, sum } from "../amounts";
+import { customerPath, get, itemPath, orderPath } from "../api";
+import { showTime } from "../dates";
+import { amountLeft, unitsToReturn, unitsToShip } from "../pricing";
+import type { Line, Order } from "../types";
+import { card, deferred, empty, type Fact, facts, heading, link, present, table } from "../widgets";
+import { history } from "./history";
+import { status } from "./order-list";
+
+export async function orderView(ref: string) {
+  const order = await get<Order>(orderPath(ref));
+  return [
+    heading(`Order ${order.id}`, status(order), actionButtons(orderPath(ref), actions(order))),
+    make("div", "with-aside",
+      card("Lines", order.lines.length ? [lines(order), sums(order)] : [empty("The order was released before any purchase arrived.")]),
+      make("div", "stack", card("Customer and payment", [details(order)]), card("History", [deferred(() => history(order))]))),
+  ];
+}
+
+function actions(order: Order) {
+  const hasUnshipped = order.lines.some((line) => unitsToShip(order, line));
+  const isRefundable = order.state === "paid" && (amountLeft(order) > 0n || order.lines.some((line) => unitsToReturn(order, line)));
+  return present<[string, Action<Order>]>(
+    hasUnshipped && ["Ship", ship],
+    hasUnshipped && ["Cancel", cancel],
+    isRefundable && ["Refund", refund],
+    order.state === "held" && ["Cancel", release],
+  );
+}
+
+const price = (line: Line) => exact(line.unit_price) * BigInt(line.quantity);
+
+function lines(order: Order) {
+  const unlessZero = (amount: bigint) => (amount ? money(amount, order.currency) : "");
+  // This includes the line's share of the order's discount, so that each row adds up.
+  const discount = (line: Line) => price(line) + (order.tax_included ? 0n : exact(line.tax)) - exact(line.total);
+  const progress = (line: Line) => {
+    const units = { "to pack": unitsToShip(order, line), shipped: line.shipped, cancelled: line.cancelled, refunded: line.refunded - line.cancelled };
+    return Object.entries(units).filter(([, number]) => number).map(([state, number]) => `${count(number)} ${state}`).join(", ");
+  };
+  const item = (line: Line) =>
+    make("div", "", line.stock ? link(line.sku, itemPath(line.sku)) : line.sku,
+      make("small", "", present(line.location, progress(line)).join(" · ")));
+  return table<Line>([
+    ["Item", item],
+    ["Units", (line) => count(line.quantity), "number"],
+    ["Price", (line) => money(line.unit_price, order.currency), "number"],
+    ["Discount", (line) => unlessZero(-discount(line)), "number"],
+    [order.tax_included ? "Tax included" : "Tax", (line) => unlessZero(exact(line.tax)), "number"],
+    ["Total", (line) => money(line.total, order.currency), "number"],
+  ], order.lines);
+}
+
+function sums(order: Order) {
+  const show = (amount: string | bigint) => money(amount, order.currency);
+  const discounts = sum([order, ...order.lines].map(({ discount }) => exact(discount)));
+  return facts("facts sums", present<Fact>(
+    ["Subtotal", show(sum(order.lines.map(price)))],
+    discounts > 0n && ["Discounts", show(-discounts)],
+    order.currency && [order.tax_included ? "Tax included" : "Tax", show(order.tax)],
+    ["Total", show(order.total), "total"],
+    order.refunded !== "0" && ["Refunded", show(-exact(order.refunded))],
+    order.refunded !== "0" && ["After refunds", show(amountLeft(order))],
+  ));
+}
+
+function details(order: Order) {
+  const external = { paid: "Paid by card", held: "Due by card", released: "Never paid", expired: "Never paid" }[order.state];
+  const wallet = order.state === "paid" || order.state === "held" ? "Paid from wallet" : "Returned to wallet";
+  return facts("facts", present<Fact>(
+    ["Customer", link(order.customer, customerPath(order.customer))],
+    order.payment === "external" && [external, money(order.external_amount, order.currency)],
+    order.wallet_amount !== "0" && [wallet, money(order.wallet_amount, order.currency)],
+    order.reference && ["Payment reference", order.reference],
+    order.expires_at && ["Held until", showTime(order.expires_at)],
+    order.replaces && ["Replaces", link(order.replaces, "orders", { q: order.replaces })],
+    order.replaced_by && ["Replaced by", link(order.replaced_by, "orders", { q: order.replaced_by })],
+    ["Ref", make("code", "", order.ref)],
+    ...Object.entries(order.metadata),
+  ));
+}

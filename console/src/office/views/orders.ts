@@ -1,0 +1,33 @@
+// The list of orders, with its filters and pages.
+
+import { make } from "../../dom";
+import { getPage } from "../api";
+import { dayAfter, startOf } from "../dates";
+import { field, form, input } from "../fields";
+import type { Order } from "../types";
+import { deferred, go, heading, link, present, showPage, tabs, toolbar } from "../widgets";
+import { FILTERS, orderList } from "./order-list";
+
+export function ordersView(parameters: URLSearchParams) {
+  const { show, from = "", to = "", cursor } = Object.fromEntries(parameters);
+  const filters = Object.entries(FILTERS);
+  const current = Math.max(0, filters.findIndex(([name]) => name === show));
+  const [, { query, ifEmpty }] = filters[current]!;
+  const [first, last] = [input({ type: "date", value: from }), input({ type: "date", value: to })];
+  const apply = () => go("orders", { show, from: first.value, to: last.value });
+  const results = deferred(async () => {
+    if (to && from > to) throw new Error("The first day is after the last day.");
+    const times = { from: from && startOf(from).toISOString(), to: to && startOf(dayAfter(startOf(to), 1)).toISOString() };
+    const list = { ...orderList({ ...query, ...times, cursor }), ifEmpty: from || to ? "No such orders on these days." : ifEmpty };
+    const page = await getPage<Order>(list.path, list.query!, list.pageSize);
+    const pages = present(
+      cursor && link("Newest orders", "orders", { show, from, to }),
+      page.has_more && link("Older orders", "orders", { show, from, to, cursor: page.cursor }),
+    );
+    return [...showPage(list, page), toolbar(...pages)];
+  });
+  const controls = make("div", "heading",
+    tabs("Filter", filters.map(([name, { title }]) => link(title, "orders", { show: name, from, to })), current),
+    form("inline days", apply, field("From", first), field("To", last), make("button", "", "Filter")));
+  return [heading("Orders"), make("div", "card", controls, results)];
+}

@@ -1,0 +1,62 @@
+// The ledger entries of an item, a location or a customer, newest first.
+
+import { make } from "../../dom";
+import { money } from "../amounts";
+import { orderPath, type Query } from "../api";
+import { showTime } from "../dates";
+import type { Entry } from "../types";
+import { type Column, growingTable, link } from "../widgets";
+
+const KINDS: Record<string, string> = {
+  "customer.opened": "Customer created",
+  "wallet.adjusted": "Wallet adjusted",
+  "order.held": "Order placed",
+  "order.extended": "Hold extended",
+  "order.paid": "Order paid",
+  "order.released": "Hold released",
+  "order.expired": "Hold expired",
+  "order.shipped": "Order shipped",
+  "order.refunded": "Refund",
+  "order.credited": "Refund",
+  "cart.prepaid": "Cart prepaid",
+  "cart.paid": "Cart paid",
+  "cart.cancelled": "Cart cancelled",
+  "item.opened": "Opening stock",
+  "item.repriced": "Price changed",
+  "item.changed": "Item changed",
+  "stock.adjusted": "Stock adjusted",
+  "stock.held": "Held for payment",
+  "stock.released": "Back on sale",
+  "stock.sold": "Sold",
+  "stock.committed": "Sold, to pack",
+  "stock.shipped": "Shipped",
+  "stock.returned": "Returned",
+  "stock.written_off": "Written off",
+};
+
+export const statement = (accountPath: string, query: Query, numbers: Column<Entry>[]) =>
+  growingTable<Entry>({
+    path: `${accountPath}/entries`,
+    query,
+    pageSize: 20,
+    columns: [
+      ["Event", (entry) => make("div", "", KINDS[entry.kind] ?? entry.kind, make("small", "", detail(entry)))],
+      ["Time", (entry) => showTime(entry.time), "time"],
+      ["Order", ({ order, cart }) => (order ? link(order.id, orderPath(order.ref)) : (cart ?? ""))],
+      ...numbers,
+    ],
+    ifEmpty: "No entries yet.",
+    ifTruncated: "Older entries were trimmed from the ledger.",
+  });
+
+/** Shows a change with its sign, and nothing for zero. */
+export function signed(delta: string, show: (size: string) => string) {
+  if (delta === "0") return "";
+  return delta.startsWith("-") ? `−${show(delta.slice(1))}` : `+${show(delta)}`;
+}
+
+function detail({ kind, item, price, reason }: Entry) {
+  if (item) return [item.for_sale ? "On sale" : "Off sale", ...Object.entries(item.prices).map(([currency, price]) => money(price, currency))].join(" · ");
+  if (kind === "item.repriced") return money(price!, null);
+  return kind.endsWith(".opened") ? "" : (reason ?? "");
+}

@@ -1,0 +1,76 @@
+// The first view: today's sums, the last 30 days, and what needs attention.
+
+import { count, make } from "../../dom";
+import { currencyName, exact, money } from "../amounts";
+import { get, getPage, itemPath, type Query } from "../api";
+import { dayAfter, showTime, ZONE } from "../dates";
+import { field, form, quantityInput } from "../fields";
+import type { Currency, Item, Order, Page, SalesRow } from "../types";
+import { button, card, deferred, empty, facts, go, growingTable, heading, link, muted, present, refresh, showPage, tabs, toolbar } from "../widgets";
+import { totalUnits } from "../wording";
+import { salesChart } from "./chart";
+import { CUSTOMER, FILTERS, ID, orderList, TOTAL } from "./order-list";
+
+const DAYS = 30;
+const ROWS_SHOWN = 5;
+const LOW_STOCK_DEFAULT = "5";
+
+export function todayView(parameters: URLSearchParams) {
+  const query = Object.fromEntries(parameters);
+  return [
+    heading("Today", muted(showTime(Date.now())), toolbar(button("Refresh", refresh))),
+    deferred(() => sales(query)),
+    make("div", "thirds", openOrders("pack"), openOrders("holds"), lowStock(query)),
+  ];
+}
+
+async function sales(query: Query) {
+  const days = Array.from({ length: DAYS }, (_, index) => dayAfter(new Date(), index + 1 - DAYS));
+  const report = await get<Page<SalesRow>>("reports/sales", { from: days[0], to: days.at(-1), zone: ZONE });
+  const warning = report.truncated && make("p", "note warn", "These sums are incomplete, because kassa is still indexing older orders.");
+  const rowsOf = (currency: Currency) => days.map((day) =>
+    report.data.find((row) => row.day === day && row.currency === currency) ?? { day, currency, orders: 0, sales: "0", tax: "0", refunds: "0" });
+  const orders = (currency: Currency) => rowsOf(currency).reduce((total, row) => total + row.orders, 0);
+  const currencies = [...new Set(report.data.map((row) => row.currency))].sort((a, b) => orders(b) - orders(a));
+  if (!currencies.length) return present(warning, card("Sales", [empty(`No sales or refunds in the last ${DAYS} days.`)]));
+  const current = Math.max(0, currencies.findIndex((currency) => (currency ?? "none") === query.currency));
+  const links = currencies.map((currency) => link(currencyName(currency), "", { ...query, currency: currency ?? "none" }));
+  return present(
+    warning,
+    make("div", "card", ...currencies.map((currency) => sums(rowsOf(currency).at(-1)!))),
+    card(`Last ${DAYS} days`, salesChart(rowsOf(currencies[current]!)), ...present(links.length > 1 && tabs("Currency", links, current))),
+  );
+}
+
+const sums = ({ currency, sales, refunds, orders }: SalesRow) =>
+  facts("figures", [
+    [currency ? `Sales in ${currency}` : "Sales", money(sales, currency)],
+    ["Refunds", money(refunds, currency)],
+    ["After refunds", money(exact(sales) - exact(refunds), currency)],
+    ["Paid orders", count(orders)],
+  ]);
+
+function openOrders(show: keyof typeof FILTERS) {
+  const { title, query, ifEmpty } = FILTERS[show];
+  const list = { ...orderList(query), columns: [ID, CUSTOMER, TOTAL], ifEmpty };
+  const all = toolbar();
+  const newest = deferred(async () => {
+    const page = await getPage<Order>(list.path, query, list.pageSize);
+    if (page.data.length) all.append(link(`See all ${page.data.length}${page.has_more ? "+" : ""}`, "orders", { show }));
+    return showPage(list, { ...page, data: page.data.slice(0, ROWS_SHOWN) });
+  });
+  return card(title, [newest], all);
+}
+
+function lowStock(query: Query) {
+  const below = Object.assign(quantityInput(1), { value: String(query.below || LOW_STOCK_DEFAULT) });
+  const items = growingTable<Item>({
+    path: "items",
+    query: { available_below: below.value },
+    pageSize: ROWS_SHOWN,
+    columns: [["Item", (item) => link(item.sku, itemPath(item.sku))], ["Available", (item) => count(totalUnits(item, "available")), "number"]],
+    ifEmpty: "No item is running low.",
+  });
+  const apply = () => go("", { ...query, below: below.value });
+  return card("Low stock", [items], form("inline", apply, field("Below", below), make("button", "", "Set")));
+}

@@ -1,0 +1,129 @@
+// The building blocks of the views.
+
+import { make } from "../dom";
+import { getPage, Problem, type Query, setToken, withQuery } from "./api";
+import type { Page } from "./types";
+
+export type Child = Node | string;
+export type Tone = "" | "good" | "warn" | "bad";
+
+/** Leaves out the parts whose condition was false. */
+export const present = <T>(...parts: (T | false | null | undefined | "")[]) => parts.filter(Boolean) as T[];
+
+export const address = (path: string, query?: Query) => `#/${withQuery(path, query)}`;
+
+/** Loads the current view again. */
+export const refresh = () => dispatchEvent(new Event("refresh"));
+
+export function go(path: string, query?: Query) {
+  if (location.hash === address(path, query)) refresh();
+  else location.hash = address(path, query);
+}
+
+export const link = (text: string, path: string, query?: Query) => Object.assign(make("a", "", text), { href: address(path, query) });
+
+export const button = (text: string, onclick: (event: MouseEvent) => unknown, className = "") =>
+  Object.assign(make("button", className, text), { type: "button", onclick });
+
+export const badge = (text: string, tone: Tone = "") => make("span", `badge ${tone}`, text);
+
+export const muted = (...children: Child[]) => make("p", "muted", ...children);
+
+export const empty = (text: string) => make("p", "empty", text);
+
+export const errorNote = (...children: Child[]) => Object.assign(make("p", "note bad", ...children), { role: "alert" });
+
+export const loading = (text = "Loading …") => Object.assign(make("p", "empty loading", text), { role: "status" });
+
+export const heading = (title: string, ...beside: Child[]) => make("div", "heading", Object.assign(make("h1", "", title), { tabIndex: -1 }), ...beside);
+
+export const toolbar = (...buttons: Child[]) => make("div", "toolbar", ...buttons);
+
+export const card = (title: string, content: Child[], ...beside: Child[]) =>
+  make("section", "card", make("div", "heading", make("h2", "", title), ...beside), ...content);
+
+export type Fact = [name: string, value: Child, className?: string];
+
+export const facts = (className: string, list: Fact[]) =>
+  make("dl", className, ...list.map(([name, value, style]) => make("div", style, make("dt", "", name), make("dd", "", value))));
+
+/** Links to the variants of a view, of which the one at index `current` is shown. */
+export function tabs(label: string, links: HTMLElement[], current: number) {
+  links[current]?.setAttribute("aria-current", "true");
+  return Object.assign(make("nav", "tabs", ...links), { ariaLabel: label });
+}
+
+export type Column<T> = [title: string, cell: (row: T) => Child, className?: string];
+
+/** Leaves out columns that are empty in all rows. On a phone each row becomes a block, whose cells show their `data-title`. */
+export function table<T>(columns: Column<T>[], rows: T[]) {
+  const filled = columns
+    .map(([title, cell, className]) => ({ title, className, cells: rows.map(cell) }))
+    .filter(({ cells }) => cells.some(Boolean));
+  const body = rows.map((_, row) =>
+    make("tr", "", ...filled.map(({ title, className, cells }) => {
+      const cell = make("td", className, ...present(cells[row]));
+      cell.dataset.title = title;
+      return cell;
+    })));
+  const head = make("tr", "", ...filled.map(({ title, className }) => make("th", className, title)));
+  return make("table", filled.length > 3 ? "wide" : "", make("thead", "", head), make("tbody", "", ...body));
+}
+
+export function failure(error: Error, tryAgain: () => void) {
+  const needsToken = error instanceof Problem && error.isAboutToken;
+  return errorNote(error.message, " ", needsToken ? button("Sign in again", signOut) : button("Try again", tryAgain));
+}
+
+export function signOut() {
+  setToken(null);
+  refresh();
+}
+
+/** A part of a view that loads, and may fail, by itself. */
+export function deferred(load: () => Promise<Child[]>) {
+  const box = make("div", "stack");
+  const fill = async () => {
+    box.replaceChildren(loading());
+    box.replaceChildren(...(await load().catch((error) => [failure(error, fill)])));
+  };
+  fill();
+  return box;
+}
+
+export interface List<T> {
+  path: string;
+  query?: Query;
+  pageSize: number;
+  columns: Column<T>[];
+  ifEmpty: string;
+  ifTruncated?: string;
+}
+
+export const showPage = <T>(list: List<T>, page: Page<T>) =>
+  present<Child>(
+    page.data.length ? table(list.columns, page.data) : empty(page.has_more ? "Nothing found so far." : list.ifEmpty),
+    page.truncated && list.ifTruncated && make("p", "note warn", list.ifTruncated),
+  );
+
+/** A table that grows by one page with each press of a button. */
+export function growingTable<T>(list: List<T>, firstPage?: Page<T>) {
+  const read = (cursor: string | null) => getPage<T>(list.path, { ...list.query, cursor }, list.pageSize);
+  const show = (page: Page<T>): Child[] => {
+    const showMore = async () => {
+      footer.replaceChildren(loading());
+      try {
+        const next = await read(page.cursor);
+        box.replaceChildren(...show({ ...next, data: [...page.data, ...next.data] }));
+        // The keyboard goes on at the first new row.
+        Object.assign(box.querySelectorAll("tr")[page.data.length + 1] ?? box, { tabIndex: -1 }).focus();
+      } catch (error) {
+        footer.replaceChildren(failure(error as Error, showMore));
+      }
+    };
+    const footer = make("div", "", button("Show more", showMore));
+    return present(...showPage(list, page), page.has_more && footer);
+  };
+  const box = deferred(async () => show(firstPage ?? (await read(null))));
+  return box;
+}

@@ -1,0 +1,34 @@
+// How the office words the things that several views and actions mention.
+
+import { count } from "../dom";
+import type { Currency, Customer, Item, LineUnits, Order, Units } from "./types";
+
+const LINES_NAMED_MAX = 8;
+
+export const plural = (number: number, noun: string) => `${count(number)} ${noun}${number === 1 ? "" : "s"}`;
+
+export const unitCount = (lines: { quantity: number }[]) => plural(lines.reduce((units, line) => units + line.quantity, 0), "unit");
+
+/** Such as "2 × MUG-1, 1 × postage". */
+export function listUnits(order: Order, lines: LineUnits[]) {
+  const named = lines.slice(0, LINES_NAMED_MAX).map(({ line, quantity }) => `${count(quantity)}\u00a0×\u00a0${order.lines[line]!.sku}`).join(", ");
+  return lines.length > LINES_NAMED_MAX ? `${named} and ${plural(lines.length - LINES_NAMED_MAX, "more line")}` : named;
+}
+
+export const locationName = (id: string) => id || "Main stock";
+
+/** The unnamed location comes first, with the empty id. */
+export const locationsOf = (item: Item): [string, Units][] => [["", item], ...Object.entries(item.locations)];
+
+export const totalUnits = (item: Item, kind: keyof Units) => locationsOf(item).reduce((total, [, units]) => total + units[kind], 0);
+
+export function pricesOf(item: Item) {
+  const prices = new Map<Currency, string>(Object.entries(item.prices));
+  return item.has_price ? prices.set(null, item.price) : prices;
+}
+
+/** An empty balance in the unnamed currency is left out if there are others. */
+export function balancesOf(customer: Customer) {
+  const balances = new Map<Currency, string>(Object.entries(customer.balances));
+  return customer.balance !== "0" || !balances.size ? balances.set(null, customer.balance) : balances;
+}

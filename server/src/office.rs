@@ -1,0 +1,33 @@
+//! Serves the files of the back office on the shops' port. The page gets all its data from `/v1`. Its source is in `console/`.
+
+use axum::Router;
+use axum::routing::{MethodRouter, get};
+use bytes::Bytes;
+use hyper::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
+use kassa_console::{OFFICE_FILES, OFFICE_PAGE};
+
+/// The content security policy: nothing from other origins, no inline scripts or styles, and no framing.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
+                      base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+const HTML: &str = "text/html; charset=utf-8";
+
+pub fn routes<S: Clone + Send + Sync + 'static>() -> Router<S> {
+    // The page's links are relative, so they differ behind a final slash. A redirect to `/office` could loop, because nginx
+    // redirects the other way if it has a `location /office/`.
+    let page = Router::new()
+        .route("/office", file(HTML, OFFICE_PAGE.into()))
+        .route("/office/", file(HTML, OFFICE_PAGE.replace("=\"office/", "=\"").into()));
+    OFFICE_FILES
+        .into_iter()
+        .fold(page, |routes, (path, kind, text)| routes.route(path, file(kind, text.into())))
+}
+
+fn file<S: Clone + Send + Sync + 'static>(media_type: &'static str, content: Bytes) -> MethodRouter<S> {
+    let headers = [
+        (CONTENT_TYPE, media_type),
+        (CONTENT_SECURITY_POLICY, POLICY),
+        (X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (CACHE_CONTROL, "no-cache"),
+    ];
+    get((headers, content))
+}

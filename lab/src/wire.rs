@@ -75,6 +75,7 @@ pub fn outcome(op: &Op, status: u16, body: &str) -> Result<Outcome, String> {
         (409, "order_paid") => Refusal::OrderPaid(op.order().ok_or_else(strange)?.clone()),
         (409, "payment_mismatch") => Refusal::PaymentMismatch,
         (409, "order_full") => Refusal::OrderFull(op.order().ok_or_else(strange)?.clone()),
+        (409, "no_price" | "not_for_sale") => return v1::outcome(status, body).ok_or_else(strange),
         (429, _) => return Ok(Outcome::Overloaded),
         (503, _) => return Ok(Outcome::Unavailable),
         (504, _) => return Ok(Outcome::Unknown),

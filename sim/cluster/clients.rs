@@ -33,6 +33,9 @@ const BURST_TAKES_US: u64 = 1_000;
 /// The time without faults that clients need to reload a batch of orders and read the new orders.
 const RELOAD_US: u64 = 2_000_000;
 
+/// Clients that await an upgrade together send about two requests in this time.
+const SLOW_US: u64 = 150_000;
+
 /// A timer of a client.
 #[derive(Clone, Copy, Debug)]
 pub enum Wake {
@@ -104,11 +107,25 @@ impl World {
     fn thought_until_us(&mut self) -> u64 {
         if self.clients.closing {
             self.now_us
+        } else if self.awaits_upgrade() {
+            self.now_us + self.rng.random_range(0..SLOW_US * self.scenario.clients as u64)
         } else if self.scenario.bursts {
             self.now_us.next_multiple_of(BURST_US) + self.rng.random_range(0..BURST_TAKES_US)
         } else {
             self.now_us + self.rng.random_range(0..=self.scenario.think_us)
         }
+    }
+
+    fn has_commerce(&self) -> bool {
+        self.pods.iter().any(|pod| pod.level() >= Some(Level::COMMERCE))
+    }
+
+    /// Whether clients slow down, to keep most of their requests for the writes that an upgrade will allow.
+    fn awaits_upgrade(&self) -> bool {
+        self.scenario.uses_commerce
+            && self.now_us < self.scenario.faults_end_us
+            && self.clients.workload.shop.history.len() > self.scenario.operations / 4
+            && !self.has_commerce()
     }
 
     /// Starts the final reads, in which the clients read back all users, items and orders.
@@ -144,6 +161,9 @@ impl World {
         let quiet = self.weather.connected(self.now_us, self.now_us + RELOAD_US);
         if self.has_ledger() {
             self.clients.workload.open_v1(&mut self.rng);
+        }
+        if self.scenario.uses_commerce && self.has_commerce() {
+            self.clients.workload.open_commerce(&mut self.rng);
         }
         let next = self.clients.workload.next(client, quiet, self.now_us, &mut self.rng);
         let Some(record) = next else {
@@ -193,8 +213,8 @@ impl World {
         let call = self.clients.calls[who].as_ref().expect("whoever is waited for has a request");
         let shop = &self.clients.workload.shop;
         let record = &shop.history[call.record];
-        // The API refuses `/v1` while its pod does not know of the ledger.
-        if record.v1().is_some() && self.pods[pod].level() < Some(Level::LEDGER) {
+        // The API refuses a request of `/v1` while its pod does not know that the cluster has the level for it.
+        if record.v1().is_some() && self.pods[pod].level() < Some(record.op.level()) {
             return self.reply(pod, client, Outcome::Unavailable);
         }
         let (id, key) =

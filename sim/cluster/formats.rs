@@ -2,7 +2,9 @@
 //!
 //! Enums only gain variants at their ends. So a build understands a value if the variant's index is below the
 //! number of variants at its level, and a record if the record's table existed at its level. `tests/released`
-//! pins the contents of those variants.
+//! pins the contents of those variants, and [`nested`] finds the formats of level 3 inside them.
+
+mod nested;
 
 use crate::adapter::{Commit, Message};
 use kassa_contract::level::Level;
@@ -66,9 +68,10 @@ static RELEASED: [Formats; 2] = [
 ];
 
 /// Whether `value` is one of the first `count` variants of its enum. The first encoded byte is the variant's
-/// index.
+/// index. The value must also have no struct with fields of level 3.
 fn is_among_first(count: u8, value: &impl Serialize) -> bool {
-    postcard::to_allocvec(value).expect("what is sent or stored has an encoding")[0] < count
+    let bytes = postcard::to_allocvec(value).expect("what is sent or stored has an encoding");
+    bytes[0] < count && !nested::has_extended_struct(&bytes)
 }
 
 impl Formats {
@@ -89,6 +92,7 @@ impl Formats {
             Message::Call(call) => match &call.kind {
                 CallKind::Op(operation) | CallKind::Anywhere(operation) => {
                     is_among_first(self.operations, &operation.request.op)
+                        && nested::is_old_op(&operation.request.op)
                 }
                 CallKind::Cluster(command) => is_among_first(self.cluster_commands, command),
                 kind => is_among_first(self.calls, kind),
@@ -97,7 +101,7 @@ impl Formats {
             Message::Copy(Part { shard, records, .. }) => {
                 records.iter().all(|change| self.has_change(*shard, change))
             }
-            message => is_among_first(self.messages, message),
+            message => is_among_first(self.messages, message) && nested::is_old_message(message),
         }
     }
 
@@ -129,13 +133,19 @@ impl Formats {
         match shard.module {
             Module::Cluster => all(self.cluster_commands, &decode::<Vec<cluster::Command>>(commands)),
             Module::Payment => all(self.payment_commands, &decode::<Vec<payment::Command>>(commands)),
-            Module::Stock => all(self.stock_commands, &decode::<Vec<stock::Command>>(commands)),
+            Module::Stock => {
+                let commands: Vec<stock::Command> = decode(commands);
+                all(self.stock_commands, &commands) && commands.iter().all(nested::is_old_stock_command)
+            }
             Module::Order => unreachable!("orders have no log of entries"),
         }
     }
 
-    fn has_change(&self, shard: Shard, (key, _): &Change) -> bool {
-        shard == beside(store_of(shard.module))
-            || key.first().is_none_or(|table| (self.tables)(shard.module).contains(table))
+    fn has_change(&self, shard: Shard, (key, value): &Change) -> bool {
+        let has_record = |table: &u8| {
+            (self.tables)(shard.module).contains(table)
+                && value.as_ref().is_none_or(|value| nested::is_old_record(shard.module, *table, value))
+        };
+        shard == beside(store_of(shard.module)) || key.first().is_none_or(has_record)
     }
 }

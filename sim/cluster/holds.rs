@@ -26,41 +26,21 @@ pub fn scenario(pods: usize) -> Scenario {
 
 /// The purchase that holds one unit of each item.
 pub fn hold(name: &OrderName, items: &[ItemId], seconds: u32) -> Op {
-    let line = |sku: &ItemId| PurchaseLine {
-        sku: sku.clone(),
-        quantity: 1,
-        unit_price: None,
-        stock: true,
-        ..Default::default()
-    };
-    let purchase = Purchase {
-        name: name.clone(),
-        lines: items.iter().map(line).collect(),
-        discount: Money::ZERO,
-        expected_total: None,
-        terms: Terms::Hold { seconds },
-        ..Default::default()
-    };
-    V1Op::Purchase(purchase.into()).into()
+    V1Op::Purchase(purchase(name, items, Terms::Hold { seconds }).into()).into()
+}
+
+/// A purchase of one unit of each item.
+pub fn purchase(name: &OrderName, items: &[ItemId], terms: Terms) -> Purchase {
+    let line =
+        |sku: &ItemId| PurchaseLine { sku: sku.clone(), quantity: 1, stock: true, ..Default::default() };
+    Purchase { name: name.clone(), lines: items.iter().map(line).collect(), terms, ..Purchase::default() }
 }
 
 impl Steps {
     pub fn put_item(&mut self, sku: &ItemId) {
         let (units, reason) = (Recount::To(UNITS), String::new());
-        let adjustment = Some(StockAdjustment {
-            id: "opening".into(),
-            units,
-            reason,
-            if_version: None,
-            ..Default::default()
-        });
-        let row = ItemRow {
-            sku: sku.clone(),
-            price: Money::whole(1),
-            if_version: None,
-            adjustment,
-            ..Default::default()
-        };
+        let adjustment = Some(StockAdjustment { id: "opening".into(), units, reason, ..Default::default() });
+        let row = ItemRow { sku: sku.clone(), price: Money::whole(1), adjustment, ..Default::default() };
         self.done(0, V1Op::PutItem(row).into());
     }
 

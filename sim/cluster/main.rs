@@ -57,6 +57,7 @@ mod ownerless;
 mod pod;
 mod promised;
 mod quiet;
+mod races;
 mod readers;
 mod recovered;
 mod removed;

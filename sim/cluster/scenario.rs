@@ -73,6 +73,8 @@ pub struct Scenario {
     pub has_readers: bool,
     /// Whether clients also use `/v1`, once there is a ledger.
     pub uses_v1: bool,
+    /// Whether clients that use `/v1` also use the writes of cluster level 3, once the cluster has that level.
+    pub uses_commerce: bool,
     /// Whether all clients send at the same moment to the same pod, instead of independently.
     pub bursts: bool,
     pub clients: usize,
@@ -157,6 +159,7 @@ impl Scenario {
             wrong_clocks: WrongClocks::None,
             has_readers: false,
             uses_v1: false,
+            uses_commerce: false,
             bursts: false,
             gathered: false,
             size_changes: false,
@@ -221,6 +224,7 @@ impl Scenario {
             wrong_clocks: WrongClocks::None,
             has_readers: true,
             uses_v1: false,
+            uses_commerce: false,
             bursts: false,
             gathered: false,
             size_changes: false,
@@ -259,7 +263,16 @@ impl Scenario {
         if apart.random_bool(0.5) {
             drawn.quiet_after_us = apart.random_range(0..50_000);
         }
-        drawn.maybe_at_level_2(&mut apart)
+        drawn.maybe_at_level_2(&mut apart).maybe_with_commerce(&mut apart)
+    }
+
+    fn maybe_with_commerce(self, rng: &mut ChaCha8Rng) -> Self {
+        Self { uses_commerce: self.uses_v1 && rng.random_ratio(3, 4), ..self }
+    }
+
+    /// By what factor the operator hurries an upgrade, so that the writes of the new level meet faults too.
+    pub const fn upgrade_speed(&self) -> u64 {
+        if self.uses_commerce { 4 } else { 1 }
     }
 
     /// Half of the clusters that do not form at level 1 form at level 2.

@@ -164,6 +164,9 @@ impl Totals {
             self.slowest.1,
             self.slowest.0
         );
+        if !self.checked.commerce.is_empty() {
+            println!("of cluster level 3: {:?}", self.checked.commerce);
+        }
     }
 
     /// Asserts that the seeds exercised each feature often enough, since a run that does nothing also passes.
@@ -180,7 +183,12 @@ impl Totals {
         if setting.reads_by_quorum() {
             assert!(self.reads_settled > self.seeds * 10, "hardly a read of a quorum");
         }
-        assert!(self.checked.sums > self.seeds, "hardly a sum");
+        assert!(self.checked.sums > self.seeds || !setting.has_sums(), "hardly a sum");
+        if setting.has_commerce() {
+            let rarest = self.checked.commerce.iter().min_by_key(|(_, count)| **count);
+            let (name, count) = rarest.expect("some seed reaches cluster level 3");
+            assert!(count * 100 > self.seeds, "hardly a {name}");
+        }
         if setting.replaces_disks() {
             assert!(self.replaced_disks * 40 > self.seeds, "hardly a lost disk");
         }

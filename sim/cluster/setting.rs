@@ -60,6 +60,7 @@ pub struct Setting {
     commit: Option<Commit>,
     gathered: bool,
     size_changes: bool,
+    commerce: Option<bool>,
     pods: Option<usize>,
     formed: Option<usize>,
     payment_pods: Option<usize>,
@@ -92,6 +93,7 @@ impl Setting {
                 ("commit", "blocking") => setting.commit = Some(Commit::Blocking),
                 ("leaders", "gathered") => setting.gathered = true,
                 ("size", "changes") => setting.size_changes = true,
+                ("commerce", "on" | "off") => setting.commerce = Some(value == "on"),
                 ("pods", _) => setting.pods = Some(number()),
                 ("formed", _) => setting.formed = Some(number()),
                 ("payment-pods", _) => setting.payment_pods = Some(number()),
@@ -109,6 +111,9 @@ impl Setting {
         scenario.commit = self.commit.unwrap_or(scenario.commit);
         scenario.gathered |= self.gathered;
         scenario.size_changes = self.size_changes;
+        scenario.uses_commerce = self.commerce.unwrap_or(scenario.uses_commerce) && self.has_ledger();
+        scenario.uses_v1 |= scenario.uses_commerce;
+        scenario.upgrade_from_us = scenario.upgrade_from_us.map(|from_us| from_us / scenario.upgrade_speed());
         if let Some(pods) = self.pods {
             (scenario.pods, scenario.formed) = (pods, self.formed.unwrap_or(pods));
             (scenario.payment_pods, scenario.stock_pods) = (scenario.formed, scenario.formed);
@@ -141,6 +146,13 @@ impl Setting {
     }
     pub fn has_ledger(&self) -> bool {
         self.commit != Some(Commit::Blocking)
+    }
+    pub fn has_commerce(&self) -> bool {
+        self.has_ledger() && self.commerce != Some(false)
+    }
+    /// Whether some seeds use only the older routes. Only such seeds have their plain sums checked.
+    pub fn has_sums(&self) -> bool {
+        self.commerce != Some(true)
     }
     pub fn replaces_disks(&self) -> bool {
         self.pods.is_none_or(|pods| pods >= REPLICAS) && self.commit != Some(Commit::Blocking)

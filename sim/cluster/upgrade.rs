@@ -78,7 +78,7 @@ impl World {
                 }
             },
         };
-        let pause_us = self.rng.random_range(0..PAUSE_US_MAX);
+        let pause_us = self.rng.random_range(0..PAUSE_US_MAX) / self.scenario.upgrade_speed();
         self.at(self.now_us + pause_us, Event::Upgrade(next));
     }
 

@@ -2,7 +2,9 @@
 //! While most clocks are right, no entry may be stamped in the future, and no hold may expire early.
 
 use kassa_contract::ledger::LedgerTime;
-use kassa_contract::orders::{OrderState, Purchase, Terms};
+use kassa_contract::orders::{OrderState, Purchase, Ref, Terms};
+use kassa_contract::request::Outcome;
+use kassa_contract::v1::V1Op;
 use kassa_histories::shop::Shop;
 use kassa_histories::v1::effects::{self, Effect, Timed};
 use rand::RngExt;
@@ -35,18 +37,28 @@ pub const fn time_at(now_us: u64) -> LedgerTime {
 /// request.
 pub fn check_expiries(shop: &Shop) -> Result<(), String> {
     for Timed { effect, call_us, ret_us, .. } in effects::all(shop) {
-        if let Effect::EndHold(Purchase { name, terms: Terms::Hold { seconds }, .. }, OrderState::Expired, _) =
-            effect
-            && let Some(lasted_us) = ret_us.map(|ret_us| ret_us.saturating_sub(call_us))
-            && lasted_us + EARLY_US_MAX < u64::from(*seconds) * 1_000_000
-        {
-            return Err(format!(
-                "a hold of {seconds} s has expired within {} ms: {name:?}",
-                lasted_us / 1_000
-            ));
+        let (
+            Effect::EndHold(Purchase { name, terms: Terms::Hold { seconds }, .. }, OrderState::Expired, _),
+            Some(ret_us),
+        ) = (effect, ret_us)
+        else {
+            continue;
+        };
+        let first_end = time_at(call_us + u64::from(*seconds) * 1_000_000);
+        let end = extensions(shop, Ref::of(name)).fold(first_end, Ord::max);
+        if time_at(ret_us + EARLY_US_MAX) < end {
+            return Err(format!("a hold has expired {} ms early: {name:?}", end.0 - time_at(ret_us).0));
         }
     }
     Ok(())
+}
+
+/// The times until which clients were told that the hold lasts.
+fn extensions(shop: &Shop, hold: Ref) -> impl Iterator<Item = LedgerTime> {
+    shop.history.iter().filter_map(move |record| match (record.v1()?, &record.outcome) {
+        (V1Op::Extend(order, until), Some(Outcome::Done(_))) if order.to_ref() == hold => Some(*until),
+        _ => None,
+    })
 }
 
 /// A pod's wall clock, as a list of jumps. Each has its virtual time in µs, and the clock's offset in ms from

@@ -4,6 +4,7 @@
 use super::shop::{Record, Shop, Target};
 use super::v1;
 use kassa_contract::request::{Answer, Op, Outcome, Refusal};
+use kassa_contract::v1::Declined;
 use std::collections::BTreeMap;
 
 /// Checks the outcome of one request.
@@ -160,7 +161,17 @@ fn refused(shop: &Shop, record: &Record, refusal: &Refusal) -> Result<(), &'stat
             (false, "a client is no operator")
         }
         Refusal::OrderFull(_) => (false, "a small order is full"),
-        Refusal::V1(_) => (false, "an old route is refused as a write of /v1 is"),
+        Refusal::V1(why) => {
+            let is_judged_by_item = match (&record.op, &**why) {
+                (Op::FindItem(item), Declined::NoPrice(sku, _)) => item == sku,
+                (Op::Checkout(_), Declined::NotForSale(sku)) => {
+                    let line = record.target.order.zip(shop.item_named(sku));
+                    line.is_some_and(|(order, item)| shop.most_units(order, item) > 0)
+                }
+                _ => false,
+            };
+            (is_judged_by_item, "an old route is refused as a write of /v1 is")
+        }
     };
     if may_be { Ok(()) } else { Err(otherwise) }
 }

@@ -8,12 +8,14 @@ use super::answers::{self, edits};
 use super::findings::{Book, Report};
 use super::linear::{self, Entry, State, Verdict};
 use super::models::{self, Item, Seen, User};
-use super::shop::{Record, Shop};
+use super::shop::{LOCATIONS, Record, Shop};
 use super::sums;
 use super::v1::effects::{self, Effect, Timed};
+use super::v1::{coverage, units_at};
+use kassa_contract::items::split_account;
 use kassa_contract::orders::OrderState;
-use kassa_contract::request::{Answer, Op, Outcome, Refusal};
-use kassa_contract::v1::V1Op;
+use kassa_contract::request::{Answer, ItemId, Op, Outcome, Refusal};
+use kassa_contract::v1::{Declined, V1Op};
 
 /// How long a duplicate attempt of a sale may keep units reserved after the sale was answered. Without
 /// faults, such a reservation is resolved within two seconds.
@@ -40,7 +42,8 @@ fn check_answers(shop: &Shop, faults: u64) -> Report {
         }
     }
     // The final reads happen when the cluster is idle, so equal reads must get equal answers from all pods.
-    let reads: Vec<&Record> = shop.history.iter().filter(|record| record.last).collect();
+    let reads: Vec<&Record> =
+        shop.history.iter().filter(|record| record.last && record.op.is_read()).collect();
     for (no, read) in reads.iter().enumerate() {
         let differs = |other: &&&Record| other.op == read.op && other.outcome != read.outcome;
         if let Some(other) = reads[..no].iter().find(differs) {
@@ -49,6 +52,7 @@ fn check_answers(shop: &Shop, faults: u64) -> Report {
         }
     }
     let effects = effects::all(shop);
+    report.commerce = coverage::count(shop, &effects);
     report.effects = effects.len() as u64;
     report.expiries =
         effects.iter().filter(|it| matches!(it.effect, Effect::EndHold(_, OrderState::Expired, _))).count()
@@ -58,27 +62,57 @@ fn check_answers(shop: &Shop, faults: u64) -> Report {
             Op::LoadUsers { .. } => id.index().map(|_| (0, 0)),
             _ => (record.target.user == Some(user)).then_some((0, 0)),
         };
-        let own = effects.iter().filter(|it| it.record.target.user == Some(user)).map(|it| (it, 0));
+        let own = effects.iter().filter(|it| it.record.target.user == Some(user));
+        let own = own.filter(|it| !matches!(it.effect, Effect::Replace { .. })).map(|it| (it, 0));
         judge::<User>(
             &mut report,
             Book::PaymentTold,
             &format!("user {id}"),
-            &history(shop, None, touches, own),
+            &history(shop, None, "", touches, own),
         );
     }
-    for item in 0..shop.items.len() {
-        let touches = |no: usize, record: &Record| {
-            let is_exact = record.last || is_sale(record);
-            Some((units(shop, record, item)?, if is_exact { 0 } else { slack(shop, item, no, faults) }))
-        };
-        let own = effects.iter().filter_map(|it| Some((it, models::item::moved(shop, it, item)?)));
-        let mut history = history(shop, Some(item), touches, own);
-        for entry in history.iter_mut().filter(|entry| may_be_of_a_pay(shop, entry.op.record)) {
-            entry.ret = None;
+    let has_locations = shop.commerce_began_us().is_some();
+    for (item, id) in shop.items.iter().map(|item| &item.id).enumerate() {
+        for location in
+            LOCATIONS.into_iter().filter(|it| it.is_empty() || has_locations && id.index().is_none())
+        {
+            let what =
+                if location.is_empty() { format!("item {id}") } else { format!("item {id} at {location}") };
+            judge::<Item>(
+                &mut report,
+                Book::StockTold,
+                &what,
+                &stock_history(shop, item, location, &effects, faults),
+            );
         }
-        judge::<Item>(&mut report, Book::StockTold, &format!("item {}", shop.items[item].id), &history);
     }
     report
+}
+
+/// Builds the history of one location of an item.
+fn stock_history<'a>(
+    shop: &'a Shop,
+    item: usize,
+    location: &'a str,
+    effects: &'a [Timed<'a>],
+    faults: u64,
+) -> Vec<Entry<Seen<'a>>> {
+    let account = shop.items[item].id.at(location);
+    let touches = |no: usize, record: &Record| {
+        let units = match record.v1() {
+            Some(op) => v1_units(shop, record, op, &account)?,
+            None if location.is_empty() => units(shop, record, item)?,
+            None => return None,
+        };
+        let is_exact = record.last || is_sale(record);
+        Some((units, if is_exact { 0 } else { slack(shop, item, location, no, faults) }))
+    };
+    let own = effects.iter().filter_map(|it| Some((it, models::item::moved_at(shop, it, item, location)?)));
+    let mut history = history(shop, Some(item), location, touches, own);
+    for entry in history.iter_mut().filter(|entry| may_be_of_a_pay(shop, entry.op.record)) {
+        entry.ret = None;
+    }
+    history
 }
 
 /// Whether a request reserves units.
@@ -94,6 +128,7 @@ fn is_sale(record: &Record) -> bool {
 fn history<'a>(
     shop: &'a Shop,
     item: Option<usize>,
+    location: &'a str,
     touches: impl Fn(usize, &Record) -> Option<(u64, u64)>,
     effects: impl Iterator<Item = (&'a Timed<'a>, u64)>,
 ) -> Vec<Entry<Seen<'a>>> {
@@ -109,12 +144,22 @@ fn history<'a>(
             _ => continue,
         };
         let Some((units, slack)) = touches(no, record) else { continue };
-        let op = Seen { shop, record, effect: None, item, units, slack };
+        let op = Seen { shop, record, effect: None, item, location, units, slack };
         history.push(Entry { call: record.call_us, ret: record.ret_us, is_look, op });
     }
     for (&Timed { effect, record, call_us, ret_us }, units) in effects {
-        let op = Seen { shop, record, effect: Some(effect), item, units, slack: 0 };
+        let op = Seen { shop, record, effect: Some(effect), item, location, units, slack: 0 };
         history.push(Entry { call: call_us, ret: ret_us, is_look: false, op });
+        if matches!(effect, Effect::Place(..)) && units > 0 {
+            // The item must have been for sale. That is a look of its own, since stock may tell the price later
+            // than it reserves, when the reservation is asked for again.
+            history.push(Entry {
+                call: call_us,
+                ret: ret_us,
+                is_look: true,
+                op: Seen { effect: None, ..op },
+            });
+        }
     }
     history.sort_by_key(|entry| entry.call);
     history
@@ -139,12 +184,24 @@ where
     }
 }
 
-/// The units of `item` that a request moved or asked for. `None` if the request does not touch that item.
+/// The units that a request of `/v1` asked of `account`. `None` if its answer says nothing about that account.
+fn v1_units(shop: &Shop, record: &Record, op: &V1Op, account: &ItemId) -> Option<u64> {
+    let (refused, place) = (models::item::refused(record, account), split_account(&account.0));
+    match op {
+        V1Op::PutItem(row) if record.v1_answer().is_some() => (row.sku.as_str() == place.0).then_some(0),
+        V1Op::Purchase(purchase) => refused.map(|_| shop.units_to_reserve(purchase, place)),
+        _ => refused,
+    }
+}
+
+/// The units of `item` that an older route moved or asked for. `None` if the request does not touch that item.
 fn units(shop: &Shop, record: &Record, item: usize) -> Option<u64> {
     let id = &shop.items[item].id;
     let most = record.target.order.map_or(0, |order| shop.most_units(order, item));
     match (&record.op, record.outcome.as_ref()?) {
-        (Op::V1(_), _) => models::item::refused(record, id),
+        (Op::Checkout(_), Outcome::Refused(Refusal::V1(why))) => {
+            (**why == Declined::NotForSale(id.clone())).then_some(most)
+        }
         (Op::LoadItems { stock, .. }, Outcome::Done(_)) => id.index().map(|_| *stock),
         (Op::Checkout(_), Outcome::Done(Answer::CheckedOut { total_cost, .. })) => {
             shop.lines(record.target.order?, *total_cost)?.get(&item).copied()
@@ -170,7 +227,7 @@ fn may_be_of_a_pay(shop: &Shop, record: &Record) -> bool {
 
 /// The most units of `item` that may have been reserved, and later released, while request `no` was in
 /// flight. That request may see the stock lower by this much.
-fn slack(shop: &Shop, item: usize, no: usize, faults: u64) -> u64 {
+fn slack(shop: &Shop, item: usize, location: &str, no: usize, faults: u64) -> u64 {
     let (from, to) = (shop.history[no].call_us, shop.history[no].ret_us.unwrap_or(u64::MAX));
     let held = |record: &Record| {
         let ret = record.ret_us.unwrap_or(u64::MAX);
@@ -182,9 +239,8 @@ fn slack(shop: &Shop, item: usize, no: usize, faults: u64) -> u64 {
             (false, _) => (u64::MAX, 1 + u64::from(record.attempts) + faults),
         };
         let units = match record.v1() {
-            Some(V1Op::Purchase(purchase)) => {
-                purchase.units().get(&shop.items[item].id).copied().unwrap_or(0)
-            }
+            Some(V1Op::Purchase(purchase)) => units_at(purchase, (shop.items[item].id.as_str(), location)),
+            _ if !location.is_empty() => 0,
             _ => record.target.order.map_or(0, |order| shop.most_units(order, item)),
         };
         if record.call_us <= to && end >= from { units * times } else { 0 }

@@ -1,12 +1,15 @@
 //! A reader that rebuilds every account from the feed, and compares the result with what clients were told.
 
 use super::findings::{Book, Wrong};
-use super::shop::Shop;
-use super::v1::effects::{self, Effect};
+use super::shop::{LOCATIONS, Shop};
+use super::v1::effects::{self, Effect, Timed};
+use super::v1::{stock_adjustment, units_shown, wallet_currency};
+use kassa_contract::items::split_account;
 use kassa_contract::money::Money;
 use kassa_contract::money::parse_signed;
 use kassa_contract::request::{Answer, Op, Outcome};
 use kassa_contract::v1::{Recount, V1Answer};
+use kassa_protocols::collect::CollectTree;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -18,7 +21,7 @@ pub struct Event {
     data: Entry,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Default, Deserialize)]
 struct Entry {
     kind: String,
     version: Option<u64>,
@@ -26,6 +29,10 @@ struct Entry {
     balance: Option<String>,
     cart: Option<String>,
     order: Option<OrderVersion>,
+    committed: Option<u64>,
+    currency: Option<String>,
+    currency_delta: Option<String>,
+    currency_balance: Option<String>,
 }
 
 #[derive(Debug, Deserialize)]
@@ -38,6 +45,9 @@ struct OrderVersion {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
     balance: i128,
+    committed: u64,
+    /// A wallet's balances in named currencies.
+    balances: BTreeMap<String, i128>,
     /// The number of direct adjustments of the stock or the wallet, and the sum of their deltas.
     adjusted: (u64, i128),
     carts_paid: BTreeSet<String>,
@@ -59,8 +69,12 @@ fn units(count: u64) -> i128 {
     Money::whole(1).to_units() * i128::from(count)
 }
 
+fn stock_subject((sku, location): (&str, &str)) -> String {
+    if location.is_empty() { format!("items/{sku}") } else { format!("locations/{sku}/{location}") }
+}
+
 fn wrong(subject: &str, what: &str) -> Wrong {
-    let book = if subject.starts_with("items/") { Book::StockHeld } else { Book::PaymentHeld };
+    let book = if subject.starts_with("customers/") { Book::PaymentHeld } else { Book::StockHeld };
     Wrong { book, text: format!("the feed of {subject} {what}") }
 }
 
@@ -84,6 +98,10 @@ impl Mirror {
             self.wrong.push(wrong(&subject, &format!("does not continue version {before}: {data:?}")));
         }
         (*before, account.balance) = (version, balance.unwrap_or_default());
+        account.committed = data.committed.unwrap_or(0);
+        if data.currency.is_some() && account.follow_currency(&data).is_none() {
+            self.wrong.push(wrong(&subject, &format!("does not continue a currency's balance: {data:?}")));
+        }
         if data.kind.ends_with(".adjusted") {
             account.adjust(delta.unwrap_or_default());
         }
@@ -101,8 +119,11 @@ impl Mirror {
     pub fn compare(&self, told: &Summaries, is_whole: bool) -> Vec<Wrong> {
         let differs = |(subject, told): (&String, &Summary)| {
             let fed = self.accounts.get(subject).map(|(_, summary)| summary);
-            let agrees =
-                if is_whole { fed == Some(told) } else { fed.is_none_or(|fed| fed.balance == told.balance) };
+            let agrees = if is_whole {
+                fed == Some(told)
+            } else {
+                fed.is_none_or(|fed| fed.amounts() == told.amounts())
+            };
             (!agrees).then(|| {
                 wrong(subject, &format!("is not what clients were told\n  feed: {fed:?}\n  told: {told:?}"))
             })
@@ -112,6 +133,20 @@ impl Mirror {
 }
 
 impl Summary {
+    const fn amounts(&self) -> (i128, u64, &BTreeMap<String, i128>) {
+        (self.balance, self.committed, &self.balances)
+    }
+
+    /// Applies an entry in a named currency. `None` if its balance does not follow from its delta.
+    fn follow_currency(&mut self, entry: &Entry) -> Option<()> {
+        let (currency, delta) = (entry.currency.as_ref()?, parse_signed(entry.currency_delta.as_ref()?)?);
+        let balance = self.balances.get(currency).unwrap_or(&0) + delta;
+        if delta != 0 {
+            self.balances.insert(currency.clone(), balance);
+        }
+        (parse_signed(entry.currency_balance.as_ref()?)? == balance).then_some(())
+    }
+
     const fn adjust(&mut self, delta: i128) {
         self.adjusted = (self.adjusted.0 + 1, self.adjusted.1 + delta);
     }
@@ -151,19 +186,59 @@ pub fn told(shop: &Shop) -> Summaries {
             _ => {}
         }
     }
-    for timed in effects::all(shop) {
-        let (target, unit) = (timed.record.target, units(1));
-        let delta = match timed.effect {
+    add_final_accounts(shop, &mut accounts);
+    add_adjustments(shop, &mut accounts);
+    accounts
+}
+
+/// Adds the final balances in named currencies, the units at each location, and the committed units.
+fn add_final_accounts(shop: &Shop, accounts: &mut Summaries) {
+    let mut orders = BTreeMap::new();
+    for record in shop.history.iter().filter(|record| record.last) {
+        match record.v1_answer() {
+            Some(V1Answer::Order(order)) => _ = orders.insert(&order.name, order),
+            Some(V1Answer::Account(item)) if record.target.item.is_some() => {
+                for shown in LOCATIONS.iter().filter_map(|location| units_shown(item, location)) {
+                    accounts.entry(stock_subject((&item.id, &shown.id))).or_default().balance =
+                        units(shown.available);
+                }
+            }
+            Some(V1Answer::Account(wallet)) => {
+                let balances =
+                    wallet.balances.iter().map(|(code, money)| (code.to_string(), money.to_units()));
+                accounts.entry(format!("customers/{}", wallet.id)).or_default().balances =
+                    balances.collect_tree();
+            }
+            _ => {}
+        }
+    }
+    for (id, committed) in orders.values().flat_map(|order| order.committed_units()) {
+        let account = accounts.entry(stock_subject(split_account(&id.0))).or_default();
+        account.committed += committed;
+        account.balance += units(committed);
+    }
+}
+
+fn add_adjustments(shop: &Shop, accounts: &mut Summaries) {
+    let mut adjust = |subject, delta| accounts.entry(subject).or_default().adjust(delta);
+    for Timed { effect, record, .. } in effects::all(shop) {
+        let delta = match effect {
+            Effect::AdjustWallet(..) if record.v1().and_then(wallet_currency).is_some() => 0,
             Effect::AdjustWallet(delta, _) => delta,
-            Effect::AdjustStock(Recount::By(delta), _) => unit * i128::from(delta),
-            Effect::AdjustStock(_, Some(entry)) => unit * entry.adjustment.delta,
+            Effect::AdjustStock(Recount::By(delta), _) => units(1) * i128::from(delta),
+            Effect::AdjustStock(_, Some(entry)) => units(1) * entry.adjustment.delta,
             _ => continue,
         };
-        let item = target.item.map(|item| format!("items/{}", shop.items[item].id));
-        let subject = item.or(target.user.map(|user| format!("customers/{}", shop.users[user])));
-        accounts.entry(subject.unwrap_or_default()).or_default().adjust(delta);
+        if let Some((item, asked)) = record.target.item.zip(record.v1().and_then(stock_adjustment)) {
+            let sku = shop.items[item].id.as_str();
+            adjust(stock_subject((sku, &asked.location)), delta);
+            if let Some(source) = &asked.from {
+                adjust(stock_subject((sku, source)), -delta);
+            }
+        } else if let Some(user) = record.target.user {
+            adjust(format!("customers/{}", shop.users[user]), delta);
+        }
     }
-    accounts
 }
 
 #[cfg(test)]
@@ -176,7 +251,7 @@ mod tests {
         for &(version, delta, balance) in events {
             let (kind, delta, balance) =
                 ("stock.adjusted".to_owned(), Some(delta.to_owned()), Some(balance.to_owned()));
-            let data = Entry { kind, version: Some(version), delta, balance, cart: None, order: None };
+            let data = Entry { kind, version: Some(version), delta, balance, ..Entry::default() };
             mirror.apply(Event { id: version.to_string(), subject: "items/a".to_owned(), data });
         }
         let told = Summary { balance: units(3), adjusted: (2, units(3)), ..Summary::default() };

@@ -3,6 +3,7 @@
 use kassa_contract::request::Op;
 use kassa_contract::v1::V1Op;
 use serde::Serialize;
+use std::collections::BTreeMap;
 
 /// The result of checking one run.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -19,6 +20,8 @@ pub struct Report {
     pub undecided: u64,
     /// The number of users and items whose final balance was compared with the sum of their changes.
     pub sums: u64,
+    /// How often each write and refusal of cluster level 3 occurred. Empty if clients used none.
+    pub commerce: BTreeMap<&'static str, u64>,
     #[serde(skip)]
     pub wrong: Vec<Wrong>,
 }
@@ -58,6 +61,9 @@ impl Report {
         self.histories += other.histories;
         self.undecided += other.undecided;
         self.sums += other.sums;
+        for (name, count) in &other.commerce {
+            *self.commerce.entry(name).or_default() += count;
+        }
     }
 }
 

@@ -9,14 +9,17 @@
 
 mod customer;
 pub mod item;
+mod order;
 
 use super::linear::State;
 use super::shop::{Record, Shop};
 use super::v1::effects::Effect;
-use customer::Placed;
+use kassa_contract::currency::Amounts;
+use kassa_contract::items::Listing;
 use kassa_contract::money::Money;
 use kassa_contract::orders::Ref;
 use kassa_contract::request::{Answer, Op, Outcome, Refusal};
+use order::Placed;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -29,6 +32,8 @@ pub struct Seen<'a> {
     pub effect: Option<Effect<'a>>,
     /// The item's index in `shop.items`, of which the request asked for or moved `units`. `None` for a user.
     pub item: Option<usize>,
+    /// The item's location whose history this is.
+    pub location: &'a str,
     pub units: u64,
     pub slack: u64,
 }
@@ -52,6 +57,8 @@ pub struct User {
     /// entry.
     pub orders: BTreeMap<usize, Standing>,
     pub placed: BTreeMap<Ref, Arc<Placed>>,
+    /// The money in named currencies.
+    pub balances: Amounts,
 }
 
 impl User {
@@ -61,7 +68,7 @@ impl User {
             Some(standing) => orders.insert(order, standing),
             None => orders.remove(&order),
         };
-        Self { credit, orders, placed: self.placed.clone() }
+        Self { credit, orders, placed: self.placed.clone(), balances: self.balances.clone() }
     }
 
     /// The user after a batch of test data has reset the credit. Orders that were checked out stay paid.
@@ -71,7 +78,7 @@ impl User {
         for standing in orders.values_mut().filter(|standing| **standing != Removed) {
             *standing = Kept;
         }
-        Self { credit, orders, placed: self.placed.clone() }
+        Self { credit, orders, placed: self.placed.clone(), balances: self.balances.clone() }
     }
 
     fn check_out(&self, order: usize, total: Money) -> Option<Self> {
@@ -129,7 +136,9 @@ impl User {
                 standing.is_none() && self.credit < shop.most_total(order)
             }
             (Op::Checkout(_), Refusal::PaymentMismatch) => matches!(standing, Some(Bare(_))),
-            (Op::Checkout(_), Refusal::OutOfStock(_)) => matches!(standing, None | Some(Bare(_))),
+            (Op::Checkout(_), Refusal::OutOfStock(_) | Refusal::V1(_)) => {
+                matches!(standing, None | Some(Bare(_)))
+            }
             (Op::RemoveOrder(_), Refusal::OrderPaid(_)) => !matches!(standing, None | Some(Removed)),
             _ => true,
         }
@@ -187,6 +196,9 @@ pub struct Item {
     pub held: BTreeMap<Ref, u64>,
     /// The last price that was set through `/v1`, if any.
     pub price: Option<Money>,
+    /// The units that are paid for and wait to be shipped, which are not in `stock`.
+    pub committed: u64,
+    pub listing: Arc<Listing>,
 }
 
 impl State<Seen<'_>> for Item {
@@ -196,12 +208,13 @@ impl State<Seen<'_>> for Item {
         let outcome = record.outcome.as_ref()?;
         match (&record.op, outcome) {
             (Op::V1(_), _) => return self.after_v1(seen),
-            (_, Outcome::Done(Answer::Item { price, .. })) if self.price.is_some_and(|set| set != *price) => {
+            (_, Outcome::Done(Answer::Item { price, .. })) if self.price_in(seen, None) != Some(*price) => {
                 return None;
             }
             (_, Outcome::Refused(Refusal::OutOfStock(_))) => {
                 return (self.stock.saturating_sub(slack) < units).then_some(after);
             }
+            (_, Outcome::Refused(Refusal::V1(_))) => return self.explains(seen).then_some(after),
             (_, Outcome::Refused(_)) => {}
             (Op::LoadItems { .. }, _) => after.stock = units,
             (Op::AddStock { .. }, _) => after.stock += units,

@@ -12,6 +12,8 @@ use std::fmt;
 pub const BASE: u64 = 64;
 /// The most items that clients create one by one. `BASE`^5 times the unit price still fits in `Money`.
 pub const MADE_ITEMS_MAX: usize = 5;
+/// The locations that clients use. The first is the unnamed one.
+pub(crate) const LOCATIONS: [&str; 3] = ["", "north", "south"];
 
 #[derive(Clone, Debug)]
 pub struct ItemInfo {

@@ -4,6 +4,7 @@
 //! test data. Otherwise the client adds the next line to its own order, or picks a random request: a
 //! checkout, an edit, a payment, a cancel, a removal, or a repeat with an old idempotency key.
 
+mod commerce;
 mod learn;
 mod v1;
 
@@ -76,6 +77,8 @@ pub struct Workload {
     /// Whether the final reads have begun.
     is_closing: bool,
     is_v1_open: bool,
+    /// Set once clients may use the writes of cluster level 3.
+    commerce: Option<commerce::Commerce>,
 }
 
 impl Workload {
@@ -95,6 +98,7 @@ impl Workload {
             unit: Money::parse(unit).expect("a plain decimal"),
             is_closing: false,
             is_v1_open: false,
+            commerce: None,
         };
         workload.plan_reload();
         let items = plan.items.min(MADE_ITEMS_MAX);
@@ -245,6 +249,9 @@ impl Workload {
     }
 
     fn at_random(&mut self, rng: &mut impl Rng) -> Option<(Op, Option<usize>)> {
+        if self.commerce.is_some() && rng.random_bool(0.6) {
+            return Some((self.of_commerce(rng)?.into(), None));
+        }
         if self.is_v1_open && rng.random_bool(0.5) {
             return Some((self.of_v1(rng)?.into(), None));
         }
@@ -375,7 +382,8 @@ impl Workload {
         let Shop { users, items, orders, .. } = &self.shop;
         let found_users = users.iter().map(|user| Op::FindUser(user.clone()));
         let found_items = items.iter().map(|item| Op::FindItem(item.id.clone()));
-        self.errands = found_users.chain(found_items).chain(self.order_reads()).collect();
+        self.errands =
+            found_users.chain(found_items).chain(self.order_reads()).chain(self.account_reads()).collect();
         for (no, order) in orders.iter().enumerate().filter(|(_, order)| !order.replaced) {
             self.errands.push_back(Op::FindOrder(order.id.clone()));
             for payer in self.shop.payers(no) {

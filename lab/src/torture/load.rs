@@ -80,6 +80,8 @@ pub struct Load {
     pub stops: Cell<bool>,
     /// The cluster has answered with a page of its feed, so it serves `/v1`.
     pub has_ledger: Cell<bool>,
+    /// The cluster has level 3, so clients may use its writes.
+    pub has_commerce: Cell<bool>,
     /// Clients and readers that are free.
     pub clients: Semaphore,
     readers: Semaphore,
@@ -109,6 +111,7 @@ impl Load {
             weather,
             stops: Cell::new(false),
             has_ledger: Cell::new(false),
+            has_commerce: Cell::new(false),
             clients: Semaphore::new(clients),
             readers: Semaphore::new(READERS),
             has_batch: Cell::new(false),
@@ -162,6 +165,9 @@ impl Load {
         if self.has_ledger.get() {
             let Scene { workload, rng } = &mut *scene.borrow_mut();
             workload.open_v1(rng);
+            if self.has_commerce.get() && rng.random_ratio(3, 4) {
+                workload.open_commerce(rng);
+            }
         }
         let client = |slot| self.client(&scene, slot);
         tokio::join!(client(0), client(1), client(2), client(3));

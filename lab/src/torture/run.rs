@@ -15,6 +15,7 @@ use anyhow::Context;
 use clap::ValueEnum;
 use indicatif::{ProgressBar, ProgressStyle};
 use kassa_contract::exit::say;
+use kassa_contract::level::Level;
 use kassa_contract::request::Outcome;
 use kassa_contract::{fail, print};
 use kassa_histories::findings::Book;
@@ -119,6 +120,7 @@ pub async fn run(args: &TortureArgs, prepare: Prepare) -> anyhow::Result<Report>
     let load = Rc::new(Load::new(seed, fronts, cluster.pods.clone(), clients, weather));
     tokio::task::spawn_local(Rc::clone(&load).run());
     tokio::task::spawn_local(watch(Rc::clone(&cluster), Rc::clone(&load)));
+    tokio::task::spawn_local(await_commerce(cluster.operators[0].clone(), Rc::clone(&load)));
     if scales {
         tokio::task::spawn_local(Rc::clone(&cluster).follow_size());
     }
@@ -132,6 +134,14 @@ pub async fn run(args: &TortureArgs, prepare: Prepare) -> anyhow::Result<Report>
 
 fn millis(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// Lets clients use the writes of cluster level 3, once the cluster has that level.
+async fn await_commerce(operators: Target, load: Rc<Load>) {
+    while !status::of(&operators).await.is_ok_and(|status| status.level >= Level::COMMERCE) {
+        tokio::time::sleep(TICK).await;
+    }
+    load.has_commerce.set(true);
 }
 
 /// Says that it is clear again once no fault is active and every pod is ready.

@@ -1,15 +1,13 @@
-//! The operations of `/v1` as HTTP. An answer gets back what its JSON has, and defaults for times and fingerprints.
+//! The operations of `/v1` as HTTP. A request has a field of cluster level 3 only if it uses that field, so that a cluster of a
+//! lower level accepts all other requests.
 
-use kassa_contract::ledger::{Account, Balance, Chain, LedgerTime};
+mod answers;
+
+pub(super) use answers::outcome;
+
 use kassa_contract::money::Money;
-use kassa_contract::orders::{
-    Fingerprint, Line, LineName, Locator, Order, OrderName, OrderState, Purchase, Refund, Returned, Terms,
-};
-use kassa_contract::request::{Outcome, Refusal};
-use kassa_contract::v1::{
-    Adjusted, Adjustment, Declined, Recount, StockAdjustment, V1Answer, V1Op, WalletAdjustment,
-};
-use kassa_protocols::ids::Incarnation;
+use kassa_contract::orders::{LineName, Locator, OrderName, Purchase, RefundRequest, Terms};
+use kassa_contract::v1::{ItemRow, Recount, StockAdjustment, V1Op, WalletAdjustment};
 use serde_json::{Value, json};
 
 /// Method, path and body. The laboratory's ids need no escaping.
@@ -20,9 +18,10 @@ pub(super) fn request(op: &V1Op) -> (&'static str, String, Option<Value>) {
     };
     let (method, path, body) = match op {
         V1Op::PutItem(row) => match &row.adjustment {
-            None => ("PUT", format!("items/{}", row.sku), json!({"price": row.price.to_string()})),
+            None => ("PUT", format!("items/{}", row.sku), of_item(row)),
             Some(it) => {
-                let row = json!({"sku": row.sku, "price": row.price.to_string(), "adjustment": with_id(&it.id, of_stock(it))});
+                let row =
+                    with(of_item(row), json!({"sku": row.sku, "adjustment": with_id(&it.id, of_stock(it))}));
                 ("POST", "items".to_owned(), json!({"rows": [row]}))
             }
         },
@@ -46,17 +45,17 @@ pub(super) fn request(op: &V1Op) -> (&'static str, String, Option<Value>) {
             ("POST", format!("{}/capture", path(order)), json!({"reference": reference}))
         }
         V1Op::Release(order) => ("POST", format!("{}/release", path(order)), Value::Null),
-        V1Op::Refund(order, it) => {
-            let line = |(name, Returned { quantity, restock }): &(LineName, Returned)| match name {
-                LineName::Index(line) => json!({"line": line, "quantity": quantity, "restock": restock}),
-                LineName::Sku(sku) => json!({"sku": sku, "quantity": quantity, "restock": restock}),
-            };
-            let lines = (!it.lines.is_empty()).then(|| it.lines.iter().map(line).collect::<Value>());
-            let body =
-                json!({"lines": lines, "amount": it.amount.map(|it| it.to_string()), "reason": it.reason});
-            ("PUT", format!("{}/refunds/{}", path(order), it.id), body)
+        V1Op::Refund(order, it) => ("PUT", format!("{}/refunds/{}", path(order), it.id), of_refund(it)),
+        V1Op::Ship(order, it) => {
+            let lines = of_lines(&it.lines, |quantity| json!({"quantity": quantity}));
+            let body = json!({"lines": lines, "reference": it.reference});
+            ("PUT", format!("{}/shipments/{}", path(order), it.id), body)
         }
-        _ => todo!(),
+        V1Op::Extend(order, until) => {
+            let until =
+                jiff::Timestamp::from_millisecond(until.0.cast_signed()).expect("a time near an answer's");
+            ("POST", format!("{}/extend", path(order)), json!({"expires_at": until.to_string()}))
+        }
     };
     (method, format!("/v1/{path}"), Some(body).filter(|body| !body.is_null()))
 }
@@ -68,168 +67,90 @@ fn path(order: &Locator) -> String {
     }
 }
 
-fn of_stock(it: &StockAdjustment) -> Value {
-    match it.units {
-        Recount::By(delta) => json!({"delta": delta, "reason": it.reason}),
-        Recount::To(count) => json!({"count": count, "reason": it.reason}),
+/// Adds those of the `fields` that are not null to `body`.
+fn with(mut body: Value, fields: Value) -> Value {
+    if let (Value::Object(body), Value::Object(fields)) = (&mut body, fields) {
+        body.extend(fields.into_iter().filter(|(_, value)| !value.is_null()));
     }
+    body
+}
+
+fn unless_default<T: Default + PartialEq>(value: &T) -> Option<&T> {
+    (*value != T::default()).then_some(value)
+}
+
+fn text(value: Option<impl ToString>) -> Option<String> {
+    value.map(|it| it.to_string())
+}
+
+fn of_item(row: &ItemRow) -> Value {
+    let prices =
+        row.prices.iter().flatten().map(|(currency, price)| (currency.to_string(), price.to_string()));
+    let fields = json!({
+        "price": (!row.keeps_price).then(|| row.price.to_string()),
+        "prices": row.prices.is_some().then(|| prices.collect::<Value>()),
+        "for_sale": row.for_sale,
+        "locations": unless_default(&row.locations),
+    });
+    with(json!({}), fields)
+}
+
+fn of_stock(it: &StockAdjustment) -> Value {
+    let units = match it.units {
+        Recount::By(delta) => json!({"delta": delta}),
+        Recount::To(count) => json!({"count": count}),
+    };
+    with(units, json!({"reason": it.reason, "location": unless_default(&it.location), "from": it.from}))
 }
 
 fn of_wallet(it: &WalletAdjustment) -> Value {
-    json!({"delta": wallet(Money::ZERO).show(it.delta), "reason": it.reason})
+    let delta = answers::wallet(Money::ZERO).show(it.delta);
+    with(json!({"delta": delta, "reason": it.reason}), json!({"currency": text(it.currency)}))
 }
 
 fn of_purchase(it: &Purchase) -> Value {
     let lines = it.lines.iter().map(|line| {
-        let unit_price = line.unit_price.map(|it| it.to_string());
-        json!({"sku": line.sku, "quantity": line.quantity, "unit_price": unit_price, "stock": line.stock})
+        let fields = json!({
+            "unit_price": text(line.unit_price),
+            "discount": text(unless_default(&line.discount)),
+            "tax": text(unless_default(&line.tax)),
+            "location": unless_default(&line.location),
+            "limit": line.limit,
+        });
+        with(json!({"sku": line.sku, "quantity": line.quantity, "stock": line.stock}), fields)
     });
-    let mut body = match &it.terms {
+    let terms = match &it.terms {
         Terms::Wallet => json!({"payment": "wallet"}),
         Terms::External { reference } => json!({"payment": "external", "reference": reference}),
         Terms::Hold { seconds } => json!({"payment": "external", "hold_seconds": seconds}),
     };
-    body["lines"] = lines.collect();
-    body["discount"] = it.discount.to_string().into();
-    body
+    let fields = json!({
+        "lines": lines.collect::<Value>(),
+        "discount": it.discount.to_string(),
+        "currency": text(it.currency),
+        "tax_included": unless_default(&it.tax_included),
+        "ship": unless_default(&it.ship),
+        "metadata": unless_default(&it.metadata),
+        "wallet_amount": text(unless_default(&it.wallet_part)),
+        "replaces": it.replaces,
+    });
+    with(terms, fields)
 }
 
-/// `None` if the contract has no such answer.
-pub(super) fn outcome(status: u16, body: &str) -> Option<Outcome> {
-    let body: Value = serde_json::from_str(body).ok()?;
-    if let Some(problem) = body.pointer("/refused/0/problem").or((status != 200).then_some(&body)) {
-        return refusal(problem).map(Outcome::Refused);
-    }
-    let body = body.pointer("/done/0").unwrap_or(&body);
-    let answer = if body.get("kind").is_some() {
-        V1Answer::Adjusted(adjusted(body)?)
-    } else if body.get("state").is_some() {
-        V1Answer::Order(order(body)?)
-    } else {
-        let id = body.get("sku").unwrap_or(&body["id"]).as_str()?.into();
-        let balance = balance(body, body["on_hand"].as_u64())?;
-        let chain = Chain { version: body["version"].as_u64()?, last: None };
-        V1Answer::Account(Account {
-            id,
-            chain,
-            balance,
-            reserved: body["reserved"].as_u64().unwrap_or(0),
-            committed: 0,
-            listing: Default::default(),
-            locations: Vec::new(),
-            balances: Default::default(),
-        })
+fn of_refund(it: &RefundRequest) -> Value {
+    let lines = of_lines(&it.lines, |it| json!({"quantity": it.quantity, "restock": it.restock}));
+    let fields = json!({
+        "tax": text(it.tax),
+        "unshipped": unless_default(&it.unshipped),
+        "to": it.to_wallet.then_some("wallet"),
+    });
+    with(json!({"lines": lines, "amount": text(it.amount), "reason": it.reason}), fields)
+}
+
+fn of_lines<T>(lines: &[(LineName, T)], fields: fn(&T) -> Value) -> Option<Value> {
+    let line = |(name, rest): &(LineName, T)| match name {
+        LineName::Index(line) => with(json!({"line": line}), fields(rest)),
+        LineName::Sku(sku) => with(json!({"sku": sku}), fields(rest)),
     };
-    Some(Outcome::Done(answer.into()))
-}
-
-fn refusal(problem: &Value) -> Option<Refusal> {
-    let detail = problem["detail"].as_str()?;
-    let words = || detail.split([' ', ':']);
-    let declined = match problem["code"].as_str()? {
-        "insufficient_credit" => return Some(Refusal::InsufficientCredit),
-        "out_of_stock" => Declined::OutOfStock {
-            item: problem["item_id"].as_str()?.into(),
-            held: problem["held"].as_u64()?,
-        },
-        "order_not_found" => Declined::OrderNotFound,
-        "adjustment_not_found" => Declined::AdjustmentNotFound,
-        "id_reused" => Declined::IdReused,
-        "order_paid" => Declined::OrderIs(OrderState::Paid),
-        "order_released" => Declined::OrderIs(OrderState::Released),
-        "order_expired" => Declined::OrderIs(OrderState::Expired),
-        "order_not_paid" => Declined::NotPaid(words().find_map(|word| word.parse().ok())?),
-        "refund_exceeds_order" => Declined::RefundExceedsOrder(detail.to_owned()),
-        "count_below_held" => Declined::CountBelowHeld(words().find_map(|word| word.parse().ok())?),
-        "item_busy" => Declined::ItemBusy,
-        _ => return None,
-    };
-    Some(declined.into())
-}
-
-fn money(value: &Value) -> Option<Money> {
-    Money::parse(value.as_str()?).ok()
-}
-
-const fn wallet(credit: Money) -> Balance {
-    Balance::Wallet { incarnation: Incarnation(0), credit, kept: true }
-}
-
-/// Of an account or an entry. Only an item has a price.
-fn balance(body: &Value, on_hand: Option<u64>) -> Option<Balance> {
-    let Some(price) = money(&body["price"]) else { return money(&body["balance"]).map(wallet) };
-    Some(Balance::Item {
-        incarnation: Incarnation(0),
-        price,
-        on_hand: on_hand?,
-        held: body["held"].as_u64()?,
-        kept: true,
-    })
-}
-
-fn adjusted(body: &Value) -> Option<Adjusted> {
-    let balance = balance(body, body["balance"].as_str()?.parse().ok())?;
-    let delta = body["delta"].as_str()?;
-    let delta = if matches!(balance, Balance::Item { .. }) {
-        delta.parse().ok()?
-    } else {
-        kassa_contract::money::parse_signed(delta)?
-    };
-    let (id, reason) = (body["adjustment"].as_str()?.into(), body["reason"].as_str()?.to_owned());
-    Some(Adjusted {
-        account: body["account"]["id"].as_str()?.into(),
-        time: LedgerTime(0),
-        version: body["version"].as_u64()?,
-        balance,
-        adjustment: Adjustment { id, delta, reason, request: Fingerprint::default(), currency: None },
-        committed: 0,
-        currency_balance: Default::default(),
-    })
-}
-
-fn each<T>(list: &Value, parse: impl Fn(&Value) -> Option<T>) -> Option<Vec<T>> {
-    list.as_array()?.iter().map(parse).collect()
-}
-
-fn order(body: &Value) -> Option<Order> {
-    let line = |it: &Value| {
-        let (sku, quantity) = (it["sku"].as_str()?.into(), it["quantity"].as_u64()?);
-        Some(Line {
-            sku,
-            quantity,
-            unit_price: money(&it["unit_price"])?,
-            stock: it["stock"].as_bool()?,
-            ..Default::default()
-        })
-    };
-    let returned = |it: &Value| {
-        let returned = Returned { quantity: it["quantity"].as_u64()?, restock: it["restock"].as_bool()? };
-        Some((it["line"].as_u64()?.try_into().ok()?, returned))
-    };
-    let refund = |it: &Value| {
-        Some(Refund {
-            id: it["id"].as_str()?.into(),
-            amount: money(&it["amount"])?,
-            reason: it["reason"].as_str()?.to_owned(),
-            time: LedgerTime(0),
-            lines: each(&it["lines"], returned)?,
-            request: Fingerprint::default(),
-            ..Default::default()
-        })
-    };
-    Some(Order {
-        name: OrderName { customer: body["customer"].as_str()?.into(), id: body["id"].as_str()?.into() },
-        state: body["state"].as_str()?.parse().ok()?,
-        version: body["version"].as_u64()?,
-        payment: body["payment"].as_str().and_then(|word| word.parse().ok()),
-        reference: body["reference"].as_str().map(str::to_owned),
-        lines: each(&body["lines"], line)?,
-        discount: money(&body["discount"])?,
-        total: money(&body["total"])?,
-        refunds: each(&body["refunds"], refund)?,
-        created_at: LedgerTime(0),
-        expires_at: None,
-        request: Fingerprint::default(),
-        ..Default::default()
-    })
+    (!lines.is_empty()).then(|| lines.iter().map(line).collect())
 }

@@ -1,151 +1,113 @@
-//! The model of a customer under `/v1`: the orders, and the wallet that the older routes also use.
+//! The model of a customer under `/v1`: the orders, their limits, and the wallet. The older routes also use
+//! the wallet's unnamed currency.
 
+use super::order::Placed;
 use super::{Seen, User};
+use crate::shop::{Record, Shop};
 use crate::v1::effects::Effect;
-use crate::v1::order_of;
+use crate::v1::{is_of_stock, order_of, wallet_currency};
+use kassa_contract::currency::Currency;
 use kassa_contract::money::Money;
-use kassa_contract::orders::{
-    Fingerprint, LineName, Locator, Order, OrderState, Purchase, Ref, RefundId, RefundRequest, Terms,
-};
+use kassa_contract::orders::{Locator, Order, OrderName, OrderState, Purchase, PurchaseLine, Ref, Terms};
 use kassa_contract::request::{Outcome, Refusal};
 use kassa_contract::v1::{Declined, V1Answer, V1Op};
+use std::mem::discriminant;
 use std::sync::Arc;
-
-/// An order of `/v1`.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct Placed {
-    state: OrderState,
-    version: u64,
-    /// The purchase's fingerprint and terms. `None` for a tombstone, which is an order that was released
-    /// before its purchase arrived.
-    purchase: Option<(Fingerprint, Terms)>,
-    reference: Option<String>,
-    /// The unit price of each line, and its units that are not refunded.
-    lines: Vec<(Money, u64)>,
-    /// The part of the total that is not yet refunded.
-    left: Money,
-    refunds: Vec<(RefundId, Fingerprint)>,
-}
-
-const TOMBSTONE: Placed = Placed {
-    state: OrderState::Released,
-    version: 1,
-    purchase: None,
-    reference: None,
-    lines: Vec::new(),
-    left: Money::ZERO,
-    refunds: Vec::new(),
-};
-
-impl Placed {
-    fn new(purchase: &Purchase, order: &Order) -> Self {
-        let (state, reference) = match &purchase.terms {
-            Terms::Wallet => (OrderState::Paid, None),
-            Terms::External { reference } => (OrderState::Paid, reference.clone()),
-            Terms::Hold { .. } => (OrderState::Held, None),
-        };
-        let lines = order.lines.iter().map(|line| (line.unit_price, line.quantity)).collect();
-        let purchase = Some((Fingerprint::of(purchase), purchase.terms.clone()));
-        Self { state, purchase, reference, lines, left: order.total, ..TOMBSTONE }
-    }
-
-    fn is_from_wallet(&self) -> bool {
-        matches!(self.purchase, Some((_, Terms::Wallet)))
-    }
-
-    /// The order after a new refund. `None` if the refund exceeds the order.
-    fn refunded(&self, refund: &RefundRequest) -> Option<Self> {
-        let (mut after, mut price) = (self.clone(), Money::ZERO);
-        for (name, returned) in &refund.lines {
-            let LineName::Index(no) = name else { return None };
-            let (unit_price, units) = after.lines.get_mut(usize::try_from(*no).ok()?)?;
-            *units = units.checked_sub(returned.quantity)?;
-            price = price.checked_add(unit_price.checked_mul(returned.quantity)?)?;
-        }
-        after.left = self.left.checked_sub(refund.amount.unwrap_or(price.min(self.left)))?;
-        after.refunds.push((refund.id.clone(), Fingerprint::of(refund)));
-        Some(Self { version: self.version + 1, ..after })
-    }
-
-    fn refund_named(&self, id: &RefundId) -> Option<Fingerprint> {
-        self.refunds.iter().find(|(known, _)| known == id).map(|(_, request)| *request)
-    }
-
-    fn is_shown_by(&self, order: &Order) -> bool {
-        let units = order.lines.iter().zip(order.refunded_units());
-        let lines = units.map(|(line, refunded)| (line.unit_price, line.quantity.wrapping_sub(refunded)));
-        (self.state, self.version, &self.reference) == (order.state, order.version, &order.reference)
-            && order.total.checked_sub(order.refunded()) == Some(self.left)
-            && lines.eq(self.lines.iter().copied())
-            && order.refunds.iter().map(|it| &it.id).eq(self.refunds.iter().map(|(id, _)| id))
-    }
-
-    /// Why this order refuses an operation, if it does.
-    fn refusal(&self, op: &V1Op) -> Option<Declined> {
-        let (is_held, state) = (self.state == OrderState::Held, Declined::OrderIs(self.state));
-        match op {
-            V1Op::Purchase(purchase) => match &self.purchase {
-                None => Some(state),
-                Some((request, _)) => {
-                    (*request != Fingerprint::of(&**purchase)).then_some(Declined::IdReused)
-                }
-            },
-            V1Op::Capture(_, reference) => {
-                let is_repeat =
-                    self.state == OrderState::Paid && !self.is_from_wallet() && self.reference == *reference;
-                (!is_held && !is_repeat).then_some(state)
-            }
-            V1Op::Release(_) => (!is_held && self.state != OrderState::Released).then_some(state),
-            V1Op::Refund(_, refund) => match self.refund_named(&refund.id) {
-                Some(request) => (request != Fingerprint::of(refund)).then_some(Declined::IdReused),
-                None if self.state != OrderState::Paid => Some(Declined::NotPaid(self.state)),
-                None => self.refunded(refund).is_none().then(|| Declined::RefundExceedsOrder(String::new())),
-            },
-            _ => None,
-        }
-    }
-}
 
 impl User {
     pub(super) fn after_v1(&self, seen: &Seen<'_>) -> Option<Self> {
         let Some(effect) = seen.effect else { return self.explains(seen).then(|| self.clone()) };
         let mut after = self.clone();
-        let mut add = |at, order| after.placed.insert(at, Arc::new(order)).is_none().then_some(());
         match effect {
-            Effect::Place(purchase, order) => {
-                add(Ref::of(&purchase.name), Placed::new(purchase, order))?;
-                if purchase.terms == Terms::Wallet {
-                    after.credit = self.credit.checked_sub(order.total)?;
-                }
-            }
-            Effect::Tombstone(at) => add(at, TOMBSTONE)?,
+            Effect::Place(purchase, shown) => after.place(purchase, shown)?,
+            Effect::Tombstone(at) => after.add(at, Placed::tombstone())?,
             Effect::EndHold(purchase, state, reference) => {
-                let held =
-                    after.placed.get_mut(&Ref::of(&purchase.name)).filter(|it| it.state == OrderState::Held);
-                let order = Arc::make_mut(held?);
-                (order.state, order.reference, order.version) =
-                    (state, reference.cloned(), order.version + 1);
+                after.end_hold(&purchase.name, state)?.reference = reference.cloned();
             }
-            Effect::Refund(refund, order) => {
-                let is_open = |it: &&mut Arc<Placed>| {
-                    it.state == OrderState::Paid && it.refund_named(&refund.id).is_none()
-                };
-                let order = after.placed.get_mut(&Ref::of(&order.name)).filter(is_open)?;
-                let refunded = order.refunded(refund)?;
-                if order.is_from_wallet() {
-                    after.credit = self.credit.checked_add(order.left.checked_sub(refunded.left)?)?;
-                }
+            Effect::Extend(at, until) => {
+                let hold = after.placed.get_mut(&at).filter(|it| it.order.expires_at < Some(until))?;
+                let mut extended = hold.next_if(OrderState::Held)?;
+                extended.order.expires_at = Some(until);
+                *hold = Arc::new(extended);
+            }
+            Effect::Ship(asked, shown) => {
+                let order = after.placed.get_mut(&Ref::of(&shown.name))?;
+                *order = Arc::new(order.shipped(asked).ok()?);
+            }
+            Effect::Refund(asked, shown) => {
+                let order = after.placed.get_mut(&Ref::of(&shown.name))?;
+                let (currency, (refunded, credit)) = (order.order.currency, order.refunded(asked).ok()?);
                 *order = Arc::new(refunded);
+                after.adjust(currency, credit.to_units())?;
             }
             Effect::AdjustWallet(delta, entry) => {
-                after.credit = Money::from_units(self.credit.to_units() + delta)?;
-                if entry.is_some_and(|entry| entry.balance.value() != after.credit.to_units()) {
+                let currency = wallet_currency(seen.record.v1()?);
+                after.adjust(currency, delta)?;
+                let named = currency.map_or(Money::ZERO, |_| after.balance(currency));
+                if entry.is_some_and(|it| {
+                    (it.balance.value(), it.currency_balance) != (after.credit.to_units(), named)
+                }) {
                     return None;
                 }
             }
-            Effect::AdjustStock(..) | Effect::Reprice(_) => {}
+            Effect::AdjustStock(..) | Effect::Reprice(_) | Effect::Relist(_) | Effect::Replace { .. } => {}
         }
         Some(after)
+    }
+
+    fn balance(&self, currency: Option<Currency>) -> Money {
+        currency.map_or(self.credit, |currency| self.balances.get(&currency).copied().unwrap_or_default())
+    }
+
+    /// Changes one balance. `None` if the balance would fall below zero.
+    fn adjust(&mut self, currency: Option<Currency>, delta: i128) -> Option<()> {
+        if delta != 0 {
+            let balance = currency.map_or(&mut self.credit, |it| self.balances.entry(it).or_default());
+            *balance = Money::from_units(balance.to_units() + delta)?;
+        }
+        Some(())
+    }
+
+    fn add(&mut self, at: Ref, order: Placed) -> Option<()> {
+        self.placed.insert(at, Arc::new(order)).is_none().then_some(())
+    }
+
+    fn place(&mut self, purchase: &Purchase, shown: &Order) -> Option<()> {
+        self.admit(purchase).ok()?;
+        let placed = Placed::new(purchase, shown)?;
+        self.adjust(purchase.currency, -debit(purchase, placed.order.total).to_units())?;
+        self.add(Ref::of(&purchase.name), placed)
+    }
+
+    /// Ends the hold that the purchase replaces, and then checks the purchase's limits.
+    fn admit(&mut self, purchase: &Purchase) -> Result<(), Declined> {
+        if let Some(name) = purchase.replaced() {
+            let hold = self.placed.get(&Ref::of(&name)).ok_or(Declined::OrderNotFound)?;
+            hold.why_not_held().map_or(Ok(()), Err)?;
+            let ended = self.end_hold(&name, OrderState::Released).expect("the hold is open");
+            ended.replaced_by = Some(purchase.name.id.clone());
+        }
+        for PurchaseLine { sku, limit, .. } in &purchase.lines {
+            let Some(limit) = *limit else { continue };
+            let has: u64 = self.placed.values().map(|order| order.limited_units(sku)).sum();
+            let asked: u64 = purchase.lines.iter().filter(|it| it.sku == *sku).map(|it| it.quantity).sum();
+            if has + asked > limit {
+                return Err(Declined::LimitExceeded { sku: sku.clone(), limit, has });
+            }
+        }
+        Ok(())
+    }
+
+    /// Ends a hold, and gives its wallet part back unless the hold is paid. `None` if it is no open hold.
+    fn end_hold(&mut self, name: &OrderName, state: OrderState) -> Option<&mut Order> {
+        let at = Ref::of(name);
+        let mut ended = self.placed.get(&at)?.next_if(OrderState::Held)?;
+        (ended.order.state, ended.order.expires_at) = (state, None);
+        if state != OrderState::Paid {
+            self.adjust(ended.order.currency, ended.order.wallet_part.to_units())?;
+        }
+        self.placed.insert(at, Arc::new(ended));
+        self.placed.get_mut(&at).map(|ended| &mut Arc::make_mut(ended).order)
     }
 
     /// Whether the request's answer fits this state. The request's own effect must already be applied.
@@ -156,26 +118,57 @@ impl User {
             (Some(V1Answer::Order(shown)), _) => {
                 order.is_some_and(|it| it.is_shown_by(shown) && it.refusal(op).is_none())
             }
-            (Some(V1Answer::Account(account)), _) => account.balance.value() == self.credit.to_units(),
-            (Some(V1Answer::Adjusted(_) | V1Answer::LargeOrder(_)), _) => true,
-            (None, Some(order)) => match (order.refusal(op), record.declined()) {
-                (Some(Declined::RefundExceedsOrder(_)), Some(Declined::RefundExceedsOrder(_))) => true,
-                (expected, told) => told.is_some() && expected.as_ref() == told,
-            },
-            (None, None) => {
-                let is_poor = record.outcome == Some(Outcome::Refused(Refusal::InsufficientCredit));
-                match op {
-                    V1Op::Purchase(it) if is_poor => {
-                        it.terms == Terms::Wallet && self.credit < shop.most_cost(it)
-                    }
-                    V1Op::Purchase(_) => matches!(record.declined(), Some(Declined::OutOfStock { .. })),
-                    V1Op::AdjustWallet(_, it) | V1Op::PutCustomer(_, Some(it)) if is_poor => {
-                        self.credit.to_units() + it.delta < 0
-                    }
-                    V1Op::Release(Locator::Name(_)) => false,
-                    _ => order_of(op).is_none() || record.declined() == Some(&Declined::OrderNotFound),
-                }
+            (Some(V1Answer::Account(account)), _) => {
+                account.balance.value() == self.credit.to_units() && account.balances == self.balances
             }
+            (Some(_), _) => true,
+            (None, Some(placed)) => match (placed.refusal(op), op) {
+                (Some(expected), _) => is_told(&expected, record),
+                // The model has no clock, and by a wrong clock any later end may be more than a week away.
+                (None, V1Op::Extend(_, until)) => {
+                    placed.order.expires_at < Some(*until) && is_told(&Declined::HoldTooLong, record)
+                }
+                (None, _) => false,
+            },
+            (None, None) => match op {
+                V1Op::Purchase(purchase) => self.refuses_purchase(shop, purchase, record),
+                V1Op::AdjustWallet(_, it) | V1Op::PutCustomer(_, Some(it)) if lacks_credit(record) => {
+                    self.balance(it.currency).to_units() + it.delta < 0
+                }
+                V1Op::Release(Locator::Name(_)) => false,
+                _ => order_of(op).is_none() || is_told(&Declined::OrderNotFound, record),
+            },
         }
     }
+
+    /// Whether a purchase under a new id may get the refusal in `record`.
+    fn refuses_purchase(&self, shop: &Shop, purchase: &Purchase, record: &Record) -> bool {
+        let (mut user, most_cost) = (self.clone(), shop.most_cost(purchase));
+        if let Some(Declined::BadAmount { .. }) = record.declined() {
+            most_cost.is_none()
+        } else if let Err(expected) = user.admit(purchase) {
+            is_told(&expected, record)
+        } else if lacks_credit(record) {
+            most_cost.is_some_and(|total| user.balance(purchase.currency) < debit(purchase, total))
+        } else {
+            record.declined().is_some_and(is_of_stock)
+        }
+    }
+}
+
+/// The money that a purchase with this total takes from the wallet.
+fn debit(purchase: &Purchase, total: Money) -> Money {
+    if purchase.terms == Terms::Wallet { total } else { purchase.wallet_part }
+}
+
+fn lacks_credit(record: &Record) -> bool {
+    record.outcome == Some(Outcome::Refused(Refusal::InsufficientCredit))
+}
+
+/// Whether the request got the expected refusal, apart from the details that only its text has.
+fn is_told(expected: &Declined, record: &Record) -> bool {
+    record.declined().is_some_and(|told| match expected {
+        Declined::OrderIs(_) | Declined::NotPaid(_) | Declined::OrderReplaced(_) => told == expected,
+        _ => discriminant(told) == discriminant(expected),
+    })
 }

@@ -1,96 +1,222 @@
 //! The model of an item under `/v1`. A write is answered only after stock has applied it, so each effect
 //! reaches the item before its answer.
+//!
+//! Each location of an item is an *account* with a history of its own. A change of the item's prices,
+//! locations or `for_sale` is in all of these histories, and a transfer is in two.
 
 use super::{Item, Seen};
 use crate::shop::{Record, Shop};
 use crate::v1::effects::{Effect, Timed};
-use kassa_contract::orders::{LineName, OrderState, Ref, Terms};
+use crate::v1::{stock_adjustment, units_at, units_shown};
+use kassa_contract::currency::Currency;
+use kassa_contract::items::split_account;
+use kassa_contract::ledger::Account;
+use kassa_contract::money::Money;
+use kassa_contract::orders::{Order, OrderState, Purchase, Ref, RefundRequest, Returned, Terms};
 use kassa_contract::request::ItemId;
-use kassa_contract::v1::{Declined, Recount, V1Op};
+use kassa_contract::v1::{Adjusted, Declined, ItemRow, Recount, V1Answer, V1Op};
+use std::sync::Arc;
 
-/// The units of `item` that an effect moves. `None` if it does not touch that item.
+/// An item's SKU and one of its locations.
+pub(crate) type Place<'a> = (&'a str, &'a str);
+
+/// The units that an effect moves at the unnamed location of `item`. `None` if it does not touch that account.
 #[must_use]
-pub fn moved(shop: &Shop, Timed { effect, record, .. }: &Timed<'_>, item: usize) -> Option<u64> {
-    let id = &shop.items[item].id;
-    match effect {
-        Effect::Place(purchase, _) | Effect::EndHold(purchase, ..) => purchase.units().get(id).copied(),
-        Effect::Refund(refund, order) => {
-            let is_of_item = |name: &LineName| match name {
-                LineName::Index(no) => order.lines.iter().zip(0..).any(|(it, at)| at == *no && it.sku == *id),
-                LineName::Sku(sku) => sku == id,
-            };
-            let restocked = refund.lines.iter().filter(|(name, it)| it.restock && is_of_item(name));
-            Some(restocked.map(|(_, it)| it.quantity).sum()).filter(|units| *units > 0)
-        }
-        Effect::AdjustStock(..) | Effect::Reprice(_) => (record.target.item == Some(item)).then_some(0),
-        Effect::Tombstone(_) | Effect::AdjustWallet(..) => None,
-    }
+pub fn moved(shop: &Shop, timed: &Timed<'_>, item: usize) -> Option<u64> {
+    moved_at(shop, timed, item, "")
 }
 
-/// The units that a request asked for, if the state of item `id` is why it was refused.
+pub(crate) fn moved_at(shop: &Shop, timed: &Timed<'_>, item: usize, location: &str) -> Option<u64> {
+    let (place, is_named) =
+        ((shop.items[item].id.as_str(), location), timed.record.target.item == Some(item));
+    let units = match timed.effect {
+        // A purchase that inherits all its units still gets its price from the account.
+        Effect::Place(it, _) => return (units_at(it, place) > 0).then(|| shop.units_to_reserve(it, place)),
+        Effect::EndHold(hold, ..) | Effect::Replace { hold, .. } => units_at(hold, place),
+        Effect::Refund(asked, order) => refunded(asked, order, place, |it| it.restock || asked.unshipped),
+        Effect::Ship(asked, order) => {
+            let shipment = order.shipments.iter().find(|it| it.id == asked.id)?;
+            sum_at(order, place, shipment.lines.iter().copied())
+        }
+        Effect::AdjustStock(..) => {
+            let asked = stock_adjustment(timed.record.v1()?)?;
+            let is_here = asked.location == location || asked.from.as_deref() == Some(location);
+            return (is_named && is_here).then_some(0);
+        }
+        Effect::Reprice(_) | Effect::Relist(_) => return is_named.then_some(0),
+        Effect::Tombstone(_) | Effect::AdjustWallet(..) | Effect::Extend(..) => 0,
+    };
+    (units > 0).then_some(units)
+}
+
+/// Adds up the refund's units at `place` that satisfy `counts`. The refund's lines come from the answer, which
+/// the customer's model checks.
+fn refunded(
+    asked: &RefundRequest,
+    order: &Order,
+    place: Place<'_>,
+    counts: impl Fn(&Returned) -> bool,
+) -> u64 {
+    let lines = order.refunds.iter().find(|it| it.id == asked.id).into_iter().flat_map(|it| &it.lines);
+    sum_at(order, place, lines.filter(|(_, it)| counts(it)).map(|(index, it)| (*index, it.quantity)))
+}
+
+fn sum_at(order: &Order, place: Place<'_>, lines: impl Iterator<Item = (usize, u64)>) -> u64 {
+    let is_here = |index: usize| {
+        order.lines.get(index).is_some_and(|it| it.stock && (it.sku.as_str(), &*it.location) == place)
+    };
+    lines.filter(|(index, _)| is_here(*index)).map(|(_, units)| units).sum()
+}
+
+/// The units that a request asked for, if the state of the account `id` is why it was refused.
 #[must_use]
 pub fn refused(record: &Record, id: &ItemId) -> Option<u64> {
-    let units = match (record.v1()?, record.declined()?) {
-        (V1Op::Purchase(purchase), Declined::OutOfStock { item, .. }) if item == id => {
-            return purchase.units().get(id).copied();
+    let (op, why, place) = (record.v1()?, record.declined()?, split_account(&id.0));
+    let is_blamed = match why {
+        Declined::OutOfStock { item, .. } => item == id,
+        Declined::LocationNotFound(sku, location) => (sku.as_str(), location.as_str()) == place,
+        Declined::NotForSale(sku) | Declined::NoPrice(sku, _) => sku.as_str() == place.0,
+        Declined::IdReused => false,
+        _ => stock_adjustment(op).is_some_and(|it| it.location == place.1),
+    };
+    let asked = match op {
+        _ if !is_blamed => return None,
+        V1Op::Purchase(purchase) => return Some(units_at(purchase, place)).filter(|units| *units > 0),
+        V1Op::AdjustStock(sku, _) | V1Op::PutItem(ItemRow { sku, .. }) if sku.as_str() == place.0 => {
+            stock_adjustment(op)?
         }
-        (_, Declined::IdReused | Declined::AdjustmentNotFound) => return None,
-        (V1Op::AdjustStock(item, it), _) if item == id => it.units,
-        (V1Op::PutItem(row), _) if row.sku == *id => row.adjustment.as_ref()?.units,
         _ => return None,
     };
-    Some(match units {
-        Recount::By(delta) => delta.min(0).unsigned_abs(),
-        Recount::To(count) => count,
-    })
+    match asked.units {
+        Recount::By(delta) if asked.from.as_deref() == Some(place.1) => Some(delta.unsigned_abs()),
+        _ if asked.location != place.1 => None,
+        Recount::By(delta) => Some(delta.min(0).unsigned_abs()),
+        Recount::To(count) => Some(count),
+    }
 }
 
 impl Item {
     pub(super) fn after_v1(&self, seen: &Seen<'_>) -> Option<Self> {
-        let (mut after, Seen { units, slack, .. }) = (self.clone(), *seen);
-        let held: u64 = self.held.values().sum();
-        let Some(effect) = seen.effect else {
-            let is_true = match seen.record.declined()? {
-                Declined::OutOfStock { .. } => self.stock.saturating_sub(slack) < units,
-                Declined::CountBelowHeld(told) => *told == held && units < held,
-                Declined::ItemBusy => slack > 0,
-                _ => false,
-            };
-            return is_true.then_some(after);
-        };
+        let Some(effect) = seen.effect else { return self.explains(seen).then(|| self.clone()) };
+        let (mut after, units) = (self.clone(), seen.units);
+        let place = (seen.shop.items[seen.item?].id.as_str(), seen.location);
         match effect {
             Effect::Place(purchase, order) => {
-                let sku = &seen.shop.items[seen.item?].id;
                 let lines = purchase.lines.iter().zip(&order.lines);
-                let mut priced = lines.filter(|(asked, _)| asked.sku == *sku && asked.unit_price.is_none());
-                if priced.any(|(_, line)| self.price.is_some_and(|price| price != line.unit_price)) {
+                let mut priced = lines
+                    .filter(|(it, _)| (it.sku.as_str(), &*it.location) == place && it.unit_price.is_none());
+                if priced.any(|(_, line)| self.price_in(seen, purchase.currency) != Some(line.unit_price)) {
                     return None;
                 }
                 after.stock = self.stock.checked_sub(units)?;
-                if matches!(purchase.terms, Terms::Hold { .. }) {
-                    after.held.insert(Ref::of(&purchase.name), units);
+                after.assign(purchase, units);
+            }
+            Effect::Replace { hold, by } => {
+                after.held.remove(&Ref::of(&hold.name)).filter(|held| *held == units)?;
+                let inherited = units.min(units_at(by, place));
+                after.stock += units - inherited;
+                after.assign(by, inherited);
+            }
+            Effect::EndHold(hold, state, _) => {
+                after.held.remove(&Ref::of(&hold.name)).filter(|held| *held == units)?;
+                if state != OrderState::Paid {
+                    after.stock += units;
+                } else if hold.ship {
+                    after.committed += units;
                 }
             }
-            Effect::EndHold(purchase, state, _) => {
-                after.held.remove(&Ref::of(&purchase.name))?;
-                after.stock += if state == OrderState::Paid { 0 } else { units };
+            Effect::Ship(..) => after.committed = self.committed.checked_sub(units)?,
+            Effect::Refund(asked, order) => {
+                after.committed = self.committed.checked_sub(if asked.unshipped { units } else { 0 })?;
+                after.stock += refunded(asked, order, place, |it| it.restock);
             }
-            Effect::Refund(..) => after.stock += units,
-            Effect::AdjustStock(recount, entry) => {
-                after.stock = match recount {
-                    Recount::By(delta) => self.stock.checked_add_signed(delta)?,
-                    // Stock refuses a count while units are reserved, so only held units are subtracted.
-                    Recount::To(count) => count.checked_sub(held)?,
-                };
-                if entry
-                    .is_some_and(|it| it.adjustment.delta != i128::from(after.stock) - i128::from(self.stock))
-                {
-                    return None;
-                }
-            }
+            Effect::AdjustStock(recount, entry) => after.stock = self.adjusted(seen, recount, entry)?,
             Effect::Reprice(price) => after.price = Some(price),
-            Effect::Tombstone(_) | Effect::AdjustWallet(..) => {}
+            Effect::Relist(row) => {
+                after.price = if row.keeps_price { self.price } else { Some(row.price) };
+                let listing = Arc::make_mut(&mut after.listing);
+                listing.prices.clone_from(row.prices.as_ref().unwrap_or(&self.listing.prices));
+                listing.off_sale = row.for_sale.map_or(listing.off_sale, |for_sale| !for_sale);
+                listing.locations.extend(row.locations.iter().cloned());
+            }
+            Effect::Tombstone(_) | Effect::AdjustWallet(..) | Effect::Extend(..) => {}
         }
         Some(after)
+    }
+
+    /// Gives units to a new order. They leave the account unless the order holds them or has yet to ship them.
+    fn assign(&mut self, purchase: &Purchase, units: u64) {
+        if matches!(purchase.terms, Terms::Hold { .. }) && units > 0 {
+            *self.held.entry(Ref::of(&purchase.name)).or_default() += units;
+        } else if purchase.ship {
+            self.committed += units;
+        }
+    }
+
+    /// The units that are on hand, but belong to orders.
+    fn promised(&self) -> u64 {
+        self.held.values().sum::<u64>() + self.committed
+    }
+
+    fn has_location(&self, location: &str) -> bool {
+        location.is_empty() || self.listing.locations.contains(location)
+    }
+
+    pub(super) fn price_in(&self, seen: &Seen<'_>, currency: Option<Currency>) -> Option<Money> {
+        let info = &seen.shop.items[seen.item?];
+        match currency {
+            Some(currency) => self.listing.prices.get(&currency).copied(),
+            None => self.price.or((!info.is_repriced).then_some(info.price)),
+        }
+    }
+
+    /// The units for sale after an adjustment. `None` if the adjustment or its entry is impossible.
+    fn adjusted(&self, seen: &Seen<'_>, recount: Recount, entry: Option<&Adjusted>) -> Option<u64> {
+        let is_source = stock_adjustment(seen.record.v1()?)?.location != seen.location;
+        let stock = match recount {
+            Recount::By(delta) if is_source => return self.stock.checked_add_signed(-delta),
+            Recount::By(delta) => self.stock.checked_add_signed(delta)?,
+            // Stock refuses a count while units are reserved, so no reserved units are subtracted.
+            Recount::To(count) => count.checked_sub(self.promised())?,
+        };
+        let delta = i128::from(stock) - i128::from(self.stock);
+        (self.has_location(seen.location) && entry.is_none_or(|it| it.adjustment.delta == delta))
+            .then_some(stock)
+    }
+
+    /// Whether a request's answer, or a refusal of `/v1`'s kind, fits this state.
+    pub(super) fn explains(&self, seen: &Seen<'_>) -> bool {
+        let Seen { record, units, slack, location, .. } = *seen;
+        let purchase = if let Some(V1Op::Purchase(purchase)) = record.v1() { Some(purchase) } else { None };
+        match (record.v1_answer(), record.declined()) {
+            (Some(V1Answer::Account(shown)), _) => self.is_shown_by(seen, shown),
+            // The purchase has reserved units.
+            (Some(V1Answer::Order(_)), _) => !self.listing.off_sale,
+            (_, Some(Declined::OutOfStock { .. })) => self.stock.saturating_sub(slack) < units,
+            (_, Some(Declined::CountBelowHeld(told))) => *told == self.promised() && units < *told,
+            (_, Some(Declined::ItemBusy)) => slack > 0,
+            (_, Some(Declined::NotForSale(_))) => self.listing.off_sale,
+            (_, Some(Declined::NoPrice(..))) => {
+                self.price_in(seen, purchase.and_then(|it| it.currency)).is_none()
+            }
+            (_, Some(Declined::LocationNotFound(..))) => !self.has_location(location),
+            _ => false,
+        }
+    }
+
+    fn is_shown_by(&self, seen: &Seen<'_>, shown: &Account) -> bool {
+        let (own, told) = (&self.listing, &shown.listing);
+        let has_units =
+            units_shown(shown, seen.location).map_or(!self.has_location(seen.location), |shown| {
+                // The model has no reservations, so it already has each reserved unit where that unit will end.
+                let fits = |own: u64, told: u64| (told..=told + shown.reserved).contains(&own);
+                fits(self.stock, shown.available)
+                    && fits(self.held.values().sum(), shown.held)
+                    && fits(self.committed, shown.committed)
+                    && (self.stock == shown.available || !seen.record.last)
+            });
+        has_units
+            && (&own.prices, own.off_sale, &own.locations) == (&told.prices, told.off_sale, &told.locations)
+            && told.lacks_price == self.price_in(seen, None).is_none()
     }
 }

@@ -1,7 +1,10 @@
 //! The checks of a `/v1` answer that do not depend on the state of its account.
 
-use super::order_of;
-use crate::shop::{Record, Shop};
+use super::pricing::{PRICE_COINS, coins, totals};
+use super::{is_of_stock, order_of};
+use crate::models::item;
+use crate::shop::{LOCATIONS, Record, Shop};
+use kassa_contract::items::split_account;
 use kassa_contract::ledger::Balance;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Fingerprint, Order, Purchase, Ref};
@@ -15,16 +18,23 @@ use kassa_contract::v1::{Declined, V1Answer, V1Op};
 pub fn check(shop: &Shop, record: &Record, op: &V1Op) -> Result<(), &'static str> {
     let fits = match (op, record.v1_answer()) {
         (V1Op::PutItem(row), Some(V1Answer::Account(it))) => {
-            it.id == row.sku.0 && matches!(it.balance, Balance::Item { price, .. } if price == row.price)
+            it.id == row.sku.0
+                && matches!(it.balance, Balance::Item { price, .. } if row.keeps_price || price == row.price)
         }
         (V1Op::PutCustomer(user, _), Some(V1Answer::Account(it))) => it.id == user.0,
         (V1Op::Purchase(purchase), Some(V1Answer::Order(order))) => is_made_of(shop, purchase, order),
-        (_, Some(V1Answer::Order(order))) => order_of(op) == Some(Ref::of(&order.name)),
-        (_, Some(V1Answer::Adjusted(it))) => {
-            adjustment(op).is_some_and(|(name, _)| name == (&it.account, &it.adjustment.id))
+        (_, Some(V1Answer::Order(order))) => {
+            order_of(op) == Some(Ref::of(&order.name)) && shows_effect(op, order)
         }
+        (_, Some(V1Answer::Adjusted(it))) => adjustment(op).is_some_and(|((account, id), _)| {
+            account == split_account(&it.account).0 && *id == it.adjustment.id
+        }),
         (_, Some(V1Answer::Account(_) | V1Answer::LargeOrder(_))) => false,
         // The linearizability check judges whether these refusals were justified.
+        (_, None) if record.declined().is_some_and(is_of_stock) => {
+            let mut accounts = shop.items.iter().flat_map(|it| LOCATIONS.map(|location| it.id.at(location)));
+            accounts.any(|account| item::refused(record, &account).is_some())
+        }
         (_, None) => {
             matches!(record.outcome, Some(Outcome::Refused(Refusal::V1(_) | Refusal::InsufficientCredit)))
         }
@@ -32,17 +42,28 @@ pub fn check(shop: &Shop, record: &Record, op: &V1Op) -> Result<(), &'static str
     if fits { check_adjustment(shop, record, op) } else { Err("the answer does not fit the question") }
 }
 
+fn shows_effect(op: &V1Op, order: &Order) -> bool {
+    match op {
+        V1Op::Extend(_, until) => order.expires_at >= Some(*until),
+        V1Op::Ship(_, asked) => order.shipments.iter().any(|it| it.id == asked.id),
+        V1Op::Refund(_, asked) => order.refunds.iter().any(|it| it.id == asked.id),
+        _ => true,
+    }
+}
+
 fn is_made_of(shop: &Shop, purchase: &Purchase, order: &Order) -> bool {
     let has_lines = purchase.lines.len() == order.lines.len()
         && purchase.lines.iter().zip(&order.lines).all(|(asked, line)| {
-            let item = shop.item_named(&asked.sku).map(|no| &shop.items[no]);
+            let item =
+                shop.item_named(&asked.sku).map(|no| &shop.items[no]).filter(|_| purchase.currency.is_none());
             let price = asked.unit_price.or(item.filter(|it| !it.is_repriced).map(|it| it.price));
             (&asked.sku, asked.quantity, asked.stock) == (&line.sku, line.quantity, line.stock)
                 && price.is_none_or(|price| price == line.unit_price)
         });
     has_lines
         && order.name == purchase.name
-        && order.subtotal().and_then(|sum| sum.checked_sub(purchase.discount)) == Some(order.total)
+        && totals(purchase, order.lines.iter().map(|it| it.unit_price))
+            .is_some_and(|(_, it)| it == order.total)
 }
 
 type Name<'a> = (&'a smol_str::SmolStr, &'a smol_str::SmolStr);
@@ -95,12 +116,13 @@ fn check_adjustment(shop: &Shop, record: &Record, op: &V1Op) -> Result<(), &'sta
 }
 
 impl Shop {
-    /// The most that a purchase can cost.
-    pub(crate) fn most_cost(&self, purchase: &Purchase) -> Money {
-        let costs = purchase.lines.iter().filter_map(|line| {
-            let price = line.unit_price.or(self.item_named(&line.sku).map(|no| self.items[no].price));
-            price?.checked_mul(line.quantity)
+    /// The most that a purchase can cost. `None` if one of its amounts is not allowed.
+    pub(crate) fn most_cost(&self, purchase: &Purchase) -> Option<Money> {
+        let named = purchase.currency.map(|_| coins(*PRICE_COINS.end(), purchase.decimals));
+        let prices = purchase.lines.iter().map(|line| {
+            let unnamed = self.item_named(&line.sku).map(|no| self.items[no].price);
+            line.unit_price.or(named).or(unnamed).unwrap_or_default()
         });
-        costs.fold(Money::ZERO, Money::saturating_add).checked_sub(purchase.discount).unwrap_or_default()
+        totals(purchase, prices).map(|(_, total)| total)
     }
 }

@@ -2,9 +2,12 @@
 
 use super::order_of;
 use crate::shop::{Record, Shop};
+use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
-use kassa_contract::orders::{Fingerprint, Order, OrderState, Purchase, Ref, RefundRequest, Terms};
-use kassa_contract::v1::{Adjusted, Declined, Recount, V1Answer, V1Op};
+use kassa_contract::orders::{
+    Fingerprint, Order, OrderState, Purchase, Ref, RefundRequest, ShipmentRequest, Terms,
+};
+use kassa_contract::v1::{Adjusted, Declined, ItemRow, Recount, V1Answer, V1Op};
 use std::collections::BTreeMap;
 
 #[derive(Clone, Copy, Debug)]
@@ -21,6 +24,18 @@ pub enum Effect<'a> {
     AdjustWallet(i128, Option<&'a Adjusted>),
     AdjustStock(Recount, Option<&'a Adjusted>),
     Reprice(Money),
+    /// An item's PUT with a field of cluster level 3.
+    Relist(&'a ItemRow),
+    Ship(&'a ShipmentRequest, &'a Order),
+    /// A hold may have been extended. No answer tells for sure: a retry finds the hold as later requests have
+    /// left it. So this effect has no return, and the order's versions decide whether it happened.
+    Extend(Ref, LedgerTime),
+    /// Stock passes a hold's units on to the purchase that replaces the hold, and frees the rest. That is a later
+    /// step than the purchase's reservation. For the customer, [`Self::Place`] has both steps.
+    Replace {
+        hold: &'a Purchase,
+        by: &'a Purchase,
+    },
 }
 
 /// An effect, and the interval in which it happened: from the first call that asked for it to the first
@@ -41,34 +56,58 @@ pub fn all(shop: &Shop) -> Vec<Timed<'_>> {
     }
     let mut effects: BTreeMap<[u8; 16], Timed<'_>> = BTreeMap::new();
     for record in shop.history.iter().filter(|record| record.repeats.is_none()) {
-        let hold = record.v1().and_then(order_of).and_then(|order| holds.get(&order).copied());
+        let hold = record.v1().and_then(hold_of).and_then(|order| holds.get(&order).copied());
         for (identity, effect) in of_record(record, hold.map(|(_, purchase)| purchase)) {
             // No request causes an expiry, so its interval begins when the hold was requested.
             let is_expiry = matches!(effect, Effect::EndHold(_, OrderState::Expired, _));
             let call_us = hold.filter(|_| is_expiry).map_or(record.call_us, |(placed_us, _)| placed_us);
-            let known =
-                effects.entry(identity.0).or_insert(Timed { effect, record, call_us, ret_us: record.ret_us });
-            known.ret_us = known.ret_us.min(record.ret_us);
+            let ret_us = record.ret_us.filter(|_| !matches!(effect, Effect::Extend(..)));
+            let known = effects.entry(identity.0).or_insert(Timed { effect, record, call_us, ret_us });
+            known.ret_us = known.ret_us.min(ret_us);
         }
     }
     effects.into_values().collect()
 }
 
+/// The order that `op` expects to be a hold.
+fn hold_of(op: &V1Op) -> Option<Ref> {
+    if let V1Op::Purchase(purchase) = op { purchase.replaced().as_ref().map(Ref::of) } else { order_of(op) }
+}
+
 /// The effects that one answer reports. Each has a fingerprint, which is equal in all reports of that effect.
 fn of_record<'a>(record: &'a Record, hold: Option<&'a Purchase>) -> Vec<(Fingerprint, Effect<'a>)> {
     let Some(op) = record.v1() else { return Vec::new() };
-    let end = |state, reference| {
-        let identity = Fingerprint::of(&("end", order_of(op), state, reference));
+    let end = |state, reference| -> Vec<_> {
+        let identity = Fingerprint::of(&("end", hold_of(op), state, reference));
         hold.map(|hold| (identity, Effect::EndHold(hold, state, reference))).into_iter().collect()
     };
+    let extension = match op {
+        V1Op::Extend(at, until) => {
+            vec![(Fingerprint::of(&("extend", at.to_ref(), until)), Effect::Extend(at.to_ref(), *until))]
+        }
+        _ => Vec::new(),
+    };
     let Some(answer) = record.v1_answer() else {
-        let has_expired = record.declined() == Some(&Declined::OrderIs(OrderState::Expired));
-        return if has_expired { end(OrderState::Expired, None) } else { Vec::new() };
+        return match record.declined() {
+            Some(Declined::OrderIs(OrderState::Expired)) => {
+                [extension, end(OrderState::Expired, None)].concat()
+            }
+            Some(Declined::OrderIs(_) | Declined::OrderReplaced(_)) => extension,
+            _ => Vec::new(),
+        };
     };
     let entry = if let V1Answer::Adjusted(entry) = answer { Some(entry) } else { None };
     let one = |identity, effect| vec![(identity, effect)];
     match (op, answer) {
-        (V1Op::Purchase(it), V1Answer::Order(order)) => one(Fingerprint::of(op), Effect::Place(it, order)),
+        (V1Op::Purchase(it), V1Answer::Order(order)) => {
+            let replaced =
+                hold.map(|hold| (Fingerprint::of(&("replace", op)), Effect::Replace { hold, by: it }));
+            replaced.into_iter().chain([(Fingerprint::of(op), Effect::Place(it, order))]).collect()
+        }
+        (V1Op::Extend(..), _) => extension,
+        (V1Op::Ship(at, it), V1Answer::Order(order)) => {
+            one(Fingerprint::of(&("ship", at.to_ref(), it)), Effect::Ship(it, order))
+        }
         (V1Op::Capture(_, reference), _) => end(OrderState::Paid, reference.as_ref()),
         (V1Op::Release(at), V1Answer::Order(Order { payment: None, .. })) => {
             one(Fingerprint::of(&("tombstone", at.to_ref())), Effect::Tombstone(at.to_ref()))
@@ -88,7 +127,8 @@ fn of_record<'a>(record: &'a Record, hold: Option<&'a Purchase>) -> Vec<(Fingerp
                 .adjustment
                 .iter()
                 .map(|it| (Fingerprint::of(&("stock", &row.sku, it)), Effect::AdjustStock(it.units, None)));
-            adjusted.chain([(Fingerprint::of(&("price", record.key)), Effect::Reprice(row.price))]).collect()
+            let change = if row.is_extended() { Effect::Relist(row) } else { Effect::Reprice(row.price) };
+            adjusted.chain([(Fingerprint::of(&("price", record.key)), change)]).collect()
         }
         _ => Vec::new(),
     }

@@ -5,12 +5,19 @@
 //! [models](super::models) check both against the state of one account.
 
 pub mod answers;
+pub(crate) mod coverage;
 pub mod effects;
+pub(crate) mod pricing;
 
 use super::shop::{Record, Shop};
-use kassa_contract::orders::{Locator, Purchase, Ref};
+use crate::models::item::Place;
+use kassa_contract::currency::Currency;
+use kassa_contract::items::LocationUnits;
+use kassa_contract::ledger::Account;
+use kassa_contract::level::Level;
+use kassa_contract::orders::{Locator, Order, Purchase, Ref};
 use kassa_contract::request::{Answer, Op, Outcome, Refusal};
-use kassa_contract::v1::{Declined, V1Answer, V1Op};
+use kassa_contract::v1::{Declined, StockAdjustment, V1Answer, V1Op};
 
 impl Record {
     #[must_use]
@@ -20,6 +27,11 @@ impl Record {
 
     pub(super) fn v1_answer(&self) -> Option<&V1Answer> {
         if let Some(Outcome::Done(Answer::V1(answer))) = &self.outcome { Some(answer) } else { None }
+    }
+
+    /// The order that the answer shows.
+    pub(super) fn order(&self) -> Option<&Order> {
+        if let V1Answer::Order(order) = self.v1_answer()? { Some(order) } else { None }
     }
 
     pub(super) fn declined(&self) -> Option<&Declined> {
@@ -38,14 +50,66 @@ pub fn order_of(op: &V1Op) -> Option<Ref> {
 
 const fn locator(op: &V1Op) -> Option<&Locator> {
     match op {
-        V1Op::FindOrder(order) | V1Op::Capture(order, _) | V1Op::Release(order) | V1Op::Refund(order, _) => {
-            Some(order)
-        }
+        V1Op::FindOrder(order) | V1Op::Capture(order, _) | V1Op::Release(order) => Some(order),
+        V1Op::Refund(order, _) | V1Op::Ship(order, _) | V1Op::Extend(order, _) => Some(order),
         _ => None,
     }
 }
 
+pub(crate) const fn stock_adjustment(op: &V1Op) -> Option<&StockAdjustment> {
+    match op {
+        V1Op::AdjustStock(_, adjustment) => Some(adjustment),
+        V1Op::PutItem(row) => row.adjustment.as_ref(),
+        _ => None,
+    }
+}
+
+/// The named currency in which `op` adjusts a wallet.
+pub(crate) const fn wallet_currency(op: &V1Op) -> Option<Currency> {
+    if let V1Op::AdjustWallet(_, it) | V1Op::PutCustomer(_, Some(it)) = op { it.currency } else { None }
+}
+
+/// Whether the refusal names an item whose state is its cause. That item's model judges the refusal.
+pub(crate) const fn is_of_stock(why: &Declined) -> bool {
+    use Declined::{LocationNotFound, NoPrice, NotForSale, OutOfStock};
+    matches!(why, OutOfStock { .. } | NotForSale(_) | NoPrice(..) | LocationNotFound(..))
+}
+
+/// The units that a purchase needs at one location of an item.
+pub(crate) fn units_at(purchase: &Purchase, place: Place<'_>) -> u64 {
+    let lines = purchase.lines.iter().filter(|it| it.stock && (it.sku.as_str(), &*it.location) == place);
+    lines.map(|line| line.quantity).sum()
+}
+
+/// The units that an item shows at `location`, which may be the unnamed one.
+pub(crate) fn units_shown(item: &Account, location: &str) -> Option<LocationUnits> {
+    if !location.is_empty() {
+        return item.locations.iter().find(|it| it.id == location).cloned();
+    }
+    let (reserved, held, committed) = (item.reserved, item.balance.held(), item.committed);
+    let available = u64::try_from(item.balance.value()).ok()?.checked_sub(reserved + held + committed)?;
+    Some(LocationUnits {
+        id: location.into(),
+        version: item.chain.version,
+        available,
+        reserved,
+        held,
+        committed,
+    })
+}
+
 impl Shop {
+    /// When clients sent their first request of cluster level 3.
+    pub(crate) fn commerce_began_us(&self) -> Option<u64> {
+        self.history.iter().find(|record| record.op.level() >= Level::COMMERCE).map(|record| record.call_us)
+    }
+
+    /// The units that a purchase needs at `place`, beyond those of the hold that it replaces.
+    pub(crate) fn units_to_reserve(&self, purchase: &Purchase, place: Place<'_>) -> u64 {
+        let hold = purchase.replaced().and_then(|name| self.placed().find(|(_, it)| it.name == name));
+        units_at(purchase, place).saturating_sub(hold.map_or(0, |(_, hold)| units_at(hold, place)))
+    }
+
     /// The customer and the item that an operation is about.
     pub(super) fn accounts_of(&self, op: &V1Op) -> (Option<usize>, Option<usize>) {
         match op {

@@ -24,6 +24,7 @@ impl Workload {
         let client = entry.client;
         match outcome {
             Outcome::Done(answer) if entry.repeats.is_none() => self.learn(client, record, answer, rng),
+            Outcome::Refused(_) => self.remedy(record, rng),
             _ => {}
         }
     }

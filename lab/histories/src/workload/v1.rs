@@ -22,7 +22,7 @@ use std::sync::Arc;
 /// Captures, releases and refunds choose among this many of the newest purchases.
 const PURCHASES_IN_PLAY: usize = 4;
 /// The highest price of an item that was created through `/v1`, as a multiple of the workload's unit price.
-const PRICE_MAX: u64 = 9;
+pub(super) const PRICE_MAX: u64 = 9;
 /// Durations of holds. The short ones expire while captures and releases race for them. The long one outlasts
 /// a run.
 const HOLD_SECONDS: [u32; 4] = [1, 1, 2, 3_600];
@@ -31,13 +31,7 @@ impl Workload {
     /// Lets clients use `/v1` from now on, if the plan allows it. Call this once the cluster has a ledger.
     pub fn open_v1(&mut self, rng: &mut impl Rng) {
         if self.plan.uses_v1 && !self.is_closing && !std::mem::replace(&mut self.is_v1_open, true) {
-            let row = ItemRow {
-                sku: ItemId(own_id(rng)),
-                price: self.unit,
-                if_version: None,
-                adjustment: None,
-                ..Default::default()
-            };
+            let row = ItemRow { sku: ItemId(own_id(rng)), price: self.unit, ..Default::default() };
             self.errands
                 .extend([V1Op::PutItem(row), V1Op::PutCustomer(UserId(own_id(rng)), None)].map(Op::from));
         }
@@ -72,8 +66,8 @@ impl Workload {
         let holds = self.shop.placed().filter(|(_, it)| matches!(it.terms, Terms::Hold { .. }));
         let mut open: BTreeSet<&OrderName> = holds.map(|(_, purchase)| &purchase.name).collect_tree();
         for timed in effects::all(&self.shop) {
-            if let Effect::EndHold(purchase, ..) = timed.effect {
-                open.remove(&purchase.name);
+            if let Effect::EndHold(hold, ..) | Effect::Replace { hold, .. } = timed.effect {
+                open.remove(&hold.name);
             }
         }
         self.errands =
@@ -98,7 +92,7 @@ impl Workload {
         })
     }
 
-    fn units(&self, times: u64) -> Money {
+    pub(super) fn units(&self, times: u64) -> Money {
         self.unit.checked_mul(times).expect("a small amount")
     }
 
@@ -139,13 +133,12 @@ impl Workload {
             name,
             lines,
             discount: self.units(rng.random_range(0..2)),
-            expected_total: None,
             terms,
             ..Default::default()
         })
     }
 
-    fn own_or_made_item(&self, rng: &mut impl Rng) -> Option<usize> {
+    pub(super) fn own_or_made_item(&self, rng: &mut impl Rng) -> Option<usize> {
         some_of(rng, self.shop.items.len(), |item| self.shop.items[item].id.index().is_none())
     }
 
@@ -186,13 +179,8 @@ impl Workload {
         let ItemInfo { id: sku, price, is_repriced } = self.shop.items[self.own_or_made_item(rng)?].clone();
         let plenty = self.plan.plenty;
         let units = Recount::By(rng.random_range(0..=plenty).cast_signed() - (plenty / 3).cast_signed());
-        let it = StockAdjustment {
-            id: few_ids(12, rng),
-            units,
-            reason: "found".to_owned(),
-            if_version: None,
-            ..Default::default()
-        };
+        let it =
+            StockAdjustment { id: few_ids(12, rng), units, reason: "found".to_owned(), ..Default::default() };
         Some(match rng.random_range(0..10) {
             0..3 => V1Op::AdjustStock(sku, it),
             3..6 => V1Op::AdjustStock(
@@ -205,7 +193,6 @@ impl Workload {
                 V1Op::PutItem(ItemRow {
                     sku,
                     price,
-                    if_version: None,
                     adjustment: rng.random_bool(0.5).then_some(it),
                     ..Default::default()
                 })
@@ -240,10 +227,10 @@ const fn is_opening(op: &V1Op) -> bool {
 }
 
 /// A random id, so that workloads that share a cluster do not collide.
-fn own_id(rng: &mut impl Rng) -> SmolStr {
+pub(super) fn own_id(rng: &mut impl Rng) -> SmolStr {
     format_smolstr!("own-{:016x}", rng.random::<u64>())
 }
 
-fn few_ids(count: u8, rng: &mut impl Rng) -> SmolStr {
+pub(super) fn few_ids(count: u8, rng: &mut impl Rng) -> SmolStr {
     format_smolstr!("id-{}", rng.random_range(0..count))
 }

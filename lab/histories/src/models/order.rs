@@ -1,0 +1,292 @@
+//! The model of one order of `/v1`. It uses the product's [`Order`] only as a record, and has its own rules.
+
+use crate::v1::pricing::{self, coins, in_coins, share};
+use kassa_contract::ledger::LedgerTime;
+use kassa_contract::money::Money;
+use kassa_contract::orders::{
+    Fingerprint, Line, LineName, Order, OrderName, OrderState, Payment, Purchase, Refund, RefundRequest,
+    Returned, Shipment, ShipmentRequest, Terms,
+};
+use kassa_contract::request::ItemId;
+use kassa_contract::v1::{Declined, V1Op};
+use std::hash::{Hash, Hasher};
+
+// The model does not predict the texts of refusals.
+const EXCEEDS_ORDER: Declined = Declined::RefundExceedsOrder(String::new());
+const ALREADY_SHIPPED: Declined = Declined::AlreadyShipped(String::new());
+const NOTHING_TO_SHIP: Declined = Declined::NothingToShip(String::new());
+const BAD_AMOUNT: Declined = Declined::BadAmount { pointer: String::new(), why: String::new() };
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Placed {
+    /// The order that answers must show. A hold has no `expires_at` here if no answer has told its end.
+    pub(super) order: Order,
+    lines: Vec<LineState>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct LineState {
+    total: Money,
+    /// The units that have to be shipped or cancelled, once the order is paid.
+    unshipped: u64,
+    cancelled: u64,
+    /// Cancelled and returned units together.
+    refunded: u64,
+}
+
+/// The search hashes all orders of a customer at each step, and these two fields tell most states apart.
+impl Hash for Placed {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        (self.order.state, self.order.version).hash(hasher);
+    }
+}
+
+impl Placed {
+    /// An order that was released before its purchase arrived.
+    pub(super) fn tombstone() -> Self {
+        Self {
+            order: Order { state: OrderState::Released, version: 1, ..Order::default() },
+            lines: Vec::new(),
+        }
+    }
+
+    /// A new order. Only the unit prices and the end of a hold are taken from the answer `shown`.
+    pub(super) fn new(purchase: &Purchase, shown: &Order) -> Option<Self> {
+        let (state, payment, reference) = match &purchase.terms {
+            Terms::Wallet => (OrderState::Paid, Payment::Wallet, None),
+            Terms::External { reference } => (OrderState::Paid, Payment::External, reference.clone()),
+            Terms::Hold { .. } => (OrderState::Held, Payment::External, None),
+        };
+        let prices = shown.lines.iter().map(|line| line.unit_price);
+        let (totals, total) = pricing::totals(purchase, prices.clone())?;
+        let lines = purchase.lines.iter().zip(prices).map(|(asked, unit_price)| Line {
+            sku: asked.sku.clone(),
+            quantity: asked.quantity,
+            unit_price,
+            stock: asked.stock,
+            discount: asked.discount,
+            tax: asked.tax,
+            location: asked.location.clone(),
+            limit: asked.limit,
+            inherited: 0,
+        });
+        let order = Order {
+            state,
+            version: 1,
+            payment: Some(payment),
+            reference,
+            lines: lines.collect(),
+            discount: purchase.discount,
+            total,
+            expires_at: shown.expires_at.filter(|_| shown.version == 1),
+            request: Fingerprint::of(purchase),
+            currency: purchase.currency,
+            decimals: purchase.decimals,
+            tax_included: purchase.tax_included,
+            ship: purchase.ship,
+            metadata: purchase.metadata.clone(),
+            wallet_part: purchase.wallet_part,
+            replaces: purchase.replaces.clone(),
+            ..Order::default()
+        };
+        let lines = purchase.lines.iter().zip(totals).map(|(line, total)| {
+            let unshipped = if purchase.ship && line.stock { line.quantity } else { 0 };
+            LineState { total, unshipped, ..LineState::default() }
+        });
+        Some(Self { order, lines: lines.collect() })
+    }
+
+    pub(super) fn is_from_wallet(&self) -> bool {
+        self.order.payment == Some(Payment::Wallet)
+    }
+
+    /// The units of `sku` that count towards the customer's limit.
+    pub(super) fn limited_units(&self, sku: &ItemId) -> u64 {
+        let lines = self.order.lines.iter().zip(&self.lines).filter(|(line, _)| line.sku == *sku);
+        let counts = matches!(self.order.state, OrderState::Held | OrderState::Paid)
+            && lines.clone().any(|(line, _)| line.limit.is_some());
+        if counts { lines.map(|(line, state)| line.quantity - state.cancelled).sum() } else { 0 }
+    }
+
+    /// The refusal of a request that needs an open hold. `None` if the order is one.
+    pub(super) fn why_not_held(&self) -> Option<Declined> {
+        let ended = (self.order.state != OrderState::Held).then_some(Declined::OrderIs(self.order.state));
+        self.order.replaced_by.clone().map(Declined::OrderReplaced).or(ended)
+    }
+
+    /// A copy with the next version. `None` unless the order is in `state`.
+    pub(super) fn next_if(&self, state: OrderState) -> Option<Self> {
+        let mut next = (self.order.state == state).then(|| self.clone())?;
+        next.order.version += 1;
+        Some(next)
+    }
+
+    /// The order after a new shipment.
+    pub(super) fn shipped(&self, asked: &ShipmentRequest) -> Result<Self, Declined> {
+        if self.order.shipments.iter().any(|it| it.id == asked.id) {
+            return Err(Declined::IdReused);
+        }
+        let mut after = self.next_if(OrderState::Paid).ok_or(Declined::NotPaid(self.order.state))?;
+        let mut lines: Vec<_> =
+            asked.lines.iter().map(|(name, units)| (self.index_of(name), *units)).collect();
+        if lines.is_empty() {
+            lines
+                .extend(self.lines.iter().map(|it| it.unshipped).enumerate().filter(|(_, units)| *units > 0));
+        }
+        if lines.is_empty() {
+            return Err(NOTHING_TO_SHIP);
+        }
+        for &(index, units) in &lines {
+            let line = &mut after.lines[index];
+            line.unshipped = line.unshipped.checked_sub(units).ok_or(NOTHING_TO_SHIP)?;
+        }
+        let (id, reference, request) = (asked.id.clone(), asked.reference.clone(), Fingerprint::of(asked));
+        after.order.shipments.push(Shipment {
+            id,
+            reference,
+            time: LedgerTime(0),
+            version: 0,
+            lines,
+            request,
+        });
+        Ok(after)
+    }
+
+    /// The order after a new refund, and the money that the wallet gets.
+    pub(super) fn refunded(&self, asked: &RefundRequest) -> Result<(Self, Money), Declined> {
+        let order = &self.order;
+        if order.refunds.iter().any(|it| it.id == asked.id) {
+            return Err(Declined::IdReused);
+        }
+        let mut after = self.next_if(OrderState::Paid).ok_or(Declined::NotPaid(order.state))?;
+        let lines = self.refunded_lines(asked);
+        if asked.unshipped && (!order.ship || lines.is_empty()) {
+            return Err(ALREADY_SHIPPED);
+        }
+        let (mut value, mut tax) = (Money::ZERO, Money::ZERO);
+        for (index, returned) in &lines {
+            let (line_value, line_tax) = after.take_back(*index, returned.quantity, asked.unshipped)?;
+            (value, tax) = (value.saturating_add(line_value), tax.saturating_add(line_tax));
+        }
+        let (amount, tax) = self.amount_and_tax(asked, value, tax)?;
+        let paid_back = order.refunds.iter().map(|it| it.amount.saturating_sub(it.wallet_part)).sum();
+        let with_provider = order.total.saturating_sub(order.wallet_part).saturating_sub(paid_back);
+        let is_all_credit = self.is_from_wallet() || asked.to_wallet;
+        let credit = if is_all_credit { amount } else { amount.saturating_sub(with_provider) };
+        after.order.refunds.push(Refund {
+            id: asked.id.clone(),
+            amount,
+            reason: asked.reason.clone(),
+            time: LedgerTime(0),
+            lines,
+            request: Fingerprint::of(asked),
+            tax,
+            wallet_part: if self.is_from_wallet() { Money::ZERO } else { credit },
+            unshipped: asked.unshipped,
+        });
+        Ok((after, credit))
+    }
+
+    fn index_of(&self, name: &LineName) -> usize {
+        let is_named = |(line, index): (&Line, u64)| match name {
+            LineName::Index(named) => *named == index,
+            LineName::Sku(sku) => *sku == line.sku,
+        };
+        self.order.lines.iter().zip(0..).position(is_named).expect("clients name only lines that exist")
+    }
+
+    fn refunded_lines(&self, asked: &RefundRequest) -> Vec<(usize, Returned)> {
+        let lines = &self.order.lines;
+        if asked.unshipped && asked.lines.is_empty() {
+            let rest = lines.iter().zip(&self.lines).map(|(line, state)| {
+                let is_unused_fee = !line.stock && self.order.shipments.is_empty();
+                let quantity = if is_unused_fee { line.quantity - state.refunded } else { state.unshipped };
+                Returned { quantity, restock: line.stock }
+            });
+            return rest.enumerate().filter(|(_, it)| it.quantity > 0).collect();
+        }
+        let named = asked.lines.iter().map(|(name, it)| (self.index_of(name), *it));
+        named
+            .map(|(index, it)| (index, Returned { restock: it.restock && lines[index].stock, ..it }))
+            .collect()
+    }
+
+    /// Cancels or takes back units of one line. Returns their parts of the line's total and tax.
+    fn take_back(&mut self, index: usize, units: u64, cancels: bool) -> Result<(Money, Money), Declined> {
+        let (line, state) = (&self.order.lines[index], &mut self.lines[index]);
+        let range = (state.refunded, state.refunded + units);
+        state.refunded += units;
+        state.cancelled += if cancels { units } else { 0 };
+        if state.refunded > line.quantity {
+            return Err(EXCEEDS_ORDER);
+        } else if cancels && line.stock {
+            state.unshipped = state.unshipped.checked_sub(units).ok_or(ALREADY_SHIPPED)?;
+        } else if state.refunded + state.unshipped > line.quantity {
+            return Err(Declined::NotShipped(String::new()));
+        }
+        if self.order.currency.is_none() {
+            return Ok((line.unit_price.checked_mul(units).ok_or(BAD_AMOUNT)?, Money::ZERO));
+        }
+        let decimals = self.order.decimals;
+        let part = |whole| Some(coins(share(in_coins(whole, decimals)?, range, line.quantity), decimals));
+        part(state.total).zip(part(line.tax)).ok_or(BAD_AMOUNT)
+    }
+
+    /// The amount and the tax of a refund whose units are worth `value`, including `tax`.
+    fn amount_and_tax(
+        &self,
+        asked: &RefundRequest,
+        value: Money,
+        tax: Money,
+    ) -> Result<(Money, Money), Declined> {
+        let Order { lines, refunds, total, currency, decimals, .. } = &self.order;
+        let left = total.saturating_sub(refunds.iter().map(|it| it.amount).sum());
+        let all_tax: Money = lines.iter().map(|line| line.tax).sum();
+        let tax_left = all_tax.saturating_sub(refunds.iter().map(|it| it.tax).sum());
+        let Some(amount) = asked.amount else { return Ok((value.min(left), tax.min(tax_left))) };
+        let mut tax = Money::ZERO;
+        if currency.is_some() {
+            let count = |amount| in_coins(amount, *decimals).ok_or(BAD_AMOUNT);
+            tax = coins(share(count(tax_left)?, (0, count(amount)?), count(left)?), *decimals).min(amount);
+        }
+        let tax = asked.tax.unwrap_or(tax);
+        if amount > left || tax > amount.min(tax_left) { Err(EXCEEDS_ORDER) } else { Ok((amount, tax)) }
+    }
+
+    pub(super) fn is_shown_by(&self, shown: &Order) -> bool {
+        self.order.version == shown.version
+            && shown.expires_at.is_some() == (shown.state == OrderState::Held)
+            && self.order.expires_at.is_none_or(|end| shown.expires_at == Some(end))
+            && comparable(&self.order) == comparable(shown)
+    }
+
+    /// Why this order refuses an operation, if it does.
+    pub(super) fn refusal(&self, op: &V1Op) -> Option<Declined> {
+        let order = &self.order;
+        let is_paid_outside = order.state == OrderState::Paid && !self.is_from_wallet();
+        match op {
+            V1Op::Purchase(_) if order.payment.is_none() => self.why_not_held(),
+            V1Op::Purchase(it) => (order.request != Fingerprint::of(&**it)).then_some(Declined::IdReused),
+            V1Op::Capture(_, reference) if is_paid_outside && order.reference == *reference => None,
+            V1Op::Release(_) if order.state == OrderState::Released && order.replaced_by.is_none() => None,
+            V1Op::Capture(..) | V1Op::Release(_) | V1Op::Extend(..) => self.why_not_held(),
+            V1Op::Refund(_, asked) if order.refunds.iter().all(|it| it.request != Fingerprint::of(asked)) => {
+                self.refunded(asked).err()
+            }
+            V1Op::Ship(_, asked) if order.shipments.iter().all(|it| it.request != Fingerprint::of(asked)) => {
+                self.shipped(asked).err()
+            }
+            _ => None,
+        }
+    }
+}
+
+/// The order without its name and its times, and without the fields that HTTP does not show.
+fn comparable(order: &Order) -> Order {
+    let (mut order, time, request) = (order.clone(), LedgerTime(0), Fingerprint::default());
+    order.lines.iter_mut().for_each(|line| line.inherited = 0);
+    order.refunds.iter_mut().for_each(|it| (it.time, it.request) = (time, request));
+    order.shipments.iter_mut().for_each(|it| (it.time, it.request, it.version) = (time, request, 0));
+    let name = OrderName::default();
+    Order { name, request, decimals: 0, created_at: time, expires_at: None, captured_at: None, ..order }
+}

@@ -1,0 +1,218 @@
+//! Reads the answers of `/v1`. Fingerprints and most times get defaults, since the checker ignores them.
+
+use kassa_contract::currency::{Amounts, Currency};
+use kassa_contract::items::{Listing, LocationUnits};
+use kassa_contract::ledger::{Account, Balance, Chain, LedgerTime};
+use kassa_contract::money::{Money, parse_signed};
+use kassa_contract::orders::{Fingerprint, Line, Order, OrderName, OrderState, Refund, Returned, Shipment};
+use kassa_contract::request::{ItemId, Outcome, Refusal};
+use kassa_contract::v1::{Adjusted, Adjustment, Declined, V1Answer};
+use kassa_protocols::ids::Incarnation;
+use serde_json::Value;
+
+/// `None` if the contract has no such answer.
+pub fn outcome(status: u16, body: &str) -> Option<Outcome> {
+    let body: Value = serde_json::from_str(body).ok()?;
+    if let Some(problem) = body.pointer("/refused/0/problem").or((status != 200).then_some(&body)) {
+        return refusal(problem).map(Outcome::Refused);
+    }
+    let body = body.pointer("/done/0").unwrap_or(&body);
+    let answer = if body.get("kind").is_some() {
+        V1Answer::Adjusted(adjusted(body)?)
+    } else if body.get("state").is_some() {
+        V1Answer::Order(order(body)?)
+    } else {
+        V1Answer::Account(account(body)?)
+    };
+    Some(Outcome::Done(answer.into()))
+}
+
+fn refusal(problem: &Value) -> Option<Refusal> {
+    let detail = problem["detail"].as_str()?;
+    let words = || detail.split([' ', ':']);
+    let (sku, location) = (problem["item_id"].as_str().map(ItemId::from), problem["location"].as_str());
+    let declined = match problem["code"].as_str()? {
+        "insufficient_credit" => return Some(Refusal::InsufficientCredit),
+        "out_of_stock" => Declined::OutOfStock {
+            item: sku?.at(location.unwrap_or_default()),
+            held: problem["held"].as_u64()?,
+        },
+        "order_not_found" => Declined::OrderNotFound,
+        "adjustment_not_found" => Declined::AdjustmentNotFound,
+        "id_reused" => Declined::IdReused,
+        "order_paid" => Declined::OrderIs(OrderState::Paid),
+        "order_released" => Declined::OrderIs(OrderState::Released),
+        "order_expired" => Declined::OrderIs(OrderState::Expired),
+        "order_not_paid" => Declined::NotPaid(words().find_map(|word| word.parse().ok())?),
+        "refund_exceeds_order" => Declined::RefundExceedsOrder(detail.to_owned()),
+        "count_below_held" => Declined::CountBelowHeld(words().find_map(|word| word.parse().ok())?),
+        "item_busy" => Declined::ItemBusy,
+        "bad_amount" => {
+            Declined::BadAmount { pointer: problem["pointer"].as_str()?.into(), why: detail.into() }
+        }
+        "bad_body" if problem["pointer"] == "/expires_at" => Declined::HoldTooLong,
+        "no_price" => Declined::NoPrice(sku?, None),
+        "not_for_sale" => Declined::NotForSale(sku?),
+        "location_not_found" => Declined::LocationNotFound(sku?, location?.into()),
+        "limit_exceeded" => {
+            let mut numbers = words().filter_map(|word| word.parse().ok());
+            Declined::LimitExceeded {
+                sku: sku?,
+                limit: numbers.next().unwrap_or(0),
+                has: numbers.next().unwrap_or(0),
+            }
+        }
+        "order_replaced" => Declined::OrderReplaced(problem["replaced_by"].as_str()?.into()),
+        "nothing_to_ship" => Declined::NothingToShip(detail.to_owned()),
+        "already_shipped" => Declined::AlreadyShipped(detail.to_owned()),
+        "not_shipped" => Declined::NotShipped(detail.to_owned()),
+        _ => return None,
+    };
+    Some(declined.into())
+}
+
+fn money(value: &Value) -> Option<Money> {
+    Money::parse(value.as_str()?).ok()
+}
+
+pub(super) const fn wallet(credit: Money) -> Balance {
+    Balance::Wallet { incarnation: Incarnation(0), credit, kept: true }
+}
+
+fn amounts(object: &Value) -> Option<Amounts> {
+    let pairs = object.as_object().into_iter().flatten();
+    pairs.map(|(code, amount)| Currency::parse(code).zip(money(amount))).collect()
+}
+
+/// The balance of an account or an entry. A wallet has no held units, and a location has no price.
+fn balance(body: &Value, on_hand: Option<u64>) -> Option<Balance> {
+    let Some(held) = body["held"].as_u64() else { return money(&body["balance"]).map(wallet) };
+    let price = money(&body["price"]).unwrap_or_default();
+    Some(Balance::Item { incarnation: Incarnation(0), price, on_hand: on_hand?, held, kept: true })
+}
+
+fn account(body: &Value) -> Option<Account> {
+    let location = |(id, it): (&String, &Value)| {
+        Some(LocationUnits {
+            id: id.into(),
+            version: it["version"].as_u64()?,
+            available: it["available"].as_u64()?,
+            reserved: it["reserved"].as_u64()?,
+            held: it["held"].as_u64()?,
+            committed: it["committed"].as_u64()?,
+        })
+    };
+    let locations: Vec<_> =
+        body["locations"].as_object().into_iter().flatten().map(location).collect::<Option<_>>()?;
+    Some(Account {
+        id: body.get("sku").unwrap_or(&body["id"]).as_str()?.into(),
+        chain: Chain { version: body["version"].as_u64()?, last: None },
+        balance: balance(body, body["on_hand"].as_u64())?,
+        reserved: body["reserved"].as_u64().unwrap_or(0),
+        committed: body["committed"].as_u64().unwrap_or(0),
+        listing: Listing {
+            prices: amounts(&body["prices"])?,
+            lacks_price: body["has_price"] == false,
+            off_sale: body["for_sale"] == false,
+            locations: locations.iter().map(|it| it.id.clone()).collect(),
+        },
+        locations,
+        balances: amounts(&body["balances"])?,
+    })
+}
+
+fn adjusted(body: &Value) -> Option<Adjusted> {
+    let balance = balance(body, body["balance"].as_str()?.parse().ok())?;
+    let currency = body["currency"].as_str().and_then(Currency::parse);
+    let delta = body[if currency.is_some() { "currency_delta" } else { "delta" }].as_str()?;
+    let delta =
+        if matches!(balance, Balance::Item { .. }) { delta.parse().ok()? } else { parse_signed(delta)? };
+    let account = body["account"]["id"].as_str()?;
+    let (owner, location) = account.split_once('/').unwrap_or((account, ""));
+    let (id, reason) = (body["adjustment"].as_str()?.into(), body["reason"].as_str()?.to_owned());
+    Some(Adjusted {
+        account: ItemId::from(owner).at(location).0,
+        time: LedgerTime(0),
+        version: body["version"].as_u64()?,
+        balance,
+        adjustment: Adjustment { id, delta, reason, request: Fingerprint::default(), currency },
+        committed: body["committed"].as_u64().unwrap_or(0),
+        currency_balance: money(&body["currency_balance"]).unwrap_or_default(),
+    })
+}
+
+fn each<T>(list: &Value, parse: impl Fn(&Value) -> Option<T>) -> Option<Vec<T>> {
+    list.as_array()?.iter().map(parse).collect()
+}
+
+fn line(it: &Value) -> Option<Line> {
+    Some(Line {
+        sku: it["sku"].as_str()?.into(),
+        quantity: it["quantity"].as_u64()?,
+        unit_price: money(&it["unit_price"])?,
+        stock: it["stock"].as_bool()?,
+        discount: money(&it["discount"]).unwrap_or_default(),
+        tax: money(&it["tax"]).unwrap_or_default(),
+        location: it["location"].as_str().unwrap_or_default().into(),
+        limit: it["limit"].as_u64(),
+        inherited: 0,
+    })
+}
+
+fn shipment(it: &Value) -> Option<Shipment> {
+    Some(Shipment {
+        id: it["id"].as_str()?.into(),
+        reference: it["reference"].as_str().map(str::to_owned),
+        time: LedgerTime(0),
+        version: 0,
+        lines: each(&it["lines"], |it| {
+            Some((it["line"].as_u64()?.try_into().ok()?, it["quantity"].as_u64()?))
+        })?,
+        request: Fingerprint::default(),
+    })
+}
+
+fn order(body: &Value) -> Option<Order> {
+    let wallet_part = |it: &Value| {
+        money(&it["wallet_amount"]).filter(|_| body["payment"] == "external").unwrap_or_default()
+    };
+    let expires_at = body["expires_at"].as_str().and_then(|time| time.parse::<jiff::Timestamp>().ok());
+    let returned = |it: &Value| {
+        let returned = Returned { quantity: it["quantity"].as_u64()?, restock: it["restock"].as_bool()? };
+        Some((it["line"].as_u64()?.try_into().ok()?, returned))
+    };
+    let refund = |it: &Value| {
+        Some(Refund {
+            id: it["id"].as_str()?.into(),
+            amount: money(&it["amount"])?,
+            reason: it["reason"].as_str()?.to_owned(),
+            time: LedgerTime(0),
+            lines: each(&it["lines"], returned)?,
+            request: Fingerprint::default(),
+            tax: money(&it["tax"]).unwrap_or_default(),
+            wallet_part: wallet_part(it),
+            unshipped: it["unshipped"] == true,
+        })
+    };
+    Some(Order {
+        name: OrderName { customer: body["customer"].as_str()?.into(), id: body["id"].as_str()?.into() },
+        state: body["state"].as_str()?.parse().ok()?,
+        version: body["version"].as_u64()?,
+        payment: body["payment"].as_str().and_then(|word| word.parse().ok()),
+        reference: body["reference"].as_str().map(str::to_owned),
+        lines: each(&body["lines"], line)?,
+        discount: money(&body["discount"])?,
+        total: money(&body["total"])?,
+        refunds: each(&body["refunds"], refund)?,
+        expires_at: expires_at.map(|time| LedgerTime(time.as_millisecond().cast_unsigned())),
+        currency: body["currency"].as_str().and_then(Currency::parse),
+        tax_included: body["tax_included"] == true,
+        ship: body["ship"] == true,
+        metadata: serde_json::from_value(body["metadata"].clone()).unwrap_or_default(),
+        wallet_part: wallet_part(body),
+        replaces: body["replaces"].as_str().map(Into::into),
+        replaced_by: body["replaced_by"].as_str().map(Into::into),
+        shipments: each(&body["shipments"], shipment).unwrap_or_default(),
+        ..Order::default()
+    })
+}

@@ -41,7 +41,10 @@ fn sell_and_refund() -> (String, String, String) {
     let cart = shop.order(&user, &[(&item, 2)]);
     shop.checkout(&cart).ok();
     shop.post(&format!("/payment/cancel/{user}/{cart}")).ok();
-    let sold = json!({"sku": item, "price": "1.25", "available": 3, "reserved": 0, "held": 0, "on_hand": 3, "version": 3});
+    let sold = json!({
+        "sku": item, "price": "1.25", "available": 3, "reserved": 0, "held": 0, "on_hand": 3, "version": 3,
+        "committed": 0, "prices": {}, "has_price": true, "for_sale": true, "locations": {},
+    });
     eventually_some("the sale is confirmed", || {
         Some(get(&format!("/v1/items/{item}"))).filter(|found| *found == sold).ok_or("it is not")
     });
@@ -52,7 +55,10 @@ fn sell_and_refund() -> (String, String, String) {
 fn a_statement_explains_the_balance_page_by_page() {
     let (user, item, cart) = sell_and_refund();
     shop().post(&format!("/payment/pay/{user}/11")).refused(409, "insufficient_credit");
-    assert_eq!(get(&format!("/v1/customers/{user}")), json!({"id": user, "balance": "10", "version": 4}));
+    assert_eq!(
+        get(&format!("/v1/customers/{user}")),
+        json!({"id": user, "balance": "10", "version": 4, "balances": {}})
+    );
     let (wallet, cursor) = follow(&format!("/v1/customers/{user}/entries"), "", 3);
     assert_eq!(
         lines(&wallet),
@@ -73,6 +79,8 @@ fn a_statement_explains_the_balance_page_by_page() {
     let sold = json!({
         "kind": "stock.sold", "time": stock[0]["time"], "account": {"type": "item", "id": item}, "version": 3, "delta": "-2", "balance": "3",
         "held": 0, "price": "1.25", "amount": null, "order": null, "cart": cart, "refund": null, "adjustment": null, "reason": null,
+        "committed": 0, "currency": null, "currency_delta": null, "currency_balance": null, "currency_amount": null,
+        "wallet_amount": null, "external_amount": null, "shipment": null, "expires_at": null, "replaced_by": null, "item": null,
     });
     assert_eq!(stock[0], sold);
     let time = |entry: &Value| entry["time"].as_str().unwrap().parse::<jiff::Timestamp>().unwrap();

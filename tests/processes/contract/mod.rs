@@ -9,21 +9,29 @@
 //! # Layout
 //! [`shop`] starts the cluster and knows the contract's
 //! shapes: whatever is answered to whatever test, it checks that the answer carries its key and is
-//! JSON or a complete problem. The others are the tests, by topic.
+//! JSON or a complete problem. [`v1`] has the helpers for `/v1`. The others are the tests, by topic.
 
 mod amounts;
+mod bad_fields;
 mod batches;
 mod checkout;
+mod currencies;
+mod flash_sales;
+mod holds;
 mod ids;
 mod keys;
 mod ledger;
 mod limits;
+mod locations;
 mod many;
 mod orders;
 mod payment;
 mod proxy;
 mod purchases;
 mod races;
+mod ranges;
 mod rows;
+mod shipping;
 mod shop;
 mod stock;
+mod v1;

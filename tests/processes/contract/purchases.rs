@@ -1,68 +1,10 @@
 //! The writes of `/v1`: own ids, prices, purchases, holds and refunds, beside the old routes.
 
 use super::shop::shop;
+use super::v1::{done, fronts, get, hold, item, json_of, new_id, new_order, send, send_over};
 use kassa_testkit::eventually_some;
-use kassa_testkit::http::{Conn, Response, encode};
-use rand::RngExt;
+use kassa_testkit::http::{Conn, encode};
 use serde_json::{Value, json};
-use std::net::SocketAddr;
-
-fn send_over(mut conn: Conn, method: &str, path: &str, body: &str) -> Response {
-    let head =
-        format!("{method} /v1/{path} HTTP/1.1\r\nHost: kassa\r\nContent-Length: {}\r\n\r\n", body.len());
-    conn.send(&[head.as_bytes(), body.as_bytes()].concat());
-    let response = conn.response(true).unwrap();
-    response.check(None, true);
-    response
-}
-
-/// A long request may outlast the attempts of nginx on a busy machine. It is then repeated, as a shop does.
-fn send(method: &str, path: &str, body: &Value) -> Response {
-    let body = if body.is_null() { String::new() } else { body.to_string() };
-    let mut attempts = (0..8).map(|_| send_over(shop().conn(), method, path, &body));
-    attempts.find(|response| !matches!(response.status, 429 | 503 | 504)).expect("an attempt is answered")
-}
-
-#[track_caller]
-fn json_of(response: &Response, status: u16) -> Value {
-    assert_eq!(response.status, status, "{response:?}");
-    serde_json::from_str(&response.body).unwrap()
-}
-
-#[track_caller]
-fn done(method: &str, path: &str, body: &Value) -> Value {
-    json_of(&send(method, path, body), 200)
-}
-
-#[track_caller]
-fn get(path: &str) -> Value {
-    done("GET", path, &Value::Null)
-}
-
-fn new_id() -> String {
-    format!("own-{:x}", rand::rng().random::<u64>())
-}
-
-/// A new item for 2.5.
-fn item(units: u64) -> String {
-    let sku = new_id();
-    done("PUT", &format!("items/{sku}"), &json!({"price": "2.50"}));
-    done("PUT", &format!("items/{sku}/adjustments/first"), &json!({"count": units, "reason": "opening"}));
-    sku
-}
-
-fn new_order() -> String {
-    format!("customers/{}/orders/1", new_id())
-}
-
-fn hold(sku: &str, quantity: u64, seconds: u32) -> Value {
-    json!({"lines": [{"sku": sku, "quantity": quantity}], "payment": "external", "hold_seconds": seconds})
-}
-
-/// Each pod, and nginx.
-fn fronts() -> impl Iterator<Item = SocketAddr> {
-    shop().pods[..1].iter().copied().chain(shop().proxy)
-}
 
 #[test]
 fn an_order_keeps_its_prices_and_is_refunded_once_up_to_its_total() {

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod data;
+mod level_3;
 mod purchases;
 mod readers;
 mod surface;

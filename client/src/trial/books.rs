@@ -140,7 +140,7 @@ impl Books {
             }
         }
         // Skip refunds. The demo makes none, so they come from another client.
-        let is_refund = matches!(entry.kind.as_str(), "order.refunded" | "stock.returned");
+        let is_refund = matches!(entry.kind.as_str(), "order.refunded" | "order.credited" | "stock.returned");
         let Some(id) = order.filter(|id| !is_refund && !self.given_up.contains(*id)) else { return };
         let paid = if entry.kind == "order.paid" { number(&entry.amount) } else { 0 };
         match self.open.get_mut(id) {
@@ -267,7 +267,11 @@ mod tests {
 
     #[test]
     fn true_books_agree_whatever_others_buy() {
-        let others = [("stock.sold", "other", "-3", "5"), ("stock.returned", "run-1", "1", "6")];
+        let others = [
+            ("stock.sold", "other", "-3", "5"),
+            ("stock.returned", "run-1", "1", "6"),
+            ("order.credited", "run-1", "1", "2.7"),
+        ];
         assert_eq!(check(true, &[PAID, SOLD], &others), [""; 0]);
         assert_eq!(check(false, &[("order.released", "run-1", "0", "10")], &[]), [""; 0]);
     }

@@ -11,16 +11,18 @@ use kassa_api::arguments::{Args, Argument};
 use kassa_api::outcome;
 use kassa_api::problem::{Code, Problem};
 use kassa_api::v1::Pod;
+use kassa_books::shapes::ItemOrCustomer;
 use kassa_books::{pages, shapes};
 use kassa_contract::orders::{Locator, Order, OrderName, Ref};
 use kassa_contract::request::{Answer, ItemId, Op, OrderId, Outcome, Refusal, Request, UserId};
 use kassa_contract::v1::{V1Answer, V1Op};
 use kassa_node::Reply;
 use kassa_node::lookup::{Entity, Located};
-use kassa_protocols::ids::OpId;
+use kassa_protocols::ids::{Module, OpId};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -87,7 +89,11 @@ async fn find(all: &Cluster, entity: Entity) -> Found {
         Entity::Item(id) => Op::FindItem(id),
     };
     let Reply { outcome: read, is_stale } = ask(all, op).await;
-    let (state, problem) = if let Outcome::Done(Answer::Order(it)) = read {
+    // The old routes refuse to show an item that has prices only in named currencies.
+    let exists = matches!(read, Outcome::Done(_) | Outcome::Refused(Refusal::V1(_)));
+    let (state, problem) = if exists && let Some(account) = extended_account(all, &entity).await {
+        (account_state(account), None)
+    } else if let Outcome::Done(Answer::Order(it)) = read {
         let items: Vec<String> = it.items.iter().map(|(item, units)| format!("{units} × {item}")).collect();
         let paid = if it.paid { "yes" } else { "no" };
         (
@@ -105,6 +111,39 @@ async fn find(all: &Cluster, entity: Entity) -> Found {
         (json!({}), outcome::tell(read).err().map(|problem| problem.detail))
     };
     Found { state, problem, located: all.locate(entity).await }
+}
+
+/// The account of a user or an item, if the account has more than the old routes can show.
+async fn extended_account(all: &Cluster, entity: &Entity) -> Option<ItemOrCustomer> {
+    let (module, id) = match entity {
+        Entity::Item(ItemId(id)) => (Module::Stock, id),
+        Entity::User(UserId(id)) => (Module::Payment, id),
+        Entity::Order(_) => return None,
+    };
+    let pod = Pod::new(&all.sources.handle, LOOKUP_WAIT).ok()?;
+    let account = pages::find(&pod, module, std::slice::from_ref(id)).await.ok()?.pop()?;
+    account.is_extended().then(|| account.into())
+}
+
+fn account_state(account: ItemOrCustomer) -> Value {
+    let list = |amounts: BTreeMap<String, String>| {
+        amounts.iter().map(|(currency, amount)| format!("{amount} {currency}")).collect::<Vec<_>>().join(", ")
+    };
+    match account {
+        ItemOrCustomer::Customer(it) => json!({"credit": it.balance, "balances": list(it.balances)}),
+        ItemOrCustomer::Item(it) => {
+            let locations: Vec<_> =
+                it.locations.iter().map(|(id, at)| format!("{} at {id}", at.available)).collect();
+            json!({
+                "stock": it.available.to_string(),
+                "committed": it.committed.to_string(),
+                "locations": locations.join(", "),
+                "price": if it.has_price { it.price } else { String::new() },
+                "prices": list(it.prices),
+                "for sale": if it.for_sale { "yes" } else { "no" },
+            })
+        }
+    }
 }
 
 /// Looks up an order of `/v1`, which is stored with its customer.
@@ -159,18 +198,29 @@ fn state(order: Order) -> Value {
         "total": order.total,
         "refunded": order.refunded,
     });
-    if let Some(time) = order.expires_at {
-        state["expires"] = time.into();
+    let optional = [
+        ("expires", order.expires_at),
+        ("tax", order.currency.as_ref().map(|_| order.tax.to_string())),
+        ("currency", order.currency),
+        ("fulfilment", order.fulfilment.map(str::to_owned)),
+        ("replaces", order.replaces),
+        ("replaced by", order.replaced_by),
+    ];
+    for (name, value) in optional.into_iter().filter(|(_, value)| value.is_some()) {
+        state[name] = value.into();
     }
     state
 }
 
-/// Lists the order's creation and refunds. The capture, release or expiry of a hold is left out, because its time is stored only
-/// in the ledger, and not in the order.
+/// Lists the order's creation, capture, shipments and refunds, oldest first. A release, an expiry, and a capture below cluster
+/// level 3 are left out, because only the ledger has their times.
 fn history(order: &Order) -> Vec<String> {
-    let refunds = order
-        .refunds
-        .iter()
-        .map(|it| format!("{}: refund {} of {}: {}", shapes::time(it.time), it.id, it.amount, it.reason));
-    [format!("{}: created", shapes::time(order.created_at))].into_iter().chain(refunds).collect()
+    let mut events = vec![(order.created_at, "created".to_owned())];
+    events.extend(order.captured_at.map(|time| (time, "captured".to_owned())));
+    events.extend(order.shipments.iter().map(|it| (it.time, format!("shipment {}", it.id))));
+    events.extend(
+        order.refunds.iter().map(|it| (it.time, format!("refund {} of {}: {}", it.id, it.amount, it.reason))),
+    );
+    events.sort_by_key(|(time, _)| *time);
+    events.into_iter().map(|(time, what)| format!("{}: {what}", shapes::time(time))).collect()
 }

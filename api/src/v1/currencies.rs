@@ -1,9 +1,10 @@
 //! The table of ISO 4217. Only the pod that takes a request reads the table, so pods with different tables still agree.
 
-use super::fields::shorten;
+use super::fields::{Text, shorten};
 use crate::problem::{Code, Problem};
 use kassa_contract::currency::{Coin, Currency};
 use kassa_contract::money::Money;
+use serde::{Deserialize, Deserializer};
 use std::fmt;
 
 /// A currency that the table knows.
@@ -16,7 +17,7 @@ pub struct IsoCurrency {
 impl IsoCurrency {
     /// # Errors
     /// If the code is unknown, or names something without a smallest coin, such as gold.
-    pub fn look_up(text: &str) -> Result<Self, String> {
+    fn look_up(text: &str) -> Result<Self, String> {
         let Some((code, known)) = Currency::parse(text).zip(iso_currency::Currency::from_code(text)) else {
             let text = shorten(text);
             return Err(format!(
@@ -40,6 +41,15 @@ impl IsoCurrency {
         }
         let why = format!("{amount} cannot be paid in {self}: an amount is a multiple of {}", coin.value());
         Err(Problem::at(Code::BadAmount, pointer.to_string(), why))
+    }
+}
+
+impl<'de> Deserialize<'de> for IsoCurrency {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(Text {
+            allowed: "a currency's code in quotes, such as \"EUR\"",
+            parse: Self::look_up,
+        })
     }
 }
 

@@ -1,9 +1,5 @@
 //! The types of the fields in `/v1` bodies. Each type validates its value during parsing, and its error says what is allowed.
-//!
-//! Parsing stops at the first value that exceeds a limit, so no oversized or deeply nested value is ever built.
 
-use super::containers::Object;
-use super::currencies::IsoCurrency;
 use crate::arguments::Argument;
 use crate::problem::{Code, Problem};
 use kassa_books::shapes::ledger_time;
@@ -13,64 +9,18 @@ use kassa_contract::money::{Money, MoneyError};
 use kassa_contract::orders::Payment;
 use kassa_contract::request::{ItemId, UNITS_MAX};
 use kassa_contract::v1::{TEXT_BYTES_MAX, check_id};
-use serde::de::{DeserializeOwned, Error, Visitor};
+use serde::de::{Error, Visitor};
 use serde::{Deserialize, Deserializer};
-use serde_path_to_error::{Path, Segment};
 use std::fmt;
 use utoipa::openapi::RefOr;
 use utoipa::openapi::schema::{KnownFormat, ObjectBuilder, Schema, SchemaFormat, Type};
 
 /// The most characters of a client's text that an error message quotes.
 const QUOTED_CHARS_MAX: usize = 160;
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 /// Builds the error for an invalid body. `pointer` locates the invalid value, as a JSON Pointer (RFC 6901).
 pub fn bad_body(pointer: impl Into<String>, what: impl fmt::Display) -> Problem {
     Problem::at(Code::BadBody, pointer.into(), what)
-}
-
-/// Parses a JSON body. An empty body counts as `{}`.
-///
-/// # Errors
-/// If the body is invalid. The problem has a JSON Pointer to the first invalid value.
-pub fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
-    let body = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);
-    let body = if body.trim_ascii().is_empty() { b"{}" } else { body };
-    let error = match serde_json::from_slice(body) {
-        Ok(Object(parsed)) => return Ok(parsed),
-        Err(error) => error,
-    };
-    // The body is invalid. Parse it again, this time tracking the path to the invalid value. Tracking is slow, so the first
-    // attempt does without it.
-    let again = &mut serde_json::Deserializer::from_slice(body);
-    let tracked = serde_path_to_error::deserialize::<_, Object<T>>(again).err();
-    Err(explain(&error, tracked.as_ref().map(|it| it.path())))
-}
-
-/// Turns serde's error into a problem that points to the wrong value.
-fn explain(error: &serde_json::Error, path: Option<&Path>) -> Problem {
-    let segment = |segment: &Segment| match segment {
-        Segment::Seq { index } => format!("/{index}"),
-        Segment::Map { key } => format!("/{}", shorten(key).replace('~', "~0").replace('/', "~1")),
-        Segment::Enum { .. } | Segment::Unknown => String::new(),
-    };
-    let mut pointer: String = path.into_iter().flatten().map(segment).collect();
-    let text = error.to_string();
-    if !error.is_data() {
-        return bad_body(pointer, format!("this is not JSON in UTF-8: {text}"));
-    }
-    let text = text.rsplit_once(" at line ").map_or(&*text, |(text, _)| text);
-    // For a missing or repeated field, serde's path ends at the enclosing object, so append the field's name.
-    if let Some(field) = ["missing field `", "duplicate field `"].iter().find_map(|it| text.strip_prefix(it))
-    {
-        pointer = format!("{pointer}/{}", field.trim_end_matches('`'));
-    }
-    let what = match text.rsplit_once(", expected ") {
-        Some((found, allowed)) => format!("{}, expected {allowed}", shorten(found)),
-        None if text.starts_with("unknown field") => shorten(text),
-        None => text.to_owned(),
-    };
-    bad_body(pointer, what)
 }
 
 /// Cuts a client's text to the length that an error message may quote.
@@ -81,9 +31,9 @@ pub fn shorten(text: &str) -> String {
 }
 
 /// Reads a string with `parse`. `allowed` describes the expected value, for the error when the value is not a string.
-struct Text<T> {
-    allowed: &'static str,
-    parse: fn(&str) -> Result<T, String>,
+pub struct Text<T> {
+    pub allowed: &'static str,
+    pub parse: fn(&str) -> Result<T, String>,
 }
 
 impl<T> Visitor<'_> for Text<T> {
@@ -163,15 +113,6 @@ fields! {
     Count(u64): Whole(0, UNITS), whole(0, UNITS);
     Delta(i64): Whole(-UNITS, UNITS), whole(-UNITS, UNITS);
     HoldSeconds(u32): Whole(1, HOLD_SECONDS_MAX), whole(1, HOLD_SECONDS_MAX);
-}
-
-impl<'de> Deserialize<'de> for IsoCurrency {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(Text {
-            allowed: "a currency's code in quotes, such as \"EUR\"",
-            parse: Self::look_up,
-        })
-    }
 }
 
 fn text() -> ObjectBuilder {

@@ -2,7 +2,8 @@
 //!
 //! # Layout
 //! - `routes` has all writes, and the reads of one order or adjustment. A route builds an operation from `path_ids` and one of
-//!   the `bodies`, whose `fields`, `containers` and `currencies` validate themselves. `answers` converts the result to JSON.
+//!   the `bodies`, whose `fields`, `containers` and `currencies` validate themselves while `json` parses them.
+//!   `answers` converts the result to JSON.
 //! - [`lists`] reads accounts, statements and the feed, with the parameters in `query`. It reaches the shards through [`Pod`].
 //!   The operators' port serves these routes too, for the console.
 
@@ -11,6 +12,7 @@ mod bodies;
 mod containers;
 mod currencies;
 mod fields;
+mod json;
 pub mod lists;
 mod path_ids;
 mod pod;

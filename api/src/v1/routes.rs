@@ -6,7 +6,7 @@ use super::bodies::items::{ItemRows, NewPrice, StockAdjustment};
 use super::bodies::orders::{Capture, Extension, Refund, Shipment};
 use super::bodies::purchases::{Purchase, Purchases};
 use super::bodies::{Body, Bulk, NoFields};
-use super::fields;
+use super::json;
 use super::lists::Taken;
 use super::path_ids::PathIds;
 use super::pod::{Pod, check_ledger};
@@ -138,7 +138,7 @@ impl Routes<'_> {
         op: impl Fn(&PathIds, B) -> Result<V1Op, Problem> + Sync + 'static,
     ) -> Operation<'_> {
         let parse = move |ids: &PathIds, body: &[u8]| {
-            let body: B = fields::parse(body)?;
+            let body: B = json::parse(body)?;
             Ok(Parsed { needs_level_3: body.needs_level_3(), ops: vec![op(ids, body)?.into()] })
         };
         self.add(method, path, name, Box::new(parse)).takes::<B>(!B::MAY_BE_EMPTY)
@@ -146,7 +146,7 @@ impl Routes<'_> {
 
     fn bulk<B: Bulk>(&mut self, path: &'static str, name: &str) -> Operation<'_> {
         let parse = |_: &PathIds, body: &[u8]| {
-            let body: B = fields::parse(body)?;
+            let body: B = json::parse(body)?;
             Ok(Parsed { needs_level_3: body.needs_level_3(), ops: body.into_ops()? })
         };
         self.add(Post, path, name, Box::new(parse)).takes::<B>(true)

@@ -128,6 +128,7 @@ impl Purchase {
         }
         // An absent field must become its type's default. Only then does a request of release 0.2.0 keep its fingerprint, so
         // that a repeat after the upgrade is recognized.
+        let is_broken = breaks::is("default-changes-fingerprint") && terms == Terms::Wallet;
         let purchase = orders::Purchase {
             name,
             lines,
@@ -136,7 +137,7 @@ impl Purchase {
             terms,
             currency: self.currency.map(|it| it.code),
             decimals: self.currency.map_or(0, |it| it.decimals),
-            tax_included: self.tax_included.unwrap_or_else(|| breaks::is("default-changes-fingerprint")),
+            tax_included: self.tax_included.unwrap_or(is_broken),
             ship: self.ship.unwrap_or_default(),
             metadata: self.metadata.map(|it| it.0).unwrap_or_default(),
             wallet_part: or_zero(self.wallet_amount),

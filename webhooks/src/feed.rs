@@ -14,8 +14,9 @@ use std::time::Duration;
 /// The time-out of one request to the feed. It is longer than a pod waits for a shard that has no leader, so the pod's answer
 /// arrives even then.
 const TIMEOUT: Duration = Duration::from_secs(15);
-/// The longest response body that is read. The largest page of events is several times smaller.
-const PAGE_BYTES_MAX: usize = 8 << 20;
+/// The longest response body that is read. A page has up to 1,000 events, and the largest event has 20 KiB: it lists an item's
+/// 64 locations.
+const PAGE_BYTES_MAX: usize = 32 << 20;
 /// The most characters of an error's detail that are logged.
 const DETAIL_CHARS_MAX: usize = 300;
 

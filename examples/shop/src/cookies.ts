@@ -1,4 +1,4 @@
-// The browser keeps the basket and the customer's id, so the shop stores nothing.
+// The browser keeps the basket and the customer's id, so the shop needs no database.
 
 import { randomUUID } from "node:crypto";
 import type { Context } from "hono";
@@ -35,3 +35,8 @@ export function saveBasket(c: Context, basket: Basket): void {
   }
   setCookie(c, "basket", text, OPTIONS);
 }
+
+/** The id of the held order whose basket the customer last chose to change. */
+export const readChangedOrder = (c: Context) => getCookie(c, "changed")?.match(`^${UUID}$`)?.[0];
+
+export const saveChangedOrder = (c: Context, id: string) => setCookie(c, "changed", id, OPTIONS);

@@ -4,8 +4,11 @@ import { setTimeout as pause } from "node:timers/promises";
 import createClient from "openapi-fetch";
 import type { components, paths } from "./openapi.js";
 
-export type Item = components["schemas"]["ItemAccount"];
-export type Order = components["schemas"]["PlacedOrder"];
+/** The document marks a field as optional if an older release lacks it. This shop needs cluster level 3, whose answers have every field. */
+type Complete<T> = T extends object ? { [Field in keyof T]-?: Complete<T[Field]> } : T;
+
+export type Item = Complete<components["schemas"]["ItemAccount"]>;
+export type Order = Complete<components["schemas"]["PlacedOrder"]>;
 type Problem = components["schemas"]["ProblemDetails"];
 
 const ATTEMPTS = 4;
@@ -55,9 +58,9 @@ export const kassa = createClient<paths>({
 });
 
 /** Returns the body of a 200, and throws `Refused` for a problem. */
-export async function must<T>(call: Promise<{ data?: T; error?: Problem; response: Response }>): Promise<T> {
+export async function must<T>(call: Promise<{ data?: T; error?: Problem; response: Response }>): Promise<Complete<T>> {
   const { data, error, response } = await call;
-  if (data !== undefined) return data;
+  if (data !== undefined) return data as Complete<T>;
   throw error?.code ? new Refused(error) : new Error(`${response.status} is no answer of kassa: check KASSA_URL`);
 }
 

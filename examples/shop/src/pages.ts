@@ -3,8 +3,9 @@
 import { randomUUID } from "node:crypto";
 import { html } from "hono/html";
 import { encodeBasket } from "./cookies.js";
-import type { Item, Order, Page, Refused } from "./kassa.js";
-import { formatMoney, totalOf } from "./money.js";
+import type { Order, Page, Refused } from "./kassa.js";
+import { formatMoney, totalOf, VAT_PERCENT, walletPartOf } from "./money.js";
+import { CARD_FAILED, type Offer } from "./shop.js";
 
 const STATES: Record<string, string> = { held: "Waiting for payment", paid: "Paid", released: "Cancelled", expired: "Expired" };
 
@@ -28,11 +29,15 @@ const layout = (title: string, content: unknown) => html`<!doctype html>
 
 const hidden = (name: string, value: unknown) => html`<input type="hidden" name="${name}" value="${value}">`;
 const time = (rfc3339: string) => `${rfc3339.slice(0, 19).replace("T", " ")} UTC`;
-const badge = ({ state }: Order) => html`<span class="badge ${state}">${STATES[state]}</span>`;
 const number = ({ id }: Order) => id.slice(0, 8);
 const nextPage = (cursor: string | null) => cursor && html`<p><a href="?${new URLSearchParams({ cursor })}">Next page</a></p>`;
 const sumRow = (label: string, amount: string) => html`<tr><th colspan="3">${label}</th><td class="amount">${formatMoney(amount)}</td></tr>`;
 const LINES_HEAD = html`<thead><tr><th>Item</th><th>Quantity</th><th class="amount">Price</th><th class="amount">Sum</th></tr></thead>`;
+
+function badge({ state, replaced_by, refunds }: Order) {
+  if (refunds.some(({ id }) => id === CARD_FAILED)) return html`<span class="badge released">Payment failed</span>`;
+  return html`<span class="badge ${state}">${replaced_by ? "Changed" : STATES[state]}</span>`;
+}
 
 const lineRow = (sku: string, price: string, quantity: number, controls: unknown) => html`
   <tr>
@@ -42,7 +47,7 @@ const lineRow = (sku: string, price: string, quantity: number, controls: unknown
     <td class="amount">${formatMoney(totalOf([{ price, quantity }]))}</td>
   </tr>`;
 
-export const catalogue = ({ data, cursor }: Page<Item>) => layout("Catalogue", html`
+export const catalogue = ({ data, cursor }: Page<Offer>) => layout("Catalogue", html`
   <form role="search"><input name="sku" aria-label="Exact SKU" placeholder="Exact SKU"> <button class="quiet">Find</button></form>
   ${data.length === 0 && html`<form method="post" action="/samples"><p>No items were found.</p><button>Add sample items</button></form>`}
   <ul class="items">
@@ -56,9 +61,10 @@ export const catalogue = ({ data, cursor }: Page<Item>) => layout("Catalogue", h
   </ul>
   ${nextPage(cursor)}`);
 
-export function basket(lines: (Item & { quantity: number })[]) {
+export function basket(lines: (Offer & { quantity: number })[], balance: string, replaced?: Order) {
   if (lines.length === 0) return layout("Basket", html`<p>Your basket is empty.</p>`);
   const total = totalOf(lines);
+  const wallet = walletPartOf(total, balance);
   const controls = (sku: string) => html`
     <form method="post">
       ${hidden("sku", sku)}
@@ -66,42 +72,56 @@ export function basket(lines: (Item & { quantity: number })[]) {
       <button class="quiet" formaction="/basket/add" aria-label="One more">+</button>
     </form>`;
   return layout("Basket", html`
+    ${replaced && html`<p>This basket replaces order ${number(replaced)}, whose items are still set aside for you.</p>`}
     <table>
       ${LINES_HEAD}
       <tbody>${lines.map(({ sku, price, quantity }) => lineRow(sku, price, quantity, controls(sku)))}</tbody>
-      <tfoot>${sumRow("Total", total)}</tfoot>
+      <tfoot>${sumRow("Total", total)} ${wallet !== "0" && sumRow("From your wallet", wallet)}</tfoot>
     </table>
     <form class="actions" method="post" action="/orders/${randomUUID()}">
       ${hidden("basket", encodeBasket(new Map(lines.map(({ sku, quantity }) => [sku, quantity]))))} ${hidden("total", total)}
-      <button>Pay by card</button> <a href="/">Keep shopping</a>
+      ${hidden("wallet", wallet)} ${hidden("replaces", replaced?.id ?? "")}
+      <button>${wallet === total ? "Pay from your wallet" : "Pay by card"}</button>
+      <button class="quiet" formaction="/gift">Redeem your welcome gift</button>
+      <a href="/">Keep shopping</a>
     </form>`);
 }
 
-export const provider = (order: Order, wasDeclined: boolean) => layout("Pretend card provider", html`
-  <form class="terminal" method="post" action="/provider/${order.id}/${randomUUID()}">
-    ${wasDeclined && html`<p role="alert">The card was declined. Your items are still set aside, so you can try another card.</p>`}
-    <p>Corner shop asks for <strong>${formatMoney(order.total)}</strong> What does the provider tell the shop?</p>
+/** The buttons send Stripe's test cards. A real shop gets the `payment_method` from Stripe.js, and never sees a card's number. */
+const paymentForm = (order: Order, wasDeclined: boolean) => html`
+  <form class="terminal" method="post" action="/orders/${order.id}/attempts/${randomUUID()}">
+    ${wasDeclined && html`<p role="alert">The card was declined. You can try another card.</p>`}
+    <p>To pay by card: <strong>${formatMoney(order.external_amount)}</strong> Your items are set aside until ${time(order.expires_at!)}.</p>
     <div class="actions">
-      <button name="decision" value="accept">Accept</button>
-      <button name="decision" value="decline" class="quiet">Decline</button>
-      <button name="decision" value="silence" class="quiet">Stay silent</button>
+      <button name="payment_method" value="pm_card_visa">Use a good card</button>
+      <button name="payment_method" value="pm_card_visa_chargeDeclined" class="quiet">Use a bad card</button>
+      <button formaction="/orders/${order.id}/change" class="quiet">Change the basket</button>
       <button formaction="/orders/${order.id}/cancel" class="quiet">Cancel the order</button>
     </div>
-  </form>`);
+  </form>`;
 
-export function order(order: Order) {
-  const controls = ({ quantity, refunded }: Order["lines"][number], line: number) => html`
-    ${refunded > 0 && html`<small>${refunded} returned</small>`}
-    ${order.state === "paid" && refunded < quantity && html`
-      <form method="post" action="/orders/${order.id}/refunds/${randomUUID()}">${hidden("line", line)}<button class="quiet">Return one</button></form>`}`;
+export function order(order: Order, wasDeclined: boolean) {
+  const controls = ({ quantity, refunded, shipped, cancelled }: Order["lines"][number], line: number) => order.state === "paid" && html`
+    ${shipped > 0 && html`<small>${shipped} shipped</small>`}
+    ${refunded > 0 && html`<small>${refunded} refunded</small>`}
+    <form method="post" action="/orders/${order.id}/refunds/${randomUUID()}">
+      ${hidden("line", line)}
+      ${shipped + cancelled < quantity && html`<button name="kind" value="cancel" class="quiet">Cancel one</button>`}
+      ${refunded - cancelled < shipped && html`<button name="kind" value="return" class="quiet">Return one</button>`}
+    </form>`;
   return layout(`Order ${number(order)}`, html`
     <p>${badge(order)} <small>Ordered at ${time(order.created_at)}</small></p>
-    ${order.expires_at && html`
-      <p>Your items are set aside until ${time(order.expires_at)}. <a href="/provider/${order.id}">Pay now</a> or <a href="">look again</a>.</p>`}
+    ${order.state === "held" && paymentForm(order, wasDeclined)}
+    ${(order.state === "expired" || order.state === "released") && html`<p>Your card was not charged for this order.</p>`}
+    ${order.replaced_by && html`<p><a href="/orders/${order.replaced_by}">See the new order</a></p>`}
     <table>
       ${LINES_HEAD}
       <tbody>${order.lines.map((line, index) => lineRow(line.sku, line.unit_price, line.quantity, controls(line, index)))}</tbody>
-      <tfoot>${sumRow("Total", order.total)} ${order.refunds.length > 0 && sumRow("Refunded", order.refunded)}</tfoot>
+      <tfoot>
+        ${sumRow("Total", order.total)} ${sumRow(`Includes ${VAT_PERCENT} % VAT`, order.tax)}
+        ${order.wallet_amount !== "0" && sumRow("From your wallet", order.wallet_amount)}
+        ${order.refunds.length > 0 && sumRow("Refunded", order.refunded)}
+      </tfoot>
     </table>`);
 }
 
@@ -127,6 +147,10 @@ export const problem = (text: unknown) => layout("That did not work", html`<p ro
 export function refusal({ problem: { code, item_id, detail } }: Refused) {
   if (code === "out_of_stock") return problem(html`We do not have enough of <bdi>${item_id}</bdi>. <a href="/basket">Change your basket</a>.`);
   if (code === "total_mismatch") return problem(html`A price has changed. <a href="/basket">Check your basket</a>.`);
+  if (code === "insufficient_credit") return problem(html`Your wallet has changed. <a href="/basket">Check your basket</a>.`);
+  if (["order_paid", "order_expired", "order_released", "order_replaced"].includes(code)) {
+    return problem(html`That order can no longer be changed. <a href="/orders">Check your orders</a> before you <a href="/basket">order again</a>.`);
+  }
   return problem(detail);
 }
 

@@ -1,41 +1,136 @@
-// The shop's rules about cards and its catalogue, against the cluster at KASSA_URL.
+// The shop's rules about cards and its catalogue, one at a time, against the cluster at KASSA_URL and the stand-in for Stripe.
 
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { test } from "node:test";
-import { kassa, must } from "../src/kassa.js";
-import * as provider from "../src/provider.js";
-import * as shop from "../src/shop.js";
+import { test, type TestContext } from "node:test";
+import Stripe from "stripe";
+import { kassa, must, type Order } from "../src/kassa.js";
+import { walletPartOf } from "../src/money.js";
+import { addItem, cardRefunds, eventually, ship, standIn, startShop, stripe } from "./setup.js";
 
-/** A held order of two units, and the id of a payment for it. */
+// These files read the environment when they are imported.
+process.env.HOLD_SECONDS = "3600";
+const shop = await import("../src/shop.js");
+const { authorize, settle } = await import("../src/payments.js");
+const { webhook } = await import("../src/webhook.js");
+
+const pay = async (order: Order, attempt: string = randomUUID()) => (await authorize(order, attempt, "pm_card_visa"))!;
+const statusOf = async (payment: string) => (await stripe.paymentIntents.retrieve(payment)).status;
+const capture = ({ ref }: Order, reference?: string) => must(kassa.POST("/v1/orders/{ref}/capture", { params: { path: { ref } }, body: { reference } }));
+
+/** A held order of two units for €10, of which the wallet pays €2, and an authorization of the rest. */
 async function hold() {
-  const sku = `Mug ${randomUUID()}`;
-  await must(kassa.POST("/v1/items", { body: { rows: [{ sku, price: "5", adjustment: { id: "first", count: 2, reason: "test" } }] } }));
-  return { order: await shop.hold(randomUUID(), "1", new Map([[sku, 2]]), "10"), payment: randomUUID() };
+  const [sku, customer] = [`Mug ${randomUUID()}`, randomUUID()];
+  await Promise.all([addItem(sku, "5", 2), shop.redeemGift(customer)]);
+  const checkout = { basket: new Map([[sku, 2]]), total: "10", walletAmount: "2" };
+  const order = await shop.placeOrder(customer, "1", checkout);
+  return { sku, customer, checkout, order, payment: await pay(order, "first") };
 }
 
-test("return page and webhook capture the same payment, and only a second payment is refunded", async () => {
+async function alertsOfSettling(t: TestContext, payment: string) {
+  const { mock } = t.mock.method(console, "error", () => {});
+  await settle(payment);
+  return mock.calls.map((call) => call.arguments[0]).join();
+}
+
+test("a repeated attempt is the same payment, and a second payment is cancelled", async () => {
   const { order, payment } = await hold();
-  const second = randomUUID();
-  for (const id of [payment, payment, second, second]) assert.equal(await shop.handleAccepted(order, id), id === payment);
-  assert.deepEqual([payment, second].map((id) => provider.refundLabels(id).length), [0, 1]);
+  assert.equal(await pay(order, "first"), payment);
+  const second = await pay(order);
+  for (const id of [payment, second]) await Promise.all([settle(id), settle(id)]);
+  assert.deepEqual([await statusOf(payment), await statusOf(second)], ["succeeded", "canceled"]);
 });
 
-test("the only payment is not refunded after a capture without a reference", async () => {
-  const { order, payment } = await hold();
-  await must(kassa.POST("/v1/orders/{ref}/capture", { params: { path: { ref: order.ref } }, body: {} }));
-  await assert.rejects(shop.handleAccepted(order, payment), /captured without a reference/);
-  assert.deepEqual(provider.refundLabels(payment), []);
+test("an authorization is cancelled if its order is released, replaced or expired, or if its amount is wrong", async () => {
+  const [released, replaced, open] = await Promise.all([hold(), hold(), hold()]);
+  await shop.release(released.order);
+  const expired = await must(kassa.PUT("/v1/customers/{customer}/orders/{id}", {
+    params: { path: { customer: replaced.customer, id: "2" } },
+    body: { currency: "EUR", lines: [{ sku: replaced.sku, quantity: 1 }], payment: "external", hold_seconds: 1, replaces: "1" },
+  }));
+  await eventually(async () => assert.equal((await shop.getOrderByRef(expired.ref)).state, "expired"));
+  for (const payment of [released.payment, replaced.payment, await pay(expired), await pay({ ...open.order, external_amount: "1" })]) {
+    await settle(payment);
+    assert.equal(await statusOf(payment), "canceled");
+  }
+  assert.equal((await shop.getOrderByRef(open.order.ref)).state, "held");
 });
 
-test("a refund that is repeated reaches the card once, although this provider remembers no key", async () => {
+test("the only payment is not cancelled after a capture without a reference", async (t) => {
   const { order, payment } = await hold();
-  await shop.handleAccepted(order, payment);
-  for (const id of ["first", "first", "second"]) await shop.refund(order.ref, id, 0);
-  assert.equal(provider.refundLabels(payment).length, 2);
+  await capture(order);
+  assert.match(await alertsOfSettling(t, payment), /captured without a reference/);
+  assert.equal(await statusOf(payment), "requires_capture");
 });
 
-test("the catalogue has every named item, and none with a generated id", async () => {
+test("a capture that the bank declines gives the units and the wallet's part back", async (t) => {
+  const { sku, customer, payment } = await hold();
+  t.mock.method(stripe.paymentIntents, "capture", () => Promise.reject(new Stripe.errors.StripeCardError({ type: "card_error" })));
+  await settle(payment);
+  assert.equal(await alertsOfSettling(t, payment), "");
+  assert.deepEqual([await statusOf(payment), await shop.getBalance(customer), (await shop.findItems([sku]))[0]?.available], ["canceled", "5", 2]);
+});
+
+test("staff hear of a parcel that left before its authorization expired", async (t) => {
+  const { order, payment } = await hold();
+  await ship(await capture(order, payment));
+  await stripe.paymentIntents.cancel(payment);
+  assert.match(await alertsOfSettling(t, payment), /owes 800 cents/);
+});
+
+test("the card's part of a refund is paid once, also when Stripe has forgotten the key", async (t) => {
+  const { order, payment } = await hold();
+  await settle(payment);
+  for (const id of ["first", "first", "茶"]) await shop.refund(order.ref, id, 0, true);
+  await Promise.all([settle(payment), settle(payment)]);
+  assert.deepEqual((await cardRefunds(payment)).sort(), [300, 500]);
+  const { mock } = t.mock.method(stripe.refunds, "create");
+  await settle(payment);
+  assert.equal(mock.callCount(), 0);
+});
+
+test("staff hear of a refund that Stripe refuses", async (t) => {
+  const { order, payment } = await hold();
+  await settle(payment);
+  await stripe.refunds.create({ payment_intent: payment, amount: 700 });
+  await shop.refund(order.ref, "first", 0, true);
+  assert.match(await alertsOfSettling(t, payment), /Stripe refuses refund first/);
+});
+
+test("a webhook needs a fresh signature of its body", async () => {
+  const { payment } = await hold();
+  const payload = JSON.stringify({ type: "payment_intent.amount_capturable_updated", data: { object: { id: payment } } });
+  const sign = (change: object) => stripe.webhooks.generateTestHeaderString({ payload, secret: standIn.env.STRIPE_WEBHOOK_SECRET, ...change });
+  const send = async (signature: string) => {
+    const { status } = await webhook.request("/", { method: "POST", body: payload, headers: { "Stripe-Signature": signature } });
+    return [status, await statusOf(payment)];
+  };
+  for (const bad of ["", sign({ secret: "whsec_other" }), sign({ payload: "{}" }), sign({ timestamp: 1 })]) {
+    assert.deepEqual(await send(bad), [400, "requires_capture"]);
+  }
+  assert.deepEqual(await send(sign({})), [204, "succeeded"]);
+});
+
+test("a wallet can pay everything, and never leaves the card less than 50 cents", async () => {
+  assert.deepEqual(["0.3", "5", "5.2", "9"].map((total) => walletPartOf(total, "5")), ["0.3", "5", "4.7", "5"]);
+  const { sku, customer } = await hold();
+  const order = await shop.placeOrder(customer, "2", { basket: new Map([[sku, 1]]), total: "5", walletAmount: "5", replaces: "1" });
+  assert.deepEqual([order.state, await shop.getBalance(customer)], ["paid", "0"]);
+});
+
+test("a form that is sent again after a change of price shows the first order", async () => {
+  const { sku, customer, checkout, order } = await hold();
+  await addItem(sku, "6", 2);
+  assert.deepEqual(await shop.placeOrder(customer, "1", checkout), order);
+});
+
+test("the stand-in's webhook alone completes a payment", async () => {
+  await standIn.sendWebhooksTo((await startShop({ RECONCILE_SECONDS: "3600" })).url);
+  const { payment } = await hold();
+  await eventually(async () => assert.equal(await statusOf(payment), "succeeded"));
+});
+
+test("the catalogue has the items with a price in euros, and no others", async () => {
   const { item_id } = await must(kassa.POST("/stock/item/create/{price}", { params: { path: { price: "1" } } }));
   const samples = await shop.addSamples();
   const listed: string[] = [];

@@ -1,0 +1,22 @@
+// The client for Stripe. The library repeats a request whose answer is lost, under the same idempotency key.
+
+import Stripe from "stripe";
+
+const { STRIPE_SECRET_KEY = "", STRIPE_WEBHOOK_SECRET = "", STRIPE_URL } = process.env;
+
+if (!/^[sr]k_test_/.test(STRIPE_SECRET_KEY)) throw new Error("STRIPE_SECRET_KEY must be a test key (sk_test_…): this example must not move real money.");
+if (!STRIPE_WEBHOOK_SECRET) throw new Error("STRIPE_WEBHOOK_SECRET is not set. `stripe listen` prints that secret (whsec_…).");
+
+const standIn = STRIPE_URL ? new URL(STRIPE_URL) : null;
+
+export const stripe = new Stripe(STRIPE_SECRET_KEY, {
+  telemetry: false,
+  ...(standIn && { protocol: "http", host: standIn.hostname, port: standIn.port }),
+});
+
+/** Throws unless Stripe has signed exactly this body within the last five minutes. */
+export const verifyEvent = (body: string, signature: string) => stripe.webhooks.constructEvent(body, signature, STRIPE_WEBHOOK_SECRET);
+
+/** Stripe has clearly said no. After any other error, the request may have taken effect. */
+export const isRefusedByStripe = (error: unknown) =>
+  error instanceof Stripe.errors.StripeCardError || error instanceof Stripe.errors.StripeInvalidRequestError;

@@ -1,0 +1,100 @@
+// Many card payments among faults. In the end kassa and Stripe must agree about every order and every refund.
+// tests/cards.sh in the project's root starts a cluster, and runs this file with: PAYMENTS DATA_DIRECTORY FIRST_POD_PORT.
+
+import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
+import { test } from "node:test";
+import type Stripe from "stripe";
+import type { Order } from "../../src/kassa.js";
+import { findItems, getBalance, listOrders } from "../../src/shop.js";
+import { addItem, eventually, stripe } from "../setup.js";
+import { AFTER_SALE, BEHAVIOURS, Customer } from "./customers.js";
+import { calmDown, counts, killPod, stopShop } from "./faults.js";
+
+const [PAYMENTS, DATA, POD_PORT] = [Number(process.argv[2]), process.argv[3]!, Number(process.argv[4])];
+assert.ok(PAYMENTS >= 20 && POD_PORT > 0, "usage: run.js PAYMENTS DATA_DIRECTORY FIRST_POD_PORT, with at least 20 payments");
+const AT_ONCE = 8;
+const VISITS_PER_POD_KILL = 40;
+const STOCK = 4 * PAYMENTS;
+const ITEMS = ["4.10", "8.20", "19.99"].map((price) => ({ sku: `Mug ${randomUUID()}`, price }));
+
+// The numbers of items, gifts, behaviours and events after a sale share no factor, so they mix.
+const visits = Array.from({ length: PAYMENTS }, (_, n) => ({
+  ...BEHAVIOURS[n % BEHAVIOURS.length]!,
+  customer: new Customer(ITEMS[n % ITEMS.length]!, n % 2 ? "0" : "5"),
+  afterSale: AFTER_SALE[n % AFTER_SALE.length]!,
+}));
+type Visit = (typeof visits)[number];
+
+/** Not the shop's own conversion, so that a mistake there shows. */
+const cents = (amount: string) => Math.round(Number(amount) * 100);
+const sum = (numbers: number[]) => numbers.reduce((a, b) => a + b, 0);
+
+async function whileKillingPods(all: Visit[], act: (visit: Visit) => Promise<unknown>) {
+  const queue = all.entries();
+  let killing = Promise.resolve();
+  await Promise.all(Array.from({ length: AT_ONCE }, async () => {
+    for (const [n, visit] of queue) {
+      if (n % VISITS_PER_POD_KILL === AT_ONCE) await (killing = killing.then(() => killPod(DATA, POD_PORT)));
+      await act(visit);
+    }
+  }));
+}
+
+/** Returns whether a card was charged for the order. */
+function checkOrder(order: Order, payments: Stripe.PaymentIntent[], refunds: Stripe.Refund[]): boolean {
+  const attempts = payments.filter(({ metadata }) => metadata.kassa_order === order.ref);
+  assert.ok(attempts.every(({ status }) => status !== "requires_capture"), "an authorization is left open");
+  const charged = attempts.filter(({ status }) => status === "succeeded").map(({ id, amount, currency }) => [id, amount, currency]);
+  const paidBack = refunds.filter((refund) => attempts.some(({ id }) => id === refund.payment_intent));
+  const isUndone = order.refunds.some(({ id }) => id === "card-failed");
+  if (isUndone) assert.deepEqual([order.refunded, order.fulfilment], [order.total, "cancelled"]);
+  const isSold = order.state === "paid" && !isUndone;
+  assert.deepEqual(charged, isSold ? [[order.reference, cents(order.external_amount), "eur"]] : []);
+  const due = order.refunds.filter((refund) => isSold && cents(refund.external_amount) > 0);
+  assert.deepEqual(
+    paidBack.map(({ metadata, amount }) => [metadata?.kassa_refund, amount]).sort(),
+    due.map(({ id, external_amount }) => [id, cents(external_amount)]).sort(),
+  );
+  return isSold;
+}
+
+async function compareBooks() {
+  const payments = await stripe.paymentIntents.list({ limit: 100 }).autoPagingToArray({ limit: 10_000 });
+  const refunds = await stripe.refunds.list({ limit: 100 }).autoPagingToArray({ limit: 10_000 });
+  let unitsTaken = 0;
+  for (const { name, charges, customer } of visits) {
+    try {
+      const { data: orders } = await listOrders(customer.id);
+      assert.equal(orders.filter((order) => checkOrder(order, payments, refunds)).length, charges);
+      const standing = orders.filter(({ state }) => state === "held" || state === "paid");
+      const spent = sum(standing.map((order) => cents(order.wallet_amount) - sum(order.refunds.map((refund) => cents(refund.wallet_amount)))));
+      assert.equal(cents(await getBalance(customer.id)), cents(customer.gift) - spent);
+      unitsTaken += sum(standing.flatMap(({ lines }) => lines.map(({ quantity, refunded }) => quantity - refunded)));
+    } catch (cause) {
+      throw new Error(`The books are wrong for a customer who ${name}`, { cause });
+    }
+  }
+  assert.equal(sum((await findItems(ITEMS.map(({ sku }) => sku))).map(({ available }) => STOCK - available)), unitsTaken);
+  const charged = payments.filter(({ status }) => status === "succeeded").length;
+  assert.equal(charged, sum(visits.map(({ charges }) => charges)));
+  return `${payments.length} attempts to pay, ${charged} cards charged, ${refunds.length} refunds to cards`;
+}
+
+test(`${PAYMENTS} card payments and their refunds end the same in kassa and at Stripe`, async (t) => {
+  for (const { sku, price } of ITEMS) await addItem(sku, price, STOCK);
+  await whileKillingPods(visits, async ({ customer, act }) => act(customer, await customer.order(3)));
+  // A refund makes the shop look at its payment again, which would hide a payment that the shop has forgotten.
+  await eventually(compareBooks, 2000);
+  await whileKillingPods(visits.filter(({ charges }) => charges), async ({ customer, afterSale }) => {
+    await afterSale(customer, (await listOrders(customer.id)).data.find(({ state }) => state === "paid")!);
+  });
+  await eventually(compareBooks, 2000);
+  await calmDown();
+  assert.doesNotMatch(await stopShop(), /ALERT/);
+  t.diagnostic(await compareBooks());
+  for (const [fault, times] of Object.entries(counts).sort()) t.diagnostic(`${fault}: ${times}`);
+  for (const fault of ["webhooks lost", "webhooks late", "webhooks doubled", "kills of pods", "kills of the shop"]) {
+    assert.ok(Object.keys(counts).some((name) => name.startsWith(fault)), `no ${fault}`);
+  }
+});

@@ -1,0 +1,82 @@
+// What the tests share. Importing this file starts a stand-in, and points every Stripe client at it, whatever key the environment has.
+
+import { spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { createInterface } from "node:readline";
+import { text } from "node:stream/consumers";
+import { after } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
+import { kassa, must, type Order } from "../src/kassa.js";
+import { launchStandIn } from "../stand-in/launch.js";
+
+export const PATIENCE_MS = 120_000;
+const FORWARDED_HEADERS = ["authorization", "content-type", "idempotency-key", "stripe-signature"];
+
+export const scratch = mkdtempSync(`${tmpdir()}/shop-`);
+export const standIn = await launchStandIn(scratch);
+Object.assign(process.env, standIn.env);
+export const { stripe } = await import("../src/stripe.js");
+
+const cleanups: (() => unknown)[] = [() => rmSync(scratch, { recursive: true }), standIn.stop];
+after(async () => {
+  while (cleanups.length > 0) await cleanups.pop()!();
+});
+
+/** Waits until `check` no longer throws. */
+export async function eventually<T>(check: () => Promise<T>, pauseMs = 100): Promise<T> {
+  for (const deadline = Date.now() + PATIENCE_MS; ; await pause(pauseMs)) {
+    try {
+      return await check();
+    } catch (error) {
+      if (Date.now() > deadline) throw error;
+    }
+  }
+}
+
+export async function startShop(variables: Record<string, string>) {
+  const env = { ...process.env, PORT: "0", HOLD_SECONDS: "3600", RECONCILE_SECONDS: "0.5", STATE_DIR: `${scratch}/${randomUUID()}`, ...variables };
+  const child = spawn(process.execPath, ["dist/src/main.js"], { env, stdio: ["ignore", "pipe", "pipe"] });
+  const [log, ended] = [text(child.stderr), once(child, "exit")];
+  /** Returns what the shop has logged. */
+  async function kill() {
+    child.kill("SIGKILL");
+    await ended;
+    return log;
+  }
+  cleanups.push(kill);
+  for await (const line of createInterface(child.stdout)) return { url: line.match(/http\S+/)![0], kill };
+  throw new Error(`The shop did not start: ${await log}`);
+}
+
+export type Intercepted = { method: string; path: string; body: string; headers: Record<string, string>; forward: (to: string) => Promise<Response> };
+
+/** Returns the URL of a server that lets `handle` answer. If `handle` throws, the connection breaks. */
+export async function startProxy(handle: (request: Intercepted) => Promise<Response>): Promise<string> {
+  const server = createServer(async (request, response) => {
+    try {
+      const [method, path, body] = [request.method!, request.url!, await text(request)];
+      const headers = Object.fromEntries(FORWARDED_HEADERS.filter((name) => request.headers[name]).map((name) => [name, `${request.headers[name]}`]));
+      const answer = await handle({ method, path, body, headers, forward: (to) => fetch(to + path, { method, headers, body: body || null }) });
+      response.writeHead(answer.status).end(await answer.text());
+    } catch {
+      response.destroy();
+    }
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  cleanups.push(() => server.close().closeAllConnections());
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+export const addItem = (sku: string, price: string, count: number) =>
+  must(kassa.POST("/v1/items", { body: { rows: [{ sku, prices: { EUR: price }, adjustment: { id: "first", count, reason: "test" } }] } }));
+
+export const ship = ({ ref }: Order) =>
+  must(kassa.PUT("/v1/orders/{ref}/shipments/{shipment}", { params: { path: { ref, shipment: "parcel" } }, body: {} }));
+
+/** The amounts in cents that Stripe has paid back. */
+export const cardRefunds = async (payment_intent: string) => (await stripe.refunds.list({ payment_intent })).data.map(({ amount }) => amount);

@@ -61,7 +61,8 @@ impl Workload {
             46..50 => V1Op::Capture(locate(self.shown_order(is_held, rng)?, rng), Some("ch_1".to_owned())),
             50..61 => shipment(self.shown_order(has_units_to_ship, rng)?, rng),
             61..70 => self.refund_of(self.shown_order(has_units_to_ship, rng)?, true, rng),
-            70..79 => self.refund_of(self.shown_order(|it| it.state == OrderState::Paid, rng)?, false, rng),
+            70..75 => self.refund_of(self.shown_order(|it| !it.shipments.is_empty(), rng)?, false, rng),
+            75..79 => self.refund_of(self.shown_order(|it| it.state == OrderState::Paid, rng)?, false, rng),
             79..90 => self.count_or_transfer(rng)?,
             90..96 => self.relisting(rng)?,
             _ => {

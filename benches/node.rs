@@ -2,13 +2,19 @@
 //! the packing of every log record, on all three replicas; for each way of replication and of
 //! committing. No frame is encoded and no disk waits: what is
 //! left is the CPU time that the pure code takes on all pods together.
+//!
+//! `node/purchases` does the same for purchases of `/v1`, with a ledger and with encoded frames.
 
 use bytes::Bytes;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use kassa::node::config::{self, Config, Limits, Protocol, Timing};
 use kassa::node::{ClientId, Commit, Input, Message, Node};
+use kassa_contract::ledger::LedgerTime;
+use kassa_contract::level::Level;
 use kassa_contract::money::Money;
-use kassa_contract::request::{Answer, BATCH_MAX, Op, OrderId, Outcome, Request};
+use kassa_contract::orders::{OrderName, Purchase, PurchaseLine};
+use kassa_contract::request::{Answer, BATCH_MAX, ItemId, Op, OrderId, Outcome, Request, UserId};
+use kassa_contract::v1::V1Op;
 use kassa_protocols::ids::{OpId, PodId, Shard};
 use kassa_protocols::tables;
 use kassa_protocols::time::{Span, Time};
@@ -28,6 +34,11 @@ const WAYS: [(&str, Protocol, Protocol, usize); 4] = [
 ];
 const COMMITS: [(&str, config::Commit); 2] =
     [("reserve", config::Commit::Reserve), ("blocking", config::Commit::Blocking)];
+/// The purchases of one iteration, and how many of them are under way together.
+const PURCHASES: u64 = 6_400;
+const PURCHASES_TOGETHER: u64 = 64;
+/// The wall clock at virtual time zero.
+const WALL_MS: u64 = 1_800_000_000_000;
 const PODS: [PodId; 3] = [PodId(0), PodId(1), PodId(2)];
 const ITEMS: u64 = 1_000;
 const USERS: u64 = 1_000;
@@ -88,6 +99,7 @@ struct Cluster {
     asked: u64,
     next_order: u64,
     answers: Vec<Outcome>,
+    encodes_frames: bool,
 }
 
 impl Cluster {
@@ -100,6 +112,7 @@ impl Cluster {
             asked: 0,
             next_order: 0,
             answers: Vec::new(),
+            encodes_frames: false,
         };
         for me in PODS {
             for peer in PODS.into_iter().filter(|peer| *peer != me) {
@@ -150,6 +163,20 @@ impl Cluster {
         }
     }
 
+    /// Makes [`PURCHASES`] purchases of two lines each. The function keeps its name in the program, for callgrind.
+    #[inline(never)]
+    fn make_purchases(&mut self) {
+        for _ in 0..PURCHASES / PURCHASES_TOGETHER {
+            for _ in 0..PURCHASES_TOGETHER {
+                self.ask(purchase(self.asked));
+            }
+            self.run_until(|cluster| cluster.answers.len() as u64 == PURCHASES_TOGETHER);
+            for answer in self.answers.drain(..) {
+                assert!(matches!(answer, Outcome::Done(Answer::V1(_))), "{answer:?}");
+            }
+        }
+    }
+
     fn run_until(&mut self, done: impl Fn(&Self) -> bool) {
         for _ in 0..ROUNDS_MAX {
             if done(self) {
@@ -169,6 +196,7 @@ impl Cluster {
         if pod.own.is_empty() && pod.inbox.is_empty() && pod.node.next_wakeup() > now {
             return;
         }
+        pod.node.step(now, Input::WallClock(LedgerTime(WALL_MS + now.0 / 1_000)));
         while let Some(input) = pod.own.pop_front().or_else(|| pod.inbox.pop_front()) {
             pod.node.step(now, input);
         }
@@ -184,7 +212,12 @@ impl Cluster {
         }
     }
 
-    fn deliver(&mut self, from: PodId, to: PodId, messages: Vec<Message>) {
+    fn deliver(&mut self, from: PodId, to: PodId, mut messages: Vec<Message>) {
+        if self.encodes_frames && from != to {
+            let mut frame = Vec::new();
+            kassa_protocols::encoding::append(&messages, &mut frame);
+            messages = postcard::from_bytes(&frame).expect("a frame decodes");
+        }
         let pod = self.pod(to);
         let queue = if from == to { &mut pod.own } else { &mut pod.inbox };
         queue.push_back(Input::Frame { from, messages });
@@ -201,6 +234,53 @@ impl Pod {
     }
 }
 
+fn config(me: PodId) -> Config {
+    Config {
+        me,
+        pods: PODS.to_vec(),
+        pods_max: 3,
+        disks: BTreeMap::new(),
+        replaced: BTreeMap::new(),
+        shards: 24,
+        replicas: 3,
+        payment_pods: 3,
+        stock_pods: 3,
+        payment: Protocol::Paxos,
+        stock: Protocol::Quorum,
+        write_quorum: 2,
+        commit: config::Commit::Reserve,
+        gathered: false,
+        timing: Timing::default(),
+        limits: Limits::default(),
+        seed: u64::from(me.0),
+    }
+}
+
+fn purchase(number: u64) -> Op {
+    let line = |item| PurchaseLine {
+        sku: ItemId::of_index(item % ITEMS),
+        quantity: 1,
+        stock: true,
+        ..PurchaseLine::default()
+    };
+    let name = OrderName { customer: UserId::of_index(number % USERS), id: OrderId::of_index(number) };
+    V1Op::Purchase(
+        Purchase { name, lines: vec![line(number), line(7 * number + 1)], ..Purchase::default() }.into(),
+    )
+    .into()
+}
+
+fn cluster_with_ledger() -> Cluster {
+    let disks = PODS.map(|pod| (pod, Level::HIGHEST.tag(u128::from(pod.0) << 64)));
+    Cluster { encodes_frames: true, ..Cluster::start(|me| Config { disks: disks.into(), ..config(me) }) }
+}
+
+fn purchases(criterion: &mut Criterion) {
+    let (mut group, mut cluster) = (criterion.benchmark_group("node"), cluster_with_ledger());
+    group.throughput(Throughput::Elements(PURCHASES));
+    group.bench_function("purchases", |bencher| bencher.iter(|| cluster.make_purchases()));
+}
+
 fn checkouts(criterion: &mut Criterion) {
     for (by, commit) in COMMITS {
         ways(criterion, by, commit);
@@ -209,25 +289,7 @@ fn checkouts(criterion: &mut Criterion) {
 
 fn ways(criterion: &mut Criterion, by: &str, commit: config::Commit) {
     for (name, payment, stock, write_quorum) in WAYS {
-        let config = |me: PodId| Config {
-            me,
-            pods: PODS.to_vec(),
-            pods_max: 3,
-            disks: BTreeMap::new(),
-            replaced: BTreeMap::new(),
-            shards: 24,
-            replicas: 3,
-            payment_pods: 3,
-            stock_pods: 3,
-            payment,
-            stock,
-            write_quorum,
-            commit,
-            gathered: false,
-            timing: Timing::default(),
-            limits: Limits::default(),
-            seed: u64::from(me.0),
-        };
+        let config = |me| Config { payment, stock, write_quorum, commit, ..config(me) };
         let mut group = criterion.benchmark_group(format!("node/{by}/{name}"));
         for together in TOGETHER {
             let mut cluster = Cluster::start(config);
@@ -246,6 +308,6 @@ criterion_group! {
         .sample_size(10)
         .warm_up_time(Duration::from_millis(300))
         .measurement_time(Duration::from_secs(1));
-    targets = checkouts
+    targets = purchases, checkouts
 }
 criterion_main!(benches);

@@ -60,6 +60,9 @@ pub(super) fn held_money(view: &mut impl View, customer: &UserId, currency: Opti
 
 /// Updates the sums for a change of an order. `before` is `None` for a new order.
 pub(super) fn update(view: &mut State, before: Option<&Order>, after: &Order) {
+    if after.wallet_part == Money::ZERO && after.lines.iter().all(|line| line.limit.is_none()) {
+        return;
+    }
     let (old, new) = (before.map(claims).unwrap_or_default(), claims(after));
     if old == new {
         return;

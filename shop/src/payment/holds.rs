@@ -130,7 +130,7 @@ impl Payments {
             }
             (Err(_), Locator::Name(name)) => {
                 let user = self.kept_user(view, &name.customer);
-                let (tombstone, _) = self.add_order(view, user, self.tombstone(name), None);
+                let (tombstone, _) = self.add_order(view, user, order.to_ref(), self.tombstone(name), None);
                 return Ok(Outcome::Decided(Box::new(tombstone)));
             }
             (found, _) => found?,

@@ -53,16 +53,16 @@ impl Payments {
         Order { name: name.clone(), state: OrderState::Released, version: 1, created_at, ..Order::default() }
     }
 
-    /// Saves a new order with its ledger entry. `user` is the customer's record after any debit. Returns the order, and the
+    /// Saves a new order under its ref `at`, with its ledger entry. `user` is the customer's record after any debit. Returns the order, and the
     /// number for its deliveries.
     pub(super) fn add_order(
         &mut self,
         view: &mut State,
         mut user: User,
+        at: Ref,
         order: Order,
         reserved: Option<(TxnId, u16)>,
     ) -> (Order, DeliveryNo) {
-        let at = Ref::of(&order.name);
         let previous = user.newest_order.replace(at);
         let number = self.post(view, &order.name.customer, &user, Change::Placed(Box::new(order.clone())));
         let record = OrderRecord { order, reserved, previous };

@@ -42,12 +42,15 @@ pub struct ReservedPurchase {
 
 /// The answer to a purchase whose order id is already in use. `None` if the id is new.
 pub fn placed_before(view: &mut impl View, purchase: &Purchase) -> Option<Result<Answer, Refusal>> {
-    let OrderRecord { order, .. } = orders::find(view, Ref::of(&purchase.name))?;
-    Some(match order.payment {
+    orders::find(view, Ref::of(&purchase.name)).map(|record| repeat_of(record.order, purchase))
+}
+
+fn repeat_of(order: Order, purchase: &Purchase) -> Result<Answer, Refusal> {
+    match order.payment {
         None => Err(Declined::OrderIs(OrderState::Released).into()),
         Some(_) if order.request != purchase.fingerprint() => Err(Declined::IdReused.into()),
         Some(_) => Ok(order.into()),
-    })
+    }
 }
 
 /// The units that a purchase has to reserve. An account whose units are all inherited is listed with none, since stock still has
@@ -83,9 +86,9 @@ fn replaced_hold(
 impl Payments {
     /// Decides a purchase: checks the id, the replaced hold, the limits, the total and the credit, and then stores the order.
     pub(super) fn place(&mut self, view: &mut State, place: &ReservedPurchase) -> RuleResult {
-        let purchase = &place.purchase;
-        if let Some(before) = placed_before(view, purchase).filter(|_| !breaks::is("order-placed-twice")) {
-            return Ok(before.into());
+        let (purchase, at) = (&place.purchase, Ref::of(&place.purchase.name));
+        if let Some(before) = orders::find(view, at).filter(|_| !breaks::is("order-placed-twice")) {
+            return Ok(repeat_of(before.order, purchase).into());
         }
         // The leader made these two checks before it reserved. Since then, the hold may have expired and given its units
         // away, and another purchase may have used the limit up.
@@ -107,7 +110,7 @@ impl Payments {
             self.replace(view, hold, order, user, place)?
         } else {
             self.await_confirmation(place);
-            self.add_order(view, user, order, Some((place.txn, place.stock_shards))).0
+            self.add_order(view, user, at, order, Some((place.txn, place.stock_shards))).0
         };
         Ok(Outcome::Decided(Box::new(order)))
     }
@@ -140,7 +143,8 @@ impl Payments {
         let [_, inherited] = Move::of_placed(&order);
         self.save_decision(view, &hold.order, &ended, decision);
         self.await_confirmation(place);
-        let (order, number) = self.add_order(view, user, order, Some((place.txn, stock_shards)));
+        let (order, number) =
+            self.add_order(view, user, Ref::of(&order.name), order, Some((place.txn, stock_shards)));
 
         // Each stock shard of the hold gets both deliveries, even without lines, and so confirms both transactions. Otherwise
         // the hold's own `Confirm` could come after the new order's capture, and leave the units held for good.

@@ -5,6 +5,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use kassa_contract::ledger::{AccountId, Position};
 use kassa_contract::orders::Ref;
+use kassa_contract::search::{OrderFilter, SortKey};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::Shard;
 use kassa_shop::ledger::Entry;
@@ -33,6 +34,11 @@ pub enum Cursor {
     },
     /// A place in a customer's list of orders: the first order of the next page.
     Orders(Ref),
+    /// A place in a search of all orders: the last order that the search has looked at.
+    Search {
+        filter: OrderFilter,
+        after: SortKey,
+    },
 }
 
 /// The position and hash of the last entry that a client has read in one ledger.
@@ -134,7 +140,7 @@ impl Cursor {
         match self {
             Self::Statement { next, .. } => vec![*next],
             Self::Feed { shards, .. } => shards.iter().map(|(_, next)| *next).collect(),
-            Self::Accounts { .. } | Self::Orders(_) => Vec::new(),
+            Self::Accounts { .. } | Self::Orders(_) | Self::Search { .. } => Vec::new(),
         }
     }
 }

@@ -21,6 +21,11 @@ pub const SHARDS_MAX: usize = 512;
 /// The most rounds of requests for one page. Each round divides the page's remaining room among the shards that have more
 /// entries.
 const PASSES_MAX: usize = 4;
+/// With a [`Selection`], each round reads at least so many entries, since few of them may be selected.
+const SCANNED_MIN: usize = 512;
+
+/// Says whether a reader wants an entry.
+pub type Selection<'a> = &'a (dyn Fn(&Entry) -> bool + Sync);
 
 /// Where a page of the feed begins.
 #[derive(Clone, Debug)]
@@ -132,6 +137,20 @@ impl ShardReader {
 /// # Errors
 /// If the cursor is invalid or has expired. With `Start::Now` or `Start::Time`, also if any shard does not answer.
 pub async fn page(cluster: &impl Cluster, start: &Start, part: Option<Part>, limit: u16) -> Result<Events> {
+    selected_page(cluster, start, part, limit, None).await
+}
+
+/// Like [`page`], but leaves out the entries that `selection` does not want. The cursor passes those entries too.
+///
+/// # Errors
+/// Those of [`page`].
+pub async fn selected_page(
+    cluster: &impl Cluster,
+    start: &Start,
+    part: Option<Part>,
+    limit: u16,
+    selection: Option<Selection<'_>>,
+) -> Result<Events> {
     let (part, mut places) = begin(cluster, start, part).await?;
     let mut data = Vec::new();
     for _ in 0..PASSES_MAX {
@@ -141,7 +160,7 @@ pub async fn page(cluster: &impl Cluster, start: &Start, part: Option<Part>, lim
         if room == 0 || open.is_empty() {
             break;
         }
-        take(cluster, &mut open, room, &mut data).await?;
+        take(cluster, &mut open, room, selection, &mut data).await?;
     }
     let mut before = 0;
     let shards = places
@@ -219,9 +238,11 @@ async fn take(
     cluster: &impl Cluster,
     places: &mut [&mut ShardReader],
     room: usize,
+    selection: Option<Selection<'_>>,
     data: &mut Vec<(Shard, Entry)>,
 ) -> Result<()> {
-    let limit = u16::try_from(room.div_ceil(places.len())).unwrap_or(u16::MAX);
+    let scanned = if selection.is_some() { room.max(SCANNED_MIN) } else { room };
+    let limit = u16::try_from(scanned.div_ceil(places.len())).unwrap_or(u16::MAX);
     let asked: Vec<_> = places.iter_mut().map(|place| place.read(cluster, limit)).collect();
     let mut found = Vec::new();
     for (n, answer) in join_all(asked).await.into_iter().enumerate() {
@@ -239,7 +260,9 @@ async fn take(
         found.extend(page.entries.into_iter().map(|(at, entry)| (n, at, entry)));
     }
     found.sort_by_key(|(n, at, entry)| (entry.time, *n, *at));
-    let left = found.split_off(room.min(found.len()));
+    let is_selected = |entry: &Entry| selection.is_none_or(|wants| wants(entry));
+    let first_left = (0..found.len()).filter(|n| is_selected(&found[*n].2)).nth(room);
+    let left = found.split_off(first_left.unwrap_or(found.len()));
     for (n, at, _) in left.into_iter().filter(|_| !breaks::is("cursor-passes-unreturned")) {
         (places[n].next, places[n].has_more) = (places[n].next.min(at), true);
     }
@@ -249,7 +272,8 @@ async fn take(
     }
     let shown = found
         .into_iter()
-        .filter(|(.., entry)| matches!(entry.body, Body::Posting(_) | Body::Batch(_) | Body::Fork(_)));
+        .filter(|(.., entry)| matches!(entry.body, Body::Posting(_) | Body::Batch(_) | Body::Fork(_)))
+        .filter(|(.., entry)| is_selected(entry));
     data.extend(shown.map(|(n, _, entry)| (places[n].shard, entry)));
     Ok(())
 }

@@ -13,9 +13,9 @@ use kassa_shop::ledger::Entry;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The most requests to shards for one page. A page that needs more is returned short.
-const CALLS_MAX: usize = 64;
+pub(super) const CALLS_MAX: usize = 64;
 /// A page of orders ends once it has reached this many bytes of JSON.
-const BYTES_MAX: usize = 1 << 20;
+pub(super) const BYTES_MAX: usize = 1 << 20;
 /// A page of items ends once its items have this many locations, which make about as many bytes.
 const PAGE_LOCATIONS_MAX: usize = 128 * LOCATIONS_MAX;
 
@@ -188,7 +188,11 @@ pub async fn orders(
         let (orders, next) = match cluster.ask(shard, op).await? {
             LedgerAnswer::Orders { orders, next } => (orders, next),
             LedgerAnswer::Accounts { .. } => return Ok(None),
-            LedgerAnswer::Head { .. } | LedgerAnswer::Entries { .. } | LedgerAnswer::Records { .. } => {
+            LedgerAnswer::Head { .. }
+            | LedgerAnswer::Entries { .. }
+            | LedgerAnswer::Records { .. }
+            | LedgerAnswer::Index { .. }
+            | LedgerAnswer::Sales { .. } => {
                 return Err(unexpected(shard));
             }
         };

@@ -68,3 +68,9 @@ pub fn event_type(kind: &str) -> String {
 pub fn event_types() -> Vec<String> {
     <EventKind as strum::VariantNames>::VARIANTS.iter().copied().map(event_type).collect()
 }
+
+/// Whether a pattern selects this type. A pattern is a type, or a prefix followed by `*`.
+#[must_use]
+pub fn matches(pattern: &str, event_type: &str) -> bool {
+    pattern.strip_suffix('*').map_or(pattern == event_type, |beginning| event_type.starts_with(beginning))
+}

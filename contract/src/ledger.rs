@@ -8,6 +8,8 @@ use crate::items::{Listing, LocationUnits};
 use crate::level::Level;
 use crate::money::Money;
 use crate::orders::{Order, Ref};
+use crate::sales::SalesByCurrency;
+use crate::search::{OrderIndex, SortKey};
 use bytes::Bytes;
 use kassa_protocols::ids::{Incarnation, TxnId};
 use serde::{Deserialize, Serialize};
@@ -111,6 +113,16 @@ pub enum LedgerOp {
     },
     /// Deletes some of the oldest pages whose entries are all before this time. It is answered with the head.
     Trim(LedgerTime),
+    /// The keys above `after` in one of a payment shard's indexes. This variant and all below it need cluster level 3.
+    Index {
+        index: OrderIndex,
+        after: SortKey,
+        limit: u16,
+    },
+    /// These orders, or as many of the first ones as fit into an answer.
+    OrdersAt(Vec<Ref>),
+    /// The sums of sales between each of these midnights and the next, or those of as many days as fit into an answer.
+    Sales(Vec<LedgerTime>),
 }
 
 impl LedgerOp {
@@ -121,6 +133,7 @@ impl LedgerOp {
             Advance(_) | Trim(_) | Head | Entries { .. } | History { .. } | Seek(_) => Level::LEDGER,
             Account(_) | Accounts { .. } | Orders { .. } | OrdersOf { .. } => Level::LEDGER,
             Records { .. } | Carts { .. } => Level::LEDGER,
+            Index { .. } | OrdersAt(_) | Sales(_) => Level::COMMERCE,
         }
     }
 }
@@ -150,6 +163,16 @@ pub enum LedgerAnswer {
     Records {
         records: Vec<(Bytes, Bytes)>,
         next: Option<Bytes>,
+    },
+    /// Here and in `Sales`, `truncated` says that the shard has yet to index some orders from before cluster level 3.
+    Index {
+        keys: Vec<SortKey>,
+        has_more: bool,
+        truncated: bool,
+    },
+    Sales {
+        days: Vec<SalesByCurrency>,
+        truncated: bool,
     },
 }
 

@@ -17,6 +17,8 @@ pub mod orders;
 pub mod pricing;
 pub mod print;
 pub mod request;
+pub mod sales;
+pub mod search;
 pub mod shell;
 pub mod status;
 pub mod text;

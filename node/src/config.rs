@@ -116,6 +116,8 @@ pub struct Limits {
     pub delivery_message_bytes: usize,
     /// The expiry of holds pauses while the outboxes of the shards that this pod leads are larger than this in total.
     pub expiry_backlog_bytes: usize,
+    /// How many orders from before cluster level 3 one command indexes. Sales wait while a replica applies the command.
+    pub backfill_step_orders: u16,
     /// A busy leader tells a follower about chosen entries in batches of this size: see [`paxos::Timing::untold_max`].
     pub untold_max: u64,
     /// When a cart has this many edits, its owner folds the cart: it replaces the edits with the lines that they add up to.
@@ -189,6 +191,7 @@ impl Default for Limits {
             // A purchase may have to wait until stock has applied this many bytes of deliveries, which takes tens of
             // milliseconds.
             expiry_backlog_bytes: 128 << 10,
+            backfill_step_orders: 64,
             untold_max: 32,
             order_edits_max: order::EDITS_MAX,
             // With 24 shards, this holds about 100,000 checkouts. So a restarted pod catches up without a snapshot.

@@ -1,6 +1,6 @@
 //! Which types of events are delivered.
 
-use kassa_contract::event::event_types;
+use kassa_contract::event::{event_types, matches};
 use kassa_contract::text::escape;
 
 /// A list of patterns. Each pattern is an event type, or a prefix followed by `*`.
@@ -31,10 +31,6 @@ impl Filter {
     pub fn selects(&self, event_type: &str) -> bool {
         self.0.iter().any(|pattern| matches(pattern, event_type))
     }
-}
-
-fn matches(pattern: &str, event_type: &str) -> bool {
-    pattern.strip_suffix('*').map_or(pattern == event_type, |beginning| event_type.starts_with(beginning))
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use super::carts::{self, CartShard};
 use super::cluster::ClusterShard;
-use super::{Clock, ExpiryPacer, PaymentShard, ShardMap, Shards, StockShard};
+use super::{BackfillPacer, Clock, ExpiryPacer, PaymentShard, ShardMap, Shards, StockShard};
 use crate::config::{Config, Protocol, Setup};
 use crate::group::{Group, META, Meta, Replicated, Service};
 use crate::io::{RoundBuffer, Routes};
@@ -44,6 +44,7 @@ impl Shards {
             stock: ShardMap::new(),
             payment: ShardMap::new(),
             expiry: ExpiryPacer::new(setup.config.limits.expiry_backlog_bytes),
+            backfill: BackfillPacer::new(setup.config.limits.backfill_step_orders),
             touched: BTreeSet::new(),
         }
     }

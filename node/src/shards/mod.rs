@@ -33,7 +33,7 @@ use kassa_shop::batch::Load;
 use kassa_shop::cluster::{Cluster, Command};
 use kassa_shop::machine::Sharded;
 use kassa_shop::plan::Plan;
-use payment::{ExpiryPacer, PaymentShard};
+use payment::{BackfillPacer, ExpiryPacer, PaymentShard};
 use shard_map::ShardMap;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -49,6 +49,7 @@ pub struct Shards {
     /// Each payment shard contains the cart shard of the same number.
     payment: ShardMap<PaymentShard>,
     expiry: ExpiryPacer,
+    backfill: BackfillPacer,
     /// The shards that have handled an input or a timer, and whose outputs [`Self::poll`] has yet to process.
     touched: BTreeSet<Shard>,
 }
@@ -297,6 +298,7 @@ impl Shards {
             }
             payment.tick_checkouts(now);
         }
+        self.backfill.tick(now, &mut self.payment);
         self.take_effects(out);
         for batch in self.cluster.service.machine().loading() {
             if matches!(batch.load, Load::Items { .. }) {
@@ -312,7 +314,8 @@ impl Shards {
         let payment =
             self.payment.values().map(|it| it.carts.replica.next_wakeup().min(it.next_checkout_wakeup()));
         let groups = self.groups().map(Replicated::next_wakeup);
-        groups.chain(stock).chain(payment).fold(self.cluster.service.next_wakeup(), Time::min)
+        let others = self.cluster.service.next_wakeup().min(self.backfill.next_wakeup());
+        groups.chain(stock).chain(payment).fold(others, Time::min)
     }
 
     /// Ends a round: each leader proposes what was submitted.

@@ -74,7 +74,9 @@ impl Ledger {
                 accounts: accounts.find(view, id).into_iter().collect(),
                 next: None,
             },
-            LedgerOp::Orders { .. } => LedgerAnswer::Orders { orders: Vec::new(), next: None },
+            LedgerOp::Orders { .. } | LedgerOp::OrdersAt(_) | LedgerOp::Index { .. } | LedgerOp::Sales(_) => {
+                LedgerAnswer::Orders { orders: Vec::new(), next: None }
+            }
             LedgerOp::Records { table, after, limit } => list_records(view, *table, after, *limit),
             LedgerOp::Carts { .. } => LedgerAnswer::Records { records: Vec::new(), next: None },
             LedgerOp::Accounts { after, limit } => {
@@ -129,6 +131,9 @@ fn read_pages(op: &LedgerOp, head: Head, mut load: impl FnMut(u64) -> Option<Byt
         | LedgerOp::OrdersOf { .. }
         | LedgerOp::Records { .. }
         | LedgerOp::Carts { .. }
+        | LedgerOp::Index { .. }
+        | LedgerOp::OrdersAt(_)
+        | LedgerOp::Sales(_)
         | LedgerOp::Trim(_) => {
             unreachable!("{op:?} reads no pages")
         }

@@ -112,6 +112,8 @@ pub enum Command {
         until: LedgerTime,
         now: LedgerTime,
     },
+    /// Does what `Upgrade` does, and then indexes up to so many of the orders from before the upgrade.
+    Backfill(u16),
 }
 
 impl Command {
@@ -128,6 +130,7 @@ impl Command {
             Self::Ship { .. }
             | Self::Extend { .. }
             | Self::Upgrade
+            | Self::Backfill(_)
             | Self::Capture { .. }
             | Self::Release(_)
             | Self::Refund { .. }
@@ -184,7 +187,8 @@ impl Command {
             Self::Refund { order, refund } => format!("refund {} of order {}", refund.id, order.to_ref()),
             Self::Ship { order, shipment } => format!("shipment {} of order {}", shipment.id, order.to_ref()),
             Self::Extend { order, .. } => format!("extend order {}", order.to_ref()),
-            Self::Expire(_) | Self::Delivered { .. } | Self::Trim(_) | Self::Upgrade => return None,
+            Self::Expire(_) | Self::Delivered { .. } | Self::Trim(_) => return None,
+            Self::Upgrade | Self::Backfill(_) => return None,
             Self::Repeat { .. } | Self::Close { .. } | Self::Fold { .. } | Self::Load(_) => return None,
             Self::Commit(_) | Self::Abort(_) | Self::Finished(_) | Self::Clock(_) => return None,
             Self::Find(_) | Self::Status(_) | Self::Nothing => return None,

@@ -13,6 +13,7 @@
 //! - `commands`, `queries` and `records`: what a shard logs, answers and stores.
 //! - `customers`, `purchases`, `holds`, `shipments` and `refunds`: the rules of `/v1`.
 //! - `orders`, `lines`, `wallet` and `claims`: what those rules share.
+//! - `index`: the indexes of orders, and the sums of sales.
 //! - `charge`, `repeats` and `prepared`: a cart's checkout, its retries, and the votes of the blocking commit.
 //! - `restore` and `import`: building a shard from a backup, or from a converted cluster.
 
@@ -22,6 +23,7 @@ mod commands;
 mod customers;
 mod holds;
 mod import;
+mod index;
 mod lines;
 mod orders;
 mod prepared;
@@ -38,6 +40,7 @@ pub use charge::{Charge, Promise};
 pub use commands::Command;
 pub use holds::Expiries;
 pub use import::History;
+pub use index::Indexes;
 pub use orders::OrderRecord;
 pub use prepared::{Prepared, prepared_key};
 pub use purchases::{ReservedPurchase, placed_before, units_to_reserve};
@@ -83,8 +86,6 @@ pub const CARTS: u8 = b'o';
 pub const UNFINISHED: u8 = b'f';
 /// The table of the charges for which payment has voted yes in the blocking two-phase commit, and awaits the decision.
 const PREPARED: u8 = b'p';
-/// The table whose only record says that the shard has applied [`Command::Upgrade`].
-const UPGRADED: u8 = b'v';
 
 /// The result of a command or query within the pod. The node turns it into a client's [`kassa_contract::request::Outcome`],
 /// or into the next step of a protocol.
@@ -171,7 +172,9 @@ pub struct Payments {
     expiries: Expiries,
     votes: Votes,
     ledger: Ledger,
-    is_upgraded: bool,
+    /// `None` until the shard applies [`Command::Upgrade`].
+    indexes: Option<Indexes>,
+    has_orders: bool,
 }
 
 /// The batches of test users in this shard's log.
@@ -254,12 +257,6 @@ impl Payments {
     #[must_use]
     pub const fn outbox(&self) -> &Queues {
         &self.outbox
-    }
-
-    /// Whether the shard has applied [`Command::Upgrade`].
-    #[must_use]
-    pub const fn is_upgraded(&self) -> bool {
-        self.is_upgraded
     }
 
     /// Whether this shard has logged the batch of test data, or a newer one that overwrites all of it.
@@ -488,8 +485,11 @@ impl Payments {
             Command::Ship { order, shipment } => self.ship(view, order, shipment)?,
             Command::Extend { order, until, now } => self.extend(view, order, *until, *now)?,
             Command::Upgrade => {
-                self.is_upgraded = true;
-                save(view, &[UPGRADED], &());
+                self.upgrade();
+                Outcome::Acknowledged
+            }
+            Command::Backfill(count) => {
+                self.upgrade().backfill(view, usize::from(*count));
                 Outcome::Acknowledged
             }
             Command::Expire(now) => self.expire(view, *now),
@@ -506,7 +506,8 @@ impl Machine for Payments {
     type Query = Query;
     type Outcome = Outcome;
     type Event = Infallible;
-    const DEFERRED: &[u8] = &[UNFINISHED, delivery::TABLE, holds::EXPIRIES, ledger::HEAD];
+    const DEFERRED: &[u8] =
+        &[UNFINISHED, delivery::TABLE, holds::EXPIRIES, ledger::HEAD, index::HEAD, index::DIRECTORY];
     /// The node copies receipts from this table into the carts.
     const WATCHED: Option<u8> = Some(CARTS);
 
@@ -534,12 +535,14 @@ impl Machine for Payments {
         self.unfinished = from_pages(UNFINISHED, view).into_iter().collect_tree();
         (self.outbox, self.expiries) = (Queues::load(view), Expiries::load(view));
         self.votes.rebuild(view);
-        self.is_upgraded = !view.scan(&[UPGRADED]).is_empty();
+        self.indexes = Indexes::load(view);
+        self.has_orders = index::scan(view, &[orders::ORDERS], &[], 1).next().is_some();
     }
 
     fn deferred(&self) -> Records {
         let pages = to_pages(UNFINISHED, &self.unfinished).into_iter().chain(self.outbox.records());
-        pages.chain(self.expiries.record()).chain(self.ledger.record()).collect_tree()
+        let indexes = self.indexes.iter().flat_map(Indexes::records);
+        pages.chain(indexes).chain(self.expiries.record()).chain(self.ledger.record()).collect_tree()
     }
 }
 

@@ -22,6 +22,8 @@ pub(super) const ORDERS: u8 = b's';
 /// loop. A scan of all orders reads sequentially, and so has the higher limit `SCANNED_MAX`.
 const CHAINED_MAX: usize = 32;
 const SCANNED_MAX: u16 = 1_024;
+/// An answer to a search ends at this size. The limit is low because all shards answer at once.
+const FETCHED_BYTES_MAX: usize = 64 << 10;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrderRecord {
@@ -76,7 +78,7 @@ impl Payments {
         let (txn, stock_shards) = before.reserved.expect("nothing is decided about a tombstone");
         let mut decision = Decision::about(&before.order, event);
         if matches!(decision.event, OrderEvent::Captured { .. })
-            && (self.is_upgraded || before.order.is_extended())
+            && (self.is_upgraded() || before.order.is_extended())
         {
             decision.captured_at = Some(self.ledger.head().time);
         }
@@ -129,6 +131,10 @@ impl Payments {
             self.expiries.add(view, time, at);
         }
         claims::update(view, before, &after.order);
+        if let Some(indexes) = &mut self.indexes {
+            indexes.update(view, at, before, &after.order);
+        }
+        self.has_orders = true;
         save(view, &key(at), after);
     }
 
@@ -174,4 +180,17 @@ pub(super) fn scan(view: &impl View, after: Option<Ref>, limit: u16) -> LedgerAn
     let page = view.list(&[ORDERS], &after.map(key).unwrap_or_default(), SCANNED_MAX.min(limit).into());
     let orders = page.records.iter().map(|(_, stored)| decode::<OrderRecord>(stored).order).collect();
     LedgerAnswer::Orders { orders, next: page.next.and_then(|key| key.last_chunk().copied().map(Ref)) }
+}
+
+/// Reads the first of these orders, as many as fit into one answer. An unknown order ends the answer.
+pub(super) fn fetch(view: &mut impl View, wanted: &[Ref]) -> LedgerAnswer {
+    let (mut orders, mut bytes) = (Vec::new(), 0);
+    for stored in wanted.iter().take(CHAINED_MAX).map_while(|at| view.peek(&key(*at))) {
+        orders.push(decode::<OrderRecord>(&stored).order);
+        bytes += stored.len();
+        if bytes >= FETCHED_BYTES_MAX {
+            break;
+        }
+    }
+    LedgerAnswer::Orders { next: wanted.get(orders.len()).copied(), orders }
 }

@@ -54,6 +54,12 @@ impl Payments {
     pub(super) fn read_ledger(&self, view: &mut impl View, op: &LedgerOp) -> Read {
         if let LedgerOp::Orders { after, limit } = *op {
             return Read::Done(orders::scan(view, after, limit));
+        } else if let LedgerOp::OrdersAt(wanted) = op {
+            return Read::Done(orders::fetch(view, wanted));
+        } else if let LedgerOp::Index { index, after, limit } = op {
+            return Read::Done(self.read_index(view, index, *after, *limit));
+        } else if let LedgerOp::Sales(midnights) = op {
+            return Read::Done(self.read_sales(view, midnights));
         } else if let LedgerOp::OrdersOf { customer, from, limit } = op
             && let Some(page) = self.orders_of(view, &UserId(customer.clone()), *from, *limit)
         {

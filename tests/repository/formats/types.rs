@@ -122,6 +122,10 @@ fn of_level_2() -> Vec<Type> {
 fn of_level_3() -> Vec<Type> {
     vec![
         postcard::<ledger::ForkReason>("ForkReason"),
+        // The indexes of orders.
+        postcard::<kassa_contract::search::Awaited>("Awaited"),
+        postcard::<kassa_contract::search::OrderIndex>("OrderIndex"),
+        postcard::<payment::Indexes>("Indexes"),
         // The added fields of extensible structs.
         postcard::<orders::PurchaseAdded>("PurchaseAdded"),
         postcard::<orders::PurchaseLineAdded>("PurchaseLineAdded"),

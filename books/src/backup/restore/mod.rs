@@ -5,6 +5,7 @@
 //! 2. `completion` finishes unfinished purchases: stock moves the units for everything that payment had decided.
 //! 3. A batch of test data that had reached only some shards is loaded into all of them.
 //! 4. `carts` makes the scanned carts agree with their payments.
+//! 5. From cluster level 3 on, the orders are indexed.
 //!
 //! Records go to the [`Tables`] whenever memory is full, so a restore streams. The same backup and [`Plan`] give the same bytes.
 
@@ -28,13 +29,17 @@ use kassa_shop::batch::{BatchRecord, Load, insert_and_prune};
 use kassa_shop::cluster;
 use kassa_shop::ledger::{Body, Entry, Fork, ForkReason, Ledger};
 use kassa_shop::machine::Machine;
-use kassa_shop::payment::Payments;
+use kassa_shop::payment::{self, Payments};
 use kassa_shop::restore::{Restorable, Shape};
 use kassa_shop::stock::Stock;
 use shards::Memory;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+/// While orders are indexed, a shard is written once so many of its records have changed. Each step looks at all of them.
+const INDEX_RECORDS_MAX: usize = 1 << 15;
+const INDEX_STEP_ORDERS: u16 = 1_024;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Plan {
@@ -112,6 +117,9 @@ pub async fn restore(
     };
     work.load_batches(&mut payment, &mut stock)?;
     let returned = work.restore_carts(&mut payment).await?;
+    if work.level >= Level::COMMERCE {
+        payment.iter_mut().try_for_each(|replica| work.index_orders(replica))?;
+    }
 
     let mut holds: Vec<Order> = payment.iter_mut().flat_map(|it| Payments::holds(&mut it.state)).collect();
     holds.sort_by_key(|order| order.expires_at);
@@ -131,6 +139,17 @@ pub async fn restore(
 }
 
 impl<T: Target> Work<'_, T> {
+    /// Builds the shard's indexes and sales sums, which no backup contains.
+    fn index_orders(&self, Replica { shard, machine, state }: &mut Replica<Payments>) -> Result<()> {
+        while !machine.is_indexed() {
+            machine.execute(&payment::Command::Backfill(INDEX_STEP_ORDERS), state);
+            if machine.is_indexed() || state.dirty() >= INDEX_RECORDS_MAX {
+                self.memory.release(*shard, state)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Loads each batch of test data into all shards of its module. Also advances the cluster group's batch counter past
     /// these batches, since shards would ignore a new batch with a lower number.
     fn load_batches(

@@ -2,8 +2,9 @@
 //! checkouts.
 //!
 //! This file takes calls and passes outcomes on. `carts` has the operations on carts, `checkout` the checkouts, and `purchases`
-//! the orders of `/v1`. `expiry` says when each shard of the pod may expire its holds.
+//! the orders of `/v1`. `expiry` says when each shard of the pod may expire its holds, and `backfill` when it may index older orders.
 
+mod backfill;
 mod blocking;
 mod carts;
 mod checkout;
@@ -13,6 +14,7 @@ mod members;
 mod overwritten;
 mod purchases;
 
+pub use backfill::BackfillPacer;
 pub use expiry::ExpiryPacer;
 
 use super::carts::{CartShard, HeldReply};
@@ -54,6 +56,8 @@ pub enum PaymentWait {
     Place(TxnId),
     /// A change of an order, such as a capture or a refund. The `Time` is the client's deadline.
     Decision(Requester, Time),
+    /// An `Upgrade` or a `Backfill` command.
+    Indexing,
     /// Nothing waits for the outcome. The command loads a batch of test data, or records that stock has acknowledged deliveries.
     Unattended,
     // The variants from here on log no command. They wait until a majority confirms that this pod still leads (a read-index
@@ -87,6 +91,8 @@ pub struct PaymentShard {
     pub cluster_time: Option<ClusterTime>,
     /// The cluster level as of the last tick.
     pub level: Level,
+    /// Whether this leader has submitted an `Upgrade` or a `Backfill` command that is not applied yet.
+    is_indexing: bool,
     /// The locks and decisions of the blocking two-phase commit. `None` unless the cluster is configured to use that protocol.
     blocking: Option<Box<Blocking>>,
     /// The carts whose edits are being replaced with the resulting lines, by a `Fold` command that is not applied yet.
@@ -121,6 +127,7 @@ impl PaymentShard {
             courier: Courier::new(config.limits.delivery_message_bytes),
             cluster_time: None,
             level: Level::FIRST,
+            is_indexing: false,
             blocking,
             folding: BTreeSet::new(),
             carts_awaited_since: None,
@@ -283,6 +290,7 @@ impl PaymentShard {
             PaymentWait::Refuse(checkout, _) | PaymentWait::Recheck(checkout) => {
                 self.service.ask_again(checkout.requester)
             }
+            PaymentWait::Indexing => self.is_indexing = false,
             PaymentWait::Fold(order) => drop(self.folding.remove(&order)),
             // The coordinator holds the requesters of these commands, and `drop_checkouts` tells them to ask again.
             PaymentWait::Charge(_)
@@ -389,6 +397,7 @@ impl PaymentShard {
             PaymentWait::Finished(txns) => {
                 self.coordinator.iter_mut().for_each(|c| txns.iter().for_each(|&txn| c.finished(txn)))
             }
+            PaymentWait::Indexing => self.is_indexing = false,
             PaymentWait::Fold(order) => self.fold_applied(&order, &outcome),
             PaymentWait::Unattended => {}
             PaymentWait::Find(requester, order) => self.show_cart(requester, &order),

@@ -7,7 +7,6 @@ use crate::io::message::Message;
 use crate::io::{Routes, Stage};
 use kassa_contract::currency::Currency;
 use kassa_contract::ledger::DeliveryNo;
-use kassa_contract::level::Level;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{OrderName, Purchase};
 use kassa_contract::request::{Outcome, Refusal};
@@ -49,6 +48,7 @@ impl PaymentShard {
         let place = ReservedPurchase { now: time.latest(now), ..place };
         let pending = PaymentWait::Place(place.txn);
         self.mark(place.txn, Stage::ChargeProposed);
+        self.propose_upgrade();
         self.submit(Command::Place(place), pending);
     }
 
@@ -118,9 +118,7 @@ impl PaymentShard {
         mut command: Command,
         deadline: Time,
     ) {
-        if self.level >= Level::COMMERCE && !self.service.machine().is_upgraded() {
-            self.submit(Command::Upgrade, PaymentWait::Unattended);
-        }
+        self.propose_upgrade();
         if let Command::Extend { now: time, .. } = &mut command {
             let Some(cluster_time) = self.cluster_time else { return self.service.ask_again(requester) };
             *time = cluster_time.latest(now);

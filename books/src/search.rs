@@ -1,0 +1,160 @@
+//! Finds orders in all payment shards, and items that are low on stock.
+//!
+//! A search for orders merges the keys of the shards' indexes, and then fetches only the orders of its page.
+
+use super::cursor::Cursor;
+use super::pages::{self, BYTES_MAX, CALLS_MAX, Page};
+use super::{Cluster, Error, Result, shards_of, unexpected};
+use futures_util::future::try_join_all;
+use kassa_contract::items::stock_shard;
+use kassa_contract::ledger::{Account, LedgerAnswer, LedgerOp};
+use kassa_contract::orders::{Order, Ref};
+use kassa_contract::search::{OrderFilter, SortKey};
+use kassa_protocols::ids::{Module, Shard};
+use std::collections::VecDeque;
+
+/// A shard is first asked for twice its even share of a page, and for so many keys more. That is nearly always enough.
+const SPARE_KEYS: usize = 8;
+/// The most items that one page of [`low_stock`] looks at.
+const ITEMS_SCANNED_MAX: u16 = 8_192;
+
+/// Returns one page of the matching orders, newest first. A cursor remembers its filter, so `filter` must then be the same or empty.
+///
+/// # Errors
+/// If any shard does not answer, or the cursor is of another search.
+pub async fn orders(
+    cluster: &impl Cluster,
+    filter: &OrderFilter,
+    cursor: Option<&str>,
+    limit: u16,
+) -> Result<Page<Order>> {
+    let (filter, mut after) = match cursor.map(Cursor::decode).transpose()? {
+        None => (filter.clone(), filter.to.map_or(SortKey::MIN, SortKey::last_at)),
+        Some(Cursor::Search { filter: own, after })
+            if own == *filter || *filter == OrderFilter::default() =>
+        {
+            (own, after)
+        }
+        Some(_) => return Err(Error::BadCursor),
+    };
+    let mut shards: Vec<_> =
+        shards_of(cluster, Module::Payment).map(|it| ShardSearch::new(it, after)).collect();
+    let mut merged = merge(cluster, &mut shards, &filter, limit.into()).await?;
+    let fetches: Vec<_> = shards.iter_mut().map(|shard| shard.fetch_orders(cluster)).collect();
+    try_join_all(fetches).await?;
+
+    let (mut data, mut bytes, mut calls) = (Vec::new(), 0, 0);
+    while let Some((key, no)) = merged.pop_front_if(|_| bytes < BYTES_MAX && calls < CALLS_MAX) {
+        let shard = &mut shards[no];
+        if shard.fetched.is_empty() {
+            calls += 1;
+            shard.fetch_orders(cluster).await?;
+        }
+        let order = shard.fetched.pop_front().ok_or_else(|| unexpected(shard.shard))?;
+        (after, bytes) = (key, bytes + order.bytes());
+        // An index covers only one condition, and the order may have changed since the index was read.
+        data.extend(Some(order).filter(|order| filter.matches(order)));
+    }
+    let has_more = !merged.is_empty() || shards.iter().any(|shard| !shard.keys.is_empty());
+    let cursor = has_more.then(|| Cursor::Search { filter, after }.encode());
+    Ok(Page { data, cursor, truncated: shards.iter().any(|shard| shard.truncated) })
+}
+
+/// Takes the first `limit` keys of all shards, each with its shard's number. A shard that has more is left with at least one key.
+async fn merge(
+    cluster: &impl Cluster,
+    shards: &mut [ShardSearch],
+    filter: &OrderFilter,
+    limit: usize,
+) -> Result<VecDeque<(SortKey, usize)>> {
+    let share = (2 * limit / shards.len() + SPARE_KEYS).min(limit + 1);
+    let reads: Vec<_> = shards.iter_mut().map(|shard| shard.read_keys(cluster, filter, share)).collect();
+    try_join_all(reads).await?;
+    let mut merged = VecDeque::new();
+    while merged.len() < limit {
+        let first =
+            shards.iter().enumerate().filter_map(|(no, shard)| Some((*shard.keys.front()?, no))).min();
+        let Some((key, no)) = first else { break };
+        merged.push_back((key, no));
+        let shard = &mut shards[no];
+        shard.keys.pop_front();
+        shard.unfetched.push(key.order());
+        if shard.keys.is_empty() {
+            shard.read_keys(cluster, filter, limit + 1 - merged.len()).await?;
+        }
+    }
+    Ok(merged)
+}
+
+/// One shard's part in a search. An order passes from `keys` through `unfetched` to `fetched`.
+struct ShardSearch {
+    shard: Shard,
+    /// The key after which the shard's index goes on. `None` if the index has no further match.
+    next: Option<SortKey>,
+    keys: VecDeque<SortKey>,
+    unfetched: Vec<Ref>,
+    fetched: VecDeque<Order>,
+    truncated: bool,
+}
+
+impl ShardSearch {
+    fn new(shard: Shard, after: SortKey) -> Self {
+        let (keys, unfetched, fetched) = Default::default();
+        Self { shard, next: Some(after), keys, unfetched, fetched, truncated: false }
+    }
+
+    async fn read_keys(&mut self, cluster: &impl Cluster, filter: &OrderFilter, count: usize) -> Result<()> {
+        let Some(after) = self.next else { return Ok(()) };
+        let op =
+            LedgerOp::Index { index: filter.index(), after, limit: count.try_into().unwrap_or(u16::MAX) };
+        let LedgerAnswer::Index { keys, has_more, truncated } = cluster.ask(self.shard, op).await? else {
+            return Err(unexpected(self.shard));
+        };
+        let is_in_range = |key: &SortKey| Some(key.created_at()) >= filter.from;
+        self.next = keys.last().copied().filter(|last| has_more && is_in_range(last));
+        self.keys.extend(keys.into_iter().take_while(is_in_range));
+        self.truncated |= truncated;
+        Ok(())
+    }
+
+    async fn fetch_orders(&mut self, cluster: &impl Cluster) -> Result<()> {
+        if self.unfetched.is_empty() {
+            return Ok(());
+        }
+        let op = LedgerOp::OrdersAt(self.unfetched.clone());
+        let LedgerAnswer::Orders { orders, .. } = cluster.ask(self.shard, op).await? else {
+            return Err(unexpected(self.shard));
+        };
+        self.unfetched.drain(..orders.len());
+        self.fetched.extend(orders);
+        Ok(())
+    }
+}
+
+/// Like [`pages::list`], for the items that have fewer than `below` available units at all their locations together.
+///
+/// # Errors
+/// If a shard does not answer, or the cursor is of another list.
+pub async fn low_stock(
+    cluster: &impl Cluster,
+    below: u64,
+    cursor: Option<&str>,
+    limit: u16,
+) -> Result<Page<Account>> {
+    let mut page = pages::list(cluster, Module::Stock, cursor, ITEMS_SCANNED_MAX).await?;
+    page.data.retain(|item| available(item) < i128::from(below));
+    if page.data.len() > usize::from(limit) {
+        page.data.truncate(limit.into());
+        page.cursor = page.data.last().map(|last| {
+            let shard = Shard { module: Module::Stock, no: stock_shard(&last.id, cluster.shards()) };
+            Cursor::Accounts { shard, after: Some(last.id.clone()) }.encode()
+        });
+    }
+    Ok(page)
+}
+
+fn available(item: &Account) -> i128 {
+    let taken: i128 = [item.reserved, item.balance.held(), item.committed].into_iter().map(i128::from).sum();
+    let elsewhere: i128 = item.locations.iter().map(|location| i128::from(location.available)).sum();
+    item.balance.value() - taken + elsewhere
+}

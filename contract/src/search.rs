@@ -1,0 +1,105 @@
+//! Finding orders: what a search asks for, and the indexes that a payment shard keeps for searches.
+
+use crate::ids::OrderId;
+use crate::orders::{Fulfilment, Order, OrderState, Ref};
+use crate::time::LedgerTime;
+use serde::{Deserialize, Serialize};
+
+/// The conditions of a search. An order has to meet all of them.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OrderFilter {
+    pub id: Option<OrderId>,
+    pub reference: Option<String>,
+    pub awaits: Option<Awaited>,
+    /// The order was created at or after this time.
+    pub from: Option<LedgerTime>,
+    /// The order was created before this time.
+    pub to: Option<LedgerTime>,
+}
+
+impl OrderFilter {
+    #[must_use]
+    pub fn matches(&self, order: &Order) -> bool {
+        self.id.as_ref().is_none_or(|id| *id == order.name.id)
+            && (self.reference.is_none() || self.reference == order.reference)
+            && (self.awaits.is_none() || self.awaits == Awaited::by(order))
+            && self.from.is_none_or(|from| from <= order.created_at)
+            && self.to.is_none_or(|to| order.created_at < to)
+    }
+
+    /// The narrowest index that lists all matching orders.
+    #[must_use]
+    pub fn index(&self) -> OrderIndex {
+        match (&self.reference, &self.id, self.awaits) {
+            (Some(reference), ..) => OrderIndex::Reference(reference.clone()),
+            (None, Some(id), _) => OrderIndex::Id(id.clone()),
+            (None, None, Some(awaited)) => OrderIndex::Open(awaited),
+            (None, None, None) => OrderIndex::All,
+        }
+    }
+}
+
+/// What an open order waits for. The numbers are part of stored keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Awaited {
+    /// The order is a hold.
+    Payment = 0,
+    /// The order is paid, and has units left to ship.
+    Shipment = 1,
+}
+
+impl Awaited {
+    /// `None` unless the order is open.
+    #[must_use]
+    pub fn by(order: &Order) -> Option<Self> {
+        if order.state == OrderState::Held {
+            return Some(Self::Payment);
+        }
+        matches!(order.fulfilment(), Some(Fulfilment::Open | Fulfilment::Partial)).then_some(Self::Shipment)
+    }
+}
+
+/// A sorted list of [`SortKey`]s in a payment shard. Ids and references are indexed by a hash, so their lists may contain other
+/// orders too.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum OrderIndex {
+    All,
+    Id(OrderId),
+    Reference(String),
+    Open(Awaited),
+}
+
+/// An order's place in every index: its creation time with all bits inverted, and its [`Ref`]. So the newest order sorts first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct SortKey(pub [u8; 32]);
+
+impl SortKey {
+    /// Sorts before every order.
+    pub const MIN: Self = Self([0; 32]);
+    /// Sorts after every order.
+    pub const MAX: Self = Self([u8::MAX; 32]);
+
+    #[must_use]
+    pub fn new(created_at: LedgerTime, order: Ref) -> Self {
+        let mut bytes = [0; 32];
+        bytes[..8].copy_from_slice(&(!created_at.0).to_be_bytes());
+        bytes[8..].copy_from_slice(&order.0);
+        Self(bytes)
+    }
+
+    /// The key after which all orders are older than `time`.
+    #[must_use]
+    pub fn last_at(time: LedgerTime) -> Self {
+        Self::new(time, Self::MAX.order())
+    }
+
+    #[must_use]
+    pub const fn created_at(&self) -> LedgerTime {
+        LedgerTime(!u64::from_be_bytes(self.0.as_chunks().0[0]))
+    }
+
+    #[must_use]
+    pub const fn order(&self) -> Ref {
+        Ref(*self.0.last_chunk().expect("a key is longer than a ref"))
+    }
+}

@@ -1,0 +1,215 @@
+//! The indexes and sales sums of a shard's orders. The command that changes an order updates them too.
+//!
+//! They exist from [`Command::Upgrade`](super::Command::Upgrade) on. A *backfill* then adds the older orders, a few with each
+//! command, in the order of their refs. Changes of an older order are ignored until the backfill has passed that order, since the
+//! backfill adds the order as it is then. So each sale and each refund counts once.
+//!
+//! # Layout
+//! - `by_time` lists all orders, and `by_text` those with an id or a reference.
+//! - `open` lists the holds, and the orders with units to ship.
+//! - `sales` has the sums.
+
+mod by_text;
+mod by_time;
+mod open;
+mod sales;
+
+pub(super) use open::DIRECTORY;
+
+use super::Payments;
+use super::orders::{self, ORDERS, OrderRecord};
+use crate::context::{PAGE_BYTES_MAX, View};
+use crate::machine::{Records, decode, encode};
+use crate::record::{RECORD_VERSION, body};
+use by_text::Field;
+use by_time::TimeIndex;
+use bytes::Bytes;
+use kassa_contract::ledger::{LedgerAnswer, LedgerTime};
+use kassa_contract::orders::{Order, Ref};
+use kassa_contract::search::{Awaited, OrderIndex, SortKey};
+use kassa_protocols::breaks;
+use kassa_protocols::tables::State;
+use open::OpenOrders;
+use sales::SalesTree;
+use serde::{Deserialize, Serialize};
+
+/// The table whose only record is the [`Indexes`]. That record changes in memory, and is saved at checkpoints.
+pub(super) const HEAD: u8 = b'v';
+/// The most keys in one answer, since a query runs on the event loop.
+const KEYS_MAX: u16 = 256;
+
+/// The part of the indexes and sums that stays in memory.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Indexes {
+    /// `None` once all orders are indexed.
+    backfill: Option<Backfill>,
+    by_time: TimeIndex,
+    sales: SalesTree,
+    #[serde(skip)]
+    open: OpenOrders,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct Backfill {
+    /// The backfill covers the orders that were created up to this time.
+    upgraded_at: LedgerTime,
+    /// The last order that the backfill has passed.
+    passed: Option<Ref>,
+}
+
+impl Backfill {
+    fn will_add(&self, at: Ref, order: &Order) -> bool {
+        order.created_at <= self.upgraded_at && Some(at) > self.passed
+    }
+}
+
+impl Indexes {
+    pub(super) fn load(state: &State) -> Option<Self> {
+        let (_, head) = state.scan(&[HEAD]).pop()?;
+        Some(Self { open: OpenOrders::load(state), ..decode(&head) })
+    }
+
+    pub(super) fn records(&self) -> Records {
+        let mut records = self.open.records();
+        records.insert(Bytes::from_static(&[HEAD]), encode(self));
+        records
+    }
+
+    /// Follows a change of an order. `before` is `None` for a new order.
+    pub(super) fn update(&mut self, state: &mut State, at: Ref, before: Option<&Order>, after: &Order) {
+        let is_left_to_backfill = self.backfill.as_ref().is_some_and(|it| it.will_add(at, after));
+        if !is_left_to_backfill || breaks::is("backfill-counts-twice") {
+            self.write(state, at, before, after);
+        }
+    }
+
+    fn write(&mut self, state: &mut State, at: Ref, before: Option<&Order>, after: &Order) {
+        let key = SortKey::new(after.created_at, at);
+        if before.is_none() {
+            self.by_time.add(state, key);
+            by_text::add(state, Field::Id, after.name.id.as_str(), key);
+        }
+        // An order gets its reference with the purchase or with the capture, and keeps it.
+        if let Some(reference) = &after.reference
+            && before.is_none_or(|it| it.reference.is_none() && !breaks::is("captured-reference-unindexed"))
+        {
+            by_text::add(state, Field::Reference, reference, key);
+        }
+        let (awaited_before, awaited) = (before.and_then(Awaited::by), Awaited::by(after));
+        if awaited_before != awaited {
+            if let Some(ended) = awaited_before.filter(|_| !breaks::is("closed-order-stays-indexed")) {
+                self.open.remove(state, ended, key);
+            }
+            if let Some(awaited) = awaited {
+                self.open.add(state, awaited, key);
+            }
+        }
+        self.sales.update(state, before, after);
+    }
+
+    /// Lets the backfill pass up to `count` orders, or fewer if they are large.
+    pub(super) fn backfill(&mut self, state: &mut State, count: usize) {
+        let Some(mut backfill) = self.backfill.take() else { return };
+        let (after, mut bytes) = (backfill.passed.map(orders::key).unwrap_or_default(), 0);
+        let mut records = scan(&*state, &[ORDERS], &after, count + 1).peekable();
+        let mut step = Vec::new();
+        while let Some((key, stored)) = records.next_if(|_| step.len() < count && bytes < PAGE_BYTES_MAX) {
+            bytes += stored.len();
+            step.push((Ref(*key.last_chunk().expect("the key has a ref")), stored));
+        }
+        let has_more = records.peek().is_some();
+        drop(records);
+        for (at, stored) in step {
+            let OrderRecord { order, .. } = decode(&stored);
+            if backfill.will_add(at, &order) {
+                self.write(state, at, None, &order);
+            }
+            backfill.passed = Some(at);
+        }
+        self.backfill = Some(backfill).filter(|_| has_more && !breaks::is("backfill-ends-early"));
+    }
+}
+
+impl Payments {
+    /// Whether the shard has applied [`Command::Upgrade`](super::Command::Upgrade).
+    #[must_use]
+    pub const fn is_upgraded(&self) -> bool {
+        self.indexes.is_some()
+    }
+
+    /// Whether the indexes and sums cover all orders of the shard.
+    #[must_use]
+    pub fn is_indexed(&self) -> bool {
+        self.indexes.as_ref().map_or(!self.has_orders, |indexes| indexes.backfill.is_none())
+    }
+
+    /// Begins the indexes, unless the shard has them already.
+    pub(super) fn upgrade(&mut self) -> &mut Indexes {
+        let upgraded_at = self.ledger.head().time;
+        self.indexes.get_or_insert_with(|| Indexes {
+            backfill: self.has_orders.then_some(Backfill { upgraded_at, passed: None }),
+            by_time: TimeIndex::new(upgraded_at),
+            sales: SalesTree::default(),
+            open: OpenOrders::default(),
+        })
+    }
+
+    pub(super) fn read_index(
+        &self,
+        view: &mut impl View,
+        index: &OrderIndex,
+        after: SortKey,
+        limit: u16,
+    ) -> LedgerAnswer {
+        let limit = usize::from(limit.clamp(1, KEYS_MAX));
+        let mut keys = match (&self.indexes, index) {
+            (None, _) => Vec::new(),
+            (Some(indexes), OrderIndex::All) => indexes.by_time.list(view, after, limit + 1),
+            (Some(indexes), OrderIndex::Open(awaited)) => indexes.open.list(view, *awaited, after, limit + 1),
+            (Some(_), OrderIndex::Id(id)) => by_text::list(view, Field::Id, id.as_str(), after, limit + 1),
+            (Some(_), OrderIndex::Reference(it)) => {
+                by_text::list(view, Field::Reference, it, after, limit + 1)
+            }
+        };
+        let has_more = keys.len() > limit;
+        keys.truncate(limit);
+        LedgerAnswer::Index { keys, has_more, truncated: !self.is_indexed() }
+    }
+
+    pub(super) fn read_sales(&self, view: &impl View, midnights: &[LedgerTime]) -> LedgerAnswer {
+        let empty = SalesTree::default();
+        let sales = self.indexes.as_ref().map_or(&empty, |indexes| &indexes.sales);
+        LedgerAnswer::Sales { days: sales.days(view, midnights), truncated: !self.is_indexed() }
+    }
+}
+
+/// All records under `prefix` with keys above `after`, which are read `page_records` at a time. Where a page ends depends on what a
+/// replica has in memory, but this sequence is the same on all replicas.
+pub(super) fn scan(
+    view: &impl View,
+    prefix: &[u8],
+    after: &[u8],
+    page_records: usize,
+) -> impl Iterator<Item = (Bytes, Bytes)> {
+    let mut next = Some(Bytes::copy_from_slice(after));
+    let pages = std::iter::from_fn(move || {
+        let page = view.list(prefix, &next.take()?, page_records);
+        next = page.next;
+        Some(page.records)
+    });
+    pages.flatten()
+}
+
+/// Encodes keys as a version byte and their plain bytes, which is much faster than postcard's encoding of arrays.
+fn pack(keys: &[[u8; 32]]) -> Vec<u8> {
+    [&[RECORD_VERSION], keys.as_flattened()].concat()
+}
+
+fn unpack(stored: &[u8]) -> &[[u8; 32]] {
+    body(stored).as_chunks().0
+}
+
+/// The sort key with which a record's key ends.
+fn sort_key_in(key: &[u8]) -> SortKey {
+    SortKey(*key.last_chunk().expect("the key ends with a sort key"))
+}

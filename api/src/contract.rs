@@ -183,6 +183,9 @@ impl Contract {
                                  taken: lists::Taken| {
             let timer = shop.tally().begin(path);
             let served = match shop.gate.check(&headers, Right::View).and(key) {
+                Ok(_) if read.is_search(&taken) => {
+                    shop.searches.serve(|| shop.crowd().0 > 0, read.answer(&shop.handle, taken)).await
+                }
                 Ok(_) => shop.readers.serve(|| read.answer(&shop.handle, taken)).await,
                 Err(problem) => Some(Err(problem)),
             };

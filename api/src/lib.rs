@@ -33,6 +33,7 @@ pub mod port;
 pub mod problem;
 pub mod request;
 pub mod request_metrics;
+mod search_limit;
 pub mod server;
 pub mod shop;
 #[cfg(test)]

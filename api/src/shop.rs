@@ -6,6 +6,7 @@ use super::concurrency_limit::ConcurrencyLimit;
 use super::key::Key;
 use super::problem::{Code, Problem};
 use super::request_metrics::{CHECKOUT, OTHER, Rejected, RequestMetrics};
+use super::search_limit::SearchLimit;
 use super::trace_sampler::TraceSampler;
 use super::{BATCH_WAIT, Limits, REQUEST_WAIT, answers, outcome};
 use axum::response::{IntoResponse, Response};
@@ -31,6 +32,8 @@ pub struct Shop {
     limit: ConcurrencyLimit,
     /// A separate, small concurrency limit for reads of the ledger, so that sales never queue behind such reads.
     pub(super) readers: ConcurrencyLimit,
+    /// Searches have their own limit, so that they do not hold up the feed either.
+    pub(super) searches: SearchLimit,
     /// The memory budget for request bodies, with one permit per byte.
     pub(super) bodies: Arc<Semaphore>,
     metrics: RequestMetrics,
@@ -47,6 +50,7 @@ impl Shop {
             notes: TraceSampler::default(),
             limit,
             readers: ConcurrencyLimit::new(READERS_MAX, READERS_SERVED_MAX, limits.queue_wait),
+            searches: SearchLimit::new(limits.queue_wait),
             bodies: Arc::new(Semaphore::new(limits.bodies_bytes_max)),
             metrics: RequestMetrics::default(),
         }

@@ -1,10 +1,12 @@
 //! The routes of `/v1` that read accounts (items and customers), an account's statement (its ledger entries), a customer's
-//! orders, and the feed (the ledger entries of all shards, as events).
+//! orders, and the feed (the ledger entries of all shards, as events). Searches and the sales report are routed here too.
 
 use super::answers::refuse;
 use super::path_ids::PathIds;
 use super::pod::{Pod, check_ledger};
 use super::query::{self, Query};
+use super::sales_report::{self, Period, SalesReport};
+use super::search;
 use crate::document::Document;
 use crate::level::check_level;
 use crate::problem::{Code, Problem};
@@ -13,9 +15,11 @@ use axum::extract::rejection::RawPathParamsRejection;
 use axum::extract::{RawPathParams, RawQuery};
 use axum::response::{IntoResponse, Response};
 use futures_util::future::BoxFuture;
-use kassa_books::feed::{self, Part, Start};
-use kassa_books::pages;
+use kassa_books::feed::{self, Part, Selection, Start};
+use kassa_books::pages::{self, Page};
+use kassa_books::search::low_stock;
 use kassa_books::shapes::{Customer, Entry, Event, Item, ItemOrCustomer, List, Order};
+use kassa_contract::event::{self, event_type};
 use kassa_contract::ledger::AccountId;
 use kassa_contract::level::Level;
 use kassa_contract::request::{ItemId, Refusal, UserId};
@@ -35,10 +39,12 @@ pub enum Read {
     Statement(Module),
     Orders,
     Feed,
+    Search,
+    SalesReport,
 }
 
 /// Each GET route: its path, the data that it reads, and its OpenAPI operation id.
-pub const ROUTES: [(&str, Read, &str); 8] = [
+pub const ROUTES: [(&str, Read, &str); 10] = [
     ("/v1/items", Read::Accounts(Stock), "list_items"),
     ("/v1/items/{sku}", Read::Account(Stock), "get_item"),
     ("/v1/items/{sku}/entries", Read::Statement(Stock), "list_item_entries"),
@@ -47,6 +53,8 @@ pub const ROUTES: [(&str, Read, &str); 8] = [
     ("/v1/customers/{customer}/entries", Read::Statement(Payment), "list_customer_entries"),
     ("/v1/customers/{customer}/orders", Read::Orders, "list_orders"),
     ("/v1/events", Read::Feed, "list_events"),
+    ("/v1/orders", Read::Search, "find_orders"),
+    ("/v1/reports/sales", Read::SalesReport, "report_sales"),
 ];
 
 /// A request's path parameters and query string, not yet validated.
@@ -55,12 +63,22 @@ pub type Taken = (Result<RawPathParams, RawPathParamsRejection>, RawQuery);
 impl Read {
     const fn parameters(self) -> &'static [&'static str] {
         match self {
+            Self::Accounts(Stock) => &["limit", "cursor", "id", "available_below"],
             Self::Accounts(_) => &["limit", "cursor", "id"],
             Self::Account(_) => &[],
             Self::Statement(Stock) => &["limit", "cursor", "location"],
             Self::Statement(_) | Self::Orders => &["limit", "cursor"],
-            Self::Feed => &["limit", "cursor", "from", "part"],
+            Self::Feed => &["limit", "cursor", "from", "part", "type"],
+            Self::Search => search::PARAMETERS,
+            Self::SalesReport => sales_report::PARAMETERS,
         }
+    }
+
+    /// Whether the request makes all shards of a module work, however short its answer is.
+    pub(crate) fn is_search(self, (_, RawQuery(query)): &Taken) -> bool {
+        let mut parameters = form_urlencoded::parse(query.as_deref().unwrap_or_default().as_bytes());
+        matches!(self, Self::Search | Self::SalesReport)
+            || parameters.any(|(name, _)| name == "available_below")
     }
 
     /// Answers this read, for the shops' port or the operators' port. The future is boxed so that its code is compiled once, in
@@ -74,41 +92,65 @@ impl Read {
 
     async fn read(self, handle: &Handle, (path, RawQuery(query)): Taken) -> Result<Response, Problem> {
         let ids = PathIds::parse(path)?;
-        let query = Query::parse(query.as_deref().unwrap_or_default(), self.parameters())?;
-        let (pod, cursor) = (Pod::new(handle, SHARD_WAIT)?, query.cursor.as_deref());
+        let text = query.unwrap_or_default();
+        let pod_at =
+            |level| Pod::new(handle, SHARD_WAIT).and_then(|pod| check_level(handle, level).map(|_| pod));
+        let prepare = || {
+            let query = Query::parse(&text, self.parameters())?;
+            pod_at(query.level()).map(|pod| (query, pod))
+        };
         Ok(match self {
-            Self::Accounts(module) if !query.ids.is_empty() => {
-                let found = pages::find(&pod, module, &query.ids).await?;
-                Json(List::new(found.into_iter().map(ItemOrCustomer::from), None)).into_response()
+            Self::Search => {
+                let (filter, paging) = search::parse(&text)?;
+                Json(search::answer(&pod_at(Level::COMMERCE)?, &filter, &paging).await?).into_response()
+            }
+            Self::SalesReport => {
+                let period = Period::parse(&text, jiff::Timestamp::now())?;
+                Json(SalesReport::of(&pod_at(Level::COMMERCE)?, period).await?).into_response()
             }
             Self::Accounts(module) => {
-                let page = pages::list(&pod, module, cursor, query.limit).await?;
+                let (query, pod) = prepare()?;
+                let page = if !query.ids.is_empty() {
+                    Page {
+                        data: pages::find(&pod, module, &query.ids).await?,
+                        cursor: None,
+                        truncated: false,
+                    }
+                } else if let Some(below) = query.available_below {
+                    low_stock(&pod, below, query.cursor.as_deref(), query.limit).await?
+                } else {
+                    pages::list(&pod, module, query.cursor.as_deref(), query.limit).await?
+                };
                 Json(List::new(page.data.into_iter().map(ItemOrCustomer::from), page.cursor)).into_response()
             }
             Self::Account(module) => {
+                let (_, pod) = prepare()?;
                 let id = [ids.account()];
                 let found =
                     pages::find(&pod, module, &id).await?.pop().ok_or_else(|| not_found(module, &id[0]))?;
                 Json(ItemOrCustomer::from(found)).into_response()
             }
             Self::Statement(module) => {
+                let (query, pod) = prepare()?;
                 let id = match &query.location {
                     Some(location) => location_account(handle, &pod, ids.account(), location).await?,
                     None => ids.account(),
                 };
-                let page = pages::statement(&pod, module, &id, cursor, query.limit).await?;
+                let page = pages::statement(&pod, module, &id, query.cursor.as_deref(), query.limit).await?;
                 let page = page.ok_or_else(|| not_found(module, &id))?;
                 let list = List::new(page.data.iter().filter_map(Entry::of), page.cursor);
                 Json(List { truncated: page.truncated, ..list }).into_response()
             }
             Self::Orders => {
+                let (query, pod) = prepare()?;
                 let id = ids.account();
-                let page = pages::orders(&pod, &id, cursor, query.limit)
+                let page = pages::orders(&pod, &id, query.cursor.as_deref(), query.limit)
                     .await?
                     .ok_or_else(|| not_found(Payment, &id))?;
                 Json(List::new(page.data.into_iter().map(Order::from), page.cursor)).into_response()
             }
             Self::Feed => {
+                let (query, pod) = prepare()?;
                 Json(events(&pod, &check_ledger(handle)?.origin.cluster, query).await?).into_response()
             }
         })
@@ -117,8 +159,14 @@ impl Read {
     /// Adds the route to the OpenAPI document.
     pub fn describe(self, document: &mut Document, path: &str, name: &str) {
         let operation = document.operation(HttpMethod::Get, path, PathIds::schemas(path)).named(name);
-        let operation =
-            operation.with_query(self.parameters().iter().map(|name| (*name, query::describe(name))));
+        let describe = match self {
+            Self::Search => search::describe,
+            Self::SalesReport => sales_report::describe,
+            Self::Accounts(_) | Self::Account(_) | Self::Statement(_) | Self::Orders | Self::Feed => {
+                query::describe
+            }
+        };
+        let operation = operation.with_query(self.parameters().iter().map(|name| (*name, describe(name))));
         let always = [Code::BadQuery, Code::UpgradeNeeded, Code::NotSupported];
         let codes = |more: &[Code]| [&always, more].concat();
         let statement = |code| codes(&[code, Code::BadCursor, Code::CursorExpired]);
@@ -136,6 +184,11 @@ impl Read {
                 .gives::<Entries>("List a customer's entries, newest first.", &statement(Code::UserNotFound)),
             Self::Orders => operation
                 .gives::<Orders>("List a customer's orders, newest first.", &statement(Code::UserNotFound)),
+            Self::Search => operation
+                .gives::<Orders>("Find orders of all customers, newest first.", &codes(&[Code::BadCursor])),
+            Self::SalesReport => {
+                operation.gives::<SalesReport>("Sum sales and refunds by day and currency.", &always)
+            }
             Self::Feed => operation.gives::<Events>(
                 "Follow every change of all accounts.",
                 &codes(&[Code::BadCursor, Code::CursorExpired]),
@@ -158,7 +211,8 @@ macro_rules! lists {
             cursor: Option<String>,
             /// Whether to ask for another page. A page may be short or empty, and still not be the last.
             has_more: bool,
-            /// Whether older entries are missing from the list, because they were trimmed (deleted) from the ledger.
+            /// Whether older entries are missing from the list, because they were trimmed (deleted) from the ledger. For
+            /// `/v1/orders`: whether orders from before cluster level 3 are missing, because they are still being indexed.
             truncated: bool,
         }
     )*};
@@ -173,7 +227,12 @@ async fn events(pod: &Pod, cluster_id: &str, query: Query) -> Result<List<Event>
         return Err(query::bad("part", &what));
     }
     let start = query.cursor.map(Start::Cursor).or(query.from).unwrap_or(Start::Beginning);
-    let page = feed::page(pod, &start, query.part, query.limit).await?;
+    let has_type = |entry: &kassa_shop::ledger::Entry| {
+        let name = Entry::of(entry).map(|entry| event_type(entry.kind));
+        name.is_some_and(|name| query.types.iter().any(|pattern| event::matches(pattern, &name)))
+    };
+    let selection = (!query.types.is_empty()).then_some(&has_type as Selection<'_>);
+    let page = feed::selected_page(pod, &start, query.part, query.limit, selection).await?;
     let events = page.data.iter().filter_map(|(shard, entry)| {
         Some(Event::of(*shard, entry)?.in_history(cluster_id, page.forks.get(shard).copied()))
     });

@@ -5,7 +5,8 @@
 //!   the `bodies`, whose `fields`, `containers` and `currencies` validate themselves while `json` parses them.
 //!   `answers` converts the result to JSON.
 //! - [`lists`] reads accounts, statements and the feed, with the parameters in `query`. It reaches the shards through [`Pod`].
-//!   The operators' port serves these routes too, for the console.
+//!   The operators' port serves these routes too, for the console. Two of them have files of their own: `search` and
+//!   `sales_report`.
 
 mod answers;
 mod bodies;
@@ -18,6 +19,8 @@ mod path_ids;
 mod pod;
 mod query;
 mod routes;
+mod sales_report;
+mod search;
 
 pub use pod::{Pod, check_ledger, encode_answer};
 pub use routes::Routes;

@@ -4,8 +4,11 @@ use crate::arguments::Argument;
 use crate::problem::{Code, Problem};
 use kassa_books::feed::{Part, Start};
 use kassa_books::shapes::ledger_time;
+use kassa_contract::event::{self, event_type, event_types};
 use kassa_contract::ledger::AccountId;
+use kassa_contract::level::Level;
 use kassa_contract::request::ItemId;
+use std::borrow::Cow;
 use utoipa::openapi::schema::{ArrayBuilder, ObjectBuilder, Schema, Type};
 
 const LIMIT_DEFAULT: u16 = 100;
@@ -16,6 +19,9 @@ const IDS_MAX: usize = 128;
 #[derive(Debug, Default)]
 pub struct Query {
     pub limit: u16,
+    pub available_below: Option<u64>,
+    /// Patterns for the types of events.
+    pub types: Vec<String>,
     pub cursor: Option<String>,
     pub ids: Vec<AccountId>,
     pub from: Option<Start>,
@@ -27,32 +33,50 @@ pub fn bad(name: &str, what: &str) -> Problem {
     Problem::new(Code::BadQuery, format!("the parameter `{}` {what}", name.escape_debug()))
 }
 
+/// Passes each parameter's name and value to `take`, which may say what is wrong with the value. Returns the names.
+///
+/// # Errors
+/// If `take` fails, a parameter is not listed in `takes`, or is repeated without being `repeatable`.
+pub fn for_each<'a>(
+    text: &'a str,
+    takes: &[&str],
+    repeatable: &[&str],
+    take: &mut dyn FnMut(&str, &str) -> Result<(), String>,
+) -> Result<Vec<Cow<'a, str>>, Problem> {
+    let mut seen = Vec::new();
+    for (name, value) in form_urlencoded::parse(text.as_bytes()) {
+        if !takes.contains(&&*name) {
+            let known =
+                if takes.is_empty() { "none".to_owned() } else { format!("`{}`", takes.join("`, `")) };
+            return Err(bad(&name, &format!("is unknown: this route takes {known}")));
+        }
+        let times_before = seen.iter().filter(|earlier| **earlier == name).count();
+        if !repeatable.contains(&&*name) && times_before > 0 {
+            return Err(bad(&name, "is given twice: send it once"));
+        } else if times_before == IDS_MAX {
+            return Err(bad(&name, &format!("is given more than {IDS_MAX} times")));
+        }
+        take(&name, &value).map_err(|what| bad(&name, &what))?;
+        seen.push(name);
+    }
+    Ok(seen)
+}
+
 impl Query {
+    pub fn first_page() -> Self {
+        Self { limit: LIMIT_DEFAULT, ..Self::default() }
+    }
+
     /// Parses a query string. `takes` has the names of the parameters that the route accepts.
     ///
     /// # Errors
     /// If a parameter is invalid, or is not listed in `takes`. The problem names the first such parameter.
     pub fn parse(text: &str, takes: &[&str]) -> Result<Self, Problem> {
-        let mut query = Self { limit: LIMIT_DEFAULT, ..Self::default() };
-        let mut seen = Vec::new();
-        for (name, value) in form_urlencoded::parse(text.as_bytes()) {
-            if !takes.contains(&&*name) {
-                let known =
-                    if takes.is_empty() { "none".to_owned() } else { format!("`{}`", takes.join("`, `")) };
-                return Err(bad(&name, &format!("is unknown: this route takes {known}")));
-            }
-            let times_before = seen.iter().filter(|earlier| **earlier == name).count();
-            if name != "id" && times_before > 0 {
-                return Err(bad(&name, "is given twice: send it once"));
-            } else if times_before == IDS_MAX {
-                return Err(bad(&name, &format!("is given more than {IDS_MAX} times")));
-            }
-            query.take(&name, &value).map_err(|what| bad(&name, &what))?;
-            seen.push(name);
-        }
+        let mut query = Self::first_page();
+        let seen = for_each(text, takes, &["id", "type"], &mut |name, value| query.take(name, value))?;
         // These pairs of parameters exclude each other. `limit` has no effect together with `id`, but that pair is allowed,
         // because clients generated from the OpenAPI document send the default `limit` with every request.
-        let conflict = [("cursor", "from"), ("id", "cursor")]
+        let conflict = [("cursor", "from"), ("id", "cursor"), ("id", "available_below")]
             .into_iter()
             .find(|(one, other)| [one, other].iter().all(|name| seen.iter().any(|it| it == *name)));
         conflict.map_or(Ok(query), |(one, other)| {
@@ -60,7 +84,12 @@ impl Query {
         })
     }
 
-    fn take(&mut self, name: &str, value: &str) -> Result<(), String> {
+    /// The cluster level that the query's filters need.
+    pub const fn level(&self) -> Level {
+        if self.available_below.is_some() || !self.types.is_empty() { Level::COMMERCE } else { Level::LEDGER }
+    }
+
+    pub fn take(&mut self, name: &str, value: &str) -> Result<(), String> {
         let number =
             |text: &str| text.parse::<u16>().ok().filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()));
         match name {
@@ -87,6 +116,11 @@ impl Query {
                     time => Start::Time(ledger_time(time.parse().map_err(|_| wrong)?)),
                 });
             }
+            "available_below" => {
+                let units = value.parse().ok().filter(|_| !value.starts_with('+'));
+                self.available_below = Some(units.ok_or("is not a whole number of units, such as 5")?);
+            }
+            "type" => self.types.push(type_pattern(value)?),
             _ => {
                 let part =
                     value.split_once('/').and_then(|(i, n)| Some(Part { i: number(i)?, n: number(n)? }));
@@ -98,6 +132,15 @@ impl Query {
     }
 }
 
+/// Reads a pattern for the types of events, which may lack the prefix `kassa.`. A pattern that matches no type is refused, because a
+/// misspelling would skip events for good.
+fn type_pattern(text: &str) -> Result<String, String> {
+    let types = event_types();
+    let is_known = |pattern: &String| types.iter().any(|name| event::matches(pattern, name));
+    let known = [text.to_owned(), event_type(text)].into_iter().find(is_known);
+    known.ok_or_else(|| format!("matches no type of event; the types are {}", types.join(", ")))
+}
+
 /// A parameter's description and schema for the OpenAPI document.
 pub fn describe(name: &str) -> (&'static str, Schema) {
     let text = || ObjectBuilder::new().schema_type(Type::String);
@@ -106,6 +149,14 @@ pub fn describe(name: &str) -> (&'static str, Schema) {
             let number = ObjectBuilder::new().schema_type(Type::Integer).default(Some(LIMIT_DEFAULT.into()));
             ("The most elements of the page.", number.minimum(Some(1)).maximum(Some(LIMIT_MAX)).into())
         }
+        "available_below" => (
+            "Only items with fewer available units, at all their locations together. Send it with each page.",
+            ObjectBuilder::new().schema_type(Type::Integer).minimum(Some(0)).into(),
+        ),
+        "type" => (
+            "Only events of these types, such as `kassa.order.paid` or `kassa.stock.*`. Send them with each page.",
+            ArrayBuilder::new().items(text()).max_items(Some(IDS_MAX)).into(),
+        ),
         "cursor" => ("The `cursor` of the page before.", text().into()),
         "id" => {
             let ids = ArrayBuilder::new().items(<ItemId as Argument>::schema()).max_items(Some(IDS_MAX));

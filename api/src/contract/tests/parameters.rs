@@ -37,13 +37,19 @@ fn name(parameter: &Value) -> &str {
     parameter["name"].as_str().unwrap()
 }
 
-fn example(name: &str) -> &'static str {
-    match name {
+fn example(parameter: &Value) -> String {
+    let (schema, now) = (&parameter["schema"], jiff::Timestamp::now());
+    let fixed = match name(parameter) {
+        _ if schema["format"] == "date" => return now.strftime("%F").to_string(),
+        _ if schema["format"] == "date-time" => return now.to_string(),
+        "type" => "kassa.order.*",
+        "zone" => "Europe/Berlin",
         "ref" => "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA",
         "from" => "start",
         "part" => "0/2",
-        _ => "7",
-    }
+        _ => schema["enum"][0].as_str().unwrap_or("7"),
+    };
+    fixed.to_owned()
 }
 
 impl Operation {
@@ -52,7 +58,7 @@ impl Operation {
     }
 
     async fn send(&self, query: &str, body: &str) -> Told {
-        let fill = |path: String, it| path.replace(&format!("{{{}}}", name(it)), example(name(it)));
+        let fill = |path: String, it| path.replace(&format!("{{{}}}", name(it)), &example(it));
         let path = self.parameters("path").into_iter().fold(self.template.clone(), fill);
         let request =
             Request::builder().method(&*self.method).uri(format!("{path}?{query}")).header("host", "x");
@@ -94,7 +100,7 @@ async fn each_query_parameter_is_documented_and_goes_with_the_defaults_of_the_ot
         for given in &parameters {
             let others = parameters.iter().filter(|it| *it != given && !it["schema"]["default"].is_null());
             let defaults = others.map(|it| format!("&{}={}", name(it), it["schema"]["default"]));
-            let query = format!("{}={}{}", name(given), example(name(given)), defaults.collect::<String>());
+            let query = format!("{}={}{}", name(given), example(given), defaults.collect::<String>());
             // `unavailable` proves that the query was accepted. This test runs no event loop, so every valid `/v1` request gets
             // that error.
             assert_eq!(operation.send(&query, "").await.code(), "unavailable", "{path}?{query}");

@@ -1,0 +1,90 @@
+//! `GET /v1/orders`, which finds the orders of all customers.
+
+use super::pod::Pod;
+use super::query::{self, Query};
+use crate::arguments::Argument;
+use crate::problem::Problem;
+use jiff::Timestamp;
+use kassa_books::search;
+use kassa_books::shapes::{List, Order, ledger_time};
+use kassa_contract::ledger::LedgerTime;
+use kassa_contract::request::ItemId;
+use kassa_contract::search::{Awaited, OrderFilter};
+use kassa_contract::v1::{TEXT_BYTES_MAX, check_id};
+use utoipa::openapi::schema::{KnownFormat, ObjectBuilder, Schema, SchemaFormat, Type};
+
+pub const PARAMETERS: &[&str] = &["limit", "cursor", "id", "reference", "state", "fulfilment", "from", "to"];
+
+pub async fn answer(pod: &Pod, filter: &OrderFilter, paging: &Query) -> Result<List<Order>, Problem> {
+    let page = search::orders(pod, filter, paging.cursor.as_deref(), paging.limit).await?;
+    Ok(List { truncated: page.truncated, ..List::new(page.data.into_iter().map(Order::from), page.cursor) })
+}
+
+pub fn parse(text: &str) -> Result<(OrderFilter, Query), Problem> {
+    let (mut filter, mut paging) = (OrderFilter::default(), Query::first_page());
+    query::for_each(text, PARAMETERS, &[], &mut |name, value| match name {
+        "limit" | "cursor" => paging.take(name, value),
+        _ => add_condition(&mut filter, name, value),
+    })?;
+    if filter.to.is_some() && filter.to < filter.from {
+        return Err(query::bad("to", "is before `from`: swap the two"));
+    }
+    Ok((filter, paging))
+}
+
+fn add_condition(filter: &mut OrderFilter, name: &str, value: &str) -> Result<(), String> {
+    match (name, value) {
+        (_, "") => return Err("is empty: send a value, or leave the parameter out".to_owned()),
+        ("id", _) => filter.id = Some(check_id(value).map(|()| value.into())?),
+        ("reference", _) if value.len() > TEXT_BYTES_MAX => {
+            return Err(format!("is over {TEXT_BYTES_MAX} bytes long, and no order's reference is"));
+        }
+        ("reference", _) => filter.reference = Some(value.to_owned()),
+        ("state", "held") | ("fulfilment", "open") if filter.awaits.is_some() => {
+            return Err(
+                "asks for holds with units to ship, and there are none: send either `state` or `fulfilment`"
+                    .to_owned(),
+            );
+        }
+        ("state", "held") => filter.awaits = Some(Awaited::Payment),
+        ("state", _) => return Err("is not `held`, the only state by which orders can be found".to_owned()),
+        ("fulfilment", "open") => filter.awaits = Some(Awaited::Shipment),
+        ("fulfilment", _) => {
+            return Err("is not `open`, which finds the orders with units to ship, partly shipped ones too"
+                .to_owned());
+        }
+        ("from", _) => filter.from = Some(parse_time(value)?),
+        _ => filter.to = Some(parse_time(value)?),
+    }
+    Ok(())
+}
+
+/// Rounds up to a millisecond, so that `created_at` compares with the result as it does with the exact time.
+fn parse_time(text: &str) -> Result<LedgerTime, &'static str> {
+    let wrong = "is not a time such as 2026-03-01T09:30:00Z; in a zone, write `+` as %2B";
+    let time: Timestamp = text.parse().map_err(|_| wrong)?;
+    Ok(LedgerTime(ledger_time(time).0 + u64::from(time.subsec_nanosecond() % 1_000_000 > 0)))
+}
+
+/// A parameter's description and schema for the OpenAPI document.
+pub fn describe(name: &str) -> (&'static str, Schema) {
+    let text = || ObjectBuilder::new().schema_type(Type::String);
+    let time = || text().format(Some(SchemaFormat::KnownFormat(KnownFormat::DateTime))).into();
+    match name {
+        "id" => ("Only orders with this id, of any customer.", <ItemId as Argument>::schema().into()),
+        "reference" => (
+            "Only orders with this payment reference.",
+            text().min_length(Some(1)).max_length(Some(TEXT_BYTES_MAX)).into(),
+        ),
+        "state" => {
+            ("Only open holds. It cannot go with `fulfilment`.", text().enum_values(Some(["held"])).into())
+        }
+        "fulfilment" => (
+            "Only orders with units to ship, partly shipped ones too.",
+            text().enum_values(Some(["open"])).into(),
+        ),
+        "from" => ("Only orders that were created at or after this time.", time()),
+        "to" => ("Only orders that were created before this time.", time()),
+        _ => query::describe(name),
+    }
+}

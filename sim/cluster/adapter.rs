@@ -112,6 +112,7 @@ pub fn recover(
             resize_aim: Span::from_millis(if scenario.log_bytes_max == SHORT_LOG { 500 } else { 5_000 }),
             delivery_message_bytes: small_if_short(scenario, Limits::default().delivery_message_bytes),
             expiry_backlog_bytes: small_if_short(scenario, Limits::default().expiry_backlog_bytes),
+            backfill_step_orders: 1,
             order_edits_max: scenario.order_edits_max,
             ..Limits::default()
         },

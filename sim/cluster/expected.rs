@@ -3,6 +3,7 @@
 //! The computation is independent of the backup. It uses the whole feed, including events *after* that time.
 //! The feed itself has already been checked against the clients' answers.
 
+use crate::finding;
 use kassa_books::backup::restore::Restored;
 use kassa_books::cut::Settled;
 use kassa_books::{Cluster, audit::audit, export, pages};
@@ -203,6 +204,7 @@ impl Books {
         if restored.holds.len() != holds {
             return Err(format!("{holds} orders are held, and the index has {:?}", restored.holds));
         }
+        finding::check_restored(restored, finding::orders_at(&self.events, Some(time))).await?;
         self.compare_carts(restored, time, shape)?;
         self.compare_counters(restored, time)
     }

@@ -4,6 +4,7 @@
 
 use crate::backup::{self, Bucket};
 use crate::expected::Books;
+use crate::finding;
 use crate::readers::Port;
 use crate::run::until;
 use crate::scenario::Commit;
@@ -32,6 +33,8 @@ const READ_WITHIN_US: u64 = 40_000_000;
 /// How far an entry's time may be ahead of the true time. A pod extrapolates a peer's clock reading for up to
 /// ten seconds, with its own clock, which may run at twice the true rate.
 const AHEAD_MS_MAX: u64 = 10_000;
+/// The pause between two lists of all orders.
+const SEARCH_PAUSE_US: u64 = 1_000_000;
 /// The number of restores that each seed checks.
 const RESTORES: u64 = 5;
 
@@ -125,6 +128,15 @@ impl World {
         let (port, seen, rng) =
             (self.port(true), Rc::clone(&self.seen), ChaCha8Rng::from_rng(&mut self.readers.rng));
         self.spawn(async move { backup::keep(&port, &seen.bucket, rng, &seen.is_stopping).await });
+        let (port, seen) = (self.port(false), Rc::clone(&self.seen));
+        self.spawn(async move {
+            while !seen.is_stopping.get() {
+                let known = finding::orders_at(&seen.events.borrow(), None);
+                finding::check_under_faults(&port, known).await?;
+                port.sleep(SEARCH_PAUSE_US).await;
+            }
+            Ok(())
+        });
     }
 
     /// Lets the readers finish what they have begun.
@@ -145,6 +157,7 @@ impl World {
         // Lift the limit on link queues, which some tests set below the size of one ledger read.
         self.net.backlog_bytes_max = None;
         let (auditor, parts) = (Auditor(self.port(true), Rc::clone(&self.seen)), self.parts());
+        let has_indexes = self.pods.iter().any(|pod| pod.level() >= Some(Level::COMMERCE));
         self.spawn(async move {
             let Auditor(port, seen) = &auditor;
             for part in parts {
@@ -152,6 +165,11 @@ impl World {
             }
             auditor.audit().await?;
             check_accounts(port, seen).await?;
+            if has_indexes {
+                let orders = finding::orders_at(&seen.events.borrow(), None);
+                finding::await_backfill(port).await;
+                finding::check(port, orders).await?;
+            }
             check_cuts(port, seen).await
         });
         self.stop_readers()?;

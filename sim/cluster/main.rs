@@ -19,6 +19,7 @@
 //!   [`upgrade`].
 //! - [`replicas`] compares the copies of each shard during the run.
 //! - [`readers`] check the [`ledger`], and take a [`backup`] that must restore the [`expected`] state.
+//! - [`finding`] checks the indexes of orders and the sums of sales.
 //! - [`steps`] runs pods in lockstep under a test's control, without randomness. [`scripted`] uses it for
 //!   golden scripts.
 //!
@@ -39,6 +40,7 @@ mod expected;
 mod expiries;
 mod faults;
 mod filter;
+mod finding;
 mod folds;
 mod forks;
 mod formats;

@@ -248,9 +248,13 @@ impl Shop {
         (u64::try_from(found[0].balance.value()).expect("a few"), found[0].balance.held())
     }
 
-    /// Asserts that each item's held units equal those of its open holds. Returns the audit's other findings.
+    /// Asserts that each item's held units equal those of its open holds, and that the indexes are right.
+    /// Returns the audit's other findings.
     fn check_held_units(&self) -> Vec<String> {
         let verdict = at_once(audit(self, |_, _| {})).expect("the shards answer");
+        let states = [OrderState::Held, OrderState::Paid, OrderState::Released, OrderState::Expired];
+        at_once(crate::finding::check(self, states.map(|state| self.orders(state)).concat()))
+            .expect("the indexes are right");
         let holds = self.orders(OrderState::Held);
         for item in ITEMS {
             assert_eq!(

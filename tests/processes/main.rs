@@ -9,6 +9,7 @@ mod contract;
 mod convert;
 mod failpoints;
 mod faults;
+mod finding;
 mod operators;
 mod released;
 mod surface;

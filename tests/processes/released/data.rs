@@ -1,12 +1,14 @@
 //! Each recorded data directory opens under `kassa up`, and gives the answers that its release gave. Then it is upgraded,
 //! sells, and passes the audit.
 
+use crate::finding::assert_upgrade_is_needed;
+use crate::finding::export::{EXPORT, assert_same_as_export};
 use crate::released::cluster::{Cluster, Request};
 use crate::released::{purchases, readers};
 use kassa_contract::money::Money;
 use kassa_testkit::http::Response;
 use kassa_testkit::released::{Recorded, recorded};
-use kassa_testkit::{eventually_some, expect, quiet_turn, read, scratch};
+use kassa_testkit::{eventually_some, expect, kassa, quiet_turn, read, scratch};
 use serde::Deserialize;
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -76,6 +78,7 @@ fn check(archive: &Recorded) {
         purchases::requests_get_their_answers(&cluster);
         purchases::outbox_drains_and_holds_end(&cluster);
         readers::saved_cursor_goes_on(&cluster);
+        assert_upgrade_is_needed(cluster.up.port);
     }
     cluster.up.operate(&["upgrade", "--yes"]);
     if !read(&directory.join("kassa.toml")).contains("blocking") {
@@ -84,6 +87,7 @@ fn check(archive: &Recorded) {
     if has_purchases {
         purchases::requests_get_their_answers(&cluster);
         readers::saved_cursor_goes_on(&cluster);
+        assert_same_as_export(cluster.up.port, kassa().args(EXPORT).arg("--data").arg(&cluster.up.data));
         readers::webhooks_go_on(&cluster);
     }
 }

@@ -4,12 +4,14 @@ The arguments are chosen by the names in /openapi.json, so a new operation is ca
 The batches replace the item, the user and the order `0`.
 """
 
+import enum
 import importlib
 import inspect
 import json
 import os
 import sys
 import typing
+from datetime import date, datetime, timezone
 from uuid import uuid4
 
 from kassa_client import Client
@@ -41,7 +43,7 @@ def prepare(operation):
     ask("POST", f"/orders/addItem/{cart}/{sku}")
     if operation.startswith("payment_cancel"):
         ask("POST", f"/orders/checkout/{cart}")
-    if operation == "list_orders":
+    if operation in ("list_orders", "find_orders"):
         ask("PUT", f"/v1/customers/{customer}/orders/2", purchase)
     values = {
         **dict.fromkeys(["sku", "item_id"], sku),
@@ -52,6 +54,10 @@ def prepare(operation):
         "ref": order["ref"],
         "from": "now",
         "part": "0/2",
+        "reference": "pay-1",
+        "available_below": 5,
+        "type": ["kassa.order.*", "kassa.stock.sold"],
+        "zone": "Europe/Berlin",
         "Idempotency-Key": str(uuid4()),
         "traceparent": f"00-{uuid4().hex}-{uuid4().hex[:16]}-00",
     }
@@ -69,9 +75,15 @@ def prepare(operation):
     return values, bodies.get(operation.removesuffix("_by_ref"), {})
 
 
-def body_class(function):
-    annotation = inspect.signature(function).parameters["body"].annotation
+def class_of(function, parameter):
+    annotation = inspect.signature(function).parameters[parameter].annotation
     return (typing.get_args(annotation) or [annotation])[0]
+
+
+def example(kind):
+    """A value for a parameter that the client takes as a time, a day or an enum, or None for other kinds."""
+    now = datetime.now(timezone.utc)
+    return next(iter(kind)) if isinstance(kind, enum.EnumMeta) else {datetime: now, date: now.date()}.get(kind)
 
 
 def call(path, described, optional):
@@ -80,16 +92,18 @@ def call(path, described, optional):
     function = importlib.import_module(f"kassa_client.api.{described['tags'][0]}.{module}").sync_detailed
     values, body = prepare(name)
     in_path = [values[it["name"]] for it in described["parameters"] if it["in"] == "path"]
-    arguments = {"body": body_class(function).from_dict(body)} if "requestBody" in described else {}
+    arguments = {"body": class_of(function, "body").from_dict(body)} if "requestBody" in described else {}
+    selects_accounts = optional == "id" and name != "find_orders"
     if optional == "cursor":
         arguments["cursor"] = ask("GET", path.format(**values) + "?limit=1")["cursor"]
-    elif optional == "id":
+    elif selects_accounts:
         arguments["id"] = [values["sku"], values["customer"]]
     elif optional:
-        arguments[{"from": "from_"}.get(optional, optional.lower().replace("-", "_"))] = values[optional]
+        parameter = {"from": "from_", "type": "type_"}.get(optional, optional.lower().replace("-", "_"))
+        arguments[parameter] = example(class_of(function, parameter)) or values[optional]
     answer = function(*in_path, client=client, **arguments)
     assert answer.status_code == 200 and answer.parsed, (name, arguments, answer.content)
-    if optional == "id":
+    if selects_accounts:
         assert len(json.loads(answer.content)["data"]) == 1, answer.content
 
 

@@ -1,0 +1,194 @@
+#!/usr/bin/env python3
+"""Measures whether searches and the sales report slow down as orders accumulate, and whether a greedy reader slows sales.
+
+For each size, a new cluster of one pod is loaded in bulk and restarted. Both clusters have equally many holds and orders to ship.
+The exit code is 1 if a query takes more than three times as long in the large cluster.
+"""
+
+import argparse
+import contextlib
+import http.client
+import itertools
+import json
+import os
+import random
+import statistics
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from datetime import datetime, timedelta, timezone
+from pathlib import Path
+
+from cluster import ASK_AGAIN, PATIENCE_S, Json, ask
+
+ITEMS = 1_000
+ROWS = 125
+LOADERS = 4
+OPEN_ORDERS = 500
+DAYS = 92
+SAMPLES = 51
+RATIO_MAX = 3
+BUYERS = 8
+GREEDY_READERS = 8
+
+
+class Client:
+    def __init__(self, port: int) -> None:
+        self.connection = http.client.HTTPConnection("127.0.0.1", port)
+
+    def send(self, method: str, target: str, body: Json | None = None) -> bytes:
+        deadline = time.monotonic() + PATIENCE_S
+        while True:
+            self.connection.request(method, f"/v1/{target}", None if body is None else json.dumps(body).encode())
+            answer = self.connection.getresponse()
+            text = answer.read()
+            if answer.status == 200 and (method != "POST" or text.endswith(b'"refused":[]}')):
+                return text
+            if answer.status not in ASK_AGAIN or time.monotonic() > deadline:
+                raise SystemExit(f"{method} {target}: {answer.status} {text[-300:]!r}")
+            time.sleep(0.05)
+
+    def time_ms(self, method: str, target: str, body: Json | None = None) -> float:
+        began = time.perf_counter()
+        self.send(method, target, body)
+        return 1_000 * (time.perf_counter() - began)
+
+
+@contextlib.contextmanager
+def pod(program: Path, folder: Path, port: int, environment: dict[str, str]) -> Iterator[None]:
+    command = [str(program.resolve()), "up", "--pods", "1", "--http-port", str(port), "--data", str(folder / "data")]
+    # An empty PATH leaves nginx out.
+    environment = {**os.environ, **environment, "PATH": ""}
+    with (folder / "log").open("w") as log, subprocess.Popen(command, env=environment, stdout=log, stderr=log) as up:
+        try:
+            deadline = time.monotonic() + PATIENCE_S
+            while ask(port, "GET", "/readyz")[0] != 200:
+                if up.poll() is not None or time.monotonic() > deadline:
+                    raise SystemExit(f"the pod does not start:\n{(folder / 'log').read_text()}")
+                time.sleep(0.1)
+            yield
+        finally:
+            up.terminate()
+
+
+def purchase(n: int) -> Json:
+    return {"payment": "external", "lines": [{"sku": f"SKU-{n % ITEMS}", "quantity": 1}]}
+
+
+def set_clock(folder: Path, days_ago: float) -> None:
+    (folder / "next-clock").write_text(f"-{round(days_ago * 86_400)}\n")
+    (folder / "next-clock").replace(folder / "clock")
+
+
+def load(folder: Path, port: int, size: int) -> None:
+    def place(loader: int) -> None:
+        client = Client(port)
+        for first in range(loader * ROWS, size, LOADERS * ROWS):
+            if loader == 0:
+                set_clock(folder, (DAYS - 1) * (1 - first / size))
+            rows = [
+                {"customer": f"customer-{n % 10_000}", "id": str(n), "reference": f"pay-{n}", **purchase(n)}
+                | {"ship": n % max(1, size // OPEN_ORDERS) == 0}
+                for n in range(first, min(size, first + ROWS))
+            ]
+            client.send("POST", "orders", {"orders": rows})
+
+    for first in range(0, ITEMS, ROWS):
+        stock = {"id": "1", "delta": 10**9, "reason": "delivery"}
+        items = [{"sku": f"SKU-{n}", "price": "7.25", "adjustment": stock} for n in range(first, first + ROWS)]
+        Client(port).send("POST", "items", {"rows": items})
+    with ThreadPoolExecutor(LOADERS) as pool:
+        list(pool.map(place, range(LOADERS)))
+
+
+def place_holds(client: Client) -> None:
+    for first in range(0, OPEN_ORDERS, ROWS):
+        rows = [{"customer": f"customer-{n}", "id": "held", "hold_seconds": 86_400, **purchase(n)} for n in range(first, first + ROWS)]
+        client.send("POST", "orders", {"orders": rows})
+
+
+def queries(client: Client, size: int) -> dict[str, Callable[[], str]]:
+    """Where a query has a value, each request gets another one, so that the store's cache helps little."""
+
+    def some_time() -> str:
+        n = random.randrange(size // 2, size)
+        return str(json.loads(client.send("GET", f"customers/customer-{n % 10_000}/orders/{n}"))["created_at"])
+
+    today = datetime.now(timezone.utc).date()
+    return {
+        "newest": lambda: "orders",
+        "by id": lambda: f"orders?id={random.randrange(size)}",
+        "by reference": lambda: f"orders?reference=pay-{random.randrange(size)}",
+        "holds": lambda: "orders?state=held",
+        "to ship": lambda: "orders?fulfilment=open",
+        "by time": lambda: f"orders?to={some_time()}",
+        "low stock": lambda: "items?available_below=5",
+        "events by type": lambda: "events?type=kassa.order.paid",
+        "report": lambda: f"reports/sales?from={today - timedelta(DAYS - 1)}&to={today}&zone=America/New_York",
+    }
+
+
+def keep_asking(port: int, seconds: float, targets: list[str] | None) -> list[float]:
+    """Reads the targets in turn without a pause, or buys if there are none. Returns the time of each request."""
+    client, times, end = Client(port), [], time.monotonic() + seconds
+    for n in itertools.takewhile(lambda _: time.monotonic() < end, itertools.count()):
+        if targets:
+            times.append(client.time_ms("GET", targets[n % len(targets)]))
+        else:
+            times.append(client.time_ms("PUT", f"customers/customer-{n}/orders/{os.urandom(8).hex()}", purchase(n)))
+    return times
+
+
+def sell(port: int, seconds: float, readers: int, targets: list[str]) -> None:
+    with ProcessPoolExecutor(BUYERS + readers) as pool:
+        buying = [pool.submit(keep_asking, port, seconds, None) for _ in range(BUYERS)]
+        reading = [pool.submit(keep_asking, port, seconds, targets) for _ in range(readers)]
+        sales, reads = ([ms for client in clients for ms in client.result()] for clients in (buying, reading))
+    print(
+        f"{readers} readers: {len(reads) / seconds:.0f} searches/s, {len(sales) / seconds:.0f} purchases/s,",
+        f"median {statistics.median(sales):.1f} ms, 99th percentile {statistics.quantiles(sales, n=100)[-1]:.1f} ms",
+    )
+
+
+def measure(arguments: argparse.Namespace, folder: Path, size: int) -> dict[str, float]:
+    """Returns the median time of each query."""
+    set_clock(folder, DAYS - 1)
+    clock = {"FAKETIME_TIMESTAMP_FILE": str(folder / "clock"), "FAKETIME_NO_CACHE": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
+    with pod(arguments.kassa, folder, arguments.port, {"LD_PRELOAD": arguments.faketime, **clock} if arguments.faketime else {}):
+        load(folder, arguments.port, size)
+    with pod(arguments.kassa, folder, arguments.port, {}):
+        client = Client(arguments.port)
+        place_holds(client)
+        targets = queries(client, size)
+        days = json.loads(client.send("GET", targets["report"]()))["data"]
+        print(f"{size:,} orders; the report has {sum(day['orders'] for day in days):,} on {len(days)} days", flush=True)
+        medians = {name: statistics.median(client.time_ms("GET", it()) for _ in range(SAMPLES)) for name, it in targets.items()}
+        if size == arguments.large:
+            searches = [target() for name, target in targets.items() if name != "events by type"]
+            for readers in [0, GREEDY_READERS] * 2:
+                sell(arguments.port, arguments.seconds, readers, searches)
+        return medians
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("kassa", type=Path, help="the program")
+    parser.add_argument("--small", type=int, default=20_000, help="the orders of the small cluster")
+    parser.add_argument("--large", type=int, default=2_000_000, help="the orders of the large cluster")
+    parser.add_argument("--seconds", type=float, default=5, help="how long each of the four runs of sales takes")
+    parser.add_argument("--faketime", metavar="LIBRARY", help="libfaketimeMT.so.1, to spread the orders over 92 days instead of one")
+    parser.add_argument("--port", type=int, default=19_400)
+    arguments = parser.parse_args()
+    with tempfile.TemporaryDirectory() as first, tempfile.TemporaryDirectory() as second:
+        small, large = measure(arguments, Path(first), arguments.small), measure(arguments, Path(second), arguments.large)
+    print(f"\n| query | {arguments.small:,} orders | {arguments.large:,} orders | ratio |\n|---|---|---|---|")
+    for name in small:
+        print(f"| {name} | {small[name]:.1f} ms | {large[name]:.1f} ms | {large[name] / small[name]:.1f} |")
+    if slow := [name for name in small if large[name] > RATIO_MAX * small[name]]:
+        raise SystemExit(f"more than {RATIO_MAX} times as slow: {', '.join(slow)}")
+
+
+if __name__ == "__main__":
+    main()

@@ -18,7 +18,7 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from cluster import ASK_AGAIN, PATIENCE_S, Json, ask
@@ -116,7 +116,7 @@ def queries(client: Client, size: int) -> dict[str, Callable[[], str]]:
         n = random.randrange(size // 2, size)
         return str(json.loads(client.send("GET", f"customers/customer-{n % 10_000}/orders/{n}"))["created_at"])
 
-    today = datetime.now(timezone.utc).date()
+    today = datetime.now(UTC).date()
     return {
         "newest": lambda: "orders",
         "by id": lambda: f"orders?id={random.randrange(size)}",

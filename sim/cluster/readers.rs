@@ -5,12 +5,13 @@ use crate::adapter::{ClientId, Input, Outcome, Request};
 use crate::world::{Event, World};
 use kassa_books::{Cluster, Error};
 use kassa_contract::ledger::{LedgerAnswer, LedgerOp};
+use kassa_contract::level::Level;
 use kassa_contract::request::{Answer, Op};
 use kassa_protocols::ids::{OpId, Shard};
 use kassa_protocols::time::Span;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::rc::Rc;
@@ -38,6 +39,7 @@ struct Wait {
 pub struct Port {
     waits: Rc<RefCell<Vec<Wait>>>,
     shards: u16,
+    level: Rc<Cell<Level>>,
     /// Whether the port retries until a shard answers, as the command-line tools do. Otherwise it gives up on
     /// a silent shard, as an HTTP route does.
     is_patient: bool,
@@ -73,6 +75,10 @@ impl Cluster for Port {
     async fn pause(&self) {
         self.sleep(PAUSE_US).await;
     }
+
+    async fn level(&self) -> kassa_books::Result<Level> {
+        Ok(self.level.get())
+    }
 }
 
 pub struct Readers {
@@ -82,6 +88,8 @@ pub struct Readers {
     new: Rc<RefCell<Vec<Wait>>>,
     waiting: BTreeMap<ClientId, oneshot::Sender<LedgerAnswer>>,
     calls: u64,
+    /// The highest cluster level that any pod has known.
+    level: Rc<Cell<Level>>,
     pub wrong: Vec<String>,
 }
 
@@ -93,6 +101,7 @@ impl Readers {
             new: Rc::default(),
             waiting: BTreeMap::new(),
             calls: 0,
+            level: Rc::new(Level::LEDGER.into()),
             wrong: Vec::new(),
         }
     }
@@ -108,7 +117,12 @@ impl Readers {
 
 impl World {
     pub fn port(&self, is_patient: bool) -> Port {
-        Port { waits: Rc::clone(&self.readers.new), shards: self.scenario.shards, is_patient }
+        Port {
+            waits: Rc::clone(&self.readers.new),
+            shards: self.scenario.shards,
+            level: Rc::clone(&self.readers.level),
+            is_patient,
+        }
     }
 
     pub fn spawn(&mut self, task: impl Future<Output = Result<(), String>> + 'static) {
@@ -127,7 +141,8 @@ impl World {
     }
 
     fn poll_readers(&mut self) {
-        let Readers { tasks, wrong, .. } = &mut self.readers;
+        let Readers { tasks, wrong, level, .. } = &mut self.readers;
+        level.set(self.pods.iter().filter_map(|pod| pod.level()).fold(level.get(), Level::max));
         tasks.retain_mut(|task| {
             let Poll::Ready(result) = task.as_mut().poll(&mut Context::from_waker(Waker::noop())) else {
                 return true;

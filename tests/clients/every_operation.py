@@ -11,7 +11,7 @@ import json
 import os
 import sys
 import typing
-from datetime import date, datetime, timezone
+from datetime import UTC, date, datetime
 from uuid import uuid4
 
 from kassa_client import Client
@@ -82,7 +82,7 @@ def class_of(function, parameter):
 
 def example(kind):
     """A value for a parameter that the client takes as a time, a day or an enum, or None for other kinds."""
-    now = datetime.now(timezone.utc)
+    now = datetime.now(UTC)
     return next(iter(kind)) if isinstance(kind, enum.EnumMeta) else {datetime: now, date: now.date()}.get(kind)
 
 

@@ -1,6 +1,8 @@
 //! Tests the audit, the export and the feed on one real stock shard and one payment shard, whose records are damaged on
 //! purpose.
 
+mod commerce;
+mod forged;
 mod orders;
 
 use super::cut::Settled;
@@ -121,14 +123,18 @@ impl Shop {
     }
 
     fn findings(&self) -> Vec<String> {
-        let verdict = now(audit::audit(self, |_, _| {})).unwrap();
-        assert_eq!(verdict.is_clean(), verdict.wrong.is_empty());
-        verdict
-            .wrong
-            .iter()
-            .map(|(account, problem)| format!("{} {}: {problem}", account.r#type, account.id))
-            .collect()
+        findings(self)
     }
+}
+
+fn findings(cluster: &impl Cluster) -> Vec<String> {
+    let verdict = now(audit::audit(cluster, |_, _| {})).unwrap();
+    assert_eq!(verdict.is_clean(), verdict.wrong.is_empty());
+    verdict
+        .wrong
+        .iter()
+        .map(|(account, problem)| format!("{} {}: {problem}", account.r#type, account.id))
+        .collect()
 }
 
 impl Cluster for Shop {
@@ -251,9 +257,17 @@ fn a_cut_has_its_checkouts_complete_and_nothing_of_later_ones() {
     shop.stock(&stock::Command::Create { key: OpId(9), item: "later".into(), price: Money::ZERO });
 
     let accounts = |module| json!(now(export::accounts(&shop, &settled, Shard::new(module, 0))).unwrap());
-    let item = |sku, units| json!({"sku": sku, "price": "3", "available": units, "reserved": 0, "held": 0, "on_hand": units, "version": 2});
+    let item = |sku, units| {
+        json!({
+            "sku": sku, "price": "3", "available": units, "reserved": 0, "held": 0, "on_hand": units, "version": 2,
+            "committed": 0, "prices": {}, "has_price": true, "for_sale": true, "locations": {},
+        })
+    };
     assert_eq!(accounts(Module::Stock), json!([item("cup", 10), item("pen", 8)]));
-    assert_eq!(accounts(Module::Payment), json!([{"id": "ann", "balance": "94", "version": 3}]));
+    assert_eq!(
+        accounts(Module::Payment),
+        json!([{"id": "ann", "balance": "94", "version": 3, "balances": {}}])
+    );
     assert_eq!(shop.findings(), [""; 0]);
 
     let load = Load::Items { n: 1, stock: 1, price: Money::ZERO };

@@ -11,6 +11,10 @@ pub const BYTE_ORDER_MARK: &str = "\u{feff}";
 pub const ID_CHECK: &str = "id_check";
 pub const ITEMS: &[&str] = &["sku", "price", "available", "reserved", "held", "on_hand", "version", ID_CHECK];
 pub const CUSTOMERS: &[&str] = &["customer", "balance", "version", ID_CHECK];
+pub const PRICES: &[&str] = &["sku", "currency", "price", ID_CHECK];
+pub const BALANCES: &[&str] = &["customer", "currency", "balance", ID_CHECK];
+pub const LOCATIONS: &[&str] =
+    &["sku", "location", "available", "reserved", "held", "committed", "on_hand", "version", ID_CHECK];
 
 /// Escapes user-supplied text for a cell. Text that looks like a formula gets a leading apostrophe, so that a spreadsheet
 /// does not run it. So does text that already begins with an apostrophe, which keeps the escaping reversible.

@@ -1,5 +1,6 @@
 //! Writes the books of a running cluster to standard output, as CSV or as JSON lines. All rows come from one cut.
 
+mod parts;
 mod rows;
 
 use clap::ValueEnum;
@@ -24,13 +25,26 @@ pub enum Table {
     Orders,
     /// All entries that are not trimmed, shard by shard
     Entries,
+    /// The units at each named location of each item
+    Locations,
+    /// The items' prices in named currencies
+    Prices,
+    /// The customers' balances in named currencies
+    Balances,
+    /// A row for each line of each shipment
+    Shipments,
 }
 
 impl Table {
     /// Names the kind of rows that this export lacks after a trim of the ledger, for a warning to the user.
     const fn trimmed_rows(self) -> Option<&'static str> {
         match self {
-            Self::Items | Self::Customers => None,
+            Self::Items
+            | Self::Customers
+            | Self::Locations
+            | Self::Prices
+            | Self::Balances
+            | Self::Shipments => None,
             Self::Orders => Some("checkouts of carts"),
             Self::Entries => Some("entries"),
         }
@@ -46,11 +60,16 @@ pub enum Format {
 /// # Errors
 /// If the cluster cannot be read to the end, or the output cannot be written.
 pub fn run(cluster: &Cluster, table: Table, format: Format) -> anyhow::Result<Exit> {
+    let items = [csv::ITEMS, rows::ITEMS_ADDED].concat();
     let (modules, header): (&[Module], _) = match table {
-        Table::Items => (&[Module::Stock], csv::ITEMS),
+        Table::Items => (&[Module::Stock], &items[..]),
         Table::Customers => (&[Module::Payment], csv::CUSTOMERS),
         Table::Orders => (&[Module::Payment], rows::ORDERS),
         Table::Entries => (&[Module::Stock, Module::Payment], rows::ENTRIES),
+        Table::Locations => (&[Module::Stock], csv::LOCATIONS),
+        Table::Prices => (&[Module::Stock], csv::PRICES),
+        Table::Balances => (&[Module::Payment], csv::BALANCES),
+        Table::Shipments => (&[Module::Payment], parts::SHIPMENTS),
     };
     kassa_client::runtime()?.block_on(async {
         let remote = Remote::connect(cluster).await?;
@@ -58,11 +77,18 @@ pub fn run(cluster: &Cluster, table: Table, format: Format) -> anyhow::Result<Ex
         let (shards, mut out) = (export::shards(&remote, modules), Output::new(format, header));
         let mut progress = progress::show("exporting");
         for (done, &shard) in (1..).zip(&shards) {
+            let accounts = || export::accounts(&remote, &settled, shard);
+            let orders = || export::orders(&remote, &settled, shard);
             let read = match table {
-                Table::Items | Table::Customers => {
-                    export::accounts(&remote, &settled, shard).await.map(|it| out.write(it))
+                Table::Items | Table::Customers => accounts().await.map(|it| out.write(it)),
+                Table::Locations => {
+                    accounts().await.map(|it| out.write(it.iter().flat_map(parts::locations)))
                 }
-                Table::Orders => export::orders(&remote, &settled, shard).await.map(|it| out.write(it)),
+                Table::Prices | Table::Balances => {
+                    accounts().await.map(|it| out.write(it.iter().flat_map(parts::amounts)))
+                }
+                Table::Orders => orders().await.map(|it| out.write(it)),
+                Table::Shipments => orders().await.map(|it| out.write(it.iter().flat_map(parts::shipments))),
                 Table::Entries => {
                     export::each_entry(&remote, &settled, shard, |it| out.write(shapes::Entry::of(&it))).await
                 }

@@ -3,14 +3,15 @@
 //! The computation is independent of the backup. It uses the whole feed, including events *after* that time.
 //! The feed itself has already been checked against the clients' answers.
 
-use crate::finding;
+mod commerce;
+
 use kassa_books::backup::restore::Restored;
 use kassa_books::cut::Settled;
 use kassa_books::{Cluster, audit::audit, export, pages};
 use kassa_contract::ledger::{Account, AccountId, Balance, LedgerTime};
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Order, OrderState};
-use kassa_contract::request::{OrderId, batch_index};
+use kassa_contract::request::{ItemId, OrderId, batch_index};
 use kassa_protocols::ids::{Module, OpId, Shard, ShardNo};
 use kassa_protocols::placement::shard_of;
 use kassa_shop::batch::{BatchRecord, Load};
@@ -69,7 +70,13 @@ impl Books {
         let mut accounts = Vec::new();
         for module in [Module::Stock, Module::Payment] {
             let page = pages::list(cluster, module, None, 1_000).await.map_err(failed)?;
-            accounts.extend(page.data.into_iter().map(|account| (module, account)));
+            let locations = page
+                .data
+                .iter()
+                .flat_map(|it| it.listing.locations.iter().map(|at| ItemId(it.id.clone()).at(at).0));
+            let locations =
+                pages::find(cluster, module, &locations.collect::<Vec<_>>()).await.map_err(failed)?;
+            accounts.extend(page.data.into_iter().chain(locations).map(|account| (module, account)));
         }
         Ok(Self { events, accounts })
     }
@@ -162,10 +169,10 @@ impl Books {
                 .await
                 .map_err(failed)?;
         }
-        let mut holds = 0;
+        let orders = self.orders(time);
         for (module, last @ Account { id, .. }) in &self.accounts {
             let same =
-                |(entry, it): (&Entry, &Posting)| (entry.time, it.version, it.balance, it.change.clone());
+                |(entry, it): (&Entry, &Posting)| (entry.time, Posting { previous: None, ..it.clone() });
             let before = postings(&self.events, *module, id)
                 .filter(|(it, _)| (trimmed..=time).contains(&it.time))
                 .map(same);
@@ -176,7 +183,7 @@ impl Books {
                 return Err(format!("the entries of {id} are {found:?}, and were {before:?}"));
             }
             let mut returned = 0;
-            for (.., change) in added.iter().filter(|_| *module == Module::Payment) {
+            for (_, Posting { change, .. }) in added.iter().filter(|_| *module == Module::Payment) {
                 let is_gone = |id: &OrderId| {
                     !shape.keeps_carts
                         || parse_cart_id(id.as_str()).is_some_and(|no| cart(restored, no, id).is_none())
@@ -197,37 +204,25 @@ impl Books {
                     return Err(format!("{id} is {account:?}, and should be {expected:?}"));
                 }
             }
+            account.map_or(Ok(()), |account| {
+                self.compare_account(restored, (*module, &account), &orders, time)
+            })?;
             if *module == Module::Payment {
-                holds += self.compare_orders(restored, id, time).await?;
+                Self::compare_orders(restored, id, &orders).await?;
             }
         }
+        commerce::compare_claims(restored, &orders)?;
+        let holds = orders.iter().filter(|order| order.state == OrderState::Held).count();
         if restored.holds.len() != holds {
             return Err(format!("{holds} orders are held, and the index has {:?}", restored.holds));
         }
-        finding::check_restored(restored, finding::orders_at(&self.events, Some(time))).await?;
         self.compare_carts(restored, time, shape)?;
         self.compare_counters(restored, time)
     }
 
-    /// Checks the customer's restored orders, and returns how many of them are held.
-    async fn compare_orders(
-        &self,
-        restored: &Restored,
-        customer: &AccountId,
-        time: LedgerTime,
-    ) -> Result<usize, String> {
-        let mut expected: Vec<Order> = Vec::new();
-        for (_, posting) in
-            postings(&self.events, Module::Payment, customer).filter(|(entry, _)| entry.time <= time)
-        {
-            match &posting.change {
-                Change::Placed(order) => expected.insert(0, Order::clone(order)),
-                Change::Decided(it) => it.event.apply_to(
-                    expected.iter_mut().find(|order| order.name.id == it.order).expect("it is placed"),
-                ),
-                _ => {}
-            }
-        }
+    async fn compare_orders(restored: &Restored, customer: &AccountId, all: &[Order]) -> Result<(), String> {
+        let expected: Vec<Order> =
+            all.iter().rev().filter(|order| order.name.customer.0 == *customer).cloned().collect();
         let found = pages::orders(restored, customer, None, 1_000)
             .await
             .map_err(failed)?
@@ -236,7 +231,7 @@ impl Books {
         if found != expected {
             return Err(format!("the orders of {customer} are {found:?}, and were {expected:?}"));
         }
-        Ok(expected.iter().filter(|order| order.state == OrderState::Held).count())
+        Ok(())
     }
 
     /// Checks that a restored cart is paid exactly if it was paid at `time`, and that no prepayment has lost

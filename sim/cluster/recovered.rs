@@ -2,6 +2,8 @@
 //! sells all remaining units, and the old holds are captured, released or expire. No hold may lose its units,
 //! and no unit may be sold twice.
 
+mod shipping;
+
 use crate::adapter::{self, Commit, Message, Node, Outcome};
 use crate::disk::Disk;
 use crate::scenario::{Replication, Scenario};
@@ -156,11 +158,11 @@ impl Shop {
     }
 
     /// Sells for a while. Gives copies of a pod's disk, each made while requests were under way.
-    fn sell_and_copy(&mut self, restocks: bool) -> Vec<Disk> {
+    fn sell_and_copy(&mut self, request: impl Fn(&mut Self) -> V1Op) -> Vec<Disk> {
         let copy = |_| {
             self.steps.get_mut().run(40);
             for _ in 0..5 {
-                let request = self.random_request(restocks);
+                let request = request(self);
                 self.steps.get_mut().ask(0, request.into());
             }
             self.steps.get_mut().run(self.rng.random_range(3..12));
@@ -319,7 +321,7 @@ fn stock_of_an_earlier_moment_catches_up_and_the_books_balance() {
     let (mut completed, mut unfinished) = (0, [0, 0]);
     for seed in 0..SEEDS {
         let mut shop = Shop::new(seed);
-        let copies = shop.sell_and_copy(true);
+        let copies = shop.sell_and_copy(|shop| shop.random_request(true));
         let last = copies.len() - 1;
         let of_stock = [shop.rng.random_range(0..last), last - 1];
         let source = |shard: Shard| {
@@ -352,7 +354,9 @@ fn shards_of_any_moments_sell_no_unit_twice() {
     for seed in 0..SEEDS {
         let mut shop = Shop::new(seed);
         // Do not restock: if payment's copy lacked the refund, the unit would seem to be sold twice.
-        let copies = [vec![shop.copy_while_all_is_held()], shop.sell_and_copy(false)].concat();
+        let copies =
+            [vec![shop.copy_while_all_is_held()], shop.sell_and_copy(|shop| shop.random_request(false))]
+                .concat();
         let shards = kassa_books::all_shards(&shop).into_iter().chain([Shard::CLUSTER]);
         let sources: BTreeMap<_, _> = shards.map(|it| (it, shop.rng.random_range(0..copies.len()))).collect();
         // Every third seed takes payment from the first copy, whose holds claim units that stock has since

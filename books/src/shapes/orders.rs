@@ -99,24 +99,24 @@ pub struct OrderLine {
 
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Refund {
-    id: String,
-    amount: String,
-    reason: String,
+    pub id: String,
+    pub amount: String,
+    pub reason: String,
     #[schema(format = DateTime)]
-    time: String,
-    lines: Vec<RefundedLine>,
+    pub time: String,
+    pub lines: Vec<RefundedLine>,
     /// The tax that `amount` contains.
     #[schema(value_type = String, required = false)]
-    tax: Decimal,
+    pub tax: Decimal,
     /// The part of `amount` that went to the wallet.
     #[schema(value_type = String, required = false)]
-    wallet_amount: Decimal,
+    pub wallet_amount: Decimal,
     /// The part of `amount` that the shop has to pay back through the provider.
     #[schema(value_type = String, required = false)]
-    external_amount: Decimal,
+    pub external_amount: Decimal,
     /// Whether the refund has cancelled units before they were shipped.
     #[schema(required = false)]
-    unshipped: bool,
+    pub unshipped: bool,
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -129,19 +129,19 @@ pub struct RefundedLine {
 
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Shipment {
-    id: String,
+    pub id: String,
     #[schema(required)]
-    reference: Option<String>,
+    pub reference: Option<String>,
     #[schema(format = DateTime)]
-    time: String,
-    lines: Vec<ShippedLine>,
+    pub time: String,
+    pub lines: Vec<ShippedLine>,
 }
 
 #[derive(Debug, Serialize, ToSchema)]
 pub struct ShippedLine {
     /// The index of the order's line, from 0.
-    line: usize,
-    quantity: u64,
+    pub line: usize,
+    pub quantity: u64,
 }
 
 impl From<orders::Order> for Order {

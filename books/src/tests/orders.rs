@@ -9,15 +9,15 @@ use kassa_contract::request::{Refusal, UNITS_MAX};
 use kassa_contract::v1::{Declined, ItemRow, Recount, StockAdjustment, V1Answer};
 use kassa_shop::ledger::Move;
 
-const HOLD: Terms = Terms::Hold { seconds: 5 };
+pub(super) const HOLD: Terms = Terms::Hold { seconds: 5 };
 /// The deadline of a five-second hold that is placed at 1,000 ms.
 const DUE: LedgerTime = LedgerTime(6_000);
 
-fn name(n: u64) -> OrderName {
+pub(super) fn name(n: u64) -> OrderName {
     OrderName { customer: "ann".into(), id: format!("o{n}").into() }
 }
 
-fn at(n: u64) -> Locator {
+pub(super) fn at(n: u64) -> Locator {
     Locator::Name(name(n))
 }
 
@@ -64,7 +64,7 @@ impl Shop {
         self.confirm(txn(n));
     }
 
-    fn capture(&self, n: u64) -> payment::Outcome {
+    pub(super) fn capture(&self, n: u64) -> payment::Outcome {
         self.payment(&payment::Command::Capture { order: at(n), reference: None })
     }
 

@@ -7,6 +7,7 @@ use super::page::{Page, label};
 use super::process;
 use kassa_api::Shop;
 use kassa_contract::level::Level;
+use kassa_contract::money::Money;
 use kassa_contract::status::ShardStatus;
 use kassa_node::counts::{Checkouts, Histogram};
 use kassa_runtime::Handle;
@@ -181,8 +182,22 @@ fn checkouts(page: &mut Page<'_>, figures: &PodMetrics, answers: Histogram) {
         "Checkouts that this pod coordinated, by how they ended",
         outcomes.map(|(outcome, count)| (label("outcome", outcome), count)),
     );
-    let sold: f64 = counts.sold.to_string().parse().unwrap_or_default();
-    page.value("kassa_sold_total", "Money taken in the checkouts that this pod has committed, rounded", sold);
+    let rounded = |amount: &Money| amount.to_string().parse::<f64>().unwrap_or_default();
+    page.value(
+        "kassa_sold_total",
+        "Money taken in the checkouts that this pod has committed, rounded",
+        rounded(&counts.sold),
+    );
+    if !counts.sold_by_currency.is_empty() {
+        page.values(
+            "kassa_sold_by_currency_total",
+            "Money taken in each named currency, rounded. `kassa_sold_total` has only the unnamed currency",
+            counts
+                .sold_by_currency
+                .iter()
+                .map(|(currency, sold)| (label("currency", currency), rounded(sold))),
+        );
+    }
     page.value(
         "kassa_ledger_bytes",
         "Size of the ledger entries of all replicas on this pod",

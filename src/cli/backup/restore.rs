@@ -111,8 +111,9 @@ fn describe(Summary { completed, returned, holds, carts_as_of, .. }: &Summary) -
         let (customer, id) =
             (text::escape(order.name.customer.as_str()), text::escape(order.name.id.as_str()));
         format!(
-            "  order \"{id}\" of \"{customer}\": {}, until {}",
+            "  order \"{id}\" of \"{customer}\": {}{}, until {}",
             order.total,
+            order.currency.map(|currency| format!(" {currency}")).unwrap_or_default(),
             shapes::time(order.expires_at.unwrap_or_default())
         )
     }));

@@ -1,6 +1,7 @@
 //! `kassa backup`, `restore`, `trim` and `audit URL` with running pods. `tests/backup/run.sh` has the same under load, and with S3.
 
 mod bucket;
+mod commerce;
 mod damage;
 mod forks;
 mod s3;

@@ -2,6 +2,7 @@
 
 use super::*;
 use expect_test::expect_file;
+use kassa_contract::currency::Currency;
 use kassa_contract::level::Level;
 use kassa_contract::status::{Certificate, ShardStatus};
 use kassa_protocols::ids::Module;
@@ -15,7 +16,7 @@ Each pod serves these metrics for Prometheus at `/metrics` on its [port for oper
 Prometheus needs one with the right `read`. [Alerts](alerts.md) says what to watch, and `kassa webhooks` has [its own metrics](webhooks.md#metrics).
 
 A pod that is still starting serves only some of the metrics. The metrics of certificates appear only if links use TLS, and the time of the
-backup appears only if the cluster has a ledger.
+backup appears only if the cluster has a ledger. A currency appears with its first sale.
 
 | metric | type | labels | meaning |
 |---|---|---|---|
@@ -31,6 +32,7 @@ fn all_metrics() -> String {
     drop(shop.tally().begin("/v1/items"));
     let mut metrics = PodMetrics { syncs: [("stock", Histogram::default())].into(), ..PodMetrics::default() };
     metrics.node.may_keep_ledger = true;
+    metrics.node.counts.sold_by_currency.entry(Currency(*b"EUR")).or_default();
     metrics.node.lag.insert(Module::Stock, 0);
     metrics.status.level = Level::LEDGER;
     metrics.status.certificate = Some(Certificate::default());

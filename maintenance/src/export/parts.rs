@@ -1,0 +1,70 @@
+//! The tables that list parts of a record, such as an item's locations. Their JSON has the same fields as their CSV.
+
+use super::rows::Rows;
+use kassa_books::shapes::{ItemOrCustomer, Order};
+use kassa_client::csv::{self, id_check, text};
+use serde::{Serialize, Serializer};
+use serde_json::{Value, json};
+
+pub const SHIPMENTS: &[&str] =
+    &["time", "customer", "order", "shipment", "reference", "line", "sku", "location", "quantity"];
+
+/// The name and the value of each column of one row.
+pub struct Part(Vec<(&'static str, Value)>);
+
+impl Part {
+    fn new(columns: &[&'static str], cells: &Value) -> Self {
+        Self(columns.iter().enumerate().map(|(at, name)| (*name, cells[at].clone())).collect())
+    }
+}
+
+impl Serialize for Part {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_map(
+            self.0.iter().filter(|(name, _)| *name != csv::ID_CHECK).map(|(name, cell)| (name, cell)),
+        )
+    }
+}
+
+impl Rows for Part {
+    fn rows(self) -> Vec<Vec<String>> {
+        let show = |cell: &Value| cell.as_str().map(text).or_else(|| Some(cell.as_u64()?.to_string()));
+        vec![self.0.iter().map(|(_, cell)| show(cell).unwrap_or_default()).collect()]
+    }
+}
+
+/// An item's prices, or a customer's balances, in the named currencies.
+pub fn amounts(account: &ItemOrCustomer) -> Vec<Part> {
+    let (columns, id, amounts) = match account {
+        ItemOrCustomer::Item(item) => (csv::PRICES, &item.sku, &item.prices),
+        ItemOrCustomer::Customer(customer) => (csv::BALANCES, &customer.id, &customer.balances),
+    };
+    amounts
+        .iter()
+        .map(|(currency, amount)| Part::new(columns, &json!([id, currency, amount, id_check(id)])))
+        .collect()
+}
+
+pub fn locations(account: &ItemOrCustomer) -> Vec<Part> {
+    let ItemOrCustomer::Item(item) = account else { return Vec::new() };
+    let (sku, check) = (&item.sku, id_check(&item.sku));
+    let rows = item.locations.iter().map(|(id, it)| {
+        json!([sku, id, it.available, it.reserved, it.held, it.committed, it.on_hand, it.version, check])
+    });
+    rows.map(|cells| Part::new(csv::LOCATIONS, &cells)).collect()
+}
+
+/// One row for each line of each shipment.
+pub fn shipments(Order { customer, id, lines, shipments, .. }: &Order) -> Vec<Part> {
+    let mut rows = Vec::new();
+    for shipment in shipments {
+        let (time, reference) = (&shipment.time, &shipment.reference);
+        for it in &shipment.lines {
+            let (sku, location) = lines.get(it.line).map(|line| (&line.sku, &line.location)).unzip();
+            let cells =
+                json!([time, customer, id, shipment.id, reference, it.line, sku, location, it.quantity]);
+            rows.push(Part::new(SHIPMENTS, &cells));
+        }
+    }
+    rows
+}

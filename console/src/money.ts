@@ -18,6 +18,8 @@ const grouped = (amount: string | null) => amount?.replace(/\d+/, (whole) => Big
 /** Why the amount of an order or a cart has not changed the wallet, by the kind of the entry. */
 const NOT_FROM_WALLET: Record<string, string> = {
   "order.held": "due",
+  "order.extended": "due",
+  "order.shipped": "paid before",
   "order.paid": "external",
   "order.refunded": "external",
   "order.released": "not paid",
@@ -28,14 +30,19 @@ const NOT_FROM_WALLET: Record<string, string> = {
 const noted = (value: string, note: string | undefined) => (note ? [value, " ", make("small", "", note)] : [value]);
 
 /** The change of the balance. An entry that leaves the balance alone shows what it is about instead, such as the total of a card order. */
-function change({ kind, delta, amount, price }: Entry) {
-  if (delta && delta !== "0") return [`${delta.startsWith("-") ? "" : "+"}${grouped(delta)}`];
-  if (amount && amount !== "0") return noted(grouped(amount), NOT_FROM_WALLET[kind]);
+function change(entry: Entry) {
+  const { kind, price, currency } = entry;
+  const [delta, amount] = currency ? [entry.currency_delta, entry.currency_amount] : [entry.delta, entry.amount];
+  const unit = currency ? ` ${currency}` : "";
+  if (delta && delta !== "0") return [`${delta.startsWith("-") ? "" : "+"}${grouped(delta)}${unit}`];
+  if (amount && amount !== "0") return noted(grouped(amount) + unit, NOT_FROM_WALLET[kind]);
   return kind === "item.repriced" ? noted(grouped(price), "each") : ["–"];
 }
 
 function cells(entry: Entry) {
-  const balance = noted(grouped(entry.balance), entry.held ? `(${count(entry.held)} held)` : undefined);
+  const { held, committed, currency } = entry;
+  const promised = [held && `${count(held)} held`, committed && `${count(committed)} committed`].filter(Boolean).join(", ");
+  const balance = noted(currency ? `${grouped(entry.currency_balance)} ${currency}` : grouped(entry.balance), promised && `(${promised})`);
   return [make("td", "", entry.kind), make("td", "amount", ...change(entry)), make("td", "amount", ...balance)];
 }
 
@@ -92,7 +99,10 @@ let asked = 0;
 
 async function showStatement(type: string, id: string, from: string | null) {
   const [own, rows, older] = [++asked, byId("statement-rows"), byId("statement-older")];
-  const path = `v1/${type}s/${encodeURIComponent(id)}/entries?limit=${STATEMENT_PAGE}${from ? `&cursor=${from}` : ""}`;
+  // A location's id is its SKU and its name, both percent-encoded.
+  const [sku, location = ""] = id.split("/");
+  const route = type === "location" ? `items/${sku}/entries?location=${location}&` : `${type}s/${encodeURIComponent(id)}/entries?`;
+  const path = `v1/${route}limit=${STATEMENT_PAGE}${from ? `&cursor=${from}` : ""}`;
   const page = await get<Page<Entry>>(path).catch((error: Error) => error);
   if (own !== asked) return;
   if (!from) rows.replaceChildren();

@@ -59,6 +59,11 @@ export interface Entry {
   delta: string | null;
   balance: string | null;
   held: number | null;
+  committed?: number | null;
+  currency?: string | null;
+  currency_delta: string | null;
+  currency_balance: string | null;
+  currency_amount: string | null;
   price: string | null;
   amount: string | null;
   order: { customer: string; id: string } | null;

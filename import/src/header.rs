@@ -70,12 +70,15 @@ struct Layout {
 
 /// The known sets of column names, for plain tables and for the exports of kassa, Shopify and WooCommerce. The layout
 /// that matches the most columns is used, and the earlier one wins a tie.
-const LAYOUTS: [Layout; 9] = {
+const LAYOUTS: [Layout; 12] = {
     use Format::{Kassa, Plain, Shopify, WooCommerce};
     use Kind::{Customers, Items};
     [
         Layout { format: Kassa, kind: Items, marks: EXPORTED_ITEMS, names: &["sku", "price", "on_hand"] },
         Layout { format: Kassa, kind: Customers, marks: EXPORTED_CUSTOMERS, names: &["customer", "balance"] },
+        Layout { format: Kassa, kind: Items, marks: csv::PRICES, names: &["sku", "price", "on_hand"] },
+        Layout { format: Kassa, kind: Items, marks: csv::LOCATIONS, names: &["sku", "price", "on_hand"] },
+        Layout { format: Kassa, kind: Customers, marks: csv::BALANCES, names: &["customer", "balance"] },
         Layout {
             format: Shopify,
             kind: Items,
@@ -163,6 +166,12 @@ impl Header {
     /// Whether an id may have several rows, for its currencies or its locations.
     pub const fn groups_rows(&self) -> bool {
         self.scope.currency.is_some() || self.scope.location.is_some() || self.inventory.is_some()
+    }
+
+    /// Whether `kassa export` has marked the record's item as having no price in the unnamed currency.
+    pub fn is_unpriced(&self, record: &Record) -> bool {
+        let is_false = |column: Column| trim(record.cell(column.index)).eq_ignore_ascii_case("false");
+        self.id_check.is_some() && find_column(&self.columns, &["has_price"]).is_some_and(is_false)
     }
 
     /// The columns from which no field is taken.
@@ -314,6 +323,7 @@ impl<'a> Candidate<'a> {
             version,
             is_untouched_export: format == Format::Kassa
                 && self.separator == b','
+                && !marks.contains(&csv::ID_CHECK)
                 && self.record.cells == marks,
             has_others: self.rank().1 > self.rank().0 + scope_columns,
         })
@@ -385,7 +395,8 @@ impl<'a> Candidate<'a> {
         let mut ignored = Vec::new();
         let mut find = |field: Field, is_needed: bool| {
             let name = options.column(field).map_or(field.to_string(), str::to_owned);
-            if is_needed && (has_only_counts || options.names_scope()) {
+            let is_exported = self.layout.marks.contains(&name.as_str());
+            if is_needed && (has_only_counts || is_exported || options.names_scope()) {
                 return self.column(field, &name);
             }
             ignored

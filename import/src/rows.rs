@@ -326,7 +326,7 @@ impl<'a> RowReader<'a> {
         let Some(column) = &self.header.amount else { return Ok(None) };
         match self.read_money(record, column, currency)? {
             // An item with a row for each location needs its price in only one of them.
-            None if self.header.scope.location.is_some() => Ok(None),
+            None if self.header.scope.location.is_some() || self.header.is_unpriced(record) => Ok(None),
             None if self.header.kind == Kind::Items => Err(Fault::in_cell(
                 record.row,
                 &column.name,
@@ -431,7 +431,7 @@ impl<'a> RowReader<'a> {
             return Ok(None);
         };
         if has_location {
-            let why = "is the item's version, which cannot guard a count at a named location; give --force-counts to set the count anyway";
+            let why = "cannot guard a count at a named location; give --force-counts to set the count anyway";
             return Err(column.fault(record, why));
         }
         let advice = "correct the cell, or give --force-counts if the column is not that of a kassa export";

@@ -3,6 +3,7 @@
 //! Release 0.2.0 ignored columns called `currency` and `location`, and a command that it accepted must keep its meaning. Otherwise
 //! the rerun of an old import would add its units and money a second time, at a named location or in a named currency. So these
 //! columns are read only if a flag names a currency or a location, or in a file of counts without prices, which 0.2.0 refused.
+//! They are also read in the tables of `kassa export` that have them.
 
 use super::column::Column;
 use super::fault::{Fault, quote};

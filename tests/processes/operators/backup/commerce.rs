@@ -69,10 +69,7 @@ fn open_orders_in_euros_survive_a_restore_to_more_shards() {
     eventually("the metrics have the sale", || {
         shows("/metrics", "kassa_sold_by_currency_total{currency=\"EUR\"} 92")
     });
-    assert!(
-        shows("/lookup/item/COAT", "=north: 3 available, 2 committed")
-            && shows("/lookup/user/ann", "999, 30 EUR")
-    );
+    assert!(shows("/lookup/item/COAT", "3 at =north") && shows("/lookup/user/ann", "30 EUR"));
 
     let told = expect(0, &mut shop.restore("new", &["--shards", "5", "--without-carts"]));
     assert!(told.contains("order \"open\" of \"ann\": 32 EUR, until"), "{told}");
@@ -86,6 +83,34 @@ fn open_orders_in_euros_survive_a_restore_to_more_shards() {
     assert_eq!(shop.get("customers/ann")["balances"], json!({"EUR": "40"}));
     assert!(shop.output(&["audit"]).contains("with 2 checkouts\nthe books balance"));
     check_report(&shop);
+    check_import(shop);
+}
+
+/// An empty cluster takes the exports, with each amount in its currency and each count at its location.
+fn check_import(mut shop: Shop) {
+    let tables = ["prices", "items", "locations", "customers", "balances"];
+    for name in tables {
+        fs::write(shop.path(&format!("{name}.csv")), shop.output(&["export", name])).unwrap();
+    }
+    let state = |shop: &Shop| {
+        let (coat, ann) = (shop.get("items/COAT"), shop.get("customers/ann"));
+        json!([
+            coat["has_price"],
+            coat["prices"],
+            coat["locations"]["=north"]["on_hand"],
+            ann["balance"],
+            ann["balances"]
+        ])
+    };
+    let before = state(&shop);
+    shop.switch("empty", 1, 1);
+    let url = format!("http://127.0.0.1:{}", shop.plan.http(0));
+    for name in tables {
+        let (file, flag) =
+            (shop.path(&format!("{name}.csv")), (name == "locations").then_some("--force-counts"));
+        expect(0, kassa().args(["import", &file, "--id", name, "--url", &url]).args(flag));
+    }
+    assert_eq!(state(&shop), before);
 }
 
 fn check_exports(shop: &Shop) {

@@ -5,6 +5,7 @@
 
 mod commerce;
 
+use crate::finding;
 use kassa_books::backup::restore::Restored;
 use kassa_books::cut::Settled;
 use kassa_books::{Cluster, audit::audit, export, pages};
@@ -216,6 +217,7 @@ impl Books {
         if restored.holds.len() != holds {
             return Err(format!("{holds} orders are held, and the index has {:?}", restored.holds));
         }
+        finding::check_restored(restored, finding::orders_at(&self.events, Some(time))).await?;
         self.compare_carts(restored, time, shape)?;
         self.compare_counters(restored, time)
     }

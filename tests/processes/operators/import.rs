@@ -1,5 +1,7 @@
 //! `kassa import` into a running pod.
 
+mod scopes;
+
 use crate::operators::FEW_SHARDS;
 use kassa_testkit::{Plan, Process, ask, exchange, field, good, kassa, output, printed, scratch};
 use serde_json::Value;

@@ -1,5 +1,7 @@
 //! How `kassa import` reads files. No test here needs a cluster.
 
+mod scopes;
+
 use clap::Parser;
 use expect_test::expect;
 use kassa::cli::import::{Options, Row, read};
@@ -19,7 +21,10 @@ fn read_with(flags: &str, file: impl AsRef<[u8]>) -> String {
     let Flags { options } = Flags::parse_from(["import"].into_iter().chain(flags.split_whitespace()));
     let line = |row: &Row| {
         let numbers = [row.amount.map(|it| it.to_string()), row.stock.map(|it| it.to_string())];
-        format!("{}|{}\n", row.id, numbers.map(Option::unwrap_or_default).join("|"))
+        let scope =
+            [row.currency.map(|it| format!(" in {it}")), row.location.as_ref().map(|it| format!(" at {it}"))];
+        let scope = scope.map(Option::unwrap_or_default).concat();
+        format!("{}|{}{scope}\n", row.id, numbers.map(Option::unwrap_or_default).join("|"))
     };
     match read(file.as_ref(), &options) {
         Ok((_, rows)) => rows.iter().map(line).collect(),

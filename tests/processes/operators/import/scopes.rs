@@ -1,0 +1,119 @@
+//! Imports with currencies and locations.
+
+use super::{FEW_SHARDS, Shop, proxy_with, put, sell};
+use kassa::fabric::identity::Identity;
+use kassa_contract::level::Level;
+use kassa_protocols::ids::{DiskId, PodId};
+use kassa_testkit::{Plan, ask, good, scratch};
+use serde_json::{Value, json};
+use std::sync::Once;
+
+impl Shop {
+    fn json(&self, path: &str) -> Value {
+        serde_json::from_str(&good(self.port(), "GET", &format!("/v1/{path}"))).unwrap()
+    }
+
+    /// An item's prices, and its units on hand at each named location.
+    fn listing(&self, sku: &str) -> Value {
+        let item = self.json(&format!("items/{sku}"));
+        let locations = item["locations"].as_object().unwrap().iter();
+        let units: Value = locations.map(|(id, units)| (id.clone(), units["on_hand"].clone())).collect();
+        json!([item["prices"], units])
+    }
+}
+
+#[test]
+fn the_rows_of_an_item_take_effect_once_wherever_they_are_in_the_file() {
+    let shop = Shop::start();
+    let rows = |cells: &str| (0..130).map(|n| format!("S{n},{cells}\n")).collect::<String>();
+    let file =
+        format!("sku,price,currency,stock,location\n{}{}", rows("9.5,EUR,10,berlin"), rows("8,GBP,4,leeds"));
+    let name = "opening --column=currency=currency";
+    let said = shop.import(name, &file, 0, "imported 130 items (130 new)");
+    assert!(said.contains(r#"added the locations "berlin" (130 items), "leeds" (130 items)"#), "{said}");
+    assert_eq!(shop.get("items/S0/adjustments/opening%40leeds", "delta"), "4");
+
+    shop.put("items/S0/adjustments/broken", r#"{"delta": -1, "location": "leeds", "reason": "dropped"}"#);
+    let before = shop.json("items/S0");
+    shop.import(name, &file, 0, "imported 130 items (0 new)");
+    assert_eq!(shop.json("items/S0"), before);
+    assert_eq!(shop.listing("S0"), json!([{"EUR": "9.5", "GBP": "8"}, {"berlin": 10, "leeds": 3}]));
+
+    // A refused count stops neither the price nor the other counts. The long name does not fit into an adjustment's id.
+    let long = "x".repeat(128);
+    let file = format!("sku,price,stock,location\nS0,7,11,berlin\nS0,,5,leeds\nS0,,2,{long}\n");
+    let said =
+        shop.import("opening --currency=EUR", &file, 1, "imported 0 items (0 new); 2 rows not imported");
+    assert!(said.contains(r#"row 3: the stock of item "S0" at "leeds" is unchanged (id_reused)"#), "{said}");
+    assert_eq!(shop.listing("S0"), json!([{"EUR": "7", "GBP": "8"}, {"berlin": 10, "leeds": 3, long: 2}]));
+}
+
+#[test]
+fn an_import_keeps_the_prices_that_its_file_lacks() {
+    let shop = Shop::start();
+    shop.import("a --currency=EUR", "sku,price\nMUG,9\n", 0, "imported 1 item (1 new)");
+    let (pod, once) = (shop.port(), Once::new());
+    let reprice = move || once.call_once(|| put(pod, "items/MUG", r#"{"prices": {"EUR": "10"}}"#));
+    let (port, _) = proxy_with(pod, reprice, |_, _| None);
+    let (code, _, said) = shop.import_at(port, "b --currency=GBP", "sku,price\nMUG,£8\n");
+    assert_eq!(code, 0, "{said}");
+
+    shop.import("c", "sku,stock\nMUG,3\n", 0, "imported 1 item (0 new)");
+    let inventory = "Handle,SKU,COO,Leeds,York\nmug,MUG,,2,not stocked\ncup,CUP,,1,1\n";
+    let said = shop.import("d", inventory, 1, "imported 1 item (0 new); 1 row not imported");
+    assert!(said.contains("\"CUP\" does not exist") && said.contains("still has units of 1 item"), "{said}");
+    assert_eq!(shop.listing("MUG"), json!([{"EUR": "10", "GBP": "8"}, {"Leeds": 2}]));
+    assert_eq!(shop.json("items/MUG")["has_price"], false);
+}
+
+#[test]
+fn an_export_that_is_given_a_currency_does_not_undo_sales() {
+    let shop = Shop::start();
+    shop.import("opening", "sku,price,stock\nLAMP,5,3\n", 0, "imported 1 item (1 new)");
+    let file = shop.export_csv("items");
+    sell(shop.port(), "1", "LAMP");
+    shop.import("euros --currency=EUR", &file, 1, "imported 0 items (0 new); 1 item without the count");
+    assert_eq!(shop.item("LAMP"), ["5", "2"]);
+    assert_eq!(shop.listing("LAMP"), json!([{"EUR": "5"}, {}]));
+}
+
+#[test]
+fn each_balance_is_opened_once() {
+    let shop = Shop::start();
+    let (name, file) = (
+        "old --column=currency=currency",
+        "customer,balance,currency\nc1,9,EUR\nc2,0,EUR\nc1,8,GBP\nc1,1,\n",
+    );
+    shop.import(name, file, 0, "imported 2 customers (2 new)");
+    shop.put("customers/c1/adjustments/spent", r#"{"delta": "-9", "currency": "EUR", "reason": "payout"}"#);
+    shop.import(name, file, 0, "imported 0 customers (0 new); 2 existed already");
+    let refused = "imported 0 customers (0 new); 1 row not imported";
+    shop.import("new --currency=EUR", "customer,balance\nc1,9\n", 1, refused);
+    shop.import("new --currency=JPY", "customer,balance\nc1,500\n", 0, "imported 1 customer (0 new)");
+    assert_eq!(shop.json("customers/c1")["balances"], json!({"EUR": "0", "GBP": "8", "JPY": "500"}));
+    assert_eq!(shop.get("customers/c1", "balance"), "1");
+
+    let file = "customer,balance,currency\nc3,5,EUR\n";
+    shop.import("old", file, 0, "imported 1 customer (1 new)");
+    let said = shop.import(name, file, 1, refused);
+    assert!(said.contains("got 5 without a currency"), "{said}");
+}
+
+#[test]
+fn level_2_takes_a_file_as_before_and_asks_for_an_upgrade_for_more() {
+    let dir = scratch();
+    let plan = Plan::new(dir.path(), 1, &[FEW_SHARDS]);
+    let identity =
+        Identity { pod: PodId(0), disk: DiskId(1), fixed: Default::default(), formed: None, level: Level(2) };
+    std::fs::create_dir_all(plan.data(0)).unwrap();
+    identity.persist(&plan.data(0)).unwrap();
+    let shop = Shop { _pods: plan.start_all(), plan, dir };
+
+    let file = "sku,price,currency,stock,location\nMUG,9,EUR,3,A-12\n";
+    let said = shop.import("opening --currency=EUR", file, 3, "");
+    assert!(said.contains("level 3") && said.contains("kassa upgrade"), "{said}");
+    assert_eq!(ask(shop.port(), "GET", "/v1/items/MUG").unwrap().0, 404);
+    shop.import("opening", file, 0, "imported 1 item (1 new)");
+    assert_eq!(shop.item("MUG"), ["9", "3"]);
+    assert_eq!(shop.get("items/MUG/adjustments/opening", "delta"), "3");
+}

@@ -375,7 +375,7 @@ async fn welcome(cluster: &Prepared, replicas: usize, token: Option<&Token>, sta
     }
     let (pods, operators) = (pods.join("  "), operators.join("  "));
     print::line(&format!("  pods       {pods}\n  operators  {operators}\n"));
-    print::line("A tour (an item, a hold, its capture, a refund, the statement):");
+    print::line("A tour (an item, a hold, its capture, a shipment, a refund, the statement):");
     print::line(&TOUR.replace("URL", &shop));
     print::line(
         "\nNext: `kassa audit`, `kassa status`, `kassa verify`, `kassa bench`. Ctrl-C stops everything.",
@@ -395,10 +395,11 @@ fn write_place(cluster: &Prepared) -> (String, Vec<String>, Vec<String>) {
 }
 
 /// Lines to paste into a shell. The README has the same.
-const TOUR: &str = r#"  curl -sw '\n' -X PUT URL/v1/items/MUG-1 -d '{"price":"7.25"}'
+const TOUR: &str = r#"  curl -sw '\n' -X PUT URL/v1/items/MUG-1 -d '{"prices":{"EUR":"7.25"}}'
   curl -sw '\n' -X PUT URL/v1/items/MUG-1/adjustments/delivery-1 -d '{"delta":10,"reason":"delivery"}'
   O=URL/v1/customers/c-1/orders/1001
-  curl -sw '\n' -X PUT $O -d '{"lines":[{"sku":"MUG-1","quantity":2}],"payment":"external","hold_seconds":900}'
+  curl -sw '\n' -X PUT $O -d '{"lines":[{"sku":"MUG-1","quantity":2}],"currency":"EUR","ship":true,"payment":"external","hold_seconds":900}'
   curl -sw '\n' -X POST $O/capture -d '{"reference":"card-payment-1"}'
+  curl -sw '\n' -X PUT $O/shipments/1 -d '{"reference":"parcel-1"}'
   curl -sw '\n' -X PUT $O/refunds/1 -d '{"lines":[{"sku":"MUG-1","quantity":1,"restock":true}],"reason":"returned"}'
   curl -sw '\n' URL/v1/items/MUG-1/entries"#;

@@ -69,11 +69,11 @@ fn a_cluster_sells_and_goes_down_whole() {
         let lines = up.process.lines();
         let tour: Vec<&String> =
             lines.iter().filter(|line| line.contains("curl ") || line.contains("O=")).collect();
-        assert_eq!(tour.len(), 7, "{:?}", lines);
+        assert_eq!(tour.len(), 8, "{:?}", lines);
         let script = tour.iter().map(|line| line.as_str()).collect::<Vec<_>>().join("\n");
         let told = run(Command::new("sh").args(["-ec", &script])).printed;
         assert!(told.contains(r#""total":"14.5","refunded":"7.25""#) && !told.contains("problem"), "{told}");
-        assert!(told.contains(r#""version":5,"delta":"1","balance":"9""#), "{told}");
+        assert!(told.contains(r#""version":7,"delta":"1","balance":"9""#), "{told}");
         let readme =
             script.replace(&format!("http://127.0.0.1:{}", up.shop), "localhost:7900").replace("  ", "");
         assert!(include_str!("../../../README.md").contains(readme.trim()), "{readme}");

@@ -53,7 +53,7 @@ fn paste(up: &Up, commands: &str) -> String {
 fn follow_the_tour(up: &Up) {
     let (_, tour) = blocks(README).into_iter().find(|(_, block)| block.contains("MUG-1")).unwrap();
     let answers = paste(up, tour);
-    let refunded = answers.lines().nth(4).unwrap();
+    let refunded = answers.lines().nth(5).unwrap();
     assert_eq!([field(refunded, "total"), field(refunded, "refunded")], ["14.5", "7.25"]);
 }
 

@@ -22,6 +22,8 @@ pub enum Note {
     Blank,
     #[strum(to_string = "without a stock, so only the price is set")]
     Uncounted,
+    #[strum(to_string = "without a price, so only the stock is set")]
+    OnlyCounted,
     #[strum(to_string = "with a negative stock, which is counted as 0")]
     Oversold,
     #[strum(to_string = "with \"not stocked\", so that location is left as it is")]

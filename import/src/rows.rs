@@ -228,6 +228,9 @@ impl<'a> RowReader<'a> {
                 Ok(None)
             }
             (Ok(id), Ok(amount), Ok(stock), Ok(version)) => {
+                if self.header.amount.is_some() && amount.is_none() && stock.is_some() {
+                    remarks.notes.push(Note::OnlyCounted);
+                }
                 let columns = &self.header.scope;
                 if columns.currency.is_some() && amount.is_some() && currency.is_none() {
                     remarks.notes.push(Note::UnnamedCurrency);
@@ -254,7 +257,11 @@ impl<'a> RowReader<'a> {
         let id = self.ids.read(record, ["", ""], &mut remarks.notes)?;
         let mut rows = Vec::new();
         for column in columns {
-            if let stock @ Some(_) = remarks.count_of(self.read_quantity(record, column)?) {
+            let quantity = self.read_quantity(record, column).map_err(|fault| Fault {
+                text: format!("{}; if the column is no location, delete it", fault.text),
+                ..fault
+            })?;
+            if let stock @ Some(_) = remarks.count_of(quantity) {
                 let (id, location) = (id.clone(), Some(self.scope.location_of(column, &self.ids)?));
                 rows.push(Row {
                     number: record.row,

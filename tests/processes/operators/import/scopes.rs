@@ -44,6 +44,7 @@ fn the_rows_of_an_item_take_effect_once_wherever_they_are_in_the_file() {
     let file = format!("sku,price,stock,location\nS0,7,11,berlin\nS0,,5,leeds\nS0,,2,{long}\n");
     let said =
         shop.import("opening --currency=EUR", &file, 1, "imported 0 items (0 new); 2 rows not imported");
+    assert!(said.contains("2 rows without a price, so only the stock is set"), "{said}");
     assert!(said.contains(r#"row 3: the stock of item "S0" at "leeds" is unchanged (id_reused)"#), "{said}");
     assert_eq!(shop.listing("S0"), json!([{"EUR": "7", "GBP": "8"}, {"berlin": 10, "leeds": 3, long: 2}]));
 }

@@ -48,6 +48,7 @@ fn a_contradiction_is_named() {
         ("", "sku,stock,location\nA,1,Leeds\nB,1,leeds", "is also written \"Leeds\""),
         ("", "Handle,SKU,COO,Leeds,Total\na,A,,1,1", "looks like a column of totals"),
         ("", "Handle,SKU,COO,Leeds,Leeds\na,A,,1,1", "has several columns"),
+        ("", "Handle,SKU,COO,Leeds,Notes\na,A,,1,new", "if the column is no location"),
         ("", &crowded, "row 66: \"A\" has more than 64 locations"),
     ];
     for (flags, file, message) in cases {

@@ -33,6 +33,12 @@ use kassa_shop::stock;
 use std::error::Error;
 use std::str::FromStr;
 
+/// Runs commands outside a script, and returns what a script would show. A test that fails prints the commands.
+pub fn play(shop: &mut Shop, commands: &str) -> String {
+    println!("{commands}");
+    goldenscript::generate(shop, &format!("{commands}\n---\n")).expect("the commands are valid")
+}
+
 impl Runner for Shop {
     type Command = goldenscript::Command;
 
@@ -42,7 +48,7 @@ impl Runner for Shop {
         for _ in 0..words.option("times").map_or(1_u32, parse) {
             self.serial += 1;
             let mut words = words.clone();
-            output.extend(self.play(&command.name, &mut words).err().as_ref().map(show::refusal));
+            output.extend(self.execute(&command.name, &mut words).err().as_ref().map(show::refusal));
             words.finish();
             self.settle();
             conservation::check(self);
@@ -54,7 +60,7 @@ impl Runner for Shop {
 }
 
 impl Shop {
-    fn play(&mut self, name: &str, words: &mut Words) -> Result<(), Refusal> {
+    fn execute(&mut self, name: &str, words: &mut Words) -> Result<(), Refusal> {
         let id = words.option("id").unwrap_or_else(|| self.serial.to_string());
         match name {
             "item" => {

@@ -14,11 +14,17 @@ mod properties;
 mod shop;
 mod show;
 
+use commands::play;
+use kassa_contract::ledger::LedgerTime;
+use kassa_shop::machine::{Effect, Sharded};
+use kassa_shop::payment::{Command, Query};
+use shop::{CUSTOMER, Shop};
+
 macro_rules! scripts {
     ($($name:ident),*) => {$(
         #[test]
         fn $name() -> std::io::Result<()> {
-            goldenscript::run(&mut shop::Shop::new(), concat!("tests/orders/scripts/", stringify!($name)))
+            goldenscript::run(&mut Shop::new(), concat!("tests/orders/scripts/", stringify!($name)))
         }
     )*};
 }
@@ -35,3 +41,25 @@ scripts!(
     locations,
     bounds
 );
+
+#[test]
+fn an_order_with_4096_shipped_or_refunded_lines_still_gives_up_its_other_units() {
+    for (command, refusal) in [("ship a", "TooManyShipments"), ("refund a unshipped", "TooManyRefunds")] {
+        let mut shop = Shop::new();
+        play(&mut shop, "(item mug price=1)\n(add mug 5000)\n(buy a '5000 mug' ship)");
+        play(&mut shop, &format!("({command}{} times=2)", " '1 mug'".repeat(2_048)));
+        assert!(play(&mut shop, &format!("{command} '1 mug'")).contains(refusal));
+        play(&mut shop, command);
+        assert_eq!(shop.stock_accounts()[0].committed, 0);
+    }
+}
+
+#[test]
+fn a_quorum_read_of_a_wallet_waits_for_an_expiry() {
+    let mut shop = Shop::new();
+    play(&mut shop, "(deposit 5)\n(buy a '1 fee price=9 no_stock' wallet_amount=5 hold=60)");
+    let effect =
+        shop.payment.machine.effect(&Command::Expire(LedgerTime(60_000)), &Query::User(CUSTOMER.into()));
+    assert!(play(&mut shop, "wait_until 60").contains("wallet: 5"));
+    assert_eq!(effect, Effect::Changes);
+}

@@ -1,16 +1,11 @@
 //! Random scripts. They run through the same checks as the written ones, and a failing test prints its script.
 
-use crate::commands::decimals;
+use crate::commands::{decimals, play};
 use crate::shop::Shop;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Fingerprint, Order, OrderName, Purchase, PurchaseLine, Terms};
 use proptest::prelude::*;
 use proptest::test_runner::TestRng;
-
-fn play(shop: &mut Shop, command: &str) {
-    println!("{command}");
-    goldenscript::generate(shop, &format!("{command}\n---\n")).expect("the command is valid");
-}
 
 /// A source of choices that proptest can replay.
 #[derive(Debug)]
@@ -99,11 +94,15 @@ fn refund_everything(shop: &mut Shop, dice: &mut Dice, order: &Order) {
     }
 }
 
-/// Templates of requests, for [`Dice::expand`]. The words in capitals stand for the entries of [`EXTREMES`].
-const REQUESTS: &[&str] = &[
-    "buy ORDER LINE{| LINE} PAYMENT{| ship| ship}{||| replaces=ORDER}{||| discount=AMOUNT}",
+/// Templates of requests, for [`Dice::expand`]. `ORDER` is the current order's id, and `EARLIER` is the id before it. The other
+/// words in capitals stand for the entries of [`EXTREMES`].
+const PURCHASES: &[&str] = &[
+    "buy ORDER LINE{| LINE} PAYMENT{| ship| ship}{| replaces=EARLIER}{||| discount=AMOUNT}",
     "buy ORDER TAXED{| TAXED} NAMED PAYMENT{| ship| ship}{| tax_included}{||| discount=AMOUNT}",
-    "buy ORDER TAXED NAMED PAYMENT ship{| replaces=ORDER}",
+    "buy ORDER TAXED NAMED PAYMENT ship{| replaces=EARLIER}",
+];
+
+const LATER_REQUESTS: &[&str] = &[
     "{capture|capture|release} ORDER",
     "{extend ORDER|wait_until} {1|604800|604801}",
     "extend ORDER 18446744073709551615",
@@ -123,13 +122,23 @@ const EXTREMES: &[(&str, &str)] = &[
     ("GOODS", "UNITS {ACCOUNT|ACCOUNT|fee no_stock} price=AMOUNT{||| limit=UNITS}"),
     ("PAYMENT", "{wallet|wallet_amount={0|AMOUNT}|hold={1|604800}{| wallet_amount=AMOUNT}}"),
     ("NAMED", "currency={CLF|CLF|JPY}"),
-    ("ORDER", "{a|b|c|d}"),
     ("ACCOUNT", "{mug|mug@north}"),
     ("UNITS", "{1|1|1|1|3|170141|9007199254740990|9007199254740991|18446744073709551615}"),
     ("AMOUNT", "{0|1e-18|0.0001|1|1|333333333333333|999999999999999{|.9999|.999999999999999999}}"),
 ];
 
+fn play_extreme(shop: &mut Shop, dice: &mut Dice, templates: &[&str], order: usize) {
+    let request = dice
+        .pick(templates)
+        .replace("ORDER", &order.to_string())
+        .replace("EARLIER", &(order - 1).to_string());
+    let template = EXTREMES.iter().fold(request, |text, (name, choices)| text.replace(name, choices));
+    play(shop, &dice.expand(&template));
+}
+
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(if std::env::var_os("LONG").is_some() { 1_000 } else { 48 }))]
+
     #[test]
     fn default_refunds_give_back_exactly_the_total_and_the_tax(mut dice in dice()) {
         for currency in ["JPY", "EUR", "KWD", "CLF"] {
@@ -164,11 +173,15 @@ proptest! {
         let mut shop = Shop::new();
         play(&mut shop, "(item mug locations=north)\n(add mug 9007199254740991)\n(add mug@north 9007199254740990)");
         play(&mut shop, "(fill 1)\n(fill 0 currency=CLF)");
-        for _ in 0..80 {
-            let request = dice.pick(REQUESTS).to_owned();
-            let template = EXTREMES.iter().fold(request, |text, (name, choices)| text.replace(name, choices));
-            play(&mut shop, &dice.expand(&template));
+        for order in 1..=5 {
+            while shop.orders().len() < order {
+                play_extreme(&mut shop, &mut dice, PURCHASES, order);
+            }
+            for _ in 0..12 {
+                play_extreme(&mut shop, &mut dice, LATER_REQUESTS, order);
+            }
         }
+        play(&mut shop, "fill 0\nfill 0 currency=CLF\nwait_until 9999999");
     }
 
     /// Otherwise a purchase that is repeated across the upgrade to level 3 would get `id_reused`.

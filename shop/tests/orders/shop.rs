@@ -171,7 +171,7 @@ fn txn_id(n: u64) -> TxnId {
 
 /// A state machine with its records.
 pub struct Replica<M> {
-    machine: M,
+    pub machine: M,
     state: State,
 }
 

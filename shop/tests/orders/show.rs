@@ -5,6 +5,7 @@ use kassa_contract::currency::Currency;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Order, Payment, Refund};
 use kassa_contract::request::Refusal;
+use kassa_contract::v1::Declined;
 
 /// One line for each order, refund, balance and stock account. A command prints the lines that it has changed.
 pub fn state(shop: &mut Shop) -> Vec<String> {
@@ -40,6 +41,11 @@ pub fn state(shop: &mut Shop) -> Vec<String> {
 }
 
 pub fn refusal(refusal: &Refusal) -> String {
+    if let Refusal::V1(why) = refusal
+        && let Declined::TotalMismatch(total) = **why
+    {
+        return format!("refused: TotalMismatch({total})");
+    }
     let why = if let Refusal::V1(why) = refusal { format!("{why:?}") } else { format!("{refusal:?}") };
     format!("refused: {}", why.replace("\\u{1f}", "@"))
 }

@@ -46,7 +46,24 @@ impl Workload {
                 Some(Commerce { usual: one_of(&CURRENCIES, rng), listed_items: 0, funded_users: 0 });
             // This item begins without a price in the unnamed currency.
             self.errands.push_back(V1Op::PutItem(plain_row(ItemId(own_id(rng)))).into());
+            for _ in 0..ORDERS_IN_PLAY {
+                let op = self.change_older_hold(rng);
+                self.errands.extend(op.map(Op::from));
+            }
         }
+    }
+
+    /// Extends or replaces a hold from before the upgrade. No item has currencies or locations yet.
+    fn change_older_hold(&self, rng: &mut impl Rng) -> Option<V1Op> {
+        let hold = self.shown_order(|order| order.state == OrderState::Held, rng)?;
+        if rng.random() {
+            return self.extension(hold, rng);
+        }
+        let (_, old) = self.shop.placed().find(|(_, it)| it.name == hold.name)?;
+        let mut new = Purchase { replaces: Some(hold.name.id.clone()), ship: true, ..old.clone() };
+        new.name.id = format!("after-{}", hold.name.id).into();
+        new.lines[0].quantity = rng.random_range(1..4);
+        Some(V1Op::Purchase(new.into()))
     }
 
     pub(super) fn of_commerce(&mut self, rng: &mut impl Rng) -> Option<V1Op> {

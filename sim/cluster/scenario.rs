@@ -23,6 +23,8 @@ pub const LONG_LOG: usize = 4 << 20;
 const SHORT_HISTORY: usize = 1_536;
 /// How long a real pod's shard is idle before it stops its heartbeats.
 const QUIET_AFTER_US: u64 = 500_000;
+/// The faults of a seed last at least this long.
+const FAULTS_END_US_MIN: u64 = 4_000_000;
 /// How long the real nginx waits for a pod before it tries another.
 pub const NGINX_TIMEOUT_US: u64 = 2_000_000;
 
@@ -241,7 +243,7 @@ impl Scenario {
             proxy_timeout_us: rng.random_range(1_000_000..3_000_000),
             think_us: rng.random_range(0..150_000),
             quiet_after_us: QUIET_AFTER_US,
-            faults_end_us: rng.random_range(4_000_000..10_000_000),
+            faults_end_us: rng.random_range(FAULTS_END_US_MIN..10_000_000),
             log_bytes_max: SHORT_LOG,
             history_bytes_max: SHORT_HISTORY,
             backlog_bytes_max: None,
@@ -268,6 +270,15 @@ impl Scenario {
 
     fn maybe_with_commerce(self, rng: &mut ChaCha8Rng) -> Self {
         Self { uses_commerce: self.uses_v1 && rng.random_ratio(3, 4), ..self }
+    }
+
+    /// The writes of level 3 cost more than the older requests, so a run with them is made shorter.
+    pub fn fit_to_commerce(&mut self) {
+        if self.uses_commerce {
+            self.operations -= self.operations / 4;
+            self.faults_end_us = self.faults_end_us.midpoint(FAULTS_END_US_MIN);
+            self.upgrade_from_us = self.upgrade_from_us.map(|from_us| from_us / self.upgrade_speed());
+        }
     }
 
     /// By what factor the operator hurries an upgrade, so that the writes of the new level meet faults too.

@@ -113,7 +113,7 @@ impl Setting {
         scenario.size_changes = self.size_changes;
         scenario.uses_commerce = self.commerce.unwrap_or(scenario.uses_commerce) && self.has_ledger();
         scenario.uses_v1 |= scenario.uses_commerce;
-        scenario.upgrade_from_us = scenario.upgrade_from_us.map(|from_us| from_us / scenario.upgrade_speed());
+        scenario.fit_to_commerce();
         if let Some(pods) = self.pods {
             (scenario.pods, scenario.formed) = (pods, self.formed.unwrap_or(pods));
             (scenario.payment_pods, scenario.stock_pods) = (scenario.formed, scenario.formed);

@@ -28,6 +28,8 @@ ROWS = 125
 LOADERS = 4
 OPEN_ORDERS = 500
 DAYS = 92
+# The orders begin a little after the report does, whatever the hour is in its zone.
+LOADED_DAYS = DAYS - 2
 SAMPLES = 51
 RATIO_MAX = 3
 BUYERS = 8
@@ -87,7 +89,7 @@ def load(folder: Path, port: int, size: int) -> None:
         client = Client(port)
         for first in range(loader * ROWS, size, LOADERS * ROWS):
             if loader == 0:
-                set_clock(folder, (DAYS - 1) * (1 - first / size))
+                set_clock(folder, LOADED_DAYS * (1 - first / size))
             rows = [
                 {"customer": f"customer-{n % 10_000}", "id": str(n), "reference": f"pay-{n}", **purchase(n)}
                 | {"ship": n % max(1, size // OPEN_ORDERS) == 0}
@@ -154,7 +156,7 @@ def sell(port: int, seconds: float, readers: int, targets: list[str]) -> None:
 
 def measure(arguments: argparse.Namespace, folder: Path, size: int) -> dict[str, float]:
     """Returns the median time of each query."""
-    set_clock(folder, DAYS - 1)
+    set_clock(folder, LOADED_DAYS)
     clock = {"FAKETIME_TIMESTAMP_FILE": str(folder / "clock"), "FAKETIME_NO_CACHE": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
     with pod(arguments.kassa, folder, arguments.port, {"LD_PRELOAD": arguments.faketime, **clock} if arguments.faketime else {}):
         load(folder, arguments.port, size)
@@ -178,7 +180,7 @@ def main() -> None:
     parser.add_argument("--small", type=int, default=20_000, help="the orders of the small cluster")
     parser.add_argument("--large", type=int, default=2_000_000, help="the orders of the large cluster")
     parser.add_argument("--seconds", type=float, default=5, help="how long each of the four runs of sales takes")
-    parser.add_argument("--faketime", metavar="LIBRARY", help="libfaketimeMT.so.1, to spread the orders over 92 days instead of one")
+    parser.add_argument("--faketime", metavar="LIBRARY", help="libfaketimeMT.so.1, to spread the orders over three months instead of one day")
     parser.add_argument("--port", type=int, default=19_400)
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory() as first, tempfile.TemporaryDirectory() as second:

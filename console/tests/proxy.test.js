@@ -1,4 +1,4 @@
-// The console and /docs behind a real nginx. The browser resolves every name under .test to this machine.
+// The console, the office and /docs behind a real nginx. The browser resolves every name under .test to this machine.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -28,6 +28,7 @@ const CONFIG = `
       location /of-up/ { proxy_pass http://127.0.0.1:${PORT + 99}/; }
       location /buffered/ { proxy_pass ${OPERATORS}/; proxy_ignore_headers X-Accel-Buffering; proxy_buffer_size 256k; proxy_buffers 4 256k; }
       location /shop/ { proxy_pass ${SHOP}/; }
+      location /undecoded/ { if ($request_uri ~ ^/undecoded(/.*)) { proxy_pass ${SHOP}$1; } }
       location = /only/docs { proxy_pass ${SHOP}/docs; }
       location ~ ^/(?:failing|swallowing|scriptless)/(.*) { proxy_pass ${OPERATORS}/$1; }
       location = /failing/events { return 502; }
@@ -177,4 +178,15 @@ test("/docs leads with /v1, shows fields, and sends bodies and queries below its
   await openOnly("*");
   await page.waitForFunction(() => [...document.querySelectorAll("details")].every((details) => details.querySelector(".answer td")));
   await page.close();
+});
+
+test("the office works below a sub-path, with and without a final slash, and needs no token on an open cluster", async () => {
+  await fetch(`${SHOP}/v1/items/a%2Fb`, { method: "PUT", headers: { "Content-Type": "application/json" }, body: '{"price":"1"}' });
+  for (const [path, action, state] of [["office", "Take off sale", "Off sale"], ["office/", "Put on sale", "On sale"]]) {
+    const page = await shop.visit(`${BELOW}/undecoded/${path}#/items/a%2Fb`, `${BELOW}/undecoded/`);
+    await press(page, action);
+    await press(page, "Confirm");
+    await shows(page, ".badge", state);
+    await page.close();
+  }
 });

@@ -33,8 +33,8 @@ export async function openShop(port, rights = [], settings = {}) {
     tokens,
     data: join(cwd, "kassa-data"),
     /** The page may ask only for addresses that begin with `within`. */
-    async visit(at = url, within = at) {
-      const page = await browser.newPage({ viewport: { width: 1280, height: 900 } });
+    async visit(at = url, within = at, options = {}) {
+      const page = await browser.newPage({ viewport: { width: 1280, height: 900 }, ...options });
       page.setDefaultTimeout(PATIENCE_MS);
       page.on("pageerror", (error) => wrong.push(error.message));
       page.on("console", (message) => message.text().includes("Content Security Policy") && wrong.push(message.text()));

@@ -9,7 +9,7 @@ const TOKEN_KEY = `token for ${BASE}`;
 /** Longer than a pod or nginx takes to give a request up. */
 const ANSWER_WAIT_MS = 15_000;
 /** A read is repeated for this long, which outlasts a failover. */
-const READ_FOR_MS = 5000;
+const READ_FOR_MS = 15_000;
 const RETRY_PAUSE_MS = 500;
 /** A filtered scan may give many empty pages. After so many, the user decides whether to go on. */
 const REQUESTS_PER_PAGE_MAX = 40;

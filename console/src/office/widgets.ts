@@ -5,7 +5,7 @@ import { getPage, Problem, type Query, setToken, withQuery } from "./api";
 import type { Page } from "./types";
 
 export type Child = Node | string;
-export type Tone = "" | "good" | "warn" | "bad";
+export type Tone = "" | "good" | "busy" | "warn" | "bad";
 
 /** Leaves out the parts whose condition was false. */
 export const present = <T>(...parts: (T | false | null | undefined | "")[]) => parts.filter(Boolean) as T[];
@@ -70,6 +70,9 @@ export function table<T>(columns: Column<T>[], rows: T[]) {
   return make("table", filled.length > 3 ? "wide" : "", make("thead", "", head), make("tbody", "", ...body));
 }
 
+/** Lets the keyboard go on at the first row that was added to the table in `box`. */
+export const focusRow = (box: HTMLElement, index: number) => Object.assign(box.querySelector("tbody")?.rows[index] ?? box, { tabIndex: -1 }).focus();
+
 export function failure(error: Error, tryAgain: () => void) {
   const needsToken = error instanceof Problem && error.isAboutToken;
   return errorNote(error.message, " ", needsToken ? button("Sign in again", signOut) : button("Try again", tryAgain));
@@ -115,8 +118,7 @@ export function growingTable<T>(list: List<T>, firstPage?: Page<T>) {
       try {
         const next = await read(page.cursor);
         box.replaceChildren(...show({ ...next, data: [...page.data, ...next.data] }));
-        // The keyboard goes on at the first new row.
-        Object.assign(box.querySelectorAll("tr")[page.data.length + 1] ?? box, { tabIndex: -1 }).focus();
+        focusRow(box, page.data.length);
       } catch (error) {
         footer.replaceChildren(failure(error as Error, showMore));
       }

@@ -8,12 +8,12 @@ import type { Order } from "../types";
 import { badge, type Column, link, type List, present, type Tone } from "../widgets";
 
 const STATUSES: Record<Order["state"] | NonNullable<Order["fulfilment"]>, [string, Tone]> = {
-  held: ["Awaiting payment", "warn"],
+  held: ["Unpaid", "warn"],
   paid: ["Paid", "good"],
   released: ["Released", ""],
   expired: ["Expired", ""],
-  open: ["To pack", "warn"],
-  partial: ["Partly shipped", "warn"],
+  open: ["To pack", "busy"],
+  partial: ["Partly shipped", "busy"],
   shipped: ["Shipped", "good"],
   cancelled: ["Cancelled", ""],
 };

@@ -8,9 +8,12 @@ import { customerPath, get, itemPath, orderPath } from "../api";
 import { showTime } from "../dates";
 import { amountLeft, unitsToReturn, unitsToShip } from "../pricing";
 import type { Line, Order } from "../types";
-import { card, deferred, empty, type Fact, facts, heading, link, present, table } from "../widgets";
+import { button, card, type Column, deferred, empty, type Fact, facts, focusRow, heading, link, present, table } from "../widgets";
 import { history } from "./history";
 import { status } from "./order-list";
+
+/** More lines would push the sums and the history out of sight. */
+const LINES_SHOWN = 15;
 
 export async function orderView(ref: string) {
   const order = await get<Order>(orderPath(ref));
@@ -46,14 +49,20 @@ function lines(order: Order) {
   const item = (line: Line) =>
     make("div", "", line.stock ? link(line.sku, itemPath(line.sku)) : line.sku,
       make("small", "", present(line.location, progress(line)).join(" · ")));
-  return table<Line>([
+  const columns: Column<Line>[] = [
     ["Item", item],
     ["Units", (line) => count(line.quantity), "number"],
     ["Price", (line) => money(line.unit_price, order.currency), "number"],
     ["Discount", (line) => unlessZero(-discount(line)), "number"],
     [order.tax_included ? "Tax included" : "Tax", (line) => unlessZero(exact(line.tax)), "number"],
     ["Total", (line) => money(line.total, order.currency), "number"],
-  ], order.lines);
+  ];
+  const showAll = button(`Show all ${count(order.lines.length)} lines`, () => {
+    box.replaceChildren(table(columns, order.lines));
+    focusRow(box, LINES_SHOWN);
+  });
+  const box = make("div", "stack", table(columns, order.lines.slice(0, LINES_SHOWN)), ...present(order.lines.length > LINES_SHOWN && showAll));
+  return box;
 }
 
 function sums(order: Order) {

@@ -1,0 +1,336 @@
+// The back office, behind the nginx of `kassa up`. Each test uses its own items and customers.
+
+import assert from "node:assert/strict";
+import { after, afterEach, before, beforeEach, test } from "node:test";
+import { setTimeout as pause } from "node:timers/promises";
+import { looksRight, openShop, press, shows } from "./shop.js";
+
+const PORT = Number(process.env.PORT ?? 9380);
+const SHOP = `http://127.0.0.1:${PORT - 100}`;
+const OFFICE = `${SHOP}/office`;
+const WRITES = /\/v1\/.+\//;
+/** A zone in which it is about noon, so that no test runs across midnight. */
+const ZONE = `Etc/GMT${(new Date().getUTCHours() - 12).toLocaleString("en", { signDisplay: "always" })}`;
+let shop, page;
+
+before(async () => {
+  shop = await openShop(PORT, ["shop", "view", "operate"], { KASSA_CLUSTER_SHARDS: "3" });
+  page = await shop.visit(OFFICE, SHOP, { timezoneId: ZONE });
+  await signIn(page, shop.tokens.shop);
+  await shows(page, "h1", "Today");
+});
+after(() => shop.close());
+beforeEach(() => page.setViewportSize({ width: 1280, height: 900 }));
+afterEach(() => page.unrouteAll({ behavior: "ignoreErrors" }));
+
+/** Calls /v1 as a shop's program does: the same request is sent until its outcome is known. */
+async function v1(path, body, method = body ? "PUT" : "GET") {
+  const headers = { Authorization: `Bearer ${shop.tokens.shop}`, "Content-Type": "application/json", "Idempotency-Key": crypto.randomUUID() };
+  for (; ; await pause(100)) {
+    const response = await fetch(`${SHOP}/v1/${path}`, { method, headers, body: JSON.stringify(body) });
+    const json = await response.json();
+    if (response.ok) return json;
+    assert.ok([429, 503, 504].includes(response.status), `${path}: ${json.detail}`);
+  }
+}
+
+/** Creates an item with 20 units, and an order of 6 with postage. Item, customer and order are all called `name`. */
+async function sell(name, terms = { reference: `pi_${name}` }) {
+  const id = encodeURIComponent(name);
+  await v1(`items/${id}`, { prices: { EUR: "10", USD: "11", JPY: "1500", IQD: "13000" }, locations: ["Leeds"] });
+  await v1(`items/${id}/adjustments/first`, { delta: 20, reason: name });
+  const lines = [{ sku: name, quantity: 6, tax: "11" }, { sku: "postage", quantity: 1, unit_price: "5", stock: false }];
+  const { ref } = await v1(`customers/${id}/orders/${id}`, { currency: "EUR", lines, discount: "1", payment: "external", ship: true, ...terms });
+  return { ref, order: `orders/${ref}`, item: `items/${id}`, customer: `customers/${id}` };
+}
+
+async function signIn(tab, token) {
+  await tab.getByLabel("Token").fill(token);
+  await press(tab, "Sign in");
+}
+
+const loaded = (tab = page) => tab.locator("#view:has(h1[tabindex]):not(:has(.loading))").waitFor();
+
+async function open(path, tab = page) {
+  await tab.evaluate((hash) => {
+    history.pushState(null, "", hash);
+    dispatchEvent(new Event("hashchange"));
+  }, `#/${path}`);
+  await loaded(tab);
+}
+
+/** Fills in the open form by the beginnings of its labels. An array is a choice. */
+async function review(fields) {
+  for (const [label, value] of Object.entries(fields)) {
+    const control = page.locator("dialog").getByLabel(new RegExp(`^${label}`));
+    await (Array.isArray(value) ? control.selectOption(value) : value === false ? control.uncheck() : control.fill(value));
+  }
+  await press(page, "Review");
+}
+
+async function prepare(action, fields, question) {
+  await press(page, action);
+  if (fields) await review(fields);
+  await shows(page, "#dialog-title", question);
+}
+
+const recorded = () => shows(page, "#notice", /./);
+
+async function act(...steps) {
+  await prepare(...steps);
+  await press(page, "Confirm");
+  await recorded();
+}
+
+/** Lets the page's writes reach kassa, and then answers 504 if `isLost` says so. */
+const loseAnswers = (isLost, meanwhile) =>
+  page.route(WRITES, async (route) => {
+    if (route.request().method() === "GET" || !isLost(route.request().headers()["idempotency-key"])) return route.fallback();
+    await Promise.all([route.fetch({ timeout: 0 }), meanwhile?.()]);
+    await route.fulfill({ status: 504, json: { code: "outcome_unknown", detail: "the outcome is unknown" } });
+  });
+
+async function doEveryAction(name, act) {
+  const [{ order, item, customer }, units] = [await sell(name), `Units of ${name}`];
+  await open(order);
+  await act("Ship", { [units]: "3", Tracking: "DHL-1" }, "Ship 3 units?");
+  await act("Cancel", { [units]: "1" }, "Cancel 1 unit and refund €11.68?");
+  await act("Refund", { [units]: "2", "Put the units": false }, "Refund €23.36?");
+  const { shipments, refunds, fulfilment } = await v1(order);
+  assert.deepEqual([fulfilment, shipments.map((it) => it.reference)], ["partial", ["DHL-1"]]);
+  assert.deepEqual(refunds.map((it) => [it.amount, it.tax, it.unshipped]), [["11.68", "1.83", true], ["23.36", "3.67", false]]);
+
+  await open(item);
+  await act("Receive", { Units: "5" }, "Receive 5 units");
+  await act("Transfer", { Units: "4" }, "Transfer 4 units");
+  await act("Count", { Location: ["Leeds"], Units: "3" }, "to 3 units?");
+  await act("Change price", { "New price": "12,5" }, "for €12.50?");
+  await act("Take off sale", null, "off sale?");
+  const { on_hand, committed, locations, prices, for_sale } = await v1(item);
+  assert.deepEqual([on_hand, committed, locations.Leeds.on_hand, prices.EUR, prices.USD, for_sale], [18, 2, 3, "12.5", "11", false]);
+
+  await open(customer);
+  await act("Adjust wallet", { Amount: "900719925474099.31", Reason: "more than a float holds" }, "Add €900,719,925,474,099.31");
+  assert.deepEqual((await v1(customer)).balances, { EUR: "900719925474099.31" });
+}
+
+test("a view says when it is empty, loading or failed", async () => {
+  await open("");
+  for (const text of ["No sales or refunds", "Nothing to pack", "No order is awaiting", "No item is running low"]) await shows(page, ".empty", text);
+  await open("items/unknown");
+  await shows(page, "h1", "Not found");
+  await page.route("**/v1/orders?*", async (route) => {
+    await shows(page, ".card .loading", "Loading");
+    await route.fulfill({ status: 404, body: "<h1>nginx</h1>" });
+  }, { times: 1 });
+  await open("orders");
+  await shows(page, "[role=alert]", "A proxy in front of kassa answers with status 404");
+  await press(page, "Try again");
+  await shows(page, ".empty", "No orders");
+});
+
+test("each action has one effect after a double click, and Today shows the sums", async () => {
+  await doEveryAction("twice", async (...steps) => {
+    await prepare(...steps);
+    await page.getByRole("button", { name: "Confirm" }).dblclick();
+    await recorded();
+  });
+  await open("?below=100");
+  await shows(page, ".figures", "Sales in EUR€75.00Refunds€35.04After refunds€39.96Paid orders1");
+  await shows(page, "section", /Parcels to pack.*twice/);
+  await shows(page, "section", /Low stock.*twice19/);
+});
+
+test("a write whose answer is lost has one effect after a reload", async () => {
+  const { order } = await sell("reload");
+  await open(order);
+  await prepare("Refund", { Amount: "5" }, "Refund €5.00?");
+  await shows(page, ".effects", "The office only records the refund. The shop's program pays €5.00 to the card.");
+  let isReloaded = false;
+  await loseAnswers(() => !isReloaded);
+  await Promise.all([page.waitForResponse("**/refunds/*"), press(page, "Confirm")]);
+  await page.reload();
+  isReloaded = true;
+  await recorded();
+  assert.equal((await v1(order)).refunded, "5");
+});
+
+test("a write with an unknown outcome is finished before the next one begins", async () => {
+  const { item } = await sell("doubt");
+  await open(item);
+  await prepare("Receive", { Units: "1" }, "Receive 1 unit");
+  let attempts = 0;
+  await page.route("**/adjustments/*", (route) => route.fulfill({ status: 403, body: "The proxy's session has ended" }));
+  await loseAnswers(() => attempts++ === 0);
+  await press(page, "Confirm");
+  await shows(page, "dialog", "may or may not be recorded");
+  await press(page, "Close");
+  await shows(page, "#unfinished", "may not be recorded yet");
+  await page.unrouteAll();
+  await prepare("Count", null, "Receive 1 unit");
+  await press(page, "Try again");
+  await recorded();
+  assert.equal((await v1(item)).on_hand, 21);
+});
+
+test("a refund records the amount that was confirmed, although the order changes", async () => {
+  const { order } = await sell("race");
+  await open(order);
+  await prepare("Cancel", {}, "refund €75.00?");
+  await v1(`${order}/refunds/earlier`, { amount: "10", reason: "a colleague" });
+  await press(page, "Confirm");
+  await shows(page, "dialog", "Nothing was recorded, because the numbers have changed");
+  await review({});
+  await shows(page, "#dialog-title", "refund €65.00?");
+  const overtake = (route) => v1(`${order}/refunds/overtaking`, { amount: "1", reason: "a colleague" }).then(() => route.fallback());
+  await page.route("**/refunds/*", overtake);
+  await press(page, "Confirm");
+  await shows(page, "dialog", "Nothing was recorded.");
+  assert.equal((await v1(order)).refunded, "11");
+});
+
+test("the office values units as kassa does, in currencies with 0 and 3 decimals", async () => {
+  for (const currency of ["JPY", "IQD"]) {
+    const [ours, theirs] = await Promise.all([currency, `${currency}-twin`].map((name) => sell(name, { currency, discount: "101", ship: false })));
+    const refund = (order, id) => v1(`${order}/refunds/${id}`, { lines: [{ line: 0, quantity: 1 }], reason: id });
+    await Promise.all([refund(ours.order, "first"), refund(theirs.order, "first")]);
+    await open(ours.order);
+    await act("Refund", { [`Units of ${currency}`]: "1", "Refund to": ["wallet"] }, "?");
+    const [shown, expected] = [await v1(ours.order), await refund(theirs.order, "second")].map((order) => order.refunds[1]);
+    assert.deepEqual([shown.amount, shown.tax, shown.wallet_amount], [expected.amount, expected.tax, expected.amount]);
+  }
+});
+
+test("a long order in the unnamed currency is cancelled to the wallet, even after the most refunds that kassa takes", async () => {
+  const [item, customer] = ["items/plain", "customers/plain"];
+  await Promise.all([v1(item, { price: "0.125" }), v1(customer, {})]);
+  await Promise.all([v1(`${item}/adjustments/1`, { delta: 20, reason: "new" }), v1(`${customer}/adjustments/1`, { delta: "3", reason: "gift" })]);
+  const { ref } = await v1(`${customer}/orders/plain`, { lines: Array(20).fill({ sku: "plain", quantity: 1 }), payment: "wallet", ship: true });
+  await Promise.all(Array.from({ length: 64 }, (_, n) => v1(`orders/${ref}/refunds/${n}`, { amount: "0.001", reason: "goodwill" })));
+  await open(`orders/${ref}`);
+  await press(page, "Show all 20 lines");
+  assert.equal(await page.locator("#view tbody tr").count(), 20);
+  await act("Cancel", {}, "Cancel 20 units and refund 2.436?");
+  await open(customer);
+  await act("Adjust wallet", { Change: ["take"], Amount: "0.5", Reason: "fee" }, "Take 0.50 out");
+  await shows(page, ".figures", "Wallet2.50");
+  await open(item);
+  await act("Change price", { "New price": "2" }, "for 2.00?");
+  await act("Change price", { Currency: ["other"], "Three-letter": "gbp", "New price": "3" }, "for £3.00?");
+  await shows(page, ".figures", "Available20On hand20Price in GBP£3.00Price2.00");
+});
+
+test("a new price survives a change of stock, and overwrites no other price", async () => {
+  const { item } = await sell("price");
+  await open(item);
+  await prepare("Change price", { "New price": "1,000" }, "Change the price");
+  await shows(page, "dialog", "“1,000” is not an amount");
+  await review({ "New price": "9" });
+  const changes = [() => v1(item, { prices: { EUR: "10", USD: "20" } })];
+  await page.route(`**/${item}`, async (route) => {
+    if (route.request().method() === "PUT") await changes.pop()?.();
+    await route.fallback();
+  });
+  await press(page, "Confirm");
+  await shows(page, "dialog", "the numbers have changed");
+  changes.push(() => v1(`${item}/adjustments/more`, { delta: 1, reason: "found" }));
+  await review({ "New price": "9" });
+  await press(page, "Confirm");
+  await recorded();
+  assert.deepEqual((await v1(item)).prices, { EUR: "9", USD: "20" });
+});
+
+test("a hold is cancelled by keyboard, and its history has the viewer's times", async () => {
+  const { order } = await sell("hold", { hold_seconds: 3600 });
+  await v1(`${order}/extend`, { expires_at: new Date(Date.now() + 7_200_000) }, "POST");
+  await open("orders?show=holds");
+  await page.locator("tbody a").first().press("Enter");
+  await shows(page, "h1:focus", "Order hold");
+  for (const key of ["Tab", "Enter"]) await page.keyboard.press(key);
+  await shows(page, "#dialog-title:focus", "Cancel the unpaid order of €75.00?");
+  for (const key of ["Tab", "Tab", "Enter"]) await page.keyboard.press(key);
+  await shows(page, ".history", /^Placed.*, 1[23]:\d\dHold extended.*Hold released/);
+});
+
+test("one field finds an order by any of its names, and lists have filters and pages", async () => {
+  const { ref } = await sell("needle");
+  const lines = [{ sku: "fee", quantity: 1, unit_price: "1", stock: false }];
+  await v1("orders", { orders: Array.from({ length: 26 }, (_, n) => ({ customer: "hay", id: `hay-${n}`, lines, payment: "external" })) }, "POST");
+  const searches = [["hay-7", /this number.*hay-7/], ["pi_needle", /this payment reference.*needle/], [ref, /this ref.*needle/],
+    ["needle", "Open the item"], ["x".repeat(300), "Nothing found"], ["hay", "Orders of customer hay"]];
+  for (const [text, result] of searches) {
+    await page.getByRole("searchbox").fill(text);
+    await page.keyboard.press("Enter");
+    await shows(page, "#view", result);
+  }
+  await press(page, "Show more");
+  await page.locator("tbody tr").nth(19).waitFor();
+  const today = new Date().toLocaleDateString("sv", { timeZone: ZONE });
+  await open(`orders?from=${today}&to=${today}`);
+  await page.getByRole("link", { name: "Older orders" }).click();
+  await page.reload();
+  await shows(page, "tbody tr", "needle");
+  await shows(page, "a", "Newest orders");
+  await open("orders?to=2020-01-01");
+  await shows(page, ".empty", "No such orders on these days");
+});
+
+test("hostile text stays text, and each view passes axe on a desk and on a phone", async () => {
+  const name = `<img src=x onerror=alert(1)>"/%2F?#&\u202e${"W".repeat(60)}`;
+  const { order, item, customer } = await sell(name, { reference: name, metadata: { "<img>": name } });
+  const views = { today: "", orders: "orders", search: `orders?q=${encodeURIComponent(name)}`, item, customer, order };
+  for (const [width, colorScheme] of [[1280, "light"], [390, "dark"]]) {
+    await page.setViewportSize({ width, height: 900 });
+    await page.emulateMedia({ colorScheme });
+    for (const [view, path] of Object.entries(views)) {
+      await open(path);
+      await shows(page, "#view:not(:has(img))", name.replace("\u202e", "\\u202e"));
+      await looksRight(page, `office-${view}-${width}`);
+    }
+    await prepare("Cancel", null, "Cancel unshipped units");
+    await looksRight(page, `office-form-${width}`);
+  }
+  await review({});
+  await looksRight(page, "office-confirmation");
+  await press(page, "Confirm");
+  await shows(page, ".badges", "CancelledRefunded");
+  assert.match((await fetch(OFFICE)).headers.get("Content-Security-Policy"), /^default-src 'none'; script-src 'self';/);
+});
+
+test("a token with the right view only looks, and no token is in a cookie", async () => {
+  const { order, item, customer } = await sell("view");
+  const tab = await shop.visit(`${OFFICE}#/${order}`, SHOP);
+  for (const [token, refusal] of [["wrong", "This token is unknown"], [shop.tokens.operate, "lacks the right view"]]) {
+    await signIn(tab, token);
+    await shows(tab, "[role=alert]", refusal);
+  }
+  await looksRight(tab, "office-sign-in");
+  await signIn(tab, shop.tokens.view);
+  await shows(tab, "h1", "Order view");
+  for (const path of [order, item, customer]) {
+    await open(path, tab);
+    await shows(tab, "#view-only", "View only");
+    assert.equal(await tab.locator("#view .heading button").count(), 0);
+  }
+  await press(tab, "Sign out");
+  await shows(tab, "h1", "Sign in");
+  assert.deepEqual(await tab.evaluate(() => [document.cookie, localStorage.length, sessionStorage.length]), ["", 0, 0]);
+  await tab.close();
+});
+
+// A killed pod stays down for some seconds, and is killed again once it is back. With LONG=1, each action waits for all pods, and
+// then kills the next one.
+test("each action has one effect while a pod is killed and its first answer is a 504", async () => {
+  const [seen, headers] = [new Set(), { Authorization: `Bearer ${shop.tokens.operate}` }];
+  const isReady = (pod) => fetch(`http://127.0.0.1:${PORT + pod}/readyz`).then((response) => response.ok, () => false);
+  let kills = 0;
+  await loseAnswers((key) => !seen.has(key) && seen.add(key), async () => {
+    const response = await fetch(new URL(`/try/kill/${process.env.LONG ? seen.size % 3 : 0}`, shop.url), { method: "POST", headers });
+    if (response.ok) kills++;
+  });
+  await doEveryAction("killed", async (...steps) => {
+    for (const pod of process.env.LONG ? [0, 1, 2] : []) while (!(await isReady(pod))) await pause(100);
+    await act(...steps);
+  });
+  assert.ok(kills >= (process.env.LONG ? seen.size : 1), `${kills} pods were killed`);
+});

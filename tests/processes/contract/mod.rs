@@ -20,6 +20,7 @@ mod flash_sales;
 mod holds;
 mod ids;
 mod keys;
+mod largest;
 mod ledger;
 mod limits;
 mod locations;

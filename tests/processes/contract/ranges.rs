@@ -1,73 +1,9 @@
-//! The largest orders, items, wallets and amounts.
+//! The most currencies, money, units and shipments.
 
-use super::v1::{
-    coat, comes_to_have, customer_with, done, get, has, item, new_id, new_order, post, purchase, put, with,
-};
+use super::v1::{coat, comes_to_have, customer_with, done, has, item, new_id, new_order, purchase, put};
 use serde_json::{Value, json};
 
 const UNITS_MAX: u64 = (1 << 53) - 1;
-
-#[test]
-fn the_largest_order_is_replaced_shipped_and_refunded() {
-    let (skus, location): (Vec<_>, _) =
-        ((0..2_048).map(|_| format!("{:x<128}", new_id())).collect(), "l".repeat(128));
-    let adjustment = json!({"id": "a", "delta": 3, "location": location, "reason": ""});
-    let row =
-        |sku| json!({"sku": sku, "prices": {"EUR": "1"}, "locations": [location], "adjustment": adjustment});
-    for part in skus.chunks(128) {
-        has(post("items", json!({"rows": part.iter().map(row).collect::<Value>()})), json!({"refused": []}));
-    }
-    let metadata: Value = (0..16).map(|n| (format!("{n:032}"), "v".repeat(32))).collect();
-    let basket = |quantity: u64, fields| {
-        let line =
-            |sku| json!({"sku": sku, "quantity": quantity, "location": location, "tax": "0.19", "limit": 3});
-        let lines: Value = skus.iter().map(line).collect();
-        with(
-            json!({"lines": lines, "payment": "external", "currency": "EUR", "ship": true, "metadata": metadata}),
-            fields,
-        )
-    };
-    let orders = format!("customers/{:x<128}/orders", new_id());
-    done("PUT", &format!("{orders}/1"), &basket(3, json!({"hold_seconds": 6_000})));
-    assert_eq!(
-        done("PUT", &format!("{orders}/2"), &basket(2, json!({"replaces": "1", "discount": "0.12"})))["total"],
-        "4485"
-    );
-    let lines: Value = skus.iter().map(|sku| json!({"sku": sku, "quantity": 1})).collect();
-    done("PUT", &format!("{orders}/2/shipments/a"), &json!({"lines": lines}));
-    done("PUT", &format!("{orders}/2/refunds/a"), &json!({"unshipped": true, "reason": ""}));
-    assert_eq!(
-        done("PUT", &format!("{orders}/2/refunds/b"), &json!({"lines": lines, "reason": ""}))["refunded"],
-        "4485"
-    );
-    comes_to_have(
-        &format!("items/{}", skus[2_047]),
-        json!({"locations": {location: {"available": 2, "on_hand": 2}}}),
-    );
-}
-
-#[test]
-fn items_with_the_most_locations_are_listed_once_and_fill_their_pages() {
-    let skus = [(); 128].map(|()| new_id());
-    // With ids of this length, the body has nearly 1 MiB.
-    let locations = |count: u32| (0..count).map(|n| format!("{n:0120}")).collect::<Value>();
-    let rows: Value = skus.iter().map(|sku| json!({"sku": sku, "locations": locations(64)})).collect();
-    assert_eq!(done("POST", "items", &json!({"rows": rows}))["refused"], json!([]));
-    let first = format!("items/{}", skus[0]);
-    has(put(&first, json!({"locations": locations(65)})), json!({"pointer": "/locations"}));
-    has(put(&first, json!({"locations": ["more"]})), json!({"status": 409, "code": "too_many_locations"}));
-
-    let (mut listed, mut page) = (Vec::new(), get("items"));
-    while let Some(cursor) = page["cursor"].as_str().map(str::to_owned) {
-        assert_eq!(page["data"].as_array().unwrap().len(), 100);
-        listed.append(page["data"].as_array_mut().unwrap());
-        page = get(&format!("items?cursor={cursor}"));
-    }
-    listed.append(page["data"].as_array_mut().unwrap());
-    listed.retain(|it| it["sku"].as_str().is_some_and(|id| skus.iter().any(|sku| id.starts_with(sku))));
-    assert_eq!(listed.len(), skus.len());
-    assert!(listed.iter().all(|it| it["locations"].as_object().unwrap().len() == 64));
-}
 
 #[test]
 fn an_item_and_a_wallet_take_sixteen_currencies() {

@@ -63,6 +63,8 @@ fn open_orders_in_euros_survive_a_restore_to_more_shards() {
     );
     shop.hold_coats("open", 1, None);
     shop.send("PUT items/MUG", &json!({"for_sale": false}));
+    // An audit waits until stock has confirmed the last hold, so that the versions are final.
+    shop.output(&["audit"]);
     let before = (shop.export(), READS.map(|path| shop.get(path)));
     expect(0, &mut shop.backup(&[]));
     let shows = |path, text| good(shop.plan.operator(0), "GET", path).contains(text);
@@ -116,11 +118,38 @@ fn check_import(mut shop: Shop) {
 fn check_exports(shop: &Shop) {
     let tables =
         ["items", "prices", "locations", "balances", "shipments", "orders"].map(|name| shop.table(name));
-    expect_test::expect![[""]].assert_eq(&tables.join("\n"));
+    expect_test::expect![[r#"
+        sku,price,available,reserved,held,on_hand,version,id_check,committed,for_sale,has_price
+        COAT,,0,0,0,0,2,x6435414c,0,true,false
+        MUG,1,999,0,0,999,4,x96d8bcba,0,false,true
+
+        sku,currency,price,id_check
+        COAT,EUR,20,x6435414c
+
+        sku,location,available,reserved,held,committed,on_hand,version,id_check
+        COAT,'=north,3,0,1,2,6,9,x6435414c
+        COAT,south,2,0,0,0,2,3,x6435414c
+
+        customer,currency,balance,id_check
+        ann,EUR,30,x482c8948
+
+        time,customer,order,shipment,reference,line,sku,location,quantity
+        TIME,ann,new,s,'@post,0,COAT,'=north,1
+
+        created_at,customer,id,state,payment,reference,discount,total,refunded,line,sku,quantity,unit_price,units_refunded,currency,tax_included,paid_at,fulfilment,replaces,replaced_by,currency_discount,currency_total,currency_refunded,tax,refunded_tax,wallet_amount,external_amount,currency_unit_price,line_discount,line_tax,line_total,location,units_shipped,units_cancelled
+        TIME,ann,new,paid,external,,0,0,0,0,COAT,4,0,1,EUR,false,TIME,partial,old,,0,92,23,12,3,10,82,20,0,12,92,'=north,1,1
+        TIME,ann,old,released,external,,0,0,0,0,COAT,2,0,0,EUR,false,,,,new,0,52,0,12,0,10,42,20,0,12,52,'=north,0,0
+        TIME,ann,open,held,external,,0,0,0,0,COAT,1,0,0,EUR,false,,,,,0,32,0,12,0,10,22,20,0,12,32,'=north,0,0
+        TIME,ann,plain,paid,wallet,,0,1,0,0,MUG,1,1,0,,false,TIME,,,,,,,0,0,1,0,,0,0,1,,0,0
+    "#]].assert_eq(&tables.join("\n"));
     let entries = shop.table("entries");
     let is_shown =
         |row: &&str| ["time,", "shipped,", "order.refunded,"].iter().any(|part| row.contains(part));
-    expect_test::expect![[""]].assert_eq(&Vec::from_iter(entries.lines().filter(is_shown)).join("\n"));
+    expect_test::expect![[r#"
+        time,kind,account_type,account,version,delta,balance,held,price,amount,order_customer,order,cart,refund,adjustment,reason,committed,currency,currency_delta,currency_balance,currency_amount,wallet_amount,external_amount,shipment,expires_at,replaced_by
+        TIME,order.refunded,customer,ann,10,0,999,,,0,ann,new,,r,,late,,EUR,0,40,23,0,23,,,
+        TIME,order.shipped,customer,ann,9,0,999,,,0,ann,new,,,,,,EUR,0,40,92,10,82,s,,
+        TIME,stock.shipped,location,COAT/%3Dnorth,7,-1,6,0,,,ann,new,,,,,3,,,,,,,s,,"#]].assert_eq(&Vec::from_iter(entries.lines().filter(is_shown)).join("\n"));
 }
 
 fn check_report(shop: &Shop) {
@@ -132,5 +161,26 @@ fn check_report(shop: &Shop) {
     assert_eq!([&report["sold"], &report["currencies"]["EUR"]["sold"]], ["1", "92"]);
     let text = shop.output(&["report", &zone]);
     let rows = text.lines().skip(1).take_while(|row| !row.starts_with("incomplete"));
-    expect_test::expect![[""]].assert_eq(&Vec::from_iter(rows).join("\n"));
+    expect_test::expect![[r#"
+          sold                  5 units in 2 checkouts
+          shipped               3 units in 2 shipments
+        in EUR
+          sold                  92 in 1 checkouts
+            external            82 in 1
+          refunded              23 in 1 refunds
+            external            23 in 1
+          wallets topped up     50
+          wallets adjusted down 0
+          tax in sales          12
+          tax in refunds        3
+        without a currency
+          sold                  1 in 1 checkouts
+            external            0 in 0
+          refunded              0 in 0 refunds
+            external            0 in 0
+          wallets topped up     1000
+          wallets adjusted down 0
+          prepaid for carts     0
+          prepayments returned  0"#]]
+    .assert_eq(&Vec::from_iter(rows).join("\n"));
 }

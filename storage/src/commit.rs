@@ -2,12 +2,12 @@
 
 use crate::compaction;
 use crate::error::CommitError;
+use crate::filter::key_hash;
 use crate::record::{GENERATIONS_KEY, HEADER_KEY, Header, PREFIX_BYTES};
 use crate::store::{State, Store};
 use fjall::{OwnedWriteBatch, PersistMode};
 use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
-use xxhash_rust::xxh3::xxh3_64;
 
 /// A record's shard and key, and its value or `None` to delete it.
 pub type Change<'a> = (u16, &'a [u8], Option<&'a [u8]>);
@@ -96,7 +96,7 @@ impl Store {
         for (key, value) in changes {
             match value {
                 Some(value) => {
-                    self.keys.insert(xxh3_64(&key));
+                    self.keys.insert(key_hash(&key));
                     writes.insert(&self.records, key, value);
                 }
                 None => writes.remove(&self.records, key),

@@ -4,8 +4,8 @@ use crate::background::Background;
 use crate::compaction;
 use crate::error::{Damage, OpenError, ReadError};
 use crate::failpoint;
-use crate::filter::Filter;
 use crate::filter::saved::{self, Saved};
+use crate::filter::{Filter, group_of, key_hash};
 use crate::generations::{Durable, Generations};
 use crate::litter;
 use crate::marker::{self, Marker};
@@ -25,7 +25,6 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
-use xxhash_rust::xxh3::xxh3_64;
 
 /// How a store is kept. Memtable sizes are fixed when a store is created.
 pub struct Options {
@@ -237,7 +236,9 @@ impl Store {
         let (snapshot, shard) = (self.db.snapshot(), self.generations.prefix(shard));
         let start = shard.full_key(prefix);
         let end = end_of_prefix(&start);
+        let is_absent = group_of(&start).is_some_and(|group| !self.keys.may_contain(key_hash(group)));
         let from = match after.map(|after| shard.full_key(after)) {
+            _ if is_absent => None,
             Some(after) if after >= end => None,
             Some(after) if after >= start => Some(Bound::Excluded(after)),
             Some(_) | None => Some(Bound::Included(start)),
@@ -254,7 +255,7 @@ impl Store {
     pub fn get(&self, shard: u16, key: &[u8]) -> Result<Option<Bytes>, ReadError> {
         let prefix = self.generations.prefix(shard);
         let key = prefix.full_key(key);
-        let hash = xxh3_64(&key);
+        let hash = key_hash(&key);
         let may_be_there = self.keys.may_contain(hash);
         if !may_be_there && !hash.is_multiple_of(CHECK_ONE_IN) {
             self.lookups.filtered.fetch_add(1, Ordering::Relaxed);
@@ -503,11 +504,26 @@ mod tests {
     }
 
     #[test]
+    fn the_filter_answers_the_scan_of_a_group() {
+        let directory = tempfile::tempdir().unwrap();
+        let count = |store: &Store, prefix: &[u8]| store.scan(1, prefix, None, 10).unwrap().len();
+        for (earlier, key) in [b"j12345678-first", b"j87654321-other"].into_iter().enumerate() {
+            let store = Store::open(directory.path(), Options::default()).unwrap();
+            store.commit([(1, &key[..], Some(&b"value"[..]))], false).unwrap();
+            store.keys.wait();
+            assert!(store.get(1, key).unwrap().is_some());
+            assert_eq!([count(&store, b"j12345678"), count(&store, &key[..9])], [1, 1]);
+            store.keys.forget();
+            assert_eq!([count(&store, b"j12345678"), count(&store, b"j")], [0, earlier + 1]);
+        }
+    }
+
+    #[test]
     fn a_filter_that_has_forgotten_a_key_is_noticed() {
         let directory = tempfile::tempdir().unwrap();
         let store = Store::open(directory.path(), Options::default()).unwrap();
         let is_checked = |key: &u32| {
-            xxh3_64(&store.generations.prefix(1).full_key(&key.to_be_bytes())).is_multiple_of(CHECK_ONE_IN)
+            key_hash(&store.generations.prefix(1).full_key(&key.to_be_bytes())).is_multiple_of(CHECK_ONE_IN)
         };
         let key = (0..).find(is_checked).unwrap().to_be_bytes();
         store.commit([(1, &key[..], Some(&b"value"[..]))], false).unwrap();

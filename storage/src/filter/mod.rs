@@ -9,6 +9,7 @@ pub mod saved;
 pub use filters::Filters;
 
 use crate::marker::newest_journal;
+use crate::record::PREFIX_BYTES;
 use fastbloom::AtomicBloomFilter;
 use filters::BYTES_MAX;
 use fjall::{Keyspace, UserKey};
@@ -31,6 +32,22 @@ const PAGE_KEYS: usize = 1_024;
 const REST_TIMES_FIRST: u32 = 12;
 const REST_TIMES_LATER: u32 = 48;
 const REST_MAX: Duration = Duration::from_millis(100);
+
+/// In this table, keys with the same first `GROUP_BYTES` form a *group*, and the filter knows groups instead of keys. A scan of a
+/// group that does not exist then reads no file. Payment's index of orders by id has this table.
+const GROUPED_TABLE: u8 = b'j';
+/// The length of the shard's prefix, the table's letter and a hash.
+const GROUP_BYTES: usize = PREFIX_BYTES + 1 + 8;
+
+/// The group of a full key, or of all keys that begin with these bytes.
+pub fn group_of(key: &[u8]) -> Option<&[u8]> {
+    key.get(..GROUP_BYTES).filter(|group| group[PREFIX_BYTES] == GROUPED_TABLE)
+}
+
+/// The hash by which the filter knows a full key.
+pub fn key_hash(key: &[u8]) -> u64 {
+    xxh3_64(group_of(key).unwrap_or(key))
+}
 
 #[derive(Default)]
 pub struct Filter {
@@ -163,7 +180,7 @@ fn insert_page(
 ) -> fjall::Result<Option<UserKey>> {
     records.range((from, Bound::Unbounded)).take(PAGE_KEYS).try_fold(None, |_, record| {
         let key = record.key()?;
-        filters.insert_stored(xxh3_64(&key));
+        filters.insert_stored(key_hash(&key));
         Ok(Some(key))
     })
 }

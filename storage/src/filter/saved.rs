@@ -3,6 +3,7 @@
 //! The file knows all keys up to one batch that was synced. The journals have the later ones. So it is written again
 //! whenever a journal begins or loses its beginning. It is never synced: if it is damaged or too old, a new filter is made.
 
+use super::key_hash;
 use crate::breaks;
 use fastbloom::{AtomicBloomFilter, BloomFilter};
 use std::fs::{self, File};
@@ -44,7 +45,7 @@ impl Saved {
 
     /// Adds a key that a journal has.
     pub fn insert(&mut self, key: &[u8]) {
-        self.queued.push(xxh3_64(key));
+        self.queued.push(key_hash(key));
         if self.queued.len() == QUEUED_KEYS_MAX {
             self.insert_queued();
         }

@@ -50,10 +50,13 @@ export async function settle(id: string): Promise<void> {
     if (payment.status === "succeeded") alertStaff(id, `the card was charged, but order ${ref} does not name this payment`);
   } else if (payment.status === "succeeded") {
     await payRefunds(order, id);
-  } else if (payment.status === "canceled" || payment.status === "requires_payment_method") {
+  } else if (payment.status === "canceled") {
     await undoSale(order, id);
   } else {
-    throw new Error(`Payment ${id} still has the status ${payment.status}.`);
+    // Only `succeeded` and `canceled` are final. A declined capture may leave the payment open for another card, so close such a payment.
+    const { status } = await stripe.paymentIntents.retrieve(id);
+    if (status === "requires_payment_method") await cancelAuthorization(id);
+    throw new Error(`Payment ${id} had the status ${payment.status}, and must be settled again.`);
   }
 }
 

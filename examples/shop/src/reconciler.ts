@@ -15,6 +15,8 @@ const FILE = `${STATE_DIR}/reconciler.json`;
 const ORDER_EVENTS = ["kassa.order.paid", "kassa.order.refunded", "kassa.order.credited"];
 /** An event may show up in Stripe's list after a newer one, so each reading starts this much before the newest known event. */
 const OVERLAP_SECONDS = 300;
+/** `has_more` stays true while a shard of kassa is down, so even the next page waits a moment. */
+const PAGE_PAUSE_MS = 100;
 
 /** Losing this costs only time: the reconciler then reads all events again. */
 type Progress = {
@@ -28,15 +30,14 @@ type Progress = {
 async function readFeed(progress: Progress): Promise<boolean> {
   const start = progress.feedCursor ? { cursor: progress.feedCursor } : { from: "start" };
   try {
-    const page = await must(kassa.GET("/v1/events", { params: { query: { ...start, limit: 1000 } } }));
+    const page = await must(kassa.GET("/v1/events", { params: { query: { ...start, type: "kassa.order.*", limit: 1000 } } }));
     for (const { type, data } of page.data) {
       if (!ORDER_EVENTS.includes(type) || !data.order || !data.currency) continue;
       const { metadata, reference } = await getOrderByRef(data.order.ref);
       if (metadata.channel === CHANNEL && reference) progress.unsettled.push(reference);
     }
     progress.feedCursor = page.cursor ?? undefined;
-    // While a shard is down, pages are empty and `has_more` stays true.
-    return page.has_more && page.data.length > 0;
+    return page.has_more;
   } catch (error) {
     if (!isRefused(error, "cursor_expired")) throw error;
     // kassa may have been restored to an earlier time, so check every payment again.
@@ -85,7 +86,7 @@ export async function reconcileForever(): Promise<never> {
   mkdirSync(STATE_DIR, { recursive: true });
   const progress: Progress = existsSync(FILE) ? JSON.parse(readFileSync(FILE, "utf8")) : { recentStripeEvents: [], unsettled: [] };
   for (let hasMore = false; ; ) {
-    if (!hasMore) await pause(Number(RECONCILE_SECONDS) * 1000);
+    await pause(hasMore ? PAGE_PAUSE_MS : Number(RECONCILE_SECONDS) * 1000);
     hasMore = await readFeed(progress).catch(logFailure);
     await readAuthorizations(progress).catch(logFailure);
     save(progress);

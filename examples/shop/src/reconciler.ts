@@ -17,6 +17,8 @@ const ORDER_EVENTS = ["kassa.order.paid", "kassa.order.refunded", "kassa.order.c
 const OVERLAP_SECONDS = 300;
 /** `has_more` stays true while a shard of kassa is down, so even the next page waits a moment. */
 const PAGE_PAUSE_MS = 100;
+/** Enough to catch up after an outage. Stripe limits the rate of requests. */
+const PAYMENTS_AT_ONCE = 8;
 
 /** Losing this costs only time: the reconciler then reads all events again. */
 type Progress = {
@@ -30,9 +32,9 @@ type Progress = {
 async function readFeed(progress: Progress): Promise<boolean> {
   const start = progress.feedCursor ? { cursor: progress.feedCursor } : { from: "start" };
   try {
-    const page = await must(kassa.GET("/v1/events", { params: { query: { ...start, type: "kassa.order.*", limit: 1000 } } }));
-    for (const { type, data } of page.data) {
-      if (!ORDER_EVENTS.includes(type) || !data.order || !data.currency) continue;
+    const page = await must(kassa.GET("/v1/events", { params: { query: { ...start, type: ORDER_EVENTS, limit: 1000 } } }));
+    for (const { data } of page.data) {
+      if (!data.order || !data.currency) continue;
       const { metadata, reference } = await getOrderByRef(data.order.ref);
       if (metadata.channel === CHANNEL && reference) progress.unsettled.push(reference);
     }
@@ -82,6 +84,15 @@ function save(progress: Progress): void {
   renameSync(`${FILE}.new`, FILE);
 }
 
+async function settleAll(progress: Progress): Promise<void> {
+  for (const queue = [...new Set(progress.unsettled)]; queue.length > 0; ) {
+    await Promise.all(queue.splice(0, PAYMENTS_AT_ONCE).map(async (payment) => {
+      if (await tryToSettle(payment)) progress.unsettled = progress.unsettled.filter((other) => other !== payment);
+    }));
+    save(progress);
+  }
+}
+
 export async function reconcileForever(): Promise<never> {
   mkdirSync(STATE_DIR, { recursive: true });
   const progress: Progress = existsSync(FILE) ? JSON.parse(readFileSync(FILE, "utf8")) : { recentStripeEvents: [], unsettled: [] };
@@ -90,10 +101,6 @@ export async function reconcileForever(): Promise<never> {
     hasMore = await readFeed(progress).catch(logFailure);
     await readAuthorizations(progress).catch(logFailure);
     save(progress);
-    for (const payment of new Set(progress.unsettled)) {
-      if (!(await tryToSettle(payment))) continue;
-      progress.unsettled = progress.unsettled.filter((other) => other !== payment);
-      save(progress);
-    }
+    await settleAll(progress);
   }
 }

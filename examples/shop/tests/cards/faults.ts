@@ -87,6 +87,9 @@ export async function killPod(data: string, firstPort: number): Promise<void> {
   });
 }
 
+/** How many payments the reconciler knows of and has yet to settle. */
+export const backlog = () => new Set(JSON.parse(readFileSync(`${variables.STATE_DIR}/reconciler.json`, "utf8")).unsettled).size;
+
 /** Ends the kills, and waits for the webhooks that are on their way. */
 export async function calmDown(): Promise<void> {
   isCalm = true;

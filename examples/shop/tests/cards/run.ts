@@ -9,7 +9,7 @@ import type { Order } from "../../src/kassa.js";
 import { findItems, getBalance, listOrders } from "../../src/shop.js";
 import { addItem, eventually, stripe } from "../setup.js";
 import { AFTER_SALE, BEHAVIOURS, Customer } from "./customers.js";
-import { calmDown, counts, killPod, stopShop } from "./faults.js";
+import { backlog, calmDown, counts, killPod, stopShop } from "./faults.js";
 
 const [PAYMENTS, DATA, POD_PORT] = [Number(process.argv[2]), process.argv[3]!, Number(process.argv[4])];
 assert.ok(PAYMENTS >= 20 && POD_PORT > 0, "usage: run.js PAYMENTS DATA_DIRECTORY FIRST_POD_PORT, with at least 20 payments");
@@ -81,15 +81,26 @@ async function compareBooks() {
   return `${payments.length} attempts to pay, ${charged} cards charged, ${refunds.length} refunds to cards`;
 }
 
+/** A comparison keeps the stand-in busy for seconds, so the reconciler goes first. The test waits for as long as the backlog changes. */
+async function booksAgree() {
+  for (let left = await eventually(async () => backlog()); left > 0; left = backlog()) {
+    await eventually(async () => assert.notEqual(backlog(), left, `the reconciler is stuck with ${left} payments`));
+  }
+  await eventually(async () => {
+    assert.equal(backlog(), 0, "the reconciler has payments left");
+    await compareBooks();
+  }, 2000);
+}
+
 test(`${PAYMENTS} card payments and their refunds end the same in kassa and at Stripe`, async (t) => {
   for (const { sku, price } of ITEMS) await addItem(sku, price, STOCK);
   await whileKillingPods(visits, async ({ customer, act }) => act(customer, await customer.order(3)));
   // A refund makes the shop look at its payment again, which would hide a payment that the shop has forgotten.
-  await eventually(compareBooks, 2000);
+  await booksAgree();
   await whileKillingPods(visits.filter(({ charges }) => charges), async ({ customer, afterSale }) => {
     await afterSale(customer, (await listOrders(customer.id)).data.find(({ state }) => state === "paid")!);
   });
-  await eventually(compareBooks, 2000);
+  await booksAgree();
   await calmDown();
   assert.doesNotMatch(await stopShop(), /ALERT/);
   t.diagnostic(await compareBooks());

@@ -31,12 +31,14 @@ def prepare(operation):
     sku, customer = f"item-{uuid4()}", f"customer-{uuid4()}"
     stock = {"id": "1", "delta": 100, "reason": "test"}
     funds = {"id": "1", "delta": "100", "reason": "test"}
-    items = {"rows": [{"sku": sku, "price": "1", "adjustment": stock}]}
+    items = {"rows": [{"sku": sku, "price": "1", "locations": ["north"], "adjustment": stock}]}
     customers = {"rows": [{"id": customer, "adjustment": funds}]}
     ask("POST", "/v1/items", items)
     ask("POST", "/v1/customers", customers)
     purchase = {"lines": [{"sku": sku, "quantity": 1}], "payment": "external"}
-    if not operation.startswith("refund"):
+    if operation.startswith("ship"):
+        purchase["ship"] = True
+    elif not operation.startswith("refund"):
         purchase["hold_seconds"] = 60
     order = ask("PUT", f"/v1/customers/{customer}/orders/1", purchase)
     cart = ask("POST", f"/orders/create/{customer}")["order_id"]
@@ -49,11 +51,12 @@ def prepare(operation):
         **dict.fromkeys(["sku", "item_id"], sku),
         **dict.fromkeys(["customer", "user_id"], customer),
         **dict.fromkeys(["order_id", "order_ids"], cart),
-        **dict.fromkeys(["id", "refund", "price", "amount", "quantity", "limit"], 1),
+        **dict.fromkeys(["id", "refund", "shipment", "price", "amount", "quantity", "limit"], 1),
         **dict.fromkeys(["n", "n_items", "n_users", "item_price", "starting_stock", "starting_money"], 1),
         "ref": order["ref"],
         "from": "now",
         "part": "0/2",
+        "location": "north",
         "reference": "pay-1",
         "available_below": 5,
         "type": ["kassa.order.*", "kassa.stock.sold"],
@@ -70,6 +73,7 @@ def prepare(operation):
         "place_order": purchase,
         "place_orders": {"orders": [{"customer": customer, "id": "2", **purchase}]},
         "capture_order": {"reference": "pay-1"},
+        "extend_order": {"expires_at": order["expires_at"]},
         "refund_order": {"amount": "1", "reason": "test"},
     }
     return values, bodies.get(operation.removesuffix("_by_ref"), {})

@@ -32,10 +32,9 @@ type Progress = {
 async function readFeed(progress: Progress): Promise<boolean> {
   const start = progress.feedCursor ? { cursor: progress.feedCursor } : { from: "start" };
   try {
-    const page = await must(kassa.GET("/v1/events", { params: { query: { ...start, type: ORDER_EVENTS, limit: 1000 } } }));
-    for (const { data } of page.data) {
-      if (!data.order || !data.currency) continue;
-      const { metadata, reference } = await getOrderByRef(data.order.ref);
+    const page = await must(kassa.GET("/v1/events", { params: { query: { ...start, type: ORDER_EVENTS, limit: 100 } } }));
+    const refs = new Set(page.data.flatMap(({ data }) => (data.order && data.currency ? [data.order.ref] : [])));
+    for (const { metadata, reference } of await Promise.all([...refs].map(getOrderByRef))) {
       if (metadata.channel === CHANNEL && reference) progress.unsettled.push(reference);
     }
     progress.feedCursor = page.cursor ?? undefined;

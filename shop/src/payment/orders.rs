@@ -47,6 +47,16 @@ pub(super) fn existing(view: &mut impl View, order: &Locator) -> Result<OrderRec
     Ok(find(view, order.to_ref()).ok_or(Declined::OrderNotFound)?)
 }
 
+/// The outcome of a declined shipment or refund. An answer that says that units have left waits for stock, as the shipment's
+/// own answer does. Otherwise the client could count the shelf, and the late delivery would subtract the units again.
+pub(super) fn declined(order: &Order, why: Declined) -> Outcome {
+    if matches!(why, Declined::NothingToShip(_) | Declined::AlreadyShipped(_)) {
+        Outcome::Unchanged(Box::new(order.clone()), Some(why))
+    } else {
+        why.into()
+    }
+}
+
 impl Payments {
     /// Makes an empty order in the state `Released`. Such an order is stored when a release arrives before its
     /// purchase, so that the late purchase finds its id taken and is refused.

@@ -4,7 +4,7 @@
 
 use super::lines::LineFinder;
 use super::wallet::Income;
-use super::{Outcome, Payments, orders};
+use super::{Outcome, Payments, RuleResult, orders};
 use crate::ledger::OrderEvent;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
@@ -19,12 +19,7 @@ use kassa_protocols::tables::State;
 
 impl Payments {
     /// Decides a refund. The order must be paid, and its refunds together may exceed neither its total nor its units.
-    pub(super) fn refund(
-        &mut self,
-        view: &mut State,
-        order: &Locator,
-        asked: &RefundRequest,
-    ) -> Result<Outcome, Refusal> {
+    pub(super) fn refund(&mut self, view: &mut State, order: &Locator, asked: &RefundRequest) -> RuleResult {
         let (record, request) = (orders::existing(view, order)?, Fingerprint::of(asked));
         let order = &record.order;
         match order.refunds.iter().find(|it| it.id == asked.id && !breaks::is("refund-repeated")) {
@@ -49,7 +44,8 @@ impl Payments {
         if is_full && (!cancels_rest || breaks::is("full-order-keeps-units")) {
             return Err(Declined::TooManyRefunds.into());
         }
-        let lines = if cancels_rest { unshipped_lines(order)? } else { named_lines(order, asked)? };
+        let lines = if cancels_rest { unshipped_lines(order) } else { named_lines(order, asked) };
+        let lines = lines.map_err(|why| orders::declined(order, why))?;
         let (amount, tax) = amount_and_tax(order, &lines, asked)?;
         let refund = Refund {
             id: asked.id.clone(),

@@ -37,16 +37,14 @@ impl Payments {
         if is_full && (!asked.lines.is_empty() || breaks::is("full-order-keeps-units")) {
             return Err(Declined::TooManyShipments.into());
         }
+        let lines =
+            if asked.lines.is_empty() { remaining_lines(order) } else { named_lines(order, &asked.lines) };
         let shipment = Shipment {
             id: asked.id.clone(),
             reference: asked.reference.clone(),
             time: self.ledger.head().time,
             version: order.version + 1,
-            lines: if asked.lines.is_empty() {
-                remaining_lines(order)?
-            } else {
-                named_lines(order, &asked.lines)?
-            },
+            lines: lines.map_err(|why| orders::declined(order, why))?,
             request,
         };
         Ok(self.decide(view, &record, OrderEvent::Shipped(shipment)))

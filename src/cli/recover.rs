@@ -8,7 +8,7 @@ use kassa_books::shapes;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::items::split_account;
 use kassa_contract::money::Money;
-use kassa_contract::orders::UnitsByAccount;
+use kassa_contract::orders::{OrderName, UnitsByAccount};
 use kassa_contract::print;
 use kassa_contract::request::ItemId;
 use kassa_contract::text::escape;
@@ -87,6 +87,7 @@ fn describe(repairs: &Repairs) -> Vec<String> {
         uncovered,
         held,
         committed,
+        outdated,
         unshippable,
         withdrawn,
         reopened,
@@ -136,6 +137,10 @@ fn describe(repairs: &Repairs) -> Vec<String> {
         changes("committed", committed),
     );
     list(
+        "These orders have lost a shipment or a cancellation, and show its units as open. Record it again, and do not ship twice:",
+        outdated.iter().map(describe_order).collect(),
+    );
+    list(
         "Stock cannot cover these holds, so they have expired. Your provider may have taken their money:",
         uncovered.iter().map(describe_hold).collect(),
     );
@@ -152,9 +157,12 @@ fn describe(repairs: &Repairs) -> Vec<String> {
     lines
 }
 
+fn describe_order(OrderName { customer, id }: &OrderName) -> String {
+    format!("  order \"{}\" of customer \"{}\"", escape(&id.0), escape(&customer.0))
+}
+
 fn describe_hold(Uncovered { order, item, wallet_part, currency }: &Uncovered) -> String {
-    let [customer, id] = [&order.customer.0, &order.id.0].map(|id| escape(id));
-    let row = format!("  order \"{id}\" of customer \"{customer}\": too few units of {}", account(item));
+    let row = format!("{}: too few units of {}", describe_order(order), account(item));
     match currency {
         _ if *wallet_part == Money::ZERO => row,
         Some(currency) => format!("{row}; {wallet_part} {currency} went back to the wallet"),

@@ -117,7 +117,7 @@ impl<'a> ShardAccounts<'a> {
         self.end_transfer(None, verdict);
         let count =
             if self.shard.module == Module::Stock { &mut verdict.items } else { &mut verdict.customers };
-        *count += self.accounts.len() as u64;
+        *count += self.accounts.keys().filter(|id| split_account(id).1.is_empty()).count() as u64;
         for (id, it) in self.accounts.into_iter().collect_tree::<BTreeMap<_, _>>() {
             let needs_entry =
                 |chain: &Chain| chain.version > 0 && !self.settled.is_trimmed(self.shard, chain.last);

@@ -29,6 +29,7 @@ use kassa_contract::money::Money;
 use kassa_contract::orders::{OrderName, OrderState, UnitsByAccount};
 use kassa_contract::request::ItemId;
 use kassa_protocols::collect::CollectTree;
+use paid::Unshipped;
 use shards::Shards;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -58,6 +59,8 @@ pub struct Repairs {
     pub held: BTreeMap<ItemId, (u64, u64)>,
     /// Likewise for committed units and the orders with units to ship. A surplus is written off.
     pub committed: BTreeMap<ItemId, (u64, u64)>,
+    /// The orders that have lost a shipment or a cancellation which stock has carried out.
+    pub outdated: BTreeSet<OrderName>,
     /// The units that orders have yet to ship, and that stock did not have. The recovery has added them as committed units.
     pub unshippable: UnitsByAccount,
     /// The units that are taken off sale, because another location of their item lacked units that were paid for.
@@ -114,13 +117,10 @@ pub fn settle(tables: &dyn Tables, plan: Plan) -> Result<Repairs> {
 }
 
 /// The open holds, and the units that the paid orders have yet to ship.
-fn open_orders(shards: &mut Shards) -> (Vec<Hold>, UnitsByAccount) {
-    let (mut holds, mut to_ship) = (Vec::new(), UnitsByAccount::new());
+fn open_orders(shards: &mut Shards) -> (Vec<Hold>, Unshipped) {
+    let (mut holds, mut to_ship) = (Vec::new(), Unshipped::default());
     shards.each_order(|payment, order| {
-        for (account, units) in order.committed_units() {
-            let sum = to_ship.entry(account).or_default();
-            *sum = sum.saturating_add(units);
-        }
+        to_ship.add(&order);
         if order.state == OrderState::Held {
             holds.push(Hold { created_at: order.created_at, payment, name: order.name });
         }

@@ -295,9 +295,27 @@ fn the_units_of_a_lost_order_stay_off_sale_and_a_lost_shipment_can_be_repeated()
     let expected = Repairs {
         committed: [("hat".into(), (0, UNITS)), ("pen".into(), (2, 0))].into(),
         unshippable: [("hat".into(), UNITS)].into(),
+        outdated: [hats.clone()].into(),
         ..Repairs::default()
     };
     assert_eq!(shop.lose(Module::Payment, old), expected);
     shop.send(ship_all(hats)).expect("the order is open again");
     assert_eq!(shop.check_orders()[2..], [(UNITS - 2, 0), (0, UNITS)]);
+}
+
+#[test]
+fn a_lost_payment_does_not_hide_a_lost_shipment_of_as_many_units() {
+    let mut shop = Shop::with_wallets(0);
+    shop.open_north(None);
+    let shipped = shop.order(line(("hat", ""), 1), PAID, None);
+    let old = shop.copy();
+    shop.send(ship_all(shipped.clone())).expect("the order is open");
+    shop.order(line(("hat", ""), 1), PAID, None);
+    let expected = Repairs {
+        committed: [("hat".into(), (1, 1))].into(),
+        outdated: [shipped].into(),
+        ..Repairs::default()
+    };
+    assert_eq!(shop.lose(Module::Payment, old), expected);
+    assert_eq!(shop.check_orders()[3], (UNITS - 3, 1));
 }

@@ -141,6 +141,13 @@ impl Client {
         Ok(accounts)
     }
 
+    /// Whether the cluster takes currencies and locations. The port for shops does not tell the level, so this tries a filter of
+    /// level 3. A lower level answers 409, and a pod of release 0.2.0 answers 400.
+    pub async fn has_level_3(&mut self) -> anyhow::Result<bool> {
+        let answer = self.ask(&Request::get("/v1/items?available_below=1&limit=1".to_owned())).await?;
+        if matches!(answer.status, 400 | 409) { Ok(false) } else { parse(&answer).map(|_| true) }
+    }
+
     /// Fetches the amount by which the adjustment `id` changed an item's stock or a customer's balance. `None` if there
     /// is no such adjustment.
     pub async fn adjustment(

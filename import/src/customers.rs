@@ -11,7 +11,7 @@ use kassa_contract::money::Money;
 use kassa_contract::text::escape;
 use serde_json::json;
 
-const PATH: &str = "/v1/customers";
+pub const PATH: &str = "/v1/customers";
 
 /// What to do with the row of an existing customer.
 enum Verdict {

@@ -94,7 +94,6 @@ impl<'a, R: Read + Seek> Checked<'a, R> {
             return Err(Fault::in_row(header.row, notes.join("; ")).into());
         }
         notes.insert(0, header.describe(options));
-        notes.extend(header.scope.warning());
         if header.row > 1 {
             notes.insert(1, format!("the header is row {}, and all above it is skipped", header.row));
         }

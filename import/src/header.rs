@@ -17,6 +17,8 @@ const ROWS_SEARCHED: usize = 100;
 const NAMES_SHOWN_MAX: usize = 12;
 /// Shopify's old and new name for the column that the variants of a product share.
 const HANDLE: &[&str] = &["Handle", "URL handle"];
+/// A name for the stock, but only at named locations: release 0.2.0 ignored a column of this name.
+pub const COUNT: &str = "count";
 /// The columns that `kassa export` writes, except the last one, `id_check`. Exports of release 0.2.0 lack that column.
 const EXPORTED_ITEMS: &[&str] = csv::ITEMS.split_at(csv::ITEMS.len() - 1).0;
 const EXPORTED_CUSTOMERS: &[&str] = csv::CUSTOMERS.split_at(csv::CUSTOMERS.len() - 1).0;
@@ -70,7 +72,7 @@ struct Layout {
 
 /// The known sets of column names, for plain tables and for the exports of kassa, Shopify and WooCommerce. The layout
 /// that matches the most columns is used, and the earlier one wins a tie.
-const LAYOUTS: [Layout; 12] = {
+const LAYOUTS: [Layout; 13] = {
     use Format::{Kassa, Plain, Shopify, WooCommerce};
     use Kind::{Customers, Items};
     [
@@ -108,6 +110,7 @@ const LAYOUTS: [Layout; 12] = {
             marks: &["Handle", "Variant Price"],
             names: &["Variant SKU", "Variant Price", "Variant Inventory Qty"],
         },
+        Layout { format: Plain, kind: Items, marks: &[COUNT], names: &["sku", "price", COUNT] },
     ]
 };
 
@@ -221,7 +224,8 @@ impl Header {
             (None, ..) => format!("no {field}"),
         };
         let mut fields: Vec<String> = self.kind.fields().iter().zip(columns).map(describe).collect();
-        let currency = options.currency.filter(|_| self.amount.is_some()).map(|it| format!("in {it}"));
+        let currency =
+            options.named_currency().filter(|_| self.amount.is_some()).map(|it| format!("in {it}"));
         fields.extend(currency.or_else(|| Some(from(Field::Currency, self.scope.currency.as_ref()?))));
         fields.extend(self.scope.location.as_ref().map(|column| from(Field::Location, column)));
         format!("reading {}s{origin}: {}", self.kind.noun(), fields.join(", "))
@@ -255,7 +259,12 @@ impl<'a> Candidate<'a> {
 
     fn fits(&self, layout: &Layout) -> bool {
         let has = |name: &str| !self.indexes(name).is_empty();
+        let has_location = || {
+            self.options.named_location().or(self.options.column(Field::Location)).is_some()
+                || (has("location") && !self.options.ignores(Field::Location))
+        };
         self.options.columns.iter().all(|(field, _)| layout.kind.has(*field))
+            && (!layout.marks.contains(&COUNT) || has_location())
             && layout.marks.iter().all(|name| has(name))
             // A user's own table may have both "Regular price" and "price". Such a table is not from WooCommerce.
             && !(layout.format == Format::WooCommerce && has("price"))
@@ -298,7 +307,7 @@ impl<'a> Candidate<'a> {
         let inventory =
             if has_only_counts { self.counts_without_prices(&columns, stock.as_ref())? } else { None };
         let format = if inventory.is_some() { Format::Shopify } else { format };
-        let scope = self.scope_columns(&columns, amount.as_ref(), stock.as_ref())?;
+        let scope = self.scope_columns(amount.as_ref(), stock.as_ref())?;
         let scope_columns = [&scope.currency, &scope.location].into_iter().flatten().count();
         // Look for the columns `id_check` and `version`, which `kassa export` writes, in any format, since an edited
         // kassa export may no longer be recognized as one. But match them strictly, since "ID check" or "version" may
@@ -380,32 +389,21 @@ impl<'a> Candidate<'a> {
     }
 
     /// The columns of the currency and the location.
-    fn scope_columns(
-        &self,
-        columns: &[Column],
-        amount: Option<&Column>,
-        stock: Option<&Column>,
-    ) -> Result<ScopeColumns, Fault> {
+    fn scope_columns(&self, amount: Option<&Column>, stock: Option<&Column>) -> Result<ScopeColumns, Fault> {
         let options = self.options;
         let has_only_counts = self.layout.kind == Kind::Items && amount.is_none();
         let has_counts = has_only_counts || stock.is_some();
         if !has_counts && options.named_location().or(options.column(Field::Location)).is_some() {
             return Err(self.fault("a location is given, but the file has no column with the stock of items"));
         }
-        let mut ignored = Vec::new();
-        let mut find = |field: Field, is_needed: bool| {
+        let find = |field: Field, is_needed: bool| {
             let name = options.column(field).map_or(field.to_string(), str::to_owned);
-            let is_exported = self.layout.marks.contains(&name.as_str());
-            if is_needed && (has_only_counts || is_exported || options.names_scope()) {
-                return self.column(field, &name);
-            }
-            ignored
-                .extend(find_column(columns, &[&name]).filter(|_| is_needed).map(|column| (field, column)));
-            Ok(None)
+            if is_needed && !options.ignores(field) { self.column(field, &name) } else { Ok(None) }
         };
-        let currency = find(Field::Currency, amount.is_some())?;
-        let location = find(Field::Location, has_counts && options.location.as_deref() != Some(""))?;
-        Ok(ScopeColumns { currency, location, ignored })
+        Ok(ScopeColumns {
+            currency: find(Field::Currency, amount.is_some())?,
+            location: find(Field::Location, has_counts)?,
+        })
     }
 
     /// Finds the column called `name`. Fails if there are several, or if there is none although `--column` named it.

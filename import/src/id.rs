@@ -161,8 +161,7 @@ impl<'a> IdReader<'a> {
 
     fn check_unique(&mut self, id: &str, [currency, location]: [&str; 2], row: u64) -> Result<(), String> {
         let Some(other) = self.repeats.duplicate(&[id, currency, location], row) else { return Ok(()) };
-        let advice = self.header.scope.flags_for_ignored().map(|flags| format!(", or give {flags}"));
-        Err(format!("is also in row {other}; keep one of the rows{}", advice.unwrap_or_default()))
+        Err(format!("is also in row {other}; keep one of the rows"))
     }
 
     /// Suggests `--ids-from-handles` for a Shopify file, since Shopify allows missing and duplicate SKUs. Empty for

@@ -9,6 +9,7 @@
 //! `column`s, with `inventory` for Shopify's inventory export. `rows` reads each row, with `id`, `spelling`, `number`, `currency` and
 //! `scope` for its cells, and `shop` for the further columns of Shopify and WooCommerce. `repeats` compares and groups the rows of one
 //! id. `fault` and `notes` collect what the user is told. `file` puts these steps together, and needs no cluster.
+//! `legacy` decides whether currencies and locations are ignored, as in release 0.2.0.
 //! `send` hands each `batch` of rows to `items`, `listings` or `customers`, which write them through `client`.
 
 mod batch;
@@ -23,6 +24,7 @@ mod header;
 mod id;
 mod inventory;
 mod items;
+mod legacy;
 mod listings;
 mod notes;
 mod number;
@@ -101,9 +103,10 @@ fn parse_name(name: &str) -> Result<String, String> {
 /// If the file cannot be opened, or the cluster does not take the rows.
 pub fn run(args: &ImportArgs) -> anyhow::Result<Exit> {
     let path = args.file.display();
-    let source =
+    let mut source =
         Source::open(&args.file).map_err(|error| fail::usage(format!("{path} cannot be read: {error}")))?;
-    let mut file = match Checked::new(source, &args.options, |fault| say(&format!("skipped {fault}"))) {
+    let options = legacy::settle_options(args, &mut source)?;
+    let mut file = match Checked::new(source, &options, |fault| say(&format!("skipped {fault}"))) {
         Ok(file) => file,
         Err(Rejection { faults, has_good_rows }) => {
             faults.first().iter().for_each(|fault| say(&fault.to_string()));

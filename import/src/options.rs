@@ -14,9 +14,9 @@ pub struct Options {
     /// Take sku, price, stock, customer, balance, currency or location from the column NAME; may be given several times
     #[arg(long = "column", value_name = "FIELD=NAME", value_parser = parse_column)]
     pub(super) columns: Vec<(Field, String)>,
-    /// The currency of all prices or balances, such as EUR [default: the unnamed currency]
+    /// The currency of all prices or balances, such as EUR; '' ignores a column of currencies [default: the unnamed currency]
     #[arg(long, value_name = "CODE", value_parser = parse_currency)]
-    pub(super) currency: Option<Currency>,
+    pub(super) currency: Option<CurrencyFlag>,
     /// The location of all counts; '' ignores a column of locations [default: the unnamed location]
     #[arg(long, value_name = "ID", value_parser = parse_location)]
     pub(super) location: Option<String>,
@@ -49,6 +49,9 @@ pub struct Options {
     pub(super) published_only: bool,
 }
 
+/// The value of `--currency`, which is `None` for `''`. Without the alias, clap would make the value optional.
+type CurrencyFlag = Option<Currency>;
+
 /// The rows whose ids are made from the handle and the options.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, strum::Display)]
 #[strum(serialize_all = "lowercase")]
@@ -77,6 +80,25 @@ impl Options {
         self.columns.iter().rfind(|(named, _)| *named == field).map(|(_, name)| name.as_str())
     }
 
+    /// Whether `--currency ''` or `--location ''` turns the field's column off.
+    pub(super) fn ignores(&self, field: Field) -> bool {
+        (field == Field::Currency && self.currency == Some(None))
+            || (field == Field::Location && self.location.as_deref() == Some(""))
+    }
+
+    /// Turns the column of currencies or of locations off.
+    pub(super) fn ignore(&mut self, field: Field) {
+        if field == Field::Currency {
+            self.currency = Some(None);
+        } else {
+            self.location = Some(String::new());
+        }
+    }
+
+    pub(super) fn named_currency(&self) -> Option<Currency> {
+        self.currency.flatten()
+    }
+
     pub(super) fn named_location(&self) -> Option<&str> {
         self.location.as_deref().filter(|location| !location.is_empty())
     }
@@ -84,12 +106,12 @@ impl Options {
     /// Whether a flag names a currency or a location, or the column of one.
     pub(super) fn names_scope(&self) -> bool {
         let column = self.column(Field::Currency).or(self.column(Field::Location));
-        self.currency.is_some() || self.location.is_some() || column.is_some()
+        self.named_currency().is_some() || self.named_location().is_some() || column.is_some()
     }
 }
 
-fn parse_currency(code: &str) -> Result<Currency, String> {
-    currency::parse(code.trim()).map_err(|why| format!("it {why}"))
+fn parse_currency(code: &str) -> Result<CurrencyFlag, String> {
+    (!code.is_empty()).then(|| currency::parse(code.trim())).transpose().map_err(|why| format!("it {why}"))
 }
 
 fn parse_location(text: &str) -> Result<String, String> {

@@ -1,9 +1,4 @@
 //! A row's *scope*: the currency of its amount, and the location of its count. Each comes from a column or from a flag.
-//!
-//! Release 0.2.0 ignored columns called `currency` and `location`, and a command that it accepted must keep its meaning. Otherwise
-//! the rerun of an old import would add its units and money a second time, at a named location or in a named currency. So these
-//! columns are read only if a flag names a currency or a location, or in a file of counts without prices, which 0.2.0 refused.
-//! They are also read in the tables of `kassa export` that have them.
 
 use super::column::Column;
 use super::fault::{Fault, quote};
@@ -19,22 +14,6 @@ use std::collections::HashMap;
 pub struct ScopeColumns {
     pub currency: Option<Column>,
     pub location: Option<Column>,
-    /// The columns that are not read, because no flag asks for them.
-    pub ignored: Vec<(Field, Column)>,
-}
-
-impl ScopeColumns {
-    /// The flags that would read the ignored columns, if there are such columns.
-    pub fn flags_for_ignored(&self) -> Option<String> {
-        let flag = |(field, column): &(Field, Column)| format!("--column {field}={}", quote(&column.name));
-        (!self.ignored.is_empty()).then(|| self.ignored.iter().map(flag).collect::<Vec<_>>().join(" "))
-    }
-
-    pub fn warning(&self) -> Option<String> {
-        let fields: Vec<String> = self.ignored.iter().map(|(field, _)| field.to_string()).collect();
-        let (fields, flags) = (fields.join(" and "), self.flags_for_ignored()?);
-        Some(format!("all rows go to the unnamed {fields}; to read each row's own {fields}, give {flags}"))
-    }
 }
 
 pub struct ScopeReader<'a> {
@@ -51,11 +30,12 @@ impl<'a> ScopeReader<'a> {
 
     pub fn currency(&self, record: &Record) -> Result<Option<Currency>, Fault> {
         let Some(column) = self.header.scope.currency.as_ref().filter(|it| !it.is_empty(record)) else {
-            return Ok(self.options.currency);
+            return Ok(self.options.named_currency());
         };
-        let currency =
-            currency::parse(trim(record.cell(column.index))).map_err(|why| column.fault(record, why))?;
-        match self.options.currency.filter(|flag| *flag != currency) {
+        let currency = currency::parse(trim(record.cell(column.index))).map_err(|why| {
+            column.fault(record, &format!("{why}; correct it, or ignore the column with --currency ''"))
+        })?;
+        match self.options.named_currency().filter(|flag| *flag != currency) {
             Some(flag) => {
                 Err(column.fault(record, &contradiction(Field::Currency, &flag.to_string(), column)))
             }

@@ -28,7 +28,7 @@ fn the_rows_of_an_item_take_effect_once_wherever_they_are_in_the_file() {
     let rows = |cells: &str| (0..130).map(|n| format!("S{n},{cells}\n")).collect::<String>();
     let file =
         format!("sku,price,currency,stock,location\n{}{}", rows("9.5,EUR,10,berlin"), rows("8,GBP,4,leeds"));
-    let name = "opening --column=currency=currency";
+    let name = "opening";
     let said = shop.import(name, &file, 0, "imported 130 items (130 new)");
     assert!(said.contains(r#"added the locations "berlin" (130 items), "leeds" (130 items)"#), "{said}");
     assert_eq!(shop.get("items/S0/adjustments/opening%40leeds", "delta"), "4");
@@ -95,9 +95,41 @@ fn each_balance_is_opened_once() {
     assert_eq!(shop.get("customers/c1", "balance"), "1");
 
     let file = "customer,balance,currency\nc3,5,EUR\n";
-    shop.import("old", file, 0, "imported 1 customer (1 new)");
+    shop.import("old --currency=", file, 0, "imported 1 customer (1 new)");
+    shop.import("nightly", file, 0, "imported 0 customers (0 new); 1 existed already");
+    assert_eq!(shop.json("customers/c3")["balances"], json!({}));
+    shop.import("gift", "customer,balance,currency\nc2,5,GBP\n", 0, "imported 1 customer (0 new)");
+    assert_eq!(shop.json("customers/c2")["balances"]["GBP"], "5");
     let said = shop.import(name, file, 1, refused);
     assert!(said.contains("got 5 without a currency"), "{said}");
+}
+
+#[test]
+fn columns_are_ignored_only_where_an_import_continues_one_of_release_0_2_0() {
+    let shop = Shop::start();
+    let import = |name: &str, rows: &str| {
+        let file = format!("sku,price,currency,location,stock\n{rows}");
+        let (code, _, said) = shop.import_at(shop.port(), name, &file);
+        assert_eq!(code, 0, "{said}");
+        ["currency", "location"].map(|field| said.contains(&format!("--column {field}=\"{field}\" reads it")))
+    };
+    shop.import("new", "sku,price,currency,location,count\nNEW,9,EUR,x,3\n", 0, "imported 1 item (1 new)");
+    assert_eq!(shop.listing("NEW"), json!([{"EUR": "9"}, {"x": 3}]));
+
+    import("old --currency= --location=", "A,9,EUR,x,3\nB,9,EUR,x,3\nC,9,EUR,x,3\nD,9,EUR,x,3\nE,9,EUR,x,0");
+    assert_eq!(import("nightly", "A,10,Euro,x,4\nB,9,Euro,X,3\nE,9,Euro,x,0\nF,1,Euro,x,1"), [true, true]);
+    assert_eq!(shop.item("A"), ["10", "4"]);
+    assert_eq!(shop.listing("A"), json!([{}, {}]));
+
+    assert_eq!(import("pounds", "A,8,GBP,x,4"), [false, true]);
+    assert_eq!(shop.item("A"), ["10", "4"]);
+    assert_eq!(shop.listing("A"), json!([{"GBP": "8"}, {}]));
+
+    assert_eq!(import("no-units", "E,9,EUR,x,1"), [true, false]);
+    assert_eq!(import("flag --column=location=location", "B,9,EUR,x,3"), [false, false]);
+    assert_eq!(import("one-is-named", "C,9,EUR,x,3\nB,9,EUR,x,3"), [false, false]);
+    assert_eq!(import("id-twice", "D,9,EUR,x,3\nD,9,EUR,y,1"), [false, false]);
+    assert_eq!(shop.listing("D"), json!([{"EUR": "9"}, {"x": 3, "y": 1}]));
 }
 
 #[test]

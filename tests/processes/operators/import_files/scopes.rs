@@ -4,19 +4,20 @@ use super::{dry_run, read_with, shown};
 use expect_test::expect;
 
 #[test]
-fn columns_that_release_0_2_0_ignored_are_read_only_on_request() {
+fn currencies_and_locations_are_read_unless_a_flag_ignores_them() {
     let file = "sku,price,Currency,stock,Location\nA,9,eur,3,berlin\n";
-    assert_eq!(shown(file), "A|9|3\n");
-    let advice = r#"give --column currency="Currency" --column location="Location""#;
-    assert!(dry_run("", file).contains(advice));
-    assert!(shown(format!("{file}A,9,EUR,1,leeds\n")).contains(advice));
+    assert_eq!(shown(file), "A|9|3 in EUR at berlin\n");
+    assert!(dry_run("", file).contains(r#"the column "Location" is read here, but"#));
+    assert_eq!(read_with("--currency=", file), "A|9|3 at berlin\n");
+    assert_eq!(read_with("--location x", "sku,count\nA,3\n"), "A||3 at x\n");
+    assert_eq!(shown("sku,price,count\nA,9,3\n"), "A|9|\n");
     for flags in
         ["--currency EUR", "--location berlin", "--column currency=currency", "--column location=location"]
     {
         assert_eq!(read_with(flags, file), "A|9|3 in EUR at berlin\n");
     }
     assert_eq!(read_with("--location=", file), "A|9|3 in EUR\n");
-    assert_eq!(shown("sku,price,currency,currency\nA,9,Euro,\n"), "A|9|\n");
+    assert_eq!(read_with("--currency=", "sku,price,currency,currency\nA,9,Euro,\n"), "A|9|\n");
     assert_eq!(shown("sku,stock,location\nA,3,berlin\nA,0,\n"), "A||3 at berlin\nA||0\n");
 }
 

@@ -3,7 +3,7 @@
 use super::{FEW_SHARDS, Shop, proxy_with, put, sell};
 use kassa::fabric::identity::Identity;
 use kassa_contract::level::Level;
-use kassa_protocols::ids::{DiskId, PodId};
+use kassa_protocols::ids::PodId;
 use kassa_testkit::{Plan, ask, good, scratch};
 use serde_json::{Value, json};
 use std::sync::Once;
@@ -136,8 +136,10 @@ fn columns_are_ignored_only_where_an_import_continues_one_of_release_0_2_0() {
 fn level_2_takes_a_file_as_before_and_asks_for_an_upgrade_for_more() {
     let dir = scratch();
     let plan = Plan::new(dir.path(), 1, &[FEW_SHARDS]);
+    // A cluster forms at the level in the ids of its disks.
+    let disk = Level::LEDGER.tag(1 << 100);
     let identity =
-        Identity { pod: PodId(0), disk: DiskId(1), fixed: Default::default(), formed: None, level: Level(2) };
+        Identity { pod: PodId(0), disk, fixed: Default::default(), formed: None, level: Level::FIRST };
     std::fs::create_dir_all(plan.data(0)).unwrap();
     identity.persist(&plan.data(0)).unwrap();
     let shop = Shop { _pods: plan.start_all(), plan, dir };

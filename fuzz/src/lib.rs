@@ -222,9 +222,19 @@ pub fn import(bytes: &[u8]) {
     match kassa::cli::import::read(bytes, &kassa::cli::import::Options::default()) {
         Ok((_, rows)) => {
             let ids: std::collections::BTreeSet<&str> = rows.iter().map(|row| row.id.as_str()).collect();
-            let places: std::collections::BTreeSet<_> =
-                rows.iter().map(|row| (&row.id, &row.location)).collect();
-            assert_eq!(places.len(), rows.len(), "an id is repeated at a location");
+            // An id may have a row for each currency and location, but its rows must agree.
+            let mut amounts = std::collections::BTreeMap::new();
+            let mut counts = std::collections::BTreeMap::new();
+            let mut scopes = std::collections::BTreeSet::new();
+            for row in &rows {
+                let amount = row.amount.and_then(|it| amounts.insert((&row.id, row.currency), it));
+                assert!(amount.is_none() || amount == row.amount, "an id has two amounts in a currency");
+                let count = row.stock.and_then(|it| counts.insert((&row.id, &row.location), it));
+                assert!(count.is_none() || count == row.stock, "an id has two counts at a location");
+                if row.amount.is_some() && row.stock.is_some() {
+                    assert!(scopes.insert((&row.id, row.currency, &row.location)), "a row is repeated");
+                }
+            }
             assert!(
                 ids.into_iter().all(|id| kassa_contract::v1::check_id(id).is_ok()),
                 "an id is not lawful"

@@ -185,9 +185,12 @@ impl Totals {
         }
         assert!(self.checked.sums > self.seeds || !setting.has_sums(), "hardly a sum");
         if setting.has_commerce() {
-            let rarest = self.checked.commerce.iter().min_by_key(|(_, count)| **count);
-            let (name, count) = rarest.expect("some seed reaches cluster level 3");
-            assert!(count * 100 > self.seeds, "hardly a {name}");
+            assert!(!self.checked.commerce.is_empty(), "no seed reaches cluster level 3");
+            for (name, count) in &self.checked.commerce {
+                // Few seeds have an open hold at the moment of an upgrade from level 2.
+                let seeds_for_one = if *name == "change_of_older_hold" { 500 } else { 30 };
+                assert!(*count >= self.seeds / seeds_for_one, "hardly a {name}");
+            }
         }
         if setting.replaces_disks() {
             assert!(self.replaced_disks * 40 > self.seeds, "hardly a lost disk");

@@ -9,7 +9,7 @@
 use super::client::Refusal;
 use super::fault::{Fault, quote};
 use super::header::Kind;
-use super::rows::Row;
+use super::row::Row;
 use kassa_contract::text::escape;
 use kassa_contract::v1::check_id;
 use serde_json::{Value, json};

@@ -6,7 +6,7 @@
 use super::batch::{Import, Outcome};
 use super::client::{Account, Client, is_amount};
 use super::fault::{Fault, quote};
-use super::rows::Row;
+use super::row::Row;
 use kassa_contract::money::Money;
 use kassa_contract::text::escape;
 use serde_json::json;

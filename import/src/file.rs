@@ -6,7 +6,8 @@ use super::header::{Header, Kind};
 use super::options::Options;
 use super::records::{Record, Records};
 use super::repeats::GroupSizes;
-use super::rows::{Findings, Reading, Row, RowReader};
+use super::row::Row;
+use super::rows::{Findings, Reading, RowReader};
 use std::io::{Cursor, Read, Seek};
 
 /// Reads a file that is in memory, exactly as `kassa import` does.

@@ -6,7 +6,6 @@ use super::fault::{Fault, quote};
 use super::inventory::Inventory;
 use super::options::{Field, HandleIds, Options};
 use super::records::{Record, Records, trim};
-use super::scope::ScopeColumns;
 use kassa_client::csv;
 use std::io::{Read, Seek};
 
@@ -141,6 +140,13 @@ pub struct Header {
     pub is_untouched_export: bool,
     /// The file has columns that are not read.
     has_others: bool,
+}
+
+/// The columns that give a row's currency and location.
+#[derive(Clone, Debug, Default)]
+pub struct ScopeColumns {
+    pub currency: Option<Column>,
+    pub location: Option<Column>,
 }
 
 impl Header {

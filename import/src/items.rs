@@ -8,11 +8,12 @@
 //! the first. Otherwise the cluster would answer `id_reused` to a rerun with `--force-counts`, or to the rerun of an
 //! import that release 0.2.0 began.
 
+mod listings;
+
 use super::batch::{Import, Outcome};
 use super::client::{Account, Client, Refusal};
 use super::fault::{Fault, quote};
-use super::listings;
-use super::rows::Row;
+use super::row::Row;
 use serde_json::{Value, json};
 
 pub const PATH: &str = "/v1/items";
@@ -111,7 +112,7 @@ async fn write_changed<'r>(
     Ok((stale, refusals))
 }
 
-pub fn unknown(row: &Row) -> Fault {
+fn unknown(row: &Row) -> Fault {
     let text = format!(
         "item {} does not exist, and a new item needs a price; correct the SKU, or import its price first",
         quote(&row.id)
@@ -119,7 +120,7 @@ pub fn unknown(row: &Row) -> Fault {
     Fault::in_row(row.number, text)
 }
 
-pub fn left_out(row: &Row) -> Fault {
+fn left_out(row: &Row) -> Fault {
     let price = if row.amount.is_some() { "; the price is set" } else { "" };
     let text = format!(
         "the count of item {} is left out, since the item has changed after the export{price}",

@@ -10,7 +10,7 @@ use super::fault::quote;
 use super::file::Checked;
 use super::header::{COUNT, Header, Kind};
 use super::options::{Field, Options};
-use super::rows::Row;
+use super::row::Row;
 use super::source::Source;
 use super::{ImportArgs, customers, items};
 use kassa_client::{place, repeat};

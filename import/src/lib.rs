@@ -10,7 +10,7 @@
 //! `scope` for its cells, and `shop` for the further columns of Shopify and WooCommerce. `repeats` compares and groups the rows of one
 //! id. `fault` and `notes` collect what the user is told. `file` puts these steps together, and needs no cluster.
 //! `legacy` decides whether currencies and locations are ignored, as in release 0.2.0.
-//! `send` hands each `batch` of rows to `items`, `listings` or `customers`, which write them through `client`.
+//! `send` hands each `batch` of rows to `items` or `customers`, which write them through `client`.
 
 mod batch;
 mod client;
@@ -25,12 +25,12 @@ mod id;
 mod inventory;
 mod items;
 mod legacy;
-mod listings;
 mod notes;
 mod number;
 mod options;
 mod records;
 mod repeats;
+mod row;
 mod rows;
 mod scope;
 mod send;
@@ -42,7 +42,7 @@ pub use fault::{Fault, Faults};
 pub use file::read;
 pub use header::Kind;
 pub use options::Options;
-pub use rows::Row;
+pub use row::Row;
 
 use clap::Args;
 use fault::counted;

@@ -4,7 +4,7 @@
 //! at each location. Only hashes stay in memory.
 
 use super::fault::{Fault, quote};
-use super::rows::Row;
+use super::row::Row;
 use kassa_contract::currency::CURRENCIES_MAX;
 use kassa_contract::items::LOCATIONS_MAX;
 use std::collections::HashMap;

@@ -11,29 +11,13 @@ use super::number::{Mark, Notation, Number, Unit};
 use super::options::Options;
 use super::records::{Record, trim};
 use super::repeats::Repeats;
+use super::row::Row;
 use super::scope::ScopeReader;
 use super::shop::{Caveat, CaveatFinder, SaleColumns};
 use jiff::civil::Date;
 use kassa_contract::currency::Currency;
 use kassa_contract::money::Money;
 use std::collections::BTreeSet;
-
-/// An item or a customer, in one currency and at one location.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Row {
-    /// The row's number as a spreadsheet shows it, counted from 1.
-    pub number: u64,
-    pub id: String,
-    /// An item's price, or a customer's balance. `None` if the file gives none.
-    pub amount: Option<Money>,
-    /// The currency of `amount`. `None` is the unnamed currency.
-    pub currency: Option<Currency>,
-    pub stock: Option<u64>,
-    /// The location of `stock`. `None` is the unnamed location.
-    pub location: Option<String>,
-    /// The item's version when `kassa export` wrote the row. If the item has changed since, `stock` is not imported.
-    pub version: Option<u64>,
-}
 
 /// Facts that are known only after a pass over the whole file, such as which ids occur twice. With them, a later pass
 /// can judge each row at once.

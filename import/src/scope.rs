@@ -10,12 +10,6 @@ use super::{currency, spelling};
 use kassa_contract::currency::Currency;
 use std::collections::HashMap;
 
-#[derive(Clone, Debug, Default)]
-pub struct ScopeColumns {
-    pub currency: Option<Column>,
-    pub location: Option<Column>,
-}
-
 pub struct ScopeReader<'a> {
     header: &'a Header,
     options: &'a Options,

@@ -5,7 +5,7 @@ use super::client::Client;
 use super::fault::{Fault, counted};
 use super::header::Kind;
 use super::notes::list_locations;
-use super::rows::Row;
+use super::row::Row;
 use super::{customers, items};
 use kassa_client::{Target, progress};
 use kassa_contract::exit::say;

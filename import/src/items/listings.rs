@@ -4,11 +4,11 @@
 //! the file's prices into the item's, and carries the item's version as `if_version`. If the item has changed since the lookup,
 //! both steps are repeated. A bulk request takes one adjustment for each SKU, so each further count follows in a later request.
 
-use super::batch::{Import, Outcome};
-use super::client::{Account, Client};
-use super::fault::{Fault, quote};
-use super::items::{self, PATH};
-use super::rows::Row;
+use super::{PATH, left_out, unknown};
+use crate::batch::{Import, Outcome};
+use crate::client::{Account, Client};
+use crate::fault::{Fault, quote};
+use crate::row::Row;
 use kassa_protocols::breaks;
 use serde_json::{Value, json};
 
@@ -63,14 +63,14 @@ async fn write_first<'r>(
     for mut listing in std::mem::take(pending) {
         let item = items.get(listing.sku());
         if item.is_none() && listing.rows.iter().all(|row| row.amount.is_none()) {
-            outcome.refused.push(items::unknown(&listing.rows[0]));
+            outcome.refused.push(unknown(&listing.rows[0]));
             continue;
         }
         if let Some((row, item)) = listing.first_count().zip(item)
             && row.version.is_some_and(|version| version != item.version)
             && client.adjustment(PATH, &row.id, &import.name).await?.is_none()
         {
-            outcome.counts_left_out.push(items::left_out(row));
+            outcome.counts_left_out.push(left_out(row));
             listing.counts.pop();
             listing.is_complete = false;
         }

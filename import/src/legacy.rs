@@ -1,8 +1,11 @@
 //! Recognizes an import that continues one of release 0.2.0, which ignored the columns `currency` and `location`.
 //!
 //! Such an import must go on ignoring them. Otherwise an upgraded shop's nightly file would fail, or would add its units and
-//! money a second time, at a named location or in a named currency.
+//! money a second time, at a named location or in a named currency. If the evidence is mixed, the user must decide.
 
+mod conflicts;
+
+use super::batch::Import;
 use super::client::{Account, Client, is_amount};
 use super::column::Column;
 use super::encoding::Decoder;
@@ -17,8 +20,19 @@ use kassa_client::{place, repeat};
 use kassa_contract::exit::say;
 use kassa_contract::fail;
 use kassa_contract::v1::ROWS_MAX;
+use std::collections::HashMap;
+
+/// What the file's existing accounts say about one column.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Evidence {
+    NoAccounts,
+    /// No account has a named location or currency. The sum of their votes for ignoring the column.
+    Votes(i64),
+    SomeAreNamed,
+}
 
 /// The user's options, changed to ignore each column for which the import continues one of 0.2.0. Warns of those columns.
+/// Fails, and asks for a flag, if a column can neither be ignored nor be read safely.
 pub fn settle_options(args: &ImportArgs, source: &mut Source) -> anyhow::Result<Options> {
     let mut options = args.options.clone();
     let mut old_options = Options { skip_bad_rows: false, ..options.clone() };
@@ -30,14 +44,24 @@ pub fn settle_options(args: &ImportArgs, source: &mut Source) -> anyhow::Result<
     if columns.is_empty() {
         return Ok(options);
     }
-    let Ok(mut file) = Checked::new(source, &old_options, |_| {}) else { return Ok(options) };
-    if !args.dry_run {
+    let Ok(mut file) = Checked::new(&mut *source, &old_options, |_| {}) else { return Ok(options) };
+    if let Some(name) = args.id.clone().filter(|_| !args.dry_run) {
+        let import = Import { kind: file.kind(), name };
         let targets = place::shop(&args.url, args.data.as_deref())?;
-        kassa_client::runtime()?.block_on(async {
+        let runtime = kassa_client::runtime()?;
+        let mut client = runtime.block_on(async {
             repeat::reach(&targets).await?;
-            let asked = retain_ignored(&mut columns, &mut Client::new(&targets, 0), &mut file).await;
-            anyhow::Ok(asked.map_err(|error| fail::impossible(format!("{error}\nnothing was imported")))?)
+            anyhow::Ok(Client::new(&targets, 0))
         })?;
+        if runtime.block_on(client.has_level_3()).map_err(stopped)? {
+            let evidence = runtime.block_on(gather(&columns, &mut client, &mut file)).map_err(stopped)?;
+            drop(file);
+            for (column, evidence) in std::mem::take(&mut columns).into_iter().zip(evidence) {
+                if runtime.block_on(is_ignored(&import, &column, evidence, &options, &mut client, source))? {
+                    columns.push(column);
+                }
+            }
+        }
     }
     for (field, column) in columns {
         let fate = if args.dry_run {
@@ -46,12 +70,17 @@ pub fn settle_options(args: &ImportArgs, source: &mut Source) -> anyhow::Result<
             options.ignore(field);
             "is ignored, since this import seems to continue one of release 0.2.0"
         };
-        let name = quote(&column.name);
-        say(&format!(
-            "the column {name} {fate}; --column {field}={name} reads it, and --{field} '' ignores it"
-        ));
+        say(&format!("the column {} {fate}; {}", quote(&column.name), advice(field, &column)));
     }
     Ok(options)
+}
+
+fn advice(field: Field, column: &Column) -> String {
+    format!("--column {field}={} reads it, and --{field} '' ignores it", quote(&column.name))
+}
+
+fn stopped(error: impl std::fmt::Display) -> fail::Failure {
+    fail::impossible(format!("{error}\nnothing was imported"))
 }
 
 /// The columns that 0.2.0 ignored, and about which no flag decides.
@@ -69,39 +98,73 @@ fn unsettled_columns(header: &Header, options: &Options) -> Vec<(Field, Column)>
         .collect()
 }
 
-/// Keeps the columns that the cluster cannot take, or that earlier imports have evidently ignored.
-async fn retain_ignored(
-    columns: &mut Vec<(Field, Column)>,
+/// Whether earlier imports have evidently ignored the column. Fails if the evidence is mixed.
+async fn is_ignored(
+    import: &Import,
+    (field, column): &(Field, Column),
+    evidence: Evidence,
+    options: &Options,
+    client: &mut Client,
+    source: &mut Source,
+) -> anyhow::Result<bool> {
+    match evidence {
+        Evidence::Votes(1..) => return Ok(true),
+        Evidence::NoAccounts | Evidence::Votes(..0) => return Ok(false),
+        Evidence::Votes(0) | Evidence::SomeAreNamed => {}
+    }
+    let mut options = Options { skip_bad_rows: true, ..options.clone() };
+    options.ignore(if *field == Field::Currency { Field::Location } else { Field::Currency });
+    // The import itself reports why the column cannot be read.
+    let Ok(mut file) = Checked::new(source, &options, |_| {}) else { return Ok(false) };
+    match conflicts::find(import, *field, client, &mut file).await.map_err(stopped)? {
+        Some(conflict) if evidence == Evidence::SomeAreNamed => Err(fail::usage(format!(
+            "nothing was imported: some {}s have a named {field}, but if the column {} is read, {conflict}; {}",
+            import.kind.noun(),
+            quote(&column.name),
+            advice(*field, column)
+        ))
+        .into()),
+        // If everything is sold or spent, a conflict shows that this import has run without the column before.
+        conflict => Ok(conflict.is_some()),
+    }
+}
+
+/// Collects the evidence about each column.
+async fn gather(
+    columns: &[(Field, Column)],
     client: &mut Client,
     file: &mut Checked<'_, &mut Source>,
-) -> anyhow::Result<()> {
-    if !client.has_level_3().await? {
-        return Ok(());
-    }
+) -> anyhow::Result<Vec<Evidence>> {
     let kind = file.kind();
-    let (mut rows, mut votes) = (file.rows()?, vec![Some(0); columns.len()]);
-    while votes.iter().any(Option::is_some) {
+    let (mut rows, mut evidence) = (file.rows()?, vec![Evidence::NoAccounts; columns.len()]);
+    while evidence.iter().any(|it| *it != Evidence::SomeAreNamed) {
         let batch: Vec<Row> = rows.by_ref().take(ROWS_MAX).collect::<Result<_, _>>()?;
         if batch.is_empty() {
             break;
         }
-        let ids: Vec<&str> = batch.iter().map(|row| row.id.as_str()).collect();
-        let accounts = match kind {
-            Kind::Items => client.accounts(items::PATH, "sku", "price", &ids).await?,
-            Kind::Customers => client.accounts(customers::PATH, "id", "balance", &ids).await?,
-        };
+        let accounts = look_up(client, kind, &batch).await?;
         for (row, account) in batch.iter().filter_map(|row| Some((row, accounts.get(&row.id)?))) {
-            for (sum, (field, _)) in votes.iter_mut().zip(columns.iter()) {
-                *sum = sum.and_then(|sum: i64| Some(sum + vote(kind, *field, row, account)?));
+            for (so_far, (field, _)) in evidence.iter_mut().zip(columns) {
+                *so_far = match (*so_far, vote(kind, *field, row, account)) {
+                    (Evidence::SomeAreNamed, _) | (_, None) => Evidence::SomeAreNamed,
+                    (Evidence::NoAccounts, Some(vote)) => Evidence::Votes(vote),
+                    (Evidence::Votes(sum), Some(vote)) => Evidence::Votes(sum + vote),
+                };
             }
         }
     }
-    let mut votes = votes.into_iter();
-    columns.retain(|_| votes.next().flatten().is_some_and(|sum| sum > 0));
-    Ok(())
+    Ok(evidence)
 }
 
-/// An existing account's vote for ignoring a column. `None` is a veto: the account has a named location or currency.
+async fn look_up(client: &mut Client, kind: Kind, batch: &[Row]) -> anyhow::Result<HashMap<String, Account>> {
+    let ids: Vec<&str> = batch.iter().map(|row| row.id.as_str()).collect();
+    match kind {
+        Kind::Items => client.accounts(items::PATH, "sku", "price", &ids).await,
+        Kind::Customers => client.accounts(customers::PATH, "id", "balance", &ids).await,
+    }
+}
+
+/// An existing account's vote for ignoring a column. `None` if the account has a named location or currency.
 fn vote(kind: Kind, field: Field, row: &Row, account: &Account) -> Option<i64> {
     if field == Field::Location {
         return account.locations.is_empty().then_some(i64::from(account.on_hand > 0));

@@ -127,9 +127,54 @@ fn columns_are_ignored_only_where_an_import_continues_one_of_release_0_2_0() {
 
     assert_eq!(import("no-units", "E,9,EUR,x,1"), [true, false]);
     assert_eq!(import("flag --column=location=location", "B,9,EUR,x,3"), [false, false]);
-    assert_eq!(import("one-is-named", "C,9,EUR,x,3\nB,9,EUR,x,3"), [false, false]);
     assert_eq!(import("id-twice", "D,9,EUR,x,3\nD,9,EUR,y,1"), [false, false]);
     assert_eq!(shop.listing("D"), json!([{"EUR": "9"}, {"x": 3, "y": 1}]));
+}
+
+#[test]
+fn mixed_evidence_imports_nothing_and_asks_for_a_flag() {
+    let shop = Shop::start();
+    let asks = |file: &str, conflict: &str| {
+        let said = shop.import("nightly", file, 2, "");
+        assert!(said.contains(conflict) && said.contains("'' ignores it"), "{said}");
+    };
+    let file = "customer,balance,currency\nc1,5,EUR\nc2,7,EUR\n";
+    shop.import("old --currency=", file, 0, "imported 2 customers (2 new)");
+    shop.put("customers/c1/adjustments/gift", r#"{"delta": "1", "currency": "EUR", "reason": "gift"}"#);
+    asks(file, r#"customer "c2" may get the same money twice"#);
+    asks("customer,balance,currency\nc1,5,GBP\n", r#"customer "c1" may get"#);
+    assert_eq!(shop.json("customers/c2")["balances"], json!({}));
+
+    let file = "sku,price,stock,location\nA,9,3,berlin\nB,9,3,berlin\nC,9,3,berlin\n";
+    shop.import("old --location=", file, 0, "imported 3 items (3 new)");
+    shop.put("items/C", r#"{"locations": ["berlin"], "prices": {"GBP": "8"}}"#);
+    asks(file, r#"item "A" may get the same units twice"#);
+    asks("sku,price,currency\nA,9,EUR\nC,9,EUR\n", "unnamed prices no longer follow");
+    shop.import("nightly --location=", file, 0, "imported 3 items (0 new)");
+    assert_eq!(shop.listing("A"), json!([{}, {}]));
+}
+
+#[test]
+fn a_rerun_without_flags_treats_a_column_as_the_first_run_did() {
+    let shop = Shop::start();
+    let file = "sku,price,stock,location\nLAMP,5,1,berlin\n";
+    shop.import("old --location=", file, 0, "imported 1 item (1 new)");
+    shop.put("items/LAMP/adjustments/last", r#"{"delta": -1, "reason": "sold"}"#);
+    shop.import("old", file, 0, "imported 1 item (0 new)");
+    assert_eq!(shop.item("LAMP"), ["5", "0"]);
+    assert_eq!(shop.listing("LAMP"), json!([{}, {}]));
+
+    // The first run of each file ends before the last row.
+    let part = "sku,price,stock,location\nA,9,3,berlin\nB,9,3,\n";
+    shop.import("new", part, 0, "imported 2 items (2 new)");
+    shop.put("items/A/adjustments/found", r#"{"delta": 1, "reason": "found"}"#);
+    shop.import("new", &format!("{part}C,9,2,berlin\n"), 0, "imported 3 items (1 new)");
+    assert_eq!(shop.listing("C"), json!([{}, {"berlin": 2}]));
+
+    let part = "customer,balance,currency\nc1,5,EUR\nc2,7,\n";
+    shop.import("new", part, 0, "imported 2 customers (2 new)");
+    shop.import("new", &format!("{part}c3,2,EUR\n"), 0, "imported 1 customer (1 new); 2 existed already");
+    assert_eq!(shop.json("customers/c3")["balances"], json!({"EUR": "2"}));
 }
 
 #[test]

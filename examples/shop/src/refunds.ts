@@ -1,22 +1,30 @@
 // A refund is recorded in kassa first, by the shop or in the office, because kassa decides its amount. The card follows.
 
 import { createHash } from "node:crypto";
+import type Stripe from "stripe";
 import { isRefused, kassa, must, type Order } from "./kassa.js";
-import { formatMoney, toCents } from "./money.js";
+import { toCents } from "./money.js";
 import { CARD_FAILED, getOrderByRef } from "./shop.js";
 import { alertStaff } from "./staff.js";
 import { isRefusedByStripe, stripe } from "./stripe.js";
 
 /** Pays those of the order's refunds that Stripe does not have yet. kassa itself has paid each refund's `wallet_amount`. */
 export async function payRefunds(order: Order, payment: string): Promise<void> {
-  const due = order.refunds.filter((refund) => toCents(refund.external_amount) > 0);
-  if (due.length === 0) return;
   // An idempotency key stops a repeat that comes at the same moment. Stripe may forget a key after a day, so this list stops later repeats.
   const atStripe = await stripe.refunds.list({ payment_intent: payment, limit: 100 }).autoPagingToArray({ limit: 1000 });
-  for (const { id, external_amount } of due) {
+  const sent = atStripe.filter(kassaIdOf);
+  // Another call may have paid a refund that is newer than `order`.
+  if (sent.some((refund) => !findInOrder(order, refund))) order = await getOrderByRef(order.ref);
+  let surplus = reportSurplus(order, payment, sent);
+  for (const { id, external_amount } of order.refunds) {
+    const earlier = sent.find((refund) => kassaIdOf(refund) === id);
+    // The oldest unpaid refunds use up the surplus, so that calls at the same moment compute the same amounts.
+    const covered = earlier ? 0 : Math.min(surplus, toCents(external_amount));
+    surplus -= covered;
+    const cents = toCents(external_amount) - covered;
+    if (cents === 0) continue;
     try {
-      const { status } = atStripe.find(({ metadata }) => metadata?.kassa_refund === id) ?? (await refundCard(payment, id, external_amount));
-      if (status === "failed" || status === "canceled") alertStaff(payment, `refund ${id} has not reached the card`);
+      if (hasFailed(earlier ?? (await refundCard(payment, id, cents)))) alertStaff(payment, `refund ${id} has not reached the card`);
     } catch (error) {
       if (!isRefusedByStripe(error)) throw error;
       alertStaff(payment, `Stripe refuses refund ${id}: ${error.message}`);
@@ -24,11 +32,31 @@ export async function payRefunds(order: Order, payment: string): Promise<void> {
   }
 }
 
-async function refundCard(payment: string, id: string, amount: string) {
+const kassaIdOf = (refund: Stripe.Refund) => refund.metadata?.kassa_refund;
+const findInOrder = (order: Order, refund: Stripe.Refund) => order.refunds.find(({ id }) => id === kassaIdOf(refund));
+const hasFailed = ({ status }: Stripe.Refund) => status === "failed" || status === "canceled";
+
+/**
+ * Alerts staff to each paid refund that the order lacks or has with another amount, as after a restore of kassa.
+ * Returns the cents that the card has got beyond what the order records for the paid refunds.
+ */
+function reportSurplus(order: Order, payment: string, sent: Stripe.Refund[]): number {
+  let surplus = 0;
+  for (const refund of sent) {
+    const recorded = findInOrder(order, refund);
+    const [paid, due] = [hasFailed(refund) ? 0 : refund.amount, toCents(recorded?.external_amount ?? "0")];
+    if (recorded && (paid === due || hasFailed(refund))) continue;
+    alertStaff(payment, `Stripe has paid ${paid} cents for refund ${kassaIdOf(refund)}, but order ${order.ref} ${recorded ? `records ${due}` : "lacks that refund"}`);
+    surplus += paid - due;
+  }
+  return Math.max(surplus, 0);
+}
+
+async function refundCard(payment: string, id: string, cents: number) {
   // A refund's id may have characters that an HTTP header cannot carry.
   const idempotencyKey = `${payment}-${createHash("sha256").update(id).digest("hex")}`;
-  const refund = await stripe.refunds.create({ payment_intent: payment, amount: toCents(amount), metadata: { kassa_refund: id } }, { idempotencyKey });
-  console.log(`Stripe pays ${formatMoney(amount)} of payment ${payment} back, as ${refund.id}`);
+  const refund = await stripe.refunds.create({ payment_intent: payment, amount: cents, metadata: { kassa_refund: id } }, { idempotencyKey });
+  console.log(`Stripe pays ${cents} cents of payment ${payment} back, as ${refund.id}`);
   return refund;
 }
 

@@ -12,6 +12,7 @@ import { addItem, cardRefunds, eventually, ship, standIn, startShop, stripe } fr
 process.env.HOLD_SECONDS = "3600";
 const shop = await import("../src/shop.js");
 const { authorize, settle } = await import("../src/payments.js");
+const { payRefunds } = await import("../src/refunds.js");
 const { webhook } = await import("../src/webhook.js");
 
 const pay = async (order: Order, attempt: string = randomUUID()) => (await authorize(order, attempt, "pm_card_visa"))!;
@@ -86,6 +87,35 @@ test("the card's part of a refund is paid once, also when Stripe has forgotten t
   assert.deepEqual((await cardRefunds(payment)).sort(), [300, 500]);
   const { mock } = t.mock.method(stripe.refunds, "create");
   await settle(payment);
+  assert.equal(mock.callCount(), 0);
+});
+
+test("a refund that kassa has lost is reported, and is not paid again under a new id", async (t) => {
+  for (const [lost, rest] of [[300, 500], [350, 450]] as const) {
+    const { order, payment } = await hold();
+    await settle(payment);
+    await stripe.refunds.create({ payment_intent: payment, amount: lost, metadata: { kassa_refund: "office-a" } });
+    assert.match(await alertsOfSettling(t, payment), /refund office-a, but order \S+ lacks that refund/);
+    const record = (refund: string, amount: string) =>
+      must(kassa.PUT("/v1/orders/{ref}/refunds/{refund}", { params: { path: { ref: order.ref, refund } }, body: { amount, reason: "test" } }));
+    await record("office-b", "3");
+    await settle(payment);
+    assert.deepEqual(await cardRefunds(payment), [lost]);
+    await record("office-c", "5");
+    await Promise.all([settle(payment), settle(payment)]);
+    await settle(payment);
+    assert.deepEqual((await cardRefunds(payment)).sort(), [lost, rest]);
+    t.mock.reset();
+  }
+});
+
+test("a refund that is newer than the order in hand causes no alert", async (t) => {
+  const { order, payment } = await hold();
+  await settle(payment);
+  await shop.refund(order.ref, "first", 0, true);
+  await settle(payment);
+  const { mock } = t.mock.method(console, "error", () => {});
+  await payRefunds(order, payment);
   assert.equal(mock.callCount(), 0);
 });
 

@@ -173,6 +173,25 @@ test("a write with an unknown outcome is finished before the next one begins", a
   assert.equal((await v1(item)).on_hand, 21);
 });
 
+test("a repeat of a refund that never arrived asks the user if the order has changed", async () => {
+  for (const [choice, refunded] of [["Discard", "5"], ["Send anyway", "10"]]) {
+    const { order } = await sell(choice);
+    await open(order);
+    await prepare("Refund", { Amount: "5" }, "Refund €5.00?");
+    let attempts = 0;
+    await page.route("**/refunds/*", (route) => route.fulfill({ status: attempts++ ? 403 : 504, body: "from a proxy" }));
+    await press(page, "Confirm");
+    await shows(page, "dialog", "may or may not be recorded");
+    await page.unrouteAll();
+    await v1(`${order}/refunds/same`, { amount: "5", reason: "a colleague" });
+    await press(page, "Try again");
+    await shows(page, "dialog", "the order has changed meanwhile");
+    await press(page, choice);
+    for (const gone of ["dialog", "#unfinished"]) await page.locator(gone).waitFor({ state: "hidden" });
+    assert.equal((await v1(order)).refunded, refunded);
+  }
+});
+
 test("a refund records the amount that was confirmed, although the order changes", async () => {
   const { order } = await sell("race");
   await open(order);

@@ -67,7 +67,7 @@ export interface Order extends Split {
   total: string;
   refunded: string;
   refunds: Refund[];
-  shipments: { time: string; reference: string | null; lines: LineUnits[] }[];
+  shipments: { id: string; time: string; reference: string | null; lines: LineUnits[] }[];
   metadata: Record<string, string>;
   replaces: string | null;
   replaced_by: string | null;

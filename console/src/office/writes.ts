@@ -1,5 +1,5 @@
 // Gives a confirmed write one effect. The write is stored with its id before the first attempt, and stays stored until kassa has
-// carried it out or refused it. So every attempt, also one after a reload, has the same id.
+// carried it out or refused it, or the user discards it. So every attempt, also one after a reload, has the same id.
 
 import { BASE, Problem, request, retry } from "./api";
 import type { Item, Order } from "./types";
@@ -41,6 +41,21 @@ const store = (write: Pending) => sessionStorage.setItem(PENDING_KEY, JSON.strin
 
 export const beginWrite = (write: Write) => store({ ...write, confirmedAtMs: Date.now(), wasSent: false });
 
+export const discardWrite = () => sessionStorage.removeItem(PENDING_KEY);
+
+/** Stops a repeat: the order lacks the write, and has changed to `version`. The write stays pending until the user decides. */
+export class OrderChanged extends Problem {
+  constructor(readonly version: number) {
+    super("This change is not recorded so far, and the order has changed meanwhile. Somebody else may have entered the same change.", 409);
+  }
+}
+
+/** Lets the pending write go to its order at this version. */
+export function acceptVersion(version: number) {
+  const write = pendingWrite()!;
+  store({ ...write, ifOrder: { ...write.ifOrder!, version } });
+}
+
 /** Sends the pending write. If the write is still pending after an error, its outcome is unknown. */
 export async function finishWrite() {
   let isRepeat = false;
@@ -50,11 +65,11 @@ export async function finishWrite() {
       isRepeat = write.wasSent;
       return attempt(write);
     });
-    sessionStorage.removeItem(PENDING_KEY);
+    discardWrite();
   } catch (error) {
     // A refusal by a proxy, or of the token, says nothing about earlier attempts.
     const isRefused = error instanceof Problem && !error.isTemporary && (!isRepeat || (error.code && !error.isAboutToken));
-    if (isRefused) sessionStorage.removeItem(PENDING_KEY);
+    if (isRefused) discardWrite();
     throw error;
   }
 }
@@ -62,10 +77,16 @@ export async function finishWrite() {
 const outdated = () => new Problem("Somebody else has made a change.", 409, "version_mismatch");
 
 async function attempt(write: Pending) {
-  const { ifOrder } = write;
-  if (ifOrder && !write.wasSent && (await request<Order>("GET", ifOrder.path)).version !== ifOrder.version) throw outdated();
+  await checkOrder(write);
   store({ ...write, wasSent: true });
   await (write.ifPrices ? replacePrices(write) : request(write.method, write.path, write.body, write.id));
+}
+
+async function checkOrder({ id, ifOrder, wasSent }: Pending) {
+  if (!ifOrder) return;
+  const { version, refunds, shipments } = await request<Order>("GET", ifOrder.path);
+  if (version === ifOrder.version || [...refunds, ...shipments].some((recorded) => recorded.id === id)) return;
+  throw wasSent ? new OrderChanged(version) : outdated();
 }
 
 /** Every sale raises an item's version. So the version is read just before each attempt, and only other prices are a conflict. */

@@ -4,7 +4,7 @@ import { byId, make, say } from "../../dom";
 import { get, mayWrite, type Problem } from "../api";
 import { form } from "../fields";
 import { button, type Child, errorNote, failure, loading, present, refresh, toolbar } from "../widgets";
-import { beginWrite, finishWrite, isRecent, newId, pendingWrite, type Write } from "../writes";
+import { acceptVersion, beginWrite, discardWrite, finishWrite, isRecent, newId, OrderChanged, pendingWrite, type Write } from "../writes";
 
 export interface Draft {
   /** An action without a title and fields has no form, and begins with its confirmation. */
@@ -108,6 +108,8 @@ async function send(onRefusal = (problem: Problem) => show("Nothing was recorded
   if (!problem) {
     dialog.close();
     say(byId("notice"), done);
+  } else if (problem instanceof OrderChanged) {
+    showConflict(problem);
   } else if (pendingWrite()) {
     showPending(problem.status === 504 ? "" : problem.message);
   } else {
@@ -115,6 +117,21 @@ async function send(onRefusal = (problem: Problem) => show("Nothing was recorded
   }
   remind();
   refresh();
+}
+
+function showConflict({ message, version }: OrderChanged) {
+  const write = pendingWrite()!;
+  const discard = () => {
+    discardWrite();
+    dialog.close();
+    refresh();
+  };
+  const sendAnyway = () => {
+    acceptVersion(version);
+    send();
+  };
+  const buttons = toolbar(closeButton(), stepButton("Send anyway", sendAnyway), stepButton("Discard", discard, "primary"));
+  show(write.question, effects(write), errorNote(`${message} Check the order's history before you decide.`), buttons);
 }
 
 function showPending(cause = "") {

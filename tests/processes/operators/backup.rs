@@ -7,6 +7,7 @@ mod forks;
 mod s3;
 mod stops;
 
+use kassa_testkit::released::contains;
 use kassa_testkit::{
     KILLED, Plan, Process, ask, eventually, exchange, expect, field, files, good, heavy_turn, kassa,
     limit_files, run, scratch,
@@ -444,11 +445,8 @@ fn the_backups_of_every_format_are_restored() {
         let restored: Vec<Value> =
             shop.export().iter().map(|line| serde_json::from_str(line).unwrap()).collect();
         for line in fs::read_to_string(shop.path("expected.jsonl")).unwrap().lines() {
-            let fields: serde_json::Map<String, Value> = serde_json::from_str(line).unwrap();
-            assert!(
-                restored.iter().any(|it| fields.iter().all(|(name, value)| it[name] == *value)),
-                "{archive:?}: {line}"
-            );
+            let fields: Value = serde_json::from_str(line).unwrap();
+            assert!(restored.iter().any(|it| contains(it, &fields)), "{archive:?}: {line}");
         }
         for line in fs::read_to_string(shop.path("carts.tsv")).unwrap().lines() {
             let (cart, paid) = line.split_once('\t').unwrap();

@@ -8,9 +8,10 @@ export KASSA_CLUSTER_LEADERS=gathered
 
 start_behind_nginx
 cat "$work/up"
-# `cargo test` checks the contract at the pods. With LONG set, the same tests also go through nginx.
+# `cargo test` checks the contract at the pods. With LONG set, the same tests also go through nginx, and
+# schemathesis also asks a pod directly.
 if [ -n "${LONG:-}" ]; then KASSA_URLS=$shop env -u KASSA_CLUSTER_LEADERS cargo test --test processes contract::; fi
-tests/openapi.sh "http://127.0.0.1:$port" "$shop"
+tests/openapi.sh "$shop" ${LONG:+"http://127.0.0.1:$port"}
 "$kassa" verify --url "$shop" --orders 5000
 tests/clients.sh "$shop"
 for pod in 0 1 2; do

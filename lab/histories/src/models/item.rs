@@ -4,21 +4,18 @@
 //! Each location of an item is an *account* with a history of its own. A change of the item's prices,
 //! locations or `for_sale` is in all of these histories, and a transfer is in two.
 
+pub use crate::v1::refused;
+
 use super::{Item, Seen};
-use crate::shop::{Record, Shop};
+use crate::shop::Shop;
 use crate::v1::effects::{Effect, Timed};
-use crate::v1::{stock_adjustment, units_at, units_shown};
+use crate::v1::{Place, stock_adjustment, units_at, units_shown};
 use kassa_contract::currency::Currency;
-use kassa_contract::items::split_account;
 use kassa_contract::ledger::Account;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Order, OrderState, Purchase, Ref, RefundRequest, Returned, Terms};
-use kassa_contract::request::ItemId;
-use kassa_contract::v1::{Adjusted, Declined, ItemRow, Recount, V1Answer, V1Op};
+use kassa_contract::v1::{Adjusted, Declined, Recount, V1Answer, V1Op};
 use std::sync::Arc;
-
-/// An item's SKU and one of its locations.
-pub(crate) type Place<'a> = (&'a str, &'a str);
 
 /// The units that an effect moves at the unnamed location of `item`. `None` if it does not touch that account.
 #[must_use]
@@ -66,33 +63,6 @@ fn sum_at(order: &Order, place: Place<'_>, lines: impl Iterator<Item = (usize, u
         order.lines.get(index).is_some_and(|it| it.stock && (it.sku.as_str(), &*it.location) == place)
     };
     lines.filter(|(index, _)| is_here(*index)).map(|(_, units)| units).sum()
-}
-
-/// The units that a request asked for, if the state of the account `id` is why it was refused.
-#[must_use]
-pub fn refused(record: &Record, id: &ItemId) -> Option<u64> {
-    let (op, why, place) = (record.v1()?, record.declined()?, split_account(&id.0));
-    let is_blamed = match why {
-        Declined::OutOfStock { item, .. } => item == id,
-        Declined::LocationNotFound(sku, location) => (sku.as_str(), location.as_str()) == place,
-        Declined::NotForSale(sku) | Declined::NoPrice(sku, _) => sku.as_str() == place.0,
-        Declined::IdReused => false,
-        _ => stock_adjustment(op).is_some_and(|it| it.location == place.1),
-    };
-    let asked = match op {
-        _ if !is_blamed => return None,
-        V1Op::Purchase(purchase) => return Some(units_at(purchase, place)).filter(|units| *units > 0),
-        V1Op::AdjustStock(sku, _) | V1Op::PutItem(ItemRow { sku, .. }) if sku.as_str() == place.0 => {
-            stock_adjustment(op)?
-        }
-        _ => return None,
-    };
-    match asked.units {
-        Recount::By(delta) if asked.from.as_deref() == Some(place.1) => Some(delta.unsigned_abs()),
-        _ if asked.location != place.1 => None,
-        Recount::By(delta) => Some(delta.min(0).unsigned_abs()),
-        Recount::To(count) => Some(count),
-    }
 }
 
 impl Item {

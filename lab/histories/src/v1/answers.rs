@@ -1,8 +1,7 @@
 //! The checks of a `/v1` answer that do not depend on the state of its account.
 
 use super::pricing::{PRICE_COINS, coins, totals};
-use super::{is_of_stock, order_of};
-use crate::models::item;
+use super::{is_of_stock, order_of, refused};
 use crate::shop::{LOCATIONS, Record, Shop};
 use kassa_contract::items::split_account;
 use kassa_contract::ledger::Balance;
@@ -33,7 +32,7 @@ pub fn check(shop: &Shop, record: &Record, op: &V1Op) -> Result<(), &'static str
         // The linearizability check judges whether these refusals were justified.
         (_, None) if record.declined().is_some_and(is_of_stock) => {
             let mut accounts = shop.items.iter().flat_map(|it| LOCATIONS.map(|location| it.id.at(location)));
-            accounts.any(|account| item::refused(record, &account).is_some())
+            accounts.any(|account| refused(record, &account).is_some())
         }
         (_, None) => {
             matches!(record.outcome, Some(Outcome::Refused(Refusal::V1(_) | Refusal::InsufficientCredit)))

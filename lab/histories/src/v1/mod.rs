@@ -10,14 +10,16 @@ pub mod effects;
 pub(crate) mod pricing;
 
 use super::shop::{Record, Shop};
-use crate::models::item::Place;
 use kassa_contract::currency::Currency;
-use kassa_contract::items::LocationUnits;
+use kassa_contract::items::{LocationUnits, split_account};
 use kassa_contract::ledger::Account;
 use kassa_contract::level::Level;
 use kassa_contract::orders::{Locator, Order, Purchase, Ref};
-use kassa_contract::request::{Answer, Op, Outcome, Refusal};
-use kassa_contract::v1::{Declined, StockAdjustment, V1Answer, V1Op};
+use kassa_contract::request::{Answer, ItemId, Op, Outcome, Refusal};
+use kassa_contract::v1::{Declined, ItemRow, Recount, StockAdjustment, V1Answer, V1Op};
+
+/// An item's SKU and one of its locations.
+pub(crate) type Place<'a> = (&'a str, &'a str);
 
 impl Record {
     #[must_use]
@@ -131,5 +133,32 @@ impl Shop {
             (V1Op::Purchase(purchase), _) => Some((record, &**purchase)),
             _ => None,
         })
+    }
+}
+
+/// The units that a request asked for, if the state of the account `id` is why it was refused.
+#[must_use]
+pub fn refused(record: &Record, id: &ItemId) -> Option<u64> {
+    let (op, why, place) = (record.v1()?, record.declined()?, split_account(&id.0));
+    let is_blamed = match why {
+        Declined::OutOfStock { item, .. } => item == id,
+        Declined::LocationNotFound(sku, location) => (sku.as_str(), location.as_str()) == place,
+        Declined::NotForSale(sku) | Declined::NoPrice(sku, _) => sku.as_str() == place.0,
+        Declined::IdReused => false,
+        _ => stock_adjustment(op).is_some_and(|it| it.location == place.1),
+    };
+    let asked = match op {
+        _ if !is_blamed => return None,
+        V1Op::Purchase(purchase) => return Some(units_at(purchase, place)).filter(|units| *units > 0),
+        V1Op::AdjustStock(sku, _) | V1Op::PutItem(ItemRow { sku, .. }) if sku.as_str() == place.0 => {
+            stock_adjustment(op)?
+        }
+        _ => return None,
+    };
+    match asked.units {
+        Recount::By(delta) if asked.from.as_deref() == Some(place.1) => Some(delta.unsigned_abs()),
+        _ if asked.location != place.1 => None,
+        Recount::By(delta) => Some(delta.min(0).unsigned_abs()),
+        Recount::To(count) => Some(count),
     }
 }

@@ -41,7 +41,7 @@ with_row! {
     level 3 {
         /// The currency of all amounts, as a code of ISO 4217. Every amount but a unit price is then a whole number of the
         /// currency's smallest coin. The default is the unnamed currency.
-        #[schema(value_type = Option<String>, pattern = "^[A-Z]{3}$", examples("EUR"))]
+        #[schema(value_type = Option<String>, pattern = "^[A-Z]{3}$")]
         currency: Option<IsoCurrency>,
         /// Whether the prices contain the lines' `tax`. By default the tax is added.
         tax_included: Option<bool>,

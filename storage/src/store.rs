@@ -49,6 +49,8 @@ pub struct Options {
     pub checked_at_start_bytes: u64,
     /// Whether table files are merged. Those of a [`crate::PrivateCopy`] need not be.
     pub compacts: bool,
+    /// Each flush of a memtable writes a table file. Once there are this many of those files, they are merged.
+    pub first_level_files: usize,
     pub on_fault: OnFault,
 }
 
@@ -68,6 +70,7 @@ impl Default for Options {
             stall_max: Duration::from_secs(10),
             checked_at_start_bytes: 16 * MIB,
             compacts: true,
+            first_level_files: compaction::FIRST_LEVEL_FILES,
             on_fault: Arc::new(|fault| {
                 tracing::error!("{fault}");
                 std::process::abort();
@@ -77,10 +80,16 @@ impl Default for Options {
 }
 
 impl Options {
-    /// For a store that mostly overwrites its records.
+    /// For a store that mostly overwrites its records. Each flushed file then has a version of most records, and a scan reads
+    /// all versions, so the files are merged sooner.
     #[must_use]
     pub fn small(self) -> Self {
-        Self { memtable_bytes: self.memtable_bytes / 3, keys_expected: self.keys_expected / 16, ..self }
+        Self {
+            memtable_bytes: self.memtable_bytes / 3,
+            keys_expected: self.keys_expected / 16,
+            first_level_files: 4,
+            ..self
+        }
     }
 }
 
@@ -198,8 +207,7 @@ impl Inspected {
         let watched = Arc::new(Watched::new(dir.to_owned(), marker, options.stall_max));
         let scrub =
             scrub::start(dir, inventory.unchecked, options.on_fault.clone()).map_err(OpenError::io(dir))?;
-        let compact =
-            || compaction::start(dir, &db, &records, generations.clone(), replaced, options.on_fault.clone());
+        let compact = || compaction::start(dir, &db, &records, generations.clone(), replaced, &options);
         let compaction = options.compacts.then(compact).transpose().map_err(OpenError::io(dir))?;
         let watchdog = watchdog::start(watched.clone(), options.on_fault).map_err(OpenError::io(dir))?;
         let state = State { commit: header.commit, previous_seqno: inventory.seqno, failed: false };

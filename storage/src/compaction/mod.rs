@@ -24,7 +24,8 @@ use crate::error::CommitError;
 use crate::generations::Durable;
 use crate::record::{GENERATIONS_KEY, Prefix};
 use crate::scrub;
-use crate::watchdog::{Fault, OnFault};
+use crate::store::Options;
+use crate::watchdog::Fault;
 use fjall::compaction::Leveled;
 use fjall::{AbstractTree, Database, Keyspace};
 use lsm_tree::Table;
@@ -39,7 +40,8 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
-const FIRST_LEVEL_FILES: usize = 16;
+/// The default of [`Options::first_level_files`].
+pub const FIRST_LEVEL_FILES: usize = 16;
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// A store that has not changed for so many looks is looked at less often. It takes far longer to fill level 0.
 const IDLE_LOOKS: u32 = 20;
@@ -71,10 +73,13 @@ pub fn start(
     records: &Keyspace,
     generations: Arc<Durable>,
     replaced: Replaced,
-    on_fault: OnFault,
+    options: &Options,
 ) -> io::Result<Background> {
-    let (dir, mut compactor) =
-        (dir.to_owned(), Compactor { replaced, ..Compactor::new(db, records, generations) });
+    let (first_level_files, on_fault) = (options.first_level_files, options.on_fault.clone());
+    let (dir, mut compactor) = (
+        dir.to_owned(),
+        Compactor { replaced, first_level_files, ..Compactor::new(db, records, generations) },
+    );
     let can_wait = delay(records).is_zero() && replaced::has_room(&dir);
     let mut pause = if can_wait { REST_AT_START } else { LOOK_EVERY };
     Background::start("store-compact", move |stop| {
@@ -108,6 +113,7 @@ impl Looks {
 
 struct Compactor {
     tree: Tree,
+    first_level_files: usize,
     generations: Arc<Durable>,
     /// By level.
     merges: BTreeMap<usize, Merge>,
@@ -126,7 +132,14 @@ impl Compactor {
     fn new(db: &Database, records: &Keyspace, generations: Arc<Durable>) -> Self {
         let tree = Tree { db: db.clone(), records: records.clone() };
         let (merges, replaced) = Default::default();
-        Self { tree, generations, merges, replaced, cleared: (0, Instant::now()) }
+        Self {
+            tree,
+            first_level_files: FIRST_LEVEL_FILES,
+            generations,
+            merges,
+            replaced,
+            cleared: (0, Instant::now()),
+        }
     }
 
     fn step(&mut self, room: u64) -> fjall::Result<()> {
@@ -141,7 +154,7 @@ impl Compactor {
         if self.shape(room).needs_file_merge() {
             self.hurry_down_to(LAST);
         }
-        if self.tree.runs(0) >= FIRST_LEVEL_FILES {
+        if self.tree.runs(0) >= self.first_level_files {
             self.merge_first_level(room)?;
         }
         if let Some(first) = self.cleared_file() {

@@ -1,43 +1,46 @@
 //! Keeps searches and reports from slowing sales.
 //!
 //! A search asks every shard, so even one client that never pauses would take much of each event loop's time. While the pod has other
-//! operations in progress, each search therefore delays the next ones.
+//! operations in progress, each search therefore adds a pause to a shared debt. Searches wait while that debt is large.
 
 use super::concurrency_limit::ConcurrencyLimit;
 use parking_lot::Mutex;
 use std::time::Duration;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep};
 
 const SERVED_MAX: usize = 2;
 /// The most searches in progress, including queued ones.
 const ROOM: usize = 64;
 /// The pause after a search is so many times as long as the search took, up to `PAUSE_MAX`.
-const PAUSE_TIMES: u32 = 9;
-const PAUSE_MAX: Duration = Duration::from_millis(100);
+const PAUSE_TIMES: u32 = 30;
+const PAUSE_MAX: Duration = Duration::from_millis(200);
+/// Searches do not wait for this much of the debt, so the few searches of one web page are answered at once.
+const FREE_DEBT: Duration = Duration::from_millis(600);
 
 #[derive(Debug)]
 pub struct SearchLimit {
     limit: ConcurrencyLimit,
-    paused_until: Mutex<Option<Instant>>,
+    /// The time at which all pauses will have passed.
+    debt_until: Mutex<Option<Instant>>,
 }
 
 impl SearchLimit {
     pub const fn new(queue_wait: Duration) -> Self {
-        Self { limit: ConcurrencyLimit::new(ROOM, SERVED_MAX, queue_wait), paused_until: Mutex::new(None) }
+        Self { limit: ConcurrencyLimit::new(ROOM, SERVED_MAX, queue_wait), debt_until: Mutex::new(None) }
     }
 
     /// Like [`ConcurrencyLimit::serve`]. `is_busy` says whether other operations are in progress.
     pub async fn serve<F: Future>(&self, is_busy: impl Fn() -> bool, search: F) -> Option<F::Output> {
         let paced = async {
-            let paused_until = *self.paused_until.lock();
-            if let Some(until) = paused_until.filter(|until| *until > Instant::now()) {
-                sleep_until(until).await;
+            let debt = self.debt_until.lock().map_or(Duration::ZERO, |until| until - Instant::now());
+            if debt > FREE_DEBT {
+                sleep(debt - FREE_DEBT).await;
             }
             let (began, was_busy) = (Instant::now(), is_busy());
             let output = search.await;
             if was_busy || is_busy() {
-                *self.paused_until.lock() =
-                    Some(Instant::now() + PAUSE_MAX.min(began.elapsed() * PAUSE_TIMES));
+                let (mut until, now) = (self.debt_until.lock(), Instant::now());
+                *until = Some(until.unwrap_or(now).max(now) + PAUSE_MAX.min((now - began) * PAUSE_TIMES));
             }
             output
         };
@@ -49,15 +52,23 @@ impl SearchLimit {
 mod tests {
     use super::*;
 
-    #[tokio::test(start_paused = true)]
-    async fn searches_pause_only_while_the_pod_is_busy() {
-        for (is_busy, total_ms) in [(false, 10), (true, 55)] {
-            let (limit, began) = (SearchLimit::new(Duration::ZERO), Instant::now());
-            for _ in 0..2 {
-                let search = async { tokio::time::sleep(Duration::from_millis(5)).await };
-                limit.serve(|| is_busy, search).await.unwrap();
+    /// The milliseconds until two clients have each made `count` searches of 5 ms.
+    async fn time_of_searches(count: u32, is_busy: bool) -> u128 {
+        let (limit, began) = (SearchLimit::new(Duration::ZERO), Instant::now());
+        let client = async || {
+            for _ in 0..count {
+                limit.serve(|| is_busy, async { sleep(Duration::from_millis(5)).await }).await.unwrap();
             }
-            assert_eq!(began.elapsed().as_millis(), total_ms);
-        }
+        };
+        tokio::join!(client(), client());
+        began.elapsed().as_millis()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_many_searches_at_a_busy_pod_pause() {
+        assert_eq!(time_of_searches(100, false).await, 500);
+        assert_eq!(time_of_searches(2, true).await, 10);
+        // The pauses of both clients add up to 200 times 150 ms.
+        assert!((29_000..30_000).contains(&time_of_searches(100, true).await));
     }
 }

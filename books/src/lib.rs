@@ -13,6 +13,7 @@
 //! - [`backup`] copies records and ledgers, and [`backup::restore`] builds a new cluster from the copy.
 //! - [`recovery`] makes stock agree with payment after most disks were lost.
 //! - [`trim`] drops old entries.
+//! - [`spill`] sorts more than fits in memory, and a [`period`] limits what a command reads.
 
 pub mod audit;
 pub mod backup;
@@ -22,11 +23,13 @@ pub mod export;
 pub mod feed;
 mod orders;
 pub mod pages;
+pub mod period;
 pub mod recovery;
 pub mod report;
 pub mod sales;
 pub mod search;
 pub mod shapes;
+pub mod spill;
 #[cfg(test)]
 mod tests;
 pub mod trim;
@@ -74,11 +77,16 @@ pub trait Cluster {
     async fn level(&self) -> Result<Level> {
         Ok(Level::LEDGER)
     }
+
+    /// Where readers of this cluster put the data that does not fit in memory.
+    fn scratch(&self) -> spill::Scratch {
+        spill::Scratch::in_memory()
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// The text says why a shard gave no answer.
+    /// The text says why a shard gave no answer, or why a temporary file has failed.
     #[error("{0}")]
     Unavailable(String),
     #[error("the cursor is not one that this list has given: send it unchanged, with the same path")]

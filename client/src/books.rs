@@ -4,6 +4,7 @@ use crate::http::{Connection, Reply, Request, Target, is_transient};
 use crate::operate;
 use kassa_books::backup::levels;
 use kassa_books::cut::Cut;
+use kassa_books::spill::Scratch;
 use kassa_books::{Cluster, Error};
 use kassa_contract::fail;
 use kassa_contract::ledger::{LedgerAnswer, LedgerOp, LedgerTime, Origin};
@@ -11,6 +12,7 @@ use kassa_contract::level::Level;
 use kassa_protocols::ids::Shard;
 use serde::de::DeserializeOwned;
 use std::cell::{Cell, RefCell};
+use std::path::Path;
 use std::time::{Duration, Instant};
 use tokio::sync::Semaphore;
 
@@ -123,6 +125,27 @@ impl Cluster for Remote {
     async fn level(&self) -> kassa_books::Result<Level> {
         Ok(levels::level_at(&self.post("/ledger/origin").await?, LedgerTime(0)))
     }
+
+    fn scratch(&self) -> Scratch {
+        temporary_scratch()
+    }
+}
+
+/// Keeps the temporary files of sorts in `TMPDIR`.
+#[must_use]
+pub fn temporary_scratch() -> Scratch {
+    scratch_in(&std::env::temp_dir(), "set TMPDIR to a writable directory on a disk with more room")
+}
+
+/// Keeps the temporary files of sorts in `dir`. The files have no names, so they vanish even if the process is killed.
+/// `advice` ends the message if a file fails.
+#[must_use]
+pub fn scratch_in(dir: &Path, advice: &'static str) -> Scratch {
+    let (dir, shown) = (dir.to_owned(), dir.display().to_string());
+    Scratch::new(
+        move || tempfile::tempfile_in(&dir),
+        move |error| format!("cannot use a temporary file in {shown}: {error}\n{advice}"),
+    )
 }
 
 pub fn failure(error: Error) -> fail::Failure {

@@ -1,7 +1,7 @@
 //! `kassa audit`: see [`kassa_books::audit`] for what it checks.
 
-use super::backup::time;
 use super::books::verdict;
+use super::time;
 use clap::Args;
 use kassa_client::operate::Cluster;
 use kassa_contract::fail::Exit;

@@ -1,7 +1,6 @@
-//! `kassa backup`, and the other commands that work with a backup: [`restore`] and [`trim`]. [`time`] reads times as people type them.
+//! `kassa backup`, and the other commands that work with a backup: [`restore`] and [`trim`].
 
 pub mod restore;
-pub mod time;
 pub mod trim;
 
 use clap::Args;

@@ -1,7 +1,7 @@
 //! `kassa restore`: the data directories of a new cluster, from a backup.
 
-use super::time;
 use crate::cli::books::verdict;
+use crate::cli::time;
 use clap::Args;
 use kassa_books::shapes;
 use kassa_contract::fail::{self, Exit};

@@ -1,7 +1,7 @@
 //! `kassa trim`: drops old entries of the ledger, once a backup has them.
 
-use super::time;
 use crate::cli::books::verdict;
+use crate::cli::time;
 use clap::{ArgGroup, Args};
 use indicatif::{HumanBytes, HumanDuration};
 use kassa_books::shapes;

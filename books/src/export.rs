@@ -1,92 +1,47 @@
-//! Exports accounts, orders and entries as of a cut. A sale counts if payment decided its checkout within the cut, even if
-//! stock's entry came later.
+//! Exports accounts, orders and entries as of a cut, in bounded memory. A sale counts if payment decided its checkout within
+//! the cut, even if stock's entry came later.
+//!
+//! A [`Period`] selects rows of the whole export by their times, and changes no row. So the exports of consecutive periods add
+//! up to the whole. Each function that takes `each` stops once `each` returns `false`.
 
 mod accounts;
+mod at_cut;
+mod facts;
+mod lookups;
+mod orders;
 
-pub use accounts::accounts;
+pub use accounts::each_account;
+pub use orders::{each_order, each_shipped_order};
 
 use super::cut::Settled;
-use super::orders::Replay;
-use super::shapes::{self, Order, OrderLine};
-use super::{Cluster, Result, head, read, scan_orders, shards_of};
-use kassa_contract::ledger::{AccountId, LedgerOp};
-use kassa_contract::request::OrderId;
-use kassa_protocols::ids::{Incarnation, Module, Shard};
-use kassa_shop::ledger::{CartEvent, Change, Entry};
-use std::collections::HashMap;
+use super::period::Period;
+use super::shapes::{ItemOrCustomer, Order};
+use super::{Cluster, Error, Result, read, seek, shards_of};
+use kassa_contract::ledger::{LedgerTime, Position};
+use kassa_protocols::ids::{Module, Shard};
+use kassa_shop::ledger::Entry;
+use std::ops::Range;
 
-/// Returns one payment shard's orders, and the cart checkouts that are still in its ledger, oldest first. A cart that was
-/// cancelled and checked out again appears twice.
+/// Calls `each` with one shard's entries of the period. These are the entries in the cut, and the later stock entries that
+/// carry out the cut's decisions.
 ///
 /// # Errors
 /// If the shard does not answer, or its ledger is damaged.
-pub async fn orders(cluster: &impl Cluster, settled: &Settled, shard: Shard) -> Result<Vec<Order>> {
-    let mut orders: Vec<Order> = Vec::new();
-    let mut newest: HashMap<(AccountId, OrderId, Incarnation), usize> = HashMap::new();
-    let mut replay = Replay::default();
-    let mut end = settled.ends[&shard];
-    if settled.horizon.0 > 0 {
-        scan_orders(cluster, shard, |it| {
-            if it.created_at < settled.horizon {
-                replay.add_older(&it);
-            }
-        })
-        .await?;
-        end = head(cluster, shard, LedgerOp::Head).await?.0.end;
-    }
-    let each = |_, entry: Entry| {
-        if entry.time > settled.cut.time {
-            entry.posting().into_iter().for_each(|posting| replay.undo(posting));
-            return true;
-        }
-        // An export ignores inconsistent orders. The audit reports them.
-        entry.posting().and_then(|posting| replay.apply(posting));
-        let Some((posting, Change::Cart(event, amount, cart))) = entry.posting().map(|it| (it, &it.change))
-        else {
-            return true;
-        };
-        let key = (posting.account.clone(), cart.id.clone(), cart.incarnation);
-        if let Some(receipt) = posting.change.decision() {
-            newest.insert(key, orders.len());
-            let lines = receipt.lines.iter().map(|it| OrderLine {
-                sku: it.item.to_string(),
-                quantity: it.units,
-                unit_price: it.price.to_string(),
-                stock: true,
-                total: shapes::Decimal(it.price.checked_mul(it.units).unwrap_or_default()),
-                ..OrderLine::default()
-            });
-            orders.push(Order {
-                r#ref: None,
-                customer: posting.account.to_string(),
-                id: cart.id.to_string(),
-                state: "paid",
-                version: 1,
-                payment: Some("wallet"),
-                reference: None,
-                lines: lines.collect(),
-                discount: "0".to_owned(),
-                total: amount.to_string(),
-                refunded: "0".to_owned(),
-                refunds: Vec::new(),
-                created_at: shapes::time(entry.time),
-                paid_at: Some(shapes::time(entry.time)),
-                wallet_amount: shapes::Decimal(*amount),
-                ..Order::default()
-            });
-        } else if let Some(at) = newest.get(&key).filter(|_| *event == CartEvent::Refunded) {
-            (orders[*at].version, orders[*at].refunded) = (2, amount.to_string());
-        }
-        true
+pub async fn each_entry_in(
+    cluster: &impl Cluster,
+    settled: &Settled,
+    shard: Shard,
+    period: Period,
+    mut each: impl FnMut(Entry) -> bool,
+) -> Result<()> {
+    let give = |_, entry: Entry| {
+        let counts = entry.time <= settled.cut.time || settled.completes(&entry);
+        !counts || each(entry)
     };
-    read(cluster, shard, settled.starts[&shard]..end, each).await?;
-    orders.extend(replay.into_orders().map(Order::from));
-    orders.sort_by(|a, b| a.created_at.cmp(&b.created_at));
-    Ok(orders)
+    read(cluster, shard, positions(cluster, settled, shard, period).await?, give).await.map(drop)
 }
 
-/// Calls `each` with the entries of one shard that are in the cut, and with the later stock entries that carry out the cut's
-/// decisions.
+/// [`each_entry_in`] for all times.
 ///
 /// # Errors
 /// If the shard does not answer, or its ledger is damaged.
@@ -94,19 +49,76 @@ pub async fn each_entry(
     cluster: &impl Cluster,
     settled: &Settled,
     shard: Shard,
-    mut each: impl FnMut(Entry),
+    each: impl FnMut(Entry),
 ) -> Result<()> {
-    let give = |_, entry: Entry| {
-        if entry.time <= settled.cut.time || settled.completes(&entry) {
-            each(entry);
-        }
-        true
-    };
-    read(cluster, shard, settled.starts[&shard]..settled.ends[&shard], give).await.map(drop)
+    each_entry_in(cluster, settled, shard, Period::ALL, to_the_end(each)).await
+}
+
+/// Collects all results of [`each_order`] in memory.
+///
+/// # Errors
+/// If [`each_order`] fails.
+pub async fn orders(cluster: &impl Cluster, settled: &Settled, shard: Shard) -> Result<Vec<Order>> {
+    let mut all = Vec::new();
+    each_order(cluster, settled, shard, Period::ALL, to_the_end(|order| all.push(order))).await?;
+    Ok(all)
+}
+
+/// Collects all results of [`each_account`] in memory.
+///
+/// # Errors
+/// If [`each_account`] fails.
+pub async fn accounts(
+    cluster: &impl Cluster,
+    settled: &Settled,
+    shard: Shard,
+) -> Result<Vec<ItemOrCustomer>> {
+    let mut all = Vec::new();
+    each_account(cluster, settled, shard, None, to_the_end(|account| all.push(account))).await?;
+    Ok(all)
 }
 
 /// All shards of these modules.
 #[must_use]
 pub fn shards(cluster: &impl Cluster, modules: &[Module]) -> Vec<Shard> {
     modules.iter().flat_map(|module| shards_of(cluster, *module)).collect()
+}
+
+/// Makes a callback that never stops an export.
+pub(crate) fn to_the_end<T>(mut each: impl FnMut(T)) -> impl FnMut(T) -> bool {
+    move |value| {
+        each(value);
+        true
+    }
+}
+
+/// The positions of the period's entries that are not trimmed.
+async fn positions(
+    cluster: &impl Cluster,
+    settled: &Settled,
+    shard: Shard,
+    period: Period,
+) -> Result<Range<Position>> {
+    let Range { start, end } = period.times();
+    Ok(position(cluster, settled, shard, start).await?..position(cluster, settled, shard, end).await?)
+}
+
+/// The position of the first entry at or after `time`, but not outside of what the readers of `settled` read.
+async fn position(
+    cluster: &impl Cluster,
+    settled: &Settled,
+    shard: Shard,
+    time: LedgerTime,
+) -> Result<Position> {
+    let (start, end) = (settled.starts[&shard], settled.ends[&shard]);
+    if time <= settled.horizon {
+        Ok(start)
+    } else if time > settled.cut.time {
+        let certain = settled.cut.shards[&shard].certain.max(start);
+        read(cluster, shard, certain..end, |_, entry| entry.time < time).await
+    } else {
+        let (found, head) = seek(cluster, shard, time).await?;
+        // After a trim beyond `time`, the seek has skipped entries that the export needs.
+        if head.trimmed > time { Err(Error::Trimmed(shard)) } else { Ok(found) }
+    }
 }

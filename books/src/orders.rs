@@ -40,23 +40,21 @@ pub struct Replayed {
 }
 
 /// Rewinds an order to an earlier version. The deadline that a hold had at that version is not recovered.
-fn rewind(order: &Packed, version: u64) -> Packed {
-    let mut order = order.unpack();
+pub fn rewind(order: &mut Order, version: u64) {
     while order.version > version.max(1) {
         let was_shipment = order.shipments.pop_if(|shipment| shipment.version == order.version).is_some();
         if !was_shipment && order.refunds.pop().is_none() {
-            order = Order {
+            *order = Order {
                 state: OrderState::Held,
                 reference: None,
                 expires_at: None,
                 captured_at: None,
                 replaced_by: None,
-                ..order
+                ..std::mem::take(order)
             };
         }
         order.version -= 1;
     }
-    Packed::of(&order)
 }
 
 fn order_name(posting: &Posting, decision: &Decision) -> OrderName {
@@ -69,23 +67,9 @@ impl Replay {
         self.older.insert(order.name.clone(), Packed::of(order));
     }
 
-    /// Rewinds an order to its state before `posting`, which came after the cut. Affects only the orders that were loaded
-    /// from their records by [`Self::add_older`].
-    pub fn undo(&mut self, posting: &Posting) {
-        if let Change::Decided(it) = &posting.change
-            && let Some(order) = self.older.get_mut(&order_name(posting, it))
-        {
-            *order = rewind(order, it.version - 1);
-        }
-    }
-
     /// The orders that have replaced a hold and were never placed, each with the id of that hold.
     pub fn missing_heirs(&self) -> impl Iterator<Item = (&OrderName, &OrderId)> {
         self.heirs.iter().map(|(heir, (hold, _))| (heir, hold))
-    }
-
-    pub fn into_orders(self) -> impl Iterator<Item = Order> {
-        self.older.into_values().chain(self.orders).map(|order| order.unpack())
     }
 
     /// Replays the shard's next posting (a ledger entry that changes one account). Returns `None` if the posting is not
@@ -131,7 +115,9 @@ impl Replay {
     fn decide(&mut self, name: &OrderName, decision: &Decision) -> Result<Replayed, String> {
         if let Some(order) = self.older.remove(name) {
             self.places.insert(name.clone(), self.orders.len());
-            self.orders.push(rewind(&order, decision.version - 1));
+            let mut order = order.unpack();
+            rewind(&mut order, decision.version - 1);
+            self.orders.push(Packed::of(&order));
         }
         let packed = &mut self.orders[*self.places.get(name).ok_or("it was never placed")?];
         let before = packed.unpack();

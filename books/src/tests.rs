@@ -2,6 +2,7 @@
 //! purpose.
 
 mod commerce;
+mod export_periods;
 mod forged;
 mod orders;
 

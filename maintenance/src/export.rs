@@ -1,21 +1,23 @@
-//! Writes the books of a running cluster to standard output, as CSV or as JSON lines. All rows come from one cut.
+//! Writes the books of a cluster or a backup to standard output, as CSV or as JSON lines. All rows come from one cut.
 
+mod output;
 mod parts;
 mod rows;
 
+use crate::source::{Books, Source};
 use clap::ValueEnum;
 use kassa_books::cut::Settled;
-use kassa_books::{export, shapes};
-use kassa_client::books::{Remote, failure};
-use kassa_client::csv;
-use kassa_client::operate::Cluster;
-use kassa_client::progress;
+use kassa_books::export::{self, each_account, each_entry_in, each_order, each_shipped_order};
+use kassa_books::period::Period;
+use kassa_books::shapes::{self, ItemOrCustomer, time};
+use kassa_client::books::failure;
+use kassa_client::{csv, progress};
 use kassa_contract::exit::say;
-use kassa_contract::fail::{self, Exit};
-use kassa_protocols::ids::Module;
-use rows::Rows;
-use serde::Serialize;
-use std::io::{self, BufWriter, StdoutLock, Write};
+use kassa_contract::fail::{self, Exit, Failure};
+use kassa_contract::ledger::LedgerTime;
+use kassa_protocols::ids::{Module, Shard};
+use output::Output;
+use std::io;
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub enum Table {
@@ -36,6 +38,11 @@ pub enum Table {
 }
 
 impl Table {
+    /// Whether the rows show accounts at one moment. The rows of the other tables each have a time.
+    const fn is_of_accounts(self) -> bool {
+        !matches!(self, Self::Orders | Self::Entries | Self::Shipments)
+    }
+
     /// Names the kind of rows that this export lacks after a trim of the ledger, for a warning to the user.
     const fn trimmed_rows(self) -> Option<&'static str> {
         match self {
@@ -58,8 +65,15 @@ pub enum Format {
 }
 
 /// # Errors
-/// If the cluster cannot be read to the end, or the output cannot be written.
-pub fn run(cluster: &Cluster, table: Table, format: Format) -> anyhow::Result<Exit> {
+/// If the table cannot show that period, the source cannot be read to the end, or the output cannot be written.
+pub fn run(source: Source, table: Table, format: Format, period: Period) -> anyhow::Result<Exit> {
+    if table.is_of_accounts() && period.from.is_some() {
+        return Err(fail::usage(
+            "--from works only with orders, entries and shipments, because the other tables show one moment\n\
+             give only --to for the closing balances of a period, and export `entries` for the changes",
+        )
+        .into());
+    }
     let items = [csv::ITEMS, rows::ITEMS_ADDED].concat();
     let (modules, header): (&[Module], _) = match table {
         Table::Items => (&[Module::Stock], &items[..]),
@@ -72,27 +86,16 @@ pub fn run(cluster: &Cluster, table: Table, format: Format) -> anyhow::Result<Ex
         Table::Shipments => (&[Module::Payment], parts::SHIPMENTS),
     };
     kassa_client::runtime()?.block_on(async {
-        let remote = Remote::connect(cluster).await?;
-        let settled = Settled::take(&remote).await.map_err(failure)?;
-        let (shards, mut out) = (export::shards(&remote, modules), Output::new(format, header));
+        let books = source.open(period.times().start).await?;
+        let settled = Settled::take(&books).await.map_err(failure)?;
+        let closing = period.to.filter(|to| table.is_of_accounts() && *to <= settled.cut.time);
+        if let Some(to) = closing {
+            check_closing_time(&books, &settled, to)?;
+        }
+        let (shards, mut out) = (export::shards(&books, modules), Output::new(format, header));
         let mut progress = progress::show("exporting");
         for (done, &shard) in (1..).zip(&shards) {
-            let accounts = || export::accounts(&remote, &settled, shard);
-            let orders = || export::orders(&remote, &settled, shard);
-            let read = match table {
-                Table::Items | Table::Customers => accounts().await.map(|it| out.write(it)),
-                Table::Locations => {
-                    accounts().await.map(|it| out.write(it.iter().flat_map(parts::locations)))
-                }
-                Table::Prices | Table::Balances => {
-                    accounts().await.map(|it| out.write(it.iter().flat_map(parts::amounts)))
-                }
-                Table::Orders => orders().await.map(|it| out.write(it)),
-                Table::Shipments => orders().await.map(|it| out.write(it.iter().flat_map(parts::shipments))),
-                Table::Entries => {
-                    export::each_entry(&remote, &settled, shard, |it| out.write(shapes::Entry::of(&it))).await
-                }
-            };
+            let read = write_shard(&books, &settled, shard, table, period, &mut out).await;
             read.map_err(|error| fail::impossible(format!("{error}\nthe output is incomplete")))?;
             match out.flush() {
                 // A reader such as `head` has closed the pipe because it needs no more.
@@ -103,69 +106,68 @@ pub fn run(cluster: &Cluster, table: Table, format: Format) -> anyhow::Result<Ex
             progress(done, shards.len() as u64);
         }
         drop(progress);
-        say(&format!("exported {} records as of {}", out.count, shapes::time(settled.cut.time)));
-        if let Some((time, rows)) = settled.trimmed().zip(table.trimmed_rows()) {
-            say(&format!(
-                "incomplete: the ledger is trimmed up to {}, so the earlier {rows} are left out",
-                shapes::time(time)
-            ));
-        }
+
+        let as_of = closing.map_or(settled.cut.time, |to| LedgerTime(to.0 - 1));
+        say(&format!("exported {} records as of {}", out.count, time(as_of)));
+        warn_of_missing_rows(&books, &settled, table, period);
         Ok(Exit::Done)
     })
 }
 
-struct Output {
-    sink: Sink,
-    count: u64,
-    /// The first write error, if any. Nothing more is written after an error.
-    result: io::Result<()>,
+async fn write_shard(
+    books: &Books,
+    settled: &Settled,
+    shard: Shard,
+    table: Table,
+    period: Period,
+    out: &mut Output,
+) -> kassa_books::Result<()> {
+    let write_account: fn(&mut Output, ItemOrCustomer) -> bool = match table {
+        Table::Items | Table::Customers => |out, it| out.write([it]),
+        Table::Locations => |out, it| out.write(parts::locations(&it)),
+        Table::Prices | Table::Balances => |out, it| out.write(parts::amounts(&it)),
+        Table::Orders => return each_order(books, settled, shard, period, |it| out.write([it])).await,
+        Table::Shipments => {
+            let write = |order| out.write(parts::shipments(&order));
+            return each_shipped_order(books, settled, shard, period, write).await;
+        }
+        Table::Entries => {
+            let write = |entry| out.write(shapes::Entry::of(&entry));
+            return each_entry_in(books, settled, shard, period, write).await;
+        }
+    };
+    each_account(books, settled, shard, period.to, |it| write_account(out, it)).await
 }
 
-enum Sink {
-    Csv(Box<::csv::Writer<StdoutLock<'static>>>),
-    Lines(BufWriter<StdoutLock<'static>>),
+/// The accounts of an earlier time follow from all entries since that time.
+fn check_closing_time(books: &Books, settled: &Settled, to: LedgerTime) -> Result<(), Failure> {
+    let why = if to <= settled.cut.began() {
+        format!("the ledger began at {}", time(settled.cut.began()))
+    } else if to < settled.horizon {
+        format!(
+            "the ledger is trimmed up to {}\n{}",
+            time(settled.horizon),
+            books.where_trimmed_entries_are()
+        )
+    } else {
+        return Ok(());
+    };
+    Err(fail::impossible(format!("the accounts of {} are not known: {why}", time(to))))
 }
 
-impl Output {
-    fn new(format: Format, header: &[&str]) -> Self {
-        let mut stdout = io::stdout().lock();
-        if format == Format::Jsonl {
-            return Self { sink: Sink::Lines(BufWriter::new(stdout)), count: 0, result: Ok(()) };
-        }
-        let marked = stdout.write_all(csv::BYTE_ORDER_MARK.as_bytes());
-        let mut writer = ::csv::WriterBuilder::new().terminator(::csv::Terminator::CRLF).from_writer(stdout);
-        let result = marked.and_then(|()| writer.write_record(header).map_err(io_error));
-        Self { sink: Sink::Csv(Box::new(writer)), count: 0, result }
+fn warn_of_missing_rows(books: &Books, settled: &Settled, table: Table, period: Period) {
+    let (began, now) = (settled.cut.began(), settled.cut.time);
+    if period.to.is_some_and(|to| to.0 > now.0 + 1) || period.from > Some(now) {
+        say(&format!("incomplete: the period had not ended at {}", time(now)));
     }
-
-    fn write(&mut self, records: impl IntoIterator<Item: Rows + Serialize>) {
-        for record in records {
-            self.count += 1;
-            self.result = match &mut self.sink {
-                _ if self.result.is_err() => return,
-                Sink::Csv(writer) => {
-                    record.rows().iter().try_for_each(|row| writer.write_record(row)).map_err(io_error)
-                }
-                Sink::Lines(writer) => serde_json::to_writer(&mut *writer, &record)
-                    .map_err(io::Error::from)
-                    .and_then(|()| writer.write_all(b"\n")),
-            };
-        }
+    let Some(rows) = table.trimmed_rows() else { return };
+    if period.times().start < settled.horizon {
+        say(&format!(
+            "incomplete: the ledger is trimmed up to {}, so the earlier {rows} are left out\n{}",
+            time(settled.horizon),
+            books.where_trimmed_entries_are()
+        ));
+    } else if period.from.is_some_and(|from| from < began) {
+        say(&format!("the ledger began at {}, and has no earlier {rows}", time(began)));
     }
-
-    fn flush(&mut self) -> io::Result<()> {
-        std::mem::replace(&mut self.result, Ok(()))?;
-        match &mut self.sink {
-            Sink::Csv(writer) => writer.flush(),
-            Sink::Lines(writer) => writer.flush(),
-        }
-    }
-}
-
-/// Converts a CSV error to an IO error of the same kind, so that a closed pipe can be recognized. The conversion of the
-/// crate `csv` would lose the kind.
-fn io_error(error: ::csv::Error) -> io::Error {
-    let kind =
-        if let ::csv::ErrorKind::Io(error) = error.kind() { error.kind() } else { io::ErrorKind::Other };
-    io::Error::new(kind, error)
 }

@@ -6,7 +6,8 @@
 //!
 //! # Layout
 //! - [`backup`] writes, restores and audits backups. A backup's [`target`] is a directory or an `s3` bucket.
-//! - [`live`] audits, sums and trims the books of a running cluster, and [`export`] writes them out.
+//! - [`live`] audits and trims the books of a running cluster.
+//! - A [`source`] is a cluster or a backup. Its books are summed for a report, or written out by [`export`].
 //! - [`recover`] rebuilds a cluster that has lost most of its disks.
 //! - [`convert`] converts the data directories of the first release.
 //! - [`data`] finds, reads, writes and deletes the directories of stopped pods.
@@ -20,4 +21,5 @@ pub mod export;
 pub mod live;
 pub mod recover;
 mod s3;
+pub mod source;
 pub mod target;

@@ -1,4 +1,4 @@
-//! Audits, sums and trims the books of a running cluster.
+//! Audits and trims the books of a running cluster.
 //!
 //! The functions of [`kassa_books`] are generic and async, so they are compiled in the crate that calls them. The command
 //! line's crate is not optimized, and would run their loops over all entries slowly. So it calls the blocking wrappers in
@@ -9,14 +9,12 @@ use kassa_books::Cluster as _;
 use kassa_books::audit::{Verdict, audit};
 use kassa_books::backup::writer::check_origin;
 use kassa_books::backup::{Error, reader};
-use kassa_books::report::{Report, report};
 use kassa_books::trim::{self, Preview};
 use kassa_client::books::{Remote, failure};
 use kassa_client::operate::Cluster;
 use kassa_client::progress;
 use kassa_contract::fail::{self, Failure};
 use kassa_contract::ledger::LedgerTime;
-use std::ops::Range;
 use tokio::runtime::Runtime;
 
 /// A connection to a cluster's books. Each method blocks, and fails if the cluster does not answer. The slow ones show progress.
@@ -38,10 +36,6 @@ impl LiveBooks {
 
     pub fn audit(&self) -> Result<Verdict, Failure> {
         self.wait(audit(&self.remote, progress::show("auditing")))
-    }
-
-    pub fn report(&self, times: Range<LedgerTime>) -> Result<Report, Failure> {
-        self.wait(report(&self.remote, times, progress::show("summing")))
     }
 
     pub fn preview_trim(&self, before: LedgerTime) -> Result<Preview, Failure> {

@@ -151,7 +151,8 @@ impl Command {
         matches!(
             self,
             Self::Restore(_) | Self::Audit(_) | Self::Recover(_) | Self::Convert(_) | Self::Check(_)
-        )
+        ) || matches!(self, Self::Export(args) if args.source.is_backup())
+            || matches!(self, Self::Report(args) if args.source.is_backup())
     }
 }
 

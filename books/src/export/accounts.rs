@@ -1,171 +1,182 @@
 //! Works out the state of a shard's accounts at a cut, from records that are read later, and from the ledger.
+//!
+//! An account without later entries is as its record says. Most later entries can be undone. Only the remaining accounts need
+//! their *history*, which is their entries in the cut. A sort on disk brings each account's record and entries together.
 
+use super::at_cut::{AtCut, needs_history};
+use super::position;
 use crate::cut::Settled;
-use crate::shapes::ItemOrCustomer;
+use crate::shapes::{self, ItemOrCustomer};
+use crate::spill::{SortKey, Sorted, Sorter};
 use crate::{Cluster, Error, Result, head, read, scan};
-use kassa_contract::currency::{Amounts, Currency};
-use kassa_contract::items::{Listing, LocationUnits, split_account};
-use kassa_contract::ledger::{Account, AccountId, Balance, Chain, LedgerOp};
-use kassa_contract::money::Money;
-use kassa_contract::request::batch_index;
+use kassa_contract::items::{LocationUnits, split_account};
+use kassa_contract::ledger::{Account, AccountId, LedgerOp, LedgerTime, Position};
 use kassa_protocols::ids::{Module, Shard};
-use kassa_shop::batch::{BatchRecord, Load, newest_covering};
-use kassa_shop::ledger::{Body, Change, Entry, Opening, Posting};
-use std::collections::{BTreeMap, BTreeSet};
+use kassa_shop::batch::{BatchRecord, Load};
+use kassa_shop::ledger::{Body, Entry, Posting};
+use serde::{Deserialize, Serialize};
+use std::collections::HashSet;
+use xxhash_rust::xxh3::xxh3_64;
 
-/// The accounts of one shard, in the order of their ids. A location appears only within its item.
+/// Accounts are hashed into so many buckets, and history is read for whole buckets. That bounds the memory for any number of ids.
+const BUCKETS: u64 = 1 << 18;
+
+/// Calls `each` with the accounts of one shard, in the order of their ids. A location appears only within its item.
+///
+/// A time `before` ends the cut earlier: each account is as its last entry before that time left it. The ledger must not be
+/// trimmed beyond that time.
 ///
 /// # Errors
-/// If the shard does not answer, its ledger is damaged, or a batch has replaced its accounts since the cut.
-pub async fn accounts(
+/// If the shard does not answer, its ledger is damaged, a temporary file fails, or an account's earlier state is gone.
+pub async fn each_account(
     cluster: &impl Cluster,
     settled: &Settled,
     shard: Shard,
-) -> Result<Vec<ItemOrCustomer>> {
-    let mut states = BTreeMap::new();
-    scan(cluster, shard, |Account { id, chain, balance, committed, listing, balances, .. }| {
-        let has_no_entry = chain.version == 0 || settled.is_trimmed(shard, chain.last);
-        let numbers = has_no_entry.then_some(Numbers { version: chain.version, balance, committed });
-        states.insert(id, AtCut { numbers, listing, balances, ..AtCut::default() });
-    })
-    .await?;
-    let (end, mut batches) = (head(cluster, shard, LedgerOp::Head).await?.0.end, Vec::new());
-    let mut is_overwritten = false;
-    let replay = |at, entry: Entry| {
-        let is_in_cut = entry.time <= settled.cut.time;
-        let completes = at < settled.ends[&shard] && settled.completes(&entry);
-        match entry.body {
-            Body::Batch(batch) if !matches!(batch.load, Load::Orders { .. }) => {
-                is_overwritten |= !is_in_cut;
-                batches.push(batch);
+    before: Option<LedgerTime>,
+    mut each: impl FnMut(ItemOrCustomer) -> bool,
+) -> Result<()> {
+    let before = before.filter(|before| *before <= settled.cut.time);
+    let cut_end =
+        position(cluster, settled, shard, before.unwrap_or(LedgerTime(settled.cut.time.0 + 1))).await?;
+    let mut export =
+        Export { settled, shard, before, cut_end, with_history: HashSet::new(), batches: Vec::new() };
+    let facts = export.read(cluster).await?;
+    export.each_account(facts, &mut each)
+}
+
+/// The export of one shard's accounts.
+struct Export<'a> {
+    settled: &'a Settled,
+    shard: Shard,
+    before: Option<LedgerTime>,
+    /// The position of the first entry after the cut.
+    cut_end: Position,
+    /// The buckets whose history is read.
+    with_history: HashSet<u64>,
+    /// The batches of test data in that history.
+    batches: Vec<BatchRecord>,
+}
+
+#[derive(Serialize, Deserialize)]
+enum Fact {
+    Record(Account),
+    InCut(Posting),
+    /// `completes` says that the entry carries out a decision of the cut.
+    Later {
+        posting: Posting,
+        completes: bool,
+    },
+}
+
+impl Export<'_> {
+    /// Returns for each account its record, and then the entries that are needed, oldest first.
+    async fn read(&mut self, cluster: &impl Cluster) -> Result<Sorted<Fact>> {
+        let Self { settled, shard, before, cut_end, .. } = *self;
+        let mut facts = Sorter::new(&cluster.scratch());
+        scan(cluster, shard, |it| facts.push((it.id.clone().as_str(), 0_u64), &Fact::Record(it))).await?;
+
+        let (end, mut is_overwritten) = (head(cluster, shard, LedgerOp::Head).await?.0.end, false);
+        let add_later = |at: Position, entry: Entry| {
+            let completes = before.is_none() && at < settled.ends[&shard] && settled.completes(&entry);
+            is_overwritten = batch_of_accounts(&entry).is_some();
+            if let Body::Posting(posting) = entry.body {
+                let id = posting.account.clone();
+                self.with_history.extend(needs_history(&posting).then(|| bucket(&id)));
+                facts.push((id.as_str(), at.0 + 1), &Fact::Later { posting, completes });
             }
-            Body::Posting(posting) => {
-                let state = states.entry(posting.account.clone()).or_default();
-                if posting.version == 1 {
-                    (state.listing, state.is_listing_known) = (Listing::default(), true);
+            !is_overwritten && facts.check().is_ok()
+        };
+        read(cluster, shard, cut_end..end, add_later).await?;
+        if is_overwritten {
+            return Err(self.state_is_gone());
+        }
+
+        if !self.with_history.is_empty() {
+            let add_history = |at: Position, entry: Entry| {
+                self.batches.extend(batch_of_accounts(&entry).cloned());
+                if let Body::Posting(posting) = entry.body
+                    && self.with_history.contains(&bucket(&posting.account))
+                {
+                    facts.push((posting.account.clone().as_str(), at.0 + 1), &Fact::InCut(posting));
                 }
-                if is_in_cut {
-                    state.apply(posting);
-                } else {
-                    is_overwritten |= !state.undo(&posting, settled.is_trimmed(shard, posting.previous));
-                    state.numbers.iter_mut().filter(|_| completes).for_each(|it| it.complete(&posting));
+                facts.check().is_ok()
+            };
+            read(cluster, shard, settled.starts[&shard]..cut_end, add_history).await?;
+        }
+        facts.finish()
+    }
+
+    fn each_account(
+        &self,
+        mut facts: Sorted<Fact>,
+        each: &mut dyn FnMut(ItemOrCustomer) -> bool,
+    ) -> Result<()> {
+        // The ids of an item's locations follow the item's own, so an account waits here until the next one is known.
+        let mut waiting: Option<Account> = None;
+        while let Some(first) = facts.next() {
+            let Some(account) = self.account(first?, &mut facts)? else { continue };
+            let is_location = self.shard.module == Module::Stock && !split_account(&account.id).1.is_empty();
+            if let Some(item) = waiting.as_mut().filter(|_| is_location) {
+                item.locations.push(units_at(account));
+            } else if waiting.replace(account).is_some_and(|complete| !each(complete.into())) {
+                return Ok(());
+            }
+        }
+        if let Some(last) = waiting {
+            each(last.into());
+        }
+        Ok(())
+    }
+
+    /// Applies `first`, and the other facts of its account. `None` if the account did not exist at the cut.
+    fn account(&self, first: Fact, facts: &mut Sorted<Fact>) -> Result<Option<Account>> {
+        let id = match &first {
+            Fact::Record(account) => account.id.clone(),
+            Fact::InCut(posting) | Fact::Later { posting, .. } => posting.account.clone(),
+        };
+        let has_history = self.with_history.contains(&bucket(&id));
+        let is_unread =
+            |at| if has_history { self.settled.is_trimmed(self.shard, at) } else { at < Some(self.cut_end) };
+        let (key, mut state, mut next) = (id.as_str().to_key(), AtCut::default(), Some(first));
+        while let Some(fact) = next {
+            match fact {
+                Fact::Record(record) => {
+                    let has_no_entry = record.chain.version == 0 || is_unread(record.chain.last);
+                    state = AtCut::of_record(record, has_no_entry);
+                }
+                Fact::InCut(posting) => state.apply(posting),
+                Fact::Later { posting, completes } => {
+                    if !state.undo(&posting, is_unread(posting.previous)) {
+                        return Err(self.state_is_gone());
+                    }
+                    if completes {
+                        state.complete(&posting);
+                    }
                 }
             }
-            Body::Batch(_) | Body::Cart(..) | Body::VoidedSale(..) | Body::Fork(_) => {}
+            next = facts.next_under(&key)?;
         }
-        true
-    };
-    read(cluster, shard, settled.starts[&shard]..end, replay).await?;
-    if is_overwritten {
-        return Err(Error::Unavailable(
-            "a batch was loaded meanwhile or a price was changed, and the earlier state is gone: repeat the export".to_owned(),
-        ));
-    }
-    let mut accounts =
-        states.into_iter().filter_map(|(id, state)| state.into_account(id, &batches)).peekable();
-    let is_location = |it: &Account| shard.module == Module::Stock && !split_account(&it.id).1.is_empty();
-    let mut exported = Vec::new();
-    while let Some(mut account) = accounts.next() {
-        // The ids of an item's locations follow the item's own.
-        account.locations = std::iter::from_fn(|| accounts.next_if(is_location)).map(units_at).collect();
-        exported.push(account.into());
-    }
-    Ok(exported)
-}
-
-/// What is known of an account's state at the cut. Each part keeps the record's value until an entry tells better.
-#[derive(Default)]
-struct AtCut {
-    /// `None` if the account did not exist at the cut, as far as the entries so far tell.
-    numbers: Option<Numbers>,
-    listing: Listing,
-    is_listing_known: bool,
-    balances: Amounts,
-    /// The currencies whose balances come from entries.
-    known_balances: BTreeSet<Currency>,
-}
-
-/// The part of an account that each of its entries shows.
-#[derive(Clone, Copy)]
-struct Numbers {
-    version: u64,
-    balance: Balance,
-    committed: u64,
-}
-
-impl AtCut {
-    /// Takes in an entry of the cut.
-    fn apply(&mut self, Posting { version, balance, committed, currency_balance, change, .. }: Posting) {
-        self.numbers = Some(Numbers { version, balance, committed });
-        if let Some(currency) = changed_currency(&change) {
-            self.balances.insert(currency, currency_balance);
-            self.known_balances.insert(currency);
-        }
-        if let Change::Listed(listing) = change {
-            (self.listing, self.is_listing_known) = (*listing, true);
-        }
+        Ok(state.into_account(id, &self.batches))
     }
 
-    /// Works out what no entry of the cut has shown, by undoing this later entry. Returns `false` if that is impossible, because
-    /// the entry lacks the old price or the old listing.
-    fn undo(&mut self, posting: &Posting, is_previous_trimmed: bool) -> bool {
-        let Posting { version, balance, committed, currency_balance, ref change, .. } = *posting;
-        if let Some(currency) = changed_currency(change)
-            && self.known_balances.insert(currency)
-        {
-            let before =
-                Money::from_units(currency_balance.to_units().saturating_sub(change.delta_in_currency()));
-            self.balances.remove(&currency);
-            self.balances.extend(before.filter(|it| *it > Money::ZERO).map(|before| (currency, before)));
-        }
-        let has_existed = version > 1 && is_previous_trimmed
-            || matches!(change, Change::Opened { reason: Opening::Upgrade, .. });
-        if self.numbers.is_none() && has_existed {
-            let numbers = self.numbers.insert(Numbers { version: version - 1, balance, committed });
-            if *change == Change::Repriced {
-                return false;
-            } else if !matches!(change, Change::Opened { .. }) {
-                numbers.add(change, -1);
-            }
-        }
-        self.is_listing_known || !matches!(change, Change::Listed(_))
-    }
-
-    fn into_account(self, id: AccountId, batches: &[BatchRecord]) -> Option<Account> {
-        let Self { numbers, listing, balances, .. } = self;
-        let Numbers { version, balance: own, committed } = numbers?;
-        let balance = batch_index(&id)
-            .and_then(|index| newest_covering(batches, index))
-            .filter(|batch| batch.incarnation > own.incarnation() && !own.is_kept())
-            .and_then(balance_of)
-            .unwrap_or(own);
-        Some(Account {
-            committed,
-            listing,
-            balances,
-            ..Account::new(id, Chain { version, last: None }, balance, 0)
+    fn state_is_gone(&self) -> Error {
+        Error::Unavailable(match self.before.map(shapes::time) {
+            Some(time) => format!(
+                "the state of {time} is gone: a batch was loaded since then, or an item was changed whose earlier entries are \
+                 trimmed\nexport from a backup, with --at in place of --to"
+            ),
+            None => "a batch was loaded meanwhile or a price was changed, and the earlier state is gone: repeat the export".to_owned(),
         })
     }
 }
 
-impl Numbers {
-    /// Takes in a later entry of stock that carries out a decision of the cut.
-    fn complete(&mut self, posting: &Posting) {
-        if self.balance.incarnation() == posting.balance.incarnation() {
-            self.add(&posting.change, 1);
-        }
-    }
-
-    fn add(&mut self, change: &Change, sign: i128) {
-        self.balance = self.balance.changed_by(sign * change.delta(), sign * change.held_delta());
-        self.committed =
-            (i128::from(self.committed) + sign * change.committed_delta()).try_into().unwrap_or_default();
-    }
+fn bucket(id: &AccountId) -> u64 {
+    xxh3_64(id.as_bytes()) % BUCKETS
 }
 
-/// An order that leaves the wallet alone opens no balance in its currency.
-fn changed_currency(change: &Change) -> Option<Currency> {
-    change.currency().filter(|_| change.delta_in_currency() != 0)
+fn batch_of_accounts(entry: &Entry) -> Option<&BatchRecord> {
+    let Body::Batch(batch) = &entry.body else { return None };
+    Some(batch).filter(|batch| !matches!(batch.load, Load::Orders { .. }))
 }
 
 fn units_at(Account { id, chain, balance, reserved, committed, .. }: Account) -> LocationUnits {
@@ -178,15 +189,5 @@ fn units_at(Account { id, chain, balance, reserved, committed, .. }: Account) ->
         reserved,
         held,
         committed,
-    }
-}
-
-const fn balance_of(&BatchRecord { incarnation, ref load, .. }: &BatchRecord) -> Option<Balance> {
-    match *load {
-        Load::Items { stock, price, .. } => {
-            Some(Balance::Item { incarnation, price, on_hand: stock, held: 0, kept: false })
-        }
-        Load::Users { credit, .. } => Some(Balance::Wallet { incarnation, credit, kept: false }),
-        Load::Orders { .. } => None,
     }
 }

@@ -13,7 +13,7 @@ pub const EUR: Currency = Currency(*b"EUR");
 
 /// Ann holds 6 pens, replaces that hold by one of 5 pens, and pays. In the end 2 pens are shipped, of which 1 is returned. Another
 /// is cancelled, and 2 are committed.
-const STORY: [fn(&Shop); 10] = [
+pub const STORY: [fn(&Shop); 10] = [
     |shop| {
         let (units, from) = (Recount::By(8), Some("".into()));
         let adjustment = Some(StockAdjustment {
@@ -63,7 +63,7 @@ impl Shop {
         shop
     }
 
-    fn play(&self, steps: &[fn(&Self)]) {
+    pub(super) fn play(&self, steps: &[fn(&Self)]) {
         for step in steps {
             step(self);
             if self.payment.borrow().0.outbox().count() > 0 {

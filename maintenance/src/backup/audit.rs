@@ -1,16 +1,17 @@
 //! `kassa audit URL`: checks that no file of a backup is damaged, and that the books balance in a trial restore.
 
-use super::restore::{config, plan, unwritten};
-use crate::data::new_cluster::NewCluster;
+use super::temporary::TemporaryCopy;
 use crate::data::workspace::Workspace;
 use crate::target::{Location, Use};
 use kassa_books::audit::{Verdict, audit};
+use kassa_books::backup::Error;
 use kassa_books::backup::reader::{self, Moment};
-use kassa_books::backup::{Error, restore};
+use kassa_books::backup::restore::Extent;
+use kassa_books::spill::WithScratch;
+use kassa_client::books::temporary_scratch;
 use kassa_client::progress;
 use kassa_contract::exit::say;
 use kassa_contract::ledger::LedgerTime;
-use kassa_shop::restore::Shape;
 
 /// Verifies every file, restores the time `at` into a temporary directory, and audits the result.
 ///
@@ -41,20 +42,13 @@ async fn verify_and_audit(place: Location, at: Option<LedgerTime>) -> anyhow::Re
         }
         return Ok(damaged(&problems));
     }
-    let mut moment = Moment::open(&store, at).await.map_err(|error| store.failure(&error))?;
-    // A restore normally leaves out the entries that the cluster has trimmed since the backup began. Ignore those trims, so
-    // that the entries that only the backup still has are audited too.
-    moment.history.last_trim = moment.history.trimmed;
+    let moment = Moment::open(&store, at).await.map_err(|error| store.failure(&error))?;
     say(&format!(
         "all files of {store} are whole, and it can be restored to any time {}",
         reader::times(&moment.manifest)
     ));
 
-    let shape = Shape { shards: moment.shards(), keeps_carts: true };
-    let cluster = NewCluster::create(&config(&moment.manifest.origin, 1, shape.shards)?, 0, None, &workspace)
-        .map_err(|error| unwritten(&error))?;
-    let restored =
-        restore::restore(&moment, plan(shape, 0), &cluster.disks, progress::show("restoring")).await;
-    let restored = restored.map_err(|error| store.failure(&error))?;
+    let copy = TemporaryCopy::restore(&store, moment, LedgerTime(0), Extent::Cluster, workspace).await?;
+    let restored = WithScratch(&copy.restored, temporary_scratch());
     Ok(audit(&restored, progress::show("auditing")).await.map_err(|error| store.failure(&error.into()))?)
 }

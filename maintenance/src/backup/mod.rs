@@ -3,12 +3,13 @@
 //! # Layout
 //! - This file updates a backup once, and `follow` keeps updating it. Both use a `keeper`.
 //! - [`restore`] writes the directories of a new cluster.
-//! - [`audit`] verifies a backup's files, and audits a trial restore.
+//! - [`audit`] verifies a backup's files, and audits a trial restore, which `temporary` makes.
 
 pub mod audit;
 mod follow;
 mod keeper;
 pub mod restore;
+pub(crate) mod temporary;
 
 use crate::target::{Location, Use};
 use kassa_client::books::Remote;

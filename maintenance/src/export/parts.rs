@@ -1,10 +1,11 @@
 //! The tables that list parts of a record, such as an item's locations. Their JSON has the same fields as their CSV.
 
-use super::rows::Rows;
+use super::output::{Csv, Rows};
 use kassa_books::shapes::{ItemOrCustomer, Order};
-use kassa_client::csv::{self, id_check, text};
+use kassa_client::csv::{self, id_check};
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
+use std::io;
 
 pub const SHIPMENTS: &[&str] =
     &["time", "customer", "order", "shipment", "reference", "line", "sku", "location", "quantity"];
@@ -27,9 +28,14 @@ impl Serialize for Part {
 }
 
 impl Rows for Part {
-    fn rows(self) -> Vec<Vec<String>> {
-        let show = |cell: &Value| cell.as_str().map(text).or_else(|| Some(cell.as_u64()?.to_string()));
-        vec![self.0.iter().map(|(_, cell)| show(cell).unwrap_or_default()).collect()]
+    fn write_rows(&self, csv: &mut Csv) -> io::Result<()> {
+        for (_, cell) in &self.0 {
+            match cell.as_str() {
+                Some(text) => csv.text(text),
+                None => csv.value(cell.as_u64()),
+            };
+        }
+        csv.end_row()
     }
 }
 

@@ -1,8 +1,10 @@
 //! Turns accounts, orders and entries into the rows of a CSV file.
 
-use kassa_books::shapes::{Entry, ItemOrCustomer, Order, OrderLine};
-use kassa_client::csv::{id_check, text};
+use super::output::{Csv, Rows};
+use kassa_books::shapes::{Entry, ItemOrCustomer, Order};
+use kassa_client::csv::id_check;
 use kassa_contract::money::Money;
+use std::io;
 
 /// The columns that follow those of `csv::ITEMS`.
 pub const ITEMS_ADDED: &[&str] = &["committed", "for_sale", "has_price"];
@@ -71,126 +73,91 @@ pub const ENTRIES: &[&str] = &[
     "replaced_by",
 ];
 
-fn or_empty(value: Option<impl ToString>) -> String {
-    value.map(|value| value.to_string()).unwrap_or_default()
-}
-
-/// A value that is exported as one or more rows.
-pub trait Rows {
-    fn rows(self) -> Vec<Vec<String>>;
-}
-
 impl Rows for ItemOrCustomer {
-    fn rows(self) -> Vec<Vec<String>> {
-        vec![match self {
+    fn write_rows(&self, csv: &mut Csv) -> io::Result<()> {
+        match self {
             Self::Item(it) => {
-                let counts = [it.available, it.reserved, it.held, it.on_hand, it.version]
-                    .map(|count| count.to_string());
                 // An import of this file would take "0" for a price, and the item would be free.
-                let price = if it.has_price { it.price } else { String::new() };
-                let rest = [
-                    id_check(&it.sku),
-                    it.committed.to_string(),
-                    it.for_sale.to_string(),
-                    it.has_price.to_string(),
-                ];
-                [text(&it.sku), price].into_iter().chain(counts).chain(rest).collect()
+                csv.text(&*it.sku).plain(it.has_price.then_some(&*it.price));
+                for count in [it.available, it.reserved, it.held, it.on_hand, it.version] {
+                    csv.value(Some(count));
+                }
+                csv.plain(&*id_check(&it.sku)).value(Some(it.committed));
+                csv.value(Some(it.for_sale)).value(Some(it.has_price));
             }
-            Self::Customer(it) => vec![text(&it.id), it.balance, it.version.to_string(), id_check(&it.id)],
-        }]
+            Self::Customer(it) => {
+                csv.text(&*it.id).plain(&*it.balance).value(Some(it.version)).plain(&*id_check(&it.id));
+            }
+        }
+        csv.end_row()
     }
 }
 
 /// An order has one row for each of its lines. Only the first row has the amounts of the whole order, so that these columns
 /// can be added up.
 impl Rows for Order {
-    fn rows(self) -> Vec<Vec<String>> {
-        let order = [
-            self.created_at,
-            text(&self.customer),
-            text(&self.id),
-            self.state.into(),
-            or_empty(self.payment),
-            or_empty(self.reference.as_deref().map(text)),
-        ];
+    fn write_rows(&self, csv: &mut Csv) -> io::Result<()> {
+        // An amount in a named currency has its own column, and counts as 0 in the column for the unnamed currency.
         let is_named = self.currency.is_some();
-        let more_order = [
-            or_empty(self.currency),
-            self.tax_included.to_string(),
-            or_empty(self.paid_at),
-            or_empty(self.fulfilment),
-            or_empty(self.replaces.as_deref().map(text)),
-            or_empty(self.replaced_by.as_deref().map(text)),
-        ];
-        let (mut sums, mut more_sums): (Vec<_>, Vec<_>) = [self.discount, self.total, self.refunded]
-            .map(|sum| by_currency(sum, is_named))
-            .into_iter()
-            .unzip();
+        let unnamed = |amount| if is_named { "0" } else { amount };
+        let sums = [&*self.discount, &*self.total, &*self.refunded];
         let refunded_tax: Money = self.refunds.iter().map(|refund| refund.tax.0).sum();
-        more_sums.extend(
-            [self.tax.0, refunded_tax, self.wallet_amount.0, self.external_amount.0]
-                .map(|sum| sum.to_string()),
-        );
-        let mut lines: Vec<_> =
-            self.lines.into_iter().enumerate().map(|(n, line)| line_cells(n, line, is_named)).collect();
-        lines.resize(lines.len().max(1), Default::default());
-        let mut rows = Vec::new();
-        for (line, more_line) in lines {
-            rows.push([&order[..], &sums, &line, &more_order, &more_sums, &more_line].concat());
-            sums.iter_mut().chain(&mut more_sums).for_each(String::clear);
+        for index in 0..self.lines.len().max(1) {
+            let (is_first, line) = (index == 0, self.lines.get(index));
+            let price = line.map(|it| &*it.unit_price);
+            csv.plain(&*self.created_at).text(&*self.customer).text(&*self.id);
+            csv.plain(self.state).plain(self.payment).text(self.reference.as_deref());
+            for sum in sums {
+                csv.plain(is_first.then_some(unnamed(sum)));
+            }
+            csv.value(line.map(|_| index)).text(line.map(|it| &*it.sku)).value(line.map(|it| it.quantity));
+            csv.plain(price.map(unnamed)).value(line.map(|it| it.refunded));
+            csv.plain(self.currency.as_deref()).value(Some(self.tax_included)).plain(self.paid_at.as_deref());
+            csv.plain(self.fulfilment).text(self.replaces.as_deref()).text(self.replaced_by.as_deref());
+            for sum in sums {
+                csv.plain((is_first && is_named).then_some(sum));
+            }
+            for sum in [self.tax.0, refunded_tax, self.wallet_amount.0, self.external_amount.0] {
+                csv.value(is_first.then_some(sum));
+            }
+            csv.plain(price.filter(|_| is_named)).value(line.map(|it| it.discount));
+            csv.value(line.map(|it| it.tax)).value(line.map(|it| it.total));
+            csv.text(line.and_then(|it| it.location.as_deref()));
+            csv.value(line.map(|it| it.shipped)).value(line.map(|it| it.cancelled)).end_row()?;
         }
-        rows
+        Ok(())
     }
 }
 
-/// An amount's cell in the column for the unnamed currency, and its cell in the column for named ones.
-fn by_currency(amount: String, is_named: bool) -> (String, String) {
-    if is_named { ("0".to_owned(), amount) } else { (amount, String::new()) }
-}
-
-/// A line's cells from the column `line` on, and those from `currency_unit_price` on.
-fn line_cells(index: usize, line: OrderLine, is_named: bool) -> ([String; 5], [String; 7]) {
-    let (price, named_price) = by_currency(line.unit_price, is_named);
-    let [discount, tax, total] = [line.discount, line.tax, line.total].map(|amount| amount.to_string());
-    let [quantity, refunded, shipped, cancelled] =
-        [line.quantity, line.refunded, line.shipped, line.cancelled].map(|units| units.to_string());
-    let location = or_empty(line.location.as_deref().map(text));
-    (
-        [index.to_string(), text(&line.sku), quantity, price, refunded],
-        [named_price, discount, tax, total, location, shipped, cancelled],
-    )
-}
-
 impl Rows for Entry {
-    fn rows(self) -> Vec<Vec<String>> {
-        let (kind, id) = self.account.map(|account| (account.r#type, text(&account.id))).unzip();
-        vec![vec![
-            self.time,
-            self.kind.into(),
-            or_empty(kind),
-            or_empty(id),
-            or_empty(self.version),
-            or_empty(self.delta),
-            or_empty(self.balance),
-            or_empty(self.held),
-            or_empty(self.price),
-            or_empty(self.amount),
-            or_empty(self.order.as_ref().map(|order| text(&order.customer))),
-            or_empty(self.order.as_ref().map(|order| text(&order.id))),
-            or_empty(self.cart.as_deref().map(text)),
-            or_empty(self.refund.as_deref().map(text)),
-            or_empty(self.adjustment.as_deref().map(text)),
-            or_empty(self.reason.as_deref().map(text)),
-            or_empty(self.committed),
-            or_empty(self.currency),
-            or_empty(self.currency_delta),
-            or_empty(self.currency_balance),
-            or_empty(self.currency_amount),
-            or_empty(self.wallet_amount),
-            or_empty(self.external_amount),
-            or_empty(self.shipment.as_deref().map(text)),
-            or_empty(self.expires_at),
-            or_empty(self.replaced_by.as_deref().map(text)),
-        ]]
+    fn write_rows(&self, csv: &mut Csv) -> io::Result<()> {
+        let (account, order) = (self.account.as_ref(), self.order.as_ref());
+        csv.plain(&*self.time)
+            .plain(self.kind)
+            .plain(account.map(|it| it.r#type))
+            .text(account.map(|it| &*it.id))
+            .value(self.version)
+            .plain(self.delta.as_deref())
+            .plain(self.balance.as_deref())
+            .value(self.held)
+            .plain(self.price.as_deref())
+            .plain(self.amount.as_deref())
+            .text(order.map(|it| &*it.customer))
+            .text(order.map(|it| &*it.id))
+            .text(self.cart.as_deref())
+            .text(self.refund.as_deref())
+            .text(self.adjustment.as_deref())
+            .text(self.reason.as_deref())
+            .value(self.committed)
+            .plain(self.currency.as_deref())
+            .plain(self.currency_delta.as_deref())
+            .plain(self.currency_balance.as_deref())
+            .plain(self.currency_amount.as_deref())
+            .plain(self.wallet_amount.as_deref())
+            .plain(self.external_amount.as_deref())
+            .text(self.shipment.as_deref())
+            .plain(self.expires_at.as_deref())
+            .text(self.replaced_by.as_deref())
+            .end_row()
     }
 }

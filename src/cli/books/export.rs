@@ -1,7 +1,8 @@
 //! `kassa export`: the books at a cut, on standard output.
 
+use super::source::SourceArgs;
+use crate::cli::period::PeriodArgs;
 use clap::Args;
-use kassa_client::operate::Cluster;
 use kassa_contract::fail::Exit;
 use kassa_maintenance::export::{self, Format, Table};
 
@@ -10,20 +11,27 @@ use kassa_maintenance::export::{self, Format, Table};
 Example:
   kassa export customers > customers.csv
   kassa export entries --format jsonl > ledger.jsonl
+  kassa export orders --from 2026-03-01 --to 2026-04-01    the orders of March
+  kassa export customers --to 2026-04-01                   the balances at the end of March
+  kassa export entries s3://shop/kassa                     from a backup, with the trimmed entries
 
 All rows are of one moment, while the cluster sells. Items and customers that only a batch has made are left out, and so are
 checkouts from before the ledger. The command says if a trim has taken rows away.
+A period selects orders by their creation, and shows them as they are now. Entries and shipments go by their own times.
+Large exports are sorted in TMPDIR, and a backup is restored there.
 With tokens, KASSA_TOKEN needs the right `operate`.")]
 pub struct ExportArgs {
     what: Table,
     #[arg(long, default_value = "csv")]
     format: Format,
     #[command(flatten)]
-    cluster: Cluster,
+    period: PeriodArgs,
+    #[command(flatten)]
+    pub source: SourceArgs,
 }
 
 /// # Errors
-/// If the cluster cannot be read to the end, or the output cannot be written.
+/// If the cluster or the backup cannot be read to the end, or the output cannot be written.
 pub fn run(args: &ExportArgs) -> anyhow::Result<Exit> {
-    export::run(&args.cluster, args.what, args.format)
+    export::run(args.source.read()?, args.what, args.format, args.period.read()?)
 }

@@ -1,5 +1,6 @@
-//! The commands that read the books of a running cluster, over the operators' port of any pod that answers.
+//! The commands that read the books of a running cluster or of a backup.
 
 pub mod export;
 pub mod report;
+mod source;
 pub mod verdict;

@@ -1,16 +1,15 @@
 //! `kassa report`: the sums of one day.
 
+use super::source::SourceArgs;
 use clap::Args;
 use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use kassa_books::report::{Report, Sums};
 use kassa_books::shapes::{ledger_time, time};
-use kassa_client::operate::Cluster;
 use kassa_contract::fail::{self, Exit};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::print;
-use kassa_maintenance::live::LiveBooks;
 use serde_json::{Value, json};
 use std::ops::Range;
 
@@ -18,8 +17,10 @@ use std::ops::Range;
 #[command(after_help = "\
 Example:
   kassa report --day 2026-03-01 --zone Europe/Berlin
+  kassa report s3://shop/kassa --day 2025-03-01    from a backup, which also has trimmed days
 
 A day that has not ended, or that began before the oldest entries of the ledger, is marked as incomplete.
+A backup is restored into TMPDIR, which needs room for one copy of the data.
 With tokens, KASSA_TOKEN needs the right `operate`.")]
 pub struct ReportArgs {
     /// A date such as 2026-03-01, or `today` or `yesterday`
@@ -32,14 +33,14 @@ pub struct ReportArgs {
     #[arg(long)]
     json: bool,
     #[command(flatten)]
-    cluster: Cluster,
+    pub source: SourceArgs,
 }
 
 /// # Errors
-/// If the day or the zone is none, or the cluster cannot be read.
+/// If the day or the zone is none, or the cluster or the backup cannot be read.
 pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
     let (date, times) = day(&args.day, &args.zone, Timestamp::now())?;
-    let report = LiveBooks::connect(&args.cluster)?.report(times.clone())?;
+    let report = args.source.read()?.report(times.clone())?;
     let Report {
         as_of,
         began,

@@ -4,6 +4,7 @@ mod bucket;
 mod commerce;
 mod damage;
 mod forks;
+mod history;
 mod s3;
 mod stops;
 

@@ -51,6 +51,16 @@ pub struct Plan {
     pub memory_bytes: usize,
 }
 
+/// How much a restore builds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Extent {
+    /// Only the old cluster's books, for reports and exports. No entry marks the restore or returns a prepayment, and there
+    /// are neither carts nor indexes.
+    Books,
+    /// All that a new cluster needs.
+    Cluster,
+}
+
 /// The shards of a fully restored cluster. This type implements [`Cluster`], so that the result can be audited.
 pub struct Restored {
     pub stock: RefCell<Vec<Replica<Stock>>>,
@@ -90,6 +100,20 @@ pub async fn restore(
     moment: &Moment<'_, impl Target>,
     plan: Plan,
     tables: &impl Tables,
+    progress: impl FnMut(u64, u64),
+) -> Result<Restored> {
+    restore_up_to(Extent::Cluster, moment, plan, tables, progress).await
+}
+
+/// Like [`restore`], but builds no more than `extent`.
+///
+/// # Errors
+/// As for [`restore`].
+pub async fn restore_up_to(
+    extent: Extent,
+    moment: &Moment<'_, impl Target>,
+    plan: Plan,
+    tables: &impl Tables,
     mut progress: impl FnMut(u64, u64),
 ) -> Result<Restored> {
     let mut report = || {
@@ -104,7 +128,8 @@ pub async fn restore(
     let mut payment = work.redo::<Payments>(ledger).await?;
     let mut stock = work.redo::<Stock>(ledger).await?;
 
-    if work.level >= Level::FORKS {
+    let is_cluster = extent == Extent::Cluster;
+    if is_cluster && work.level >= Level::FORKS {
         let body = Body::Fork(Fork { epoch: plan.epoch, reason: ForkReason::Restore });
         let fork = Entry { time: moment.time, body };
         payment.iter_mut().for_each(|it| it.machine.replay(&mut it.state, fork.clone(), true, plan.shape));
@@ -116,8 +141,8 @@ pub async fn restore(
         work.complete(&mut payment, &mut stock).await?
     };
     work.load_batches(&mut payment, &mut stock)?;
-    let returned = work.restore_carts(&mut payment).await?;
-    if work.level >= Level::COMMERCE {
+    let returned = if is_cluster { work.restore_carts(&mut payment).await? } else { 0 };
+    if is_cluster && work.level >= Level::COMMERCE {
         payment.iter_mut().try_for_each(|replica| work.index_orders(replica))?;
     }
 

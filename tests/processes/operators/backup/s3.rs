@@ -11,7 +11,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-fn at(bucket: &Bucket, mut command: Command) -> Command {
+pub fn at(bucket: &Bucket, mut command: Command) -> Command {
     command.envs([("AWS_ACCESS_KEY_ID", "hidden-id"), ("AWS_SECRET_ACCESS_KEY", "hidden-secret")]);
     command.env("AWS_ENDPOINT_URL", format!("http://127.0.0.1:{}", bucket.port)).env("NO_PROXY", "127.0.0.1");
     command

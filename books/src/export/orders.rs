@@ -1,0 +1,129 @@
+//! Decides which entries and records an export of orders has to read. [`Facts`] turns them into orders.
+
+use super::facts::{Exported, Fact, Facts, Subject};
+use super::lookups::Lookups;
+use super::{position, positions};
+use crate::cut::Settled;
+use crate::period::Period;
+use crate::{Cluster, Result, head, read, scan_orders, shapes};
+use kassa_contract::ledger::{LedgerOp, LedgerTime, Position};
+use kassa_contract::orders::Shipment;
+use kassa_protocols::ids::Shard;
+use kassa_shop::ledger::{Entry, OrderEvent};
+use std::ops::Range;
+
+/// Looking up the records of a period's orders costs about as much as reading so many times the period's entries.
+const LOOKUP_COST: u64 = 8;
+
+/// Calls `each` with one payment shard's orders that were created in the period, oldest first, in their state at the cut. That
+/// includes the checkouts of carts that are still in the ledger. A cart that was cancelled and checked out again appears twice.
+///
+/// # Errors
+/// If the shard does not answer, its ledger is damaged, or a temporary file fails.
+pub async fn each_order(
+    cluster: &impl Cluster,
+    settled: &Settled,
+    shard: Shard,
+    period: Period,
+    mut each: impl FnMut(shapes::Order) -> bool,
+) -> Result<()> {
+    let (mut facts, mut lookups) = (Facts::new(cluster.scratch()), Lookups::new(&cluster.scratch()));
+    let trimmed = period.times().start..period.times().end.min(settled.horizon);
+    if !trimmed.is_empty() {
+        scan_orders(cluster, shard, |order| {
+            if trimmed.contains(&order.created_at) {
+                facts.add_record(order);
+            }
+        })
+        .await?;
+    }
+
+    let cut_end = position(cluster, settled, shard, LedgerTime(settled.cut.time.0 + 1)).await?;
+    let Range { start, end } = positions(cluster, settled, shard, period).await?;
+    let (within, afterwards) = (start..end.min(cut_end), end..cut_end);
+    // The entries after the period and the orders' records both tell what has become of the orders. Read what is cheaper.
+    let pages = |range: &Range<Position>| range.end.page().saturating_sub(range.start.page());
+    let looks_up = pages(&afterwards) > LOOKUP_COST * pages(&within);
+    read_facts(cluster, shard, within, &mut facts, |subject, fact| {
+        if looks_up && fact.is_creation() {
+            lookups.add(subject);
+        }
+        Some(fact)
+    })
+    .await?;
+    let is_up_to_date = looks_up && lookups.run(cluster, shard, &mut facts).await?;
+    if !is_up_to_date {
+        read_facts(cluster, shard, afterwards, &mut facts, |_, fact| (!fact.is_creation()).then_some(fact))
+            .await?;
+    }
+
+    if looks_up || !trimmed.is_empty() {
+        // The records may include changes from after the cut. The ledger's present end is past all of those changes.
+        let end = head(cluster, shard, LedgerOp::Head).await?.0.end;
+        read_facts(cluster, shard, cut_end..end, &mut facts, |_, fact| fact.undone()).await?;
+    }
+    facts.each_order(&mut |order| each(order.into()))
+}
+
+/// Calls `each` with one payment shard's orders that have shipments in the period, oldest first. Each order lists only those
+/// shipments. Its other changing fields may be of another time than the cut.
+///
+/// # Errors
+/// If the shard does not answer, its ledger is damaged, or a temporary file fails.
+pub async fn each_shipped_order(
+    cluster: &impl Cluster,
+    settled: &Settled,
+    shard: Shard,
+    period: Period,
+    mut each: impl FnMut(shapes::Order) -> bool,
+) -> Result<()> {
+    let (mut facts, mut lookups) = (Facts::new(cluster.scratch()), Lookups::new(&cluster.scratch()));
+    let times = period.times();
+    let is_wanted = |shipment: &Shipment| times.contains(&shipment.time) && shipment.time <= settled.cut.time;
+    let scans = times.start < settled.horizon;
+    if scans {
+        scan_orders(cluster, shard, |order| {
+            if order.created_at < settled.horizon && order.shipments.iter().any(is_wanted) {
+                facts.add_record(order);
+            }
+        })
+        .await?;
+    }
+    // A shipment's entry lacks the order's lines, and the order may be older than the period.
+    let looks_up = !scans && times.start > settled.cut.began();
+    let within = positions(cluster, settled, shard, period).await?;
+    read_facts(cluster, shard, within, &mut facts, |subject, fact| {
+        if looks_up && matches!(&fact, Fact::Decided(_, it) if matches!(it.event, OrderEvent::Shipped(_))) {
+            lookups.add(subject);
+        }
+        let may_ship = matches!(&fact, Fact::Placed(_, order) if order.ship);
+        (may_ship || matches!(fact, Fact::Decided(..))).then_some(fact)
+    })
+    .await?;
+    lookups.run(cluster, shard, &mut facts).await?;
+    facts.each_order(&mut |exported| {
+        let Exported::Order(mut order) = exported else { return true };
+        order.shipments.retain(is_wanted);
+        order.shipments.is_empty() || each((*order).into())
+    })
+}
+
+/// Passes the facts in a range of the ledger through `select`, and adds the results to `facts`.
+async fn read_facts(
+    cluster: &impl Cluster,
+    shard: Shard,
+    range: Range<Position>,
+    facts: &mut Facts,
+    mut select: impl FnMut(&Subject, Fact) -> Option<Fact>,
+) -> Result<()> {
+    let add = |at, entry: Entry| {
+        if let Some((subject, fact)) = Fact::of(at, entry)
+            && let Some(fact) = select(&subject, fact)
+        {
+            facts.add(&subject, &fact);
+        }
+        facts.check().is_ok()
+    };
+    read(cluster, shard, range, add).await?;
+    facts.check()
+}

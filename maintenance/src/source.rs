@@ -1,0 +1,111 @@
+//! Opens the books of a running cluster or of a backup, so that reports and exports read both alike.
+
+use crate::backup::temporary::TemporaryCopy;
+use crate::target::Location;
+use kassa_books::cut::Cut;
+use kassa_books::report::{Report, report};
+use kassa_books::spill::Scratch;
+use kassa_books::{Cluster, Result};
+use kassa_client::books::{Remote, failure, temporary_scratch};
+use kassa_client::{operate, progress};
+use kassa_contract::exit::say;
+use kassa_contract::ledger::{LedgerAnswer, LedgerOp, LedgerTime};
+use kassa_contract::level::Level;
+use kassa_protocols::ids::Shard;
+use std::ops::Range;
+
+pub enum Source<'a> {
+    Cluster(&'a operate::Cluster),
+    /// A backup as of the time `at`, by default its latest.
+    Backup {
+        place: Location,
+        at: Option<LedgerTime>,
+    },
+}
+
+impl Source<'_> {
+    /// Sums the entries within `times`.
+    ///
+    /// # Errors
+    /// If the source cannot be read.
+    pub fn report(self, times: Range<LedgerTime>) -> anyhow::Result<Report> {
+        kassa_client::runtime()?.block_on(async {
+            let books = self.open(times.start).await?;
+            let report = report(&books, times.clone(), progress::show("summing")).await.map_err(failure)?;
+            if report.trimmed > times.start {
+                say(books.where_trimmed_entries_are());
+            }
+            Ok(report)
+        })
+    }
+
+    /// The entries before `from` may count as trimmed in the result.
+    pub(crate) async fn open(self, from: LedgerTime) -> anyhow::Result<Books> {
+        Ok(match self {
+            Self::Cluster(cluster) => Books::Live(Remote::connect(cluster).await?),
+            Self::Backup { place, at } => {
+                Books::Backup(TemporaryCopy::of_books(place, at, from).await?.into())
+            }
+        })
+    }
+}
+
+pub(crate) enum Books {
+    Live(Remote),
+    Backup(Box<TemporaryCopy>),
+}
+
+impl Books {
+    /// Advice for a user who has asked for trimmed entries.
+    pub const fn where_trimmed_entries_are(&self) -> &'static str {
+        match self {
+            Self::Live(_) => {
+                "to read trimmed entries, give this command a backup's directory or URL in place of the cluster"
+            }
+            Self::Backup(_) => {
+                "this range of the backup lacks the trimmed entries, because it began after the trim or --keep has dropped them: \
+                 read an earlier range with --at, or an older backup"
+            }
+        }
+    }
+}
+
+impl Cluster for Books {
+    fn shards(&self) -> u16 {
+        match self {
+            Self::Live(remote) => remote.shards(),
+            Self::Backup(copy) => copy.restored.shards(),
+        }
+    }
+
+    async fn ask(&self, shard: Shard, op: LedgerOp) -> Result<LedgerAnswer> {
+        match self {
+            Self::Live(remote) => remote.ask(shard, op).await,
+            Self::Backup(copy) => copy.restored.ask(shard, op).await,
+        }
+    }
+
+    async fn pause(&self) {
+        if let Self::Live(remote) = self {
+            remote.pause().await;
+        }
+    }
+
+    async fn cut(&self) -> Result<Cut> {
+        match self {
+            Self::Live(remote) => remote.cut().await,
+            Self::Backup(copy) => copy.restored.cut().await,
+        }
+    }
+
+    async fn level(&self) -> Result<Level> {
+        match self {
+            Self::Live(remote) => remote.level().await,
+            Self::Backup(copy) => Ok(copy.restored.level),
+        }
+    }
+
+    fn scratch(&self) -> Scratch {
+        temporary_scratch()
+    }
+}

@@ -22,7 +22,8 @@ def without($keys): with_entries(select(.key | IN($keys[]) | not));
     + ($server | only(["image", "imagePullPolicy", "securityContext"]))
     + {name: "restore",
        args: (["restore", "$(BACKUP_URL)", "--into", "/restored", "--pods", $pods, "--pod", $pod, "--name", $name] + $ARGS.positional),
-       resources: {requests: {cpu: "100m", memory: "256Mi"}, limits: {memory: "1Gi"}}}
+       # A restore needs at most 256 MiB. The rest caches the records that it reads again.
+       resources: {requests: {cpu: "100m", memory: "256Mi"}, limits: {memory: "512Mi"}}}
     | .volumeMounts += [{name: "restored", mountPath: "/restored"}];
 
   def pod_spec($pod; $volume):

@@ -5,6 +5,7 @@ mod commerce;
 mod export_periods;
 mod forged;
 mod orders;
+mod restore;
 
 use super::cut::Settled;
 use super::feed::Start;

@@ -100,7 +100,7 @@ pub fn write(sources: &Sources, workspace: &Workspace) -> anyhow::Result<Totals>
         config.first_pods().into_iter().map(|pod| (pod, Level::FIRST.tag(rand::random()))).collect_tree(),
     );
     let blank = blank_node(config, &formed)?;
-    let pods = formed.disks.keys().map(|&pod| Ok((pod, NewPod::create(&output, pod)?)));
+    let pods = formed.disks.keys().map(|&pod| Ok((pod, NewPod::create(&output, pod, formed.disks.len())?)));
     let cluster = ConvertedCluster {
         placement: blank.shards().placement(),
         blank,

@@ -4,7 +4,6 @@
 //! [`kassa_books::recovery`] makes stock agree with payment.
 
 use crate::data::new_cluster::Disks;
-use crate::data::new_pod::NewPod;
 use crate::data::stopped::StoppedPod;
 use crate::data::workspace::{Workspace, write_file};
 use crate::data::{self, LAYOUT, MEMORY_BYTES};
@@ -48,7 +47,7 @@ pub fn run(dirs: &[PathBuf], into: &Path) -> anyhow::Result<Summary> {
     let sources = sources(&left)?;
     merge_carts(&mut left, &sources);
     let pods = &left[0].node.shards().placement()[&Shard::CLUSTER];
-    let repairs = write(&workspace.output(), &left, &sources)?;
+    let repairs = write(&workspace, &left, &sources)?;
     let layout = left[0].dir.parent().map(|parent| parent.join(LAYOUT)).filter(|layout| layout.is_file());
     if let Some(layout) = &layout {
         let text = std::fs::read(layout).with_context(|| layout.display().to_string())?;
@@ -131,12 +130,15 @@ fn new_disks(left: &[StoppedPod]) -> BTreeMap<PodId, Replacement> {
     pods.map(new).collect_tree()
 }
 
-/// Copies each shard to its new pods in `data`, repairs stock there so that it agrees with payment, and writes each pod's
+/// Copies each shard to its new pods in the workspace, repairs stock there so that it agrees with payment, and writes each pod's
 /// file `identity`.
-fn write(data: &Path, left: &[StoppedPod], sources: &BTreeMap<Shard, usize>) -> anyhow::Result<Repairs> {
+fn write(
+    workspace: &Workspace,
+    left: &[StoppedPod],
+    sources: &BTreeMap<Shard, usize>,
+) -> anyhow::Result<Repairs> {
     let (placement, replaced) = (left[0].node.shards().placement(), new_disks(left));
-    let pods = placement[&Shard::CLUSTER].iter().map(|&pod| Ok((pod, NewPod::create(data, pod)?)));
-    let disks = Disks::new(placement.clone(), pods.collect::<anyhow::Result<_>>()?);
+    let disks = Disks::create(placement.clone(), &placement[&Shard::CLUSTER], workspace)?;
     let failed = |error| fail::impossible(format!("{error}\nnothing is recovered"));
     for (&shard, pods) in &placement {
         for page in left[sources[&shard]].node.shards().export_pages(shard, pods, &replaced) {
@@ -156,7 +158,7 @@ fn write(data: &Path, left: &[StoppedPod], sources: &BTreeMap<Shard, usize>) -> 
     let level = left.iter().map(|left| left.identity.level).max().unwrap_or_default();
     let formed =
         identity.formed.as_ref().map(|formed| Formed { replaced: replaced.clone(), ..formed.clone() });
-    for (pod, new) in disks.into_pods() {
+    for (pod, new) in disks.into_pods()? {
         let (disk, fixed, formed) = (replaced[&pod].disk, identity.fixed.clone(), formed.clone());
         new.finish(&Identity { pod, disk, fixed, formed, level })?;
     }

@@ -6,7 +6,7 @@
 mod commerce;
 
 use crate::finding;
-use kassa_books::backup::restore::Restored;
+use kassa_books::backup::restore::{LISTED_HOLDS_MAX, Restored};
 use kassa_books::cut::Settled;
 use kassa_books::{Cluster, audit::audit, export, pages};
 use kassa_contract::ledger::{Account, AccountId, Balance, LedgerTime};
@@ -214,7 +214,7 @@ impl Books {
         }
         commerce::compare_claims(restored, &orders)?;
         let holds = orders.iter().filter(|order| order.state == OrderState::Held).count();
-        if restored.holds.len() != holds {
+        if (restored.hold_count, restored.holds.len()) != (holds, holds.min(LISTED_HOLDS_MAX)) {
             return Err(format!("{holds} orders are held, and the index has {:?}", restored.holds));
         }
         finding::check_restored(restored, finding::orders_at(&self.events, Some(time))).await?;

@@ -18,15 +18,16 @@
 //!
 //! # Layout
 //!
-//! `log` is the log. `store` opens and reads, `filter` knows absent keys, `commit` is the one place that writes, `watchdog` reports commits that
+//! `log` is the log. `store` opens and reads, `filter` knows absent keys, `commit` is the one place where a pod writes, `watchdog` reports commits that
 //! hang, `record` is the form of records, `marker` the store's own small file, `preflight` the reading
 //! of journals, manifests and table files before fjall is let near them, `scrub` the reading of a large store's older
 //! table files after the start, `compaction` their merging, `generations` the clearing of shards,
 //! `check` what `kassa check` says, `copy` the private copies that such commands open, [`litter`] the files of other programs;
-//! [`failpoint`] crashes the process where a test wants it to.
+//! `builder` fills a new store in bulk, and [`failpoint`] crashes the process where a test wants it to.
 
 mod background;
 pub mod breaks;
+mod builder;
 mod check;
 mod commit;
 mod compaction;
@@ -45,6 +46,7 @@ mod scrub;
 mod store;
 mod watchdog;
 
+pub use builder::Builder;
 pub use check::{check, check_and_read};
 pub use commit::Change;
 pub use copy::{COPY_PREFIX, PrivateCopy, copies_in_use, places_for_copies};

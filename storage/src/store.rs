@@ -481,7 +481,7 @@ fn read_newest(records: &Keyspace, marker: Marker, inventory: &Inventory) -> Res
 }
 
 /// The first key behind all that start with `prefix`, which begins with a shard below 65,535.
-fn end_of_prefix(prefix: &[u8]) -> Vec<u8> {
+pub fn end_of_prefix(prefix: &[u8]) -> Vec<u8> {
     let keep = prefix.iter().rposition(|&byte| byte != 0xff).expect("no shard has the number 65,535");
     let mut end = prefix[..=keep].to_vec();
     end[keep] += 1;

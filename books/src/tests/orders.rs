@@ -59,7 +59,7 @@ impl Shop {
         self.payment(&payment::Command::Place(place));
     }
 
-    fn buy(&self, n: u64, terms: Terms) {
+    pub(super) fn buy(&self, n: u64, terms: Terms) {
         self.place(n, terms);
         self.confirm(txn(n));
     }

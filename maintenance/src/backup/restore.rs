@@ -8,7 +8,7 @@ use crate::data::{LAYOUT, MEMORY_BYTES, RESTORED};
 use crate::target::{Location, Use};
 use kassa_books::audit::{Verdict, audit};
 use kassa_books::backup::reader::Moment;
-use kassa_books::backup::restore::{self, Plan};
+use kassa_books::backup::restore::{self, Plan, Restored};
 use kassa_client::progress;
 use kassa_contract::fail::{self, Failure};
 use kassa_contract::ledger::{LedgerTime, Origin};
@@ -47,8 +47,10 @@ pub struct Summary {
     /// How many prepayments (money paid for a cart before its checkout) were refunded, because their carts were not
     /// restored.
     pub returned: u64,
-    /// The orders that wait for a payment, in the order of their deadlines.
+    /// The first orders that wait for a payment, in the order of their deadlines.
     pub holds: Vec<Order>,
+    /// The number of all orders that wait for a payment.
+    pub hold_count: usize,
 }
 
 /// Restores the backup. Returns `None` if `options.pod` is set, and an earlier run has already finished the same restore in
@@ -93,17 +95,19 @@ pub fn run(place: Location, options: &Options) -> anyhow::Result<Option<Summary>
             restore::restore(&moment, plan(shape, seed), &cluster.disks, progress::show("restoring"))
                 .await
                 .map_err(failure)?;
+        let carts_as_of = Some(moment.scan.from).filter(|scanned| keeps_carts && moment.time > *scanned);
+        // Free the backup's newest entries before the audit needs its memory.
+        drop(moment);
         let verdict =
             audit(&restored, progress::show("auditing")).await.map_err(|error| failure(error.into()))?;
-        let (completed, returned) = (restored.completed, restored.returned);
+        let Restored { completed, returned, hold_count, .. } = restored;
         let holds = std::mem::take(&mut restored.holds);
         cluster.finish(restored).map_err(|error| unwritten(&error))?;
         match volume.zip(pod) {
             Some((volume, pod)) => volume.fill(&workspace, PodId(pod))?,
             None => put_in_place(&workspace, into, &config)?,
         }
-        let carts_as_of = Some(moment.scan.from).filter(|scanned| keeps_carts && moment.time > *scanned);
-        Ok(Some(Summary { cluster_id, config, verdict, carts_as_of, completed, returned, holds }))
+        Ok(Some(Summary { cluster_id, config, verdict, carts_as_of, completed, returned, holds, hold_count }))
     })
 }
 

@@ -36,7 +36,7 @@ pub const IDENTITY: &str = "identity";
 /// The file in a converted pod's directory that names the disks from which the pod was converted.
 pub const CONVERTED: &str = "converted";
 /// A restore or a recovery writes its records to disk once they take about this much memory.
-pub(crate) const MEMORY_BYTES: usize = 24 << 20;
+pub(crate) const MEMORY_BYTES: usize = 16 << 20;
 /// The files in a pod's directory, besides its stores.
 const FILES: [&str; 9] =
     [IDENTITY, "identity.new", "refused", CONVERTED, "pid", "pid.new", "kassa.toml", "kassa.new", "log"];

@@ -5,7 +5,10 @@ use super::workspace::Workspace;
 use bytes::Bytes;
 use kassa_books::backup::restore::{Restored, Tables};
 use kassa_books::backup::{self, Error};
+use kassa_books::spill::Scratch;
+use kassa_client::books::scratch_in;
 use kassa_contract::exit::fail_stop;
+use kassa_contract::fail;
 use kassa_contract::level::Level;
 use kassa_fabric::formed::Formed;
 use kassa_fabric::identity::Identity;
@@ -18,8 +21,9 @@ use kassa_protocols::time::{ShardTime, Time};
 use kassa_runtime::stores::number;
 use kassa_server::config::Config;
 use kassa_server::serve::{memory, node_config, terms};
-use kassa_storage::ReadError;
-use std::collections::BTreeMap;
+use kassa_storage::CommitError;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
@@ -32,15 +36,17 @@ pub struct NewCluster {
     pub disks: Disks,
 }
 
-/// The stores of new pods. Each shard is written to all its pods, and read from one.
+/// The stores of new pods. Each shard is built on one of its pods, and copied to the others in the end.
 pub struct Disks(Arc<Stores>);
 
 struct Stores {
+    /// For each shard, those of `pods` that hold it. The shard is built on the first one.
     placement: BTreeMap<Shard, Vec<PodId>>,
     pods: BTreeMap<PodId, NewPod>,
     /// A temporary pod that stores the shards that none of `pods` holds. Even a restore of a single pod has to build and
     /// read all shards.
     spare: Option<NewPod>,
+    scratch: Scratch,
 }
 
 fn formed(config: &Config, seed: u128) -> Formed {
@@ -72,16 +78,12 @@ impl NewCluster {
     ) -> anyhow::Result<Self> {
         let formed = formed(config, seed);
         let blank = blank_node(config, &formed)?;
-        let placement = blank.shards().placement();
-        let output = &workspace.output();
-        let pods = formed.disks.keys().filter(|pod| only.is_none_or(|only| only == **pod));
-        let pods = pods.map(|&pod| Ok((pod, NewPod::create(output, pod)?))).collect::<anyhow::Result<_>>()?;
-        let needs_spare = only.filter(|only| placement.values().any(|holders| !holders.contains(only)));
-        let spare = needs_spare.map(|pod| NewPod::create(&workspace.copies(), pod)).transpose()?;
+        let pods = only.map_or_else(|| formed.disks.keys().copied().collect(), |only| vec![only]);
+        let disks = Disks::create(blank.shards().placement(), &pods, workspace)?;
         let (pod, disk) = (config.pod, formed.disks[&config.pod]);
         let identity =
             Identity { pod, disk, fixed: terms::fixed(config), formed: Some(formed), level: Level::LEDGER };
-        Ok(Self { blank, identity, disks: Disks(Arc::new(Stores { placement, pods, spare })) })
+        Ok(Self { blank, identity, disks })
     }
 
     /// Makes the restored pods ready to start. Writes for each shard the checkpoint from which it starts, and for each pod a
@@ -89,9 +91,7 @@ impl NewCluster {
     pub fn finish(self, restored: Restored) -> anyhow::Result<()> {
         for &shard in self.disks.0.placement.keys() {
             let (key, checkpoint) = if shard.module == Module::Order {
-                first_order_checkpoint(
-                    self.disks.0.reader(shard).records(number(shard)).map(|record| read(shard, record)),
-                )
+                first_order_checkpoint(self.disks.0.range(shard, &[], None))
             } else {
                 self.blank.shards().first_checkpoint(shard, ShardTime::default(), restored.round)
             };
@@ -99,7 +99,7 @@ impl NewCluster {
         }
         let level = restored.level;
         drop(restored);
-        for (pod, new) in self.disks.into_pods() {
+        for (pod, new) in self.disks.into_pods()? {
             let disk = self.identity.formed.as_ref().map_or(self.identity.disk, |formed| formed.disks[&pod]);
             new.finish(&Identity { pod, disk, level, ..self.identity.clone() })?;
         }
@@ -108,43 +108,78 @@ impl NewCluster {
 }
 
 impl Disks {
-    /// Combines the stores of `pods`, which must include every pod that `placement` names.
-    #[must_use]
-    pub fn new(placement: BTreeMap<Shard, Vec<PodId>>, pods: BTreeMap<PodId, NewPod>) -> Self {
-        Self(Arc::new(Stores { placement, pods, spare: None }))
+    /// Makes `pod-N` in the workspace's output for each of `pods`.
+    ///
+    /// # Errors
+    /// If a disk fails or is full.
+    pub fn create(
+        mut placement: BTreeMap<Shard, Vec<PodId>>,
+        pods: &[PodId],
+        workspace: &Workspace,
+    ) -> anyhow::Result<Self> {
+        for holders in placement.values_mut() {
+            holders.retain(|pod| pods.contains(pod));
+            holders.sort_unstable();
+        }
+        let building: BTreeSet<_> = placement.values().map(|holders| holders.first()).collect_tree();
+        let create = |data: &Path, pod| NewPod::create(data, pod, building.len());
+        let spare = building.contains(&None).then(|| create(&workspace.copies(), PodId(0))).transpose()?;
+        let pods = pods.iter().map(|&pod| Ok((pod, create(&workspace.output(), pod)?)));
+        let pods = pods.collect::<anyhow::Result<_>>()?;
+        // Sorts use the disk of the result, since a container may have no other directory with room.
+        let scratch = scratch_in(&workspace.copies(), "make room on that disk, and repeat the command");
+        Ok(Self(Arc::new(Stores { placement, pods, spare, scratch })))
     }
 
+    /// Copies each shard to its other pods, and returns all pods.
+    ///
+    /// # Errors
+    /// If a disk fails or is full.
+    ///
     /// # Panics
     /// If something still reads the stores.
-    #[must_use]
-    pub fn into_pods(self) -> BTreeMap<PodId, NewPod> {
-        Arc::into_inner(self.0).expect("nothing reads the disks any more").pods
+    pub fn into_pods(self) -> anyhow::Result<BTreeMap<PodId, NewPod>> {
+        let stores = Arc::into_inner(self.0).expect("nothing reads the disks any more");
+        for (id, pod) in &stores.pods {
+            let lacking =
+                stores.placement.iter().filter(|(_, holders)| holders.iter().skip(1).any(|it| it == id));
+            let copied = pod.copy(lacking.map(|(&shard, _)| (shard, stores.building(shard))));
+            copied.map_err(|error| fail::impossible(error.to_string()))?;
+        }
+        Ok(stores.pods)
     }
 }
 
 impl Stores {
-    fn holders(&self, shard: Shard) -> Vec<&NewPod> {
-        let own: Vec<&NewPod> = self.placement[&shard].iter().filter_map(|pod| self.pods.get(pod)).collect();
-        if own.is_empty() { self.spare.iter().collect() } else { own }
+    /// The pod on which the shard is built.
+    fn building(&self, shard: Shard) -> &NewPod {
+        let first = self.placement[&shard].first().map(|pod| &self.pods[pod]);
+        first.or(self.spare.as_ref()).expect("a shard without a pod is built on the spare one")
     }
 
-    fn reader(&self, shard: Shard) -> &kassa_storage::Store {
-        self.holders(shard)[0].store(shard)
+    fn range(
+        &self,
+        shard: Shard,
+        prefix: &[u8],
+        after: Option<&[u8]>,
+    ) -> impl Iterator<Item = (Bytes, Bytes)> {
+        let records = self.building(shard).store(shard).range(number(shard), prefix, after);
+        read(shard, records).map(move |record| read(shard, record))
     }
 }
 
 /// Ends the process on a read error, because a restore must not continue with missing records.
-fn read<T>(shard: Shard, result: Result<T, ReadError>) -> T {
+fn read<T>(shard: Shard, result: Result<T, CommitError>) -> T {
     result.unwrap_or_else(|error| fail_stop(&format!("{shard}: {error}")))
 }
 
 impl Disk for Stores {
     fn get(&self, shard: Shard, key: &[u8]) -> Option<Bytes> {
-        read(shard, self.reader(shard).get(number(shard), key))
+        read(shard, self.building(shard).store(shard).get(number(shard), key))
     }
 
     fn scan(&self, shard: Shard, prefix: &[u8], after: Option<&[u8]>, limit: usize) -> Vec<(Bytes, Bytes)> {
-        read(shard, self.reader(shard).scan(number(shard), prefix, after, limit))
+        self.range(shard, prefix, after).take(limit).collect()
     }
 
     fn scan_page(
@@ -155,10 +190,16 @@ impl Disk for Stores {
         limit: usize,
         bytes_max: usize,
     ) -> Scanned {
-        let (records, has_more) =
-            read(shard, self.reader(shard).scan_page(number(shard), prefix, after, limit, bytes_max));
-        let upto = records.last().filter(|_| has_more).map(|(key, _)| key.clone());
-        (records, upto)
+        let (mut records, mut bytes) = (Vec::new(), 0);
+        for (key, value) in self.range(shard, prefix, Some(after)) {
+            bytes += key.len() + value.len();
+            records.push((key, value));
+            if records.len() >= limit || bytes >= bytes_max {
+                let upto = records.last().map(|(key, _)| key.clone());
+                return (records, upto);
+            }
+        }
+        (records, None)
     }
 }
 
@@ -168,19 +209,11 @@ impl Tables for Disks {
     }
 
     fn write(&self, shard: Shard, changes: Vec<Change>) -> backup::Result<()> {
-        if changes.is_empty() {
-            return Ok(());
-        }
-        let changes = || changes.iter().map(|(key, value)| (&key[..], value.as_deref()));
-        std::thread::scope(|scope| {
-            let writers: Vec<_> = self
-                .0
-                .holders(shard)
-                .into_iter()
-                .map(|pod| scope.spawn(move || pod.change(shard, changes())))
-                .collect();
-            writers.into_iter().try_for_each(|writer| writer.join().expect("a panic has ended the process"))
-        })
-        .map_err(|failure| Error::Output(failure.to_string()))
+        let written = self.0.building(shard).store(shard).write(number(shard), &changes);
+        written.map_err(|error| Error::Output(error.to_string()))
+    }
+
+    fn scratch(&self) -> Scratch {
+        self.0.scratch.clone()
     }
 }

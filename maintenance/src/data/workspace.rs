@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 pub const UNFINISHED: &str = ".kassa-unfinished";
 /// The subdirectory in which the result is built.
 pub const OUTPUT: &str = "new";
-/// The subdirectory for private copies of the stores that are read.
+/// The subdirectory for private copies of the stores that are read, and for other temporary files.
 const COPIES: &str = "copies";
 
 /// A locked directory with [`OUTPUT`] and [`COPIES`] in it. Dropping it deletes those two, and then the directory if it is empty.

@@ -54,7 +54,7 @@ pub use fetched::FetchedReceipts;
 pub use fold::{CartState, CheckoutLines, Chunk, checkout_lines, fold};
 pub use ids::{CLOSE_ID, line_id, mint_cart_id, mint_id, parse_cart_id, receipt_id, refund_id};
 pub use set::{CartSet, Line};
-pub use store::{CARTS, CartStore, decode_body, derived, item_of};
+pub use store::{CARTS, CartStore, decode_body, derived, item_of, record_key};
 
 // Release 0.2.0 exported these items under these names.
 #[doc(hidden)]

@@ -25,7 +25,9 @@ pub struct CartStore<'a> {
     pub batches: &'a [BatchRecord],
 }
 
-fn record_key(entity: &[u8]) -> Key {
+/// The key of the record of the cart with this id.
+#[must_use]
+pub fn record_key(entity: &[u8]) -> Key {
     key_of(bucket_of(entity), entity)
 }
 

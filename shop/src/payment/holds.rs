@@ -2,7 +2,7 @@
 //! replaced, or when it expires. All of these are commands in one log, and the first one wins.
 
 use super::orders::{self, OrderRecord};
-use super::{Outcome, Payments};
+use super::{Outcome, Payments, index};
 use crate::context::View;
 use crate::ledger::OrderEvent;
 use crate::machine::{Key, decode, encode, key_in};
@@ -65,9 +65,9 @@ impl Expiries {
         view.delete(index_key((time.0.div_ceil(1_000), order)));
     }
 
-    /// All orders in the expiry index.
-    pub(super) fn orders(view: &State) -> Vec<Ref> {
-        view.scan(&[INDEX]).iter().filter_map(|(key, _)| Some(hold_of_key(key)?.1)).collect()
+    /// All orders in the expiry index, by the second in which they expire. They are read one page at a time.
+    pub fn orders(view: &State) -> impl Iterator<Item = Ref> {
+        index::scan(view, &[INDEX], &[], EXPIRED_MAX).filter_map(|(key, _)| Some(hold_of_key(&key)?.1))
     }
 
     /// Lists the holds that expire first: as many as one `Expire` command handles, and one more, at which the next

@@ -4,7 +4,7 @@
 use super::holds::Expiries;
 use super::orders::{self, OrderRecord};
 use super::records::{CartPayments, CartRef, User, cart_key, cart_of_key};
-use super::{CARTS, Outcome, Payments, USERS, Users};
+use super::{CARTS, Outcome, Payments, USERS, Users, index};
 use crate::batch::{BATCHES, BatchRecord, store_batch};
 use crate::ledger::{
     ADJUSTMENTS, Cart, Change, ColdRead, Entry, Ledger, OrderEvent, Posting, account_of_adjustment,
@@ -24,6 +24,8 @@ use kassa_protocols::tables::State;
 /// The placeholder transaction id of every restored order. No leader ever has the Paxos ballot zero, so the id cannot
 /// be mistaken for that of a transaction in progress.
 const FINISHED: TxnId = TxnId { shard: ShardNo(0), ballot: Ballot::ZERO, n: 0 };
+/// The most orders that are read at a time.
+const PAGE_ORDERS: usize = 4_096;
 
 impl CartPayments {
     /// Whether the cart has a prepayment: money that was paid with `pay`, and that no checkout has used. Unlike
@@ -53,10 +55,19 @@ impl Payments {
 
     /// The orders of a restored shard that are held.
     pub fn holds(state: &mut State) -> Vec<Order> {
-        Expiries::orders(state)
-            .into_iter()
-            .filter_map(|order| Some(orders::find(state, order)?.order))
-            .collect()
+        Self::first_holds(state, usize::MAX)
+    }
+
+    /// The `count` held orders of a restored shard that expire first.
+    pub fn first_holds(state: &mut State, count: usize) -> Vec<Order> {
+        let first: Vec<Ref> = Expiries::orders(state).take(count).collect();
+        first.into_iter().filter_map(|order| Some(orders::find(state, order)?.order)).collect()
+    }
+
+    /// Each order's ref and encoded [`OrderRecord`], read one page at a time.
+    pub fn stored_orders(state: &State) -> impl Iterator<Item = (Ref, Bytes)> {
+        let records = index::scan(state, &[orders::ORDERS], &[], PAGE_ORDERS);
+        records.map(|(key, stored)| (Ref(*key.last_chunk().expect("the key has a ref")), stored))
     }
 
     /// Whether money was paid for the cart in advance with `pay`, and still counts: no checkout has used it, and no

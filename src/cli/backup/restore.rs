@@ -13,9 +13,6 @@ use kassa_runtime::stores::SHARDS_MAX;
 use kassa_server::config::Config;
 use std::path::PathBuf;
 
-/// The most holds that are listed. `kassa export orders` has all.
-const HOLDS_MAX: usize = 100;
-
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "\
 Example:
@@ -90,7 +87,7 @@ pub fn run(args: &RestoreArgs) -> anyhow::Result<Exit> {
 }
 
 /// What the restore has done beyond copying. Each line ends with a line break.
-fn describe(Summary { completed, returned, holds, carts_as_of, .. }: &Summary) -> String {
+fn describe(Summary { completed, returned, holds, hold_count, carts_as_of, .. }: &Summary) -> String {
     let mut lines = Vec::new();
     if *completed > 0 {
         lines.push(format!("made {completed} entries of stock, for decisions that had not reached it"));
@@ -103,11 +100,10 @@ fn describe(Summary { completed, returned, holds, carts_as_of, .. }: &Summary) -
     }
     if !holds.is_empty() {
         lines.push(format!(
-            "{} orders are held, and expire at their old times: ask your payment provider about them",
-            holds.len()
+            "{hold_count} orders are held, and expire at their old times: ask your payment provider about them"
         ));
     }
-    lines.extend(holds.iter().take(HOLDS_MAX).map(|order| {
+    lines.extend(holds.iter().map(|order| {
         let (customer, id) =
             (text::escape(order.name.customer.as_str()), text::escape(order.name.id.as_str()));
         format!(
@@ -117,8 +113,8 @@ fn describe(Summary { completed, returned, holds, carts_as_of, .. }: &Summary) -
             shapes::time(order.expires_at.unwrap_or_default())
         )
     }));
-    if holds.len() > HOLDS_MAX {
-        lines.push(format!("  and {} more, which `kassa export orders` has", holds.len() - HOLDS_MAX));
+    if *hold_count > holds.len() {
+        lines.push(format!("  and {} more, which `kassa export orders` has", hold_count - holds.len()));
     }
     lines.into_iter().map(|line| line + "\n").collect()
 }

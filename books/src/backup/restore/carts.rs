@@ -2,9 +2,10 @@
 //! (the scan). The cart's payments come from the restored payment shard, and are exactly those of the restored time.
 
 use super::Work;
-use super::shards::Replica;
+use super::shards::{Replica, states};
 use crate::backup::reader::Moment;
 use crate::backup::{Error, Result, Target};
+use crate::spill::{Sorted, Sorter};
 use bytes::Bytes;
 use kassa_contract::request::OrderId;
 use kassa_protocols::breaks;
@@ -58,7 +59,7 @@ impl<T: Target> Work<'_, T> {
     /// Writes all carts of the new cluster. Returns how many prepayments (money paid for a cart before its checkout) were
     /// refunded because their carts are gone.
     pub(super) async fn restore_carts(&mut self, payment: &mut [Replica<Payments>]) -> Result<u64> {
-        let (moment, mut prepaid) = (self.moment, Vec::new());
+        let (moment, mut prepaid) = (self.moment, Sorter::new(&self.memory.tables.scratch()));
         for (place, replica) in payment.iter().enumerate() {
             let shard = Shard { module: Module::Order, ..replica.shard };
             let mut carts = self.memory.state(shard);
@@ -68,35 +69,49 @@ impl<T: Target> Work<'_, T> {
                     self.memory.step([(shard, &mut carts)])?;
                 }
             }
+            // Payments are stored by user. Sorting them by cart lets the carts be read in the order in which they are stored.
+            let mut by_cart = Sorter::new(&self.memory.tables.scratch());
             let mut next = Some(Bytes::new());
             while let Some(after) = next {
                 let page = replica.state.list(&[payment::CARTS], &after, PAGE);
-                for (key, stored) in &page.records {
+                for (key, stored) in page.records {
                     check_shard_count(moment, self.shape)?;
-                    let (user, order) = payment::cart_of_key(key).expect("the key names a cart");
-                    let record = payment::cart_payments(stored);
+                    let (user, order) = payment::cart_of_key(&key).expect("the key names a cart");
+                    let record = payment::cart_payments(&stored);
                     let cart = CartRef { user, order, incarnation: record.incarnation };
                     if self.shape.keeps_carts {
-                        merge(&mut carts, &cart, &record);
+                        by_cart
+                            .push(&order::record_key(cart.order.0.as_bytes())[..], &(cart.clone(), stored));
                     }
-                    prepaid.extend(record.has_prepayment().then_some((place, cart)));
-                    self.memory.step([(shard, &mut carts)])?;
+                    if record.has_prepayment() {
+                        prepaid.push((), &(place, cart));
+                    }
                 }
                 next = page.next;
             }
+            for payments in by_cart.finish()? {
+                let (cart, stored) = payments?;
+                merge(&mut carts, &cart, &payment::cart_payments(&stored));
+                self.memory.step([(shard, &mut carts)])?;
+            }
             self.memory.write(shard, &mut carts)?;
         }
-        Ok(self.return_prepayments(prepaid, payment))
+        self.return_prepayments(prepaid.finish()?, payment)
     }
 
     /// Refunds each prepayment (money paid for a cart before its checkout) whose cart was not restored, because nobody could
     /// cancel that payment later. Returns their number. Any user may pay for a cart, so the cart may be in another shard
     /// than the payment.
-    fn return_prepayments(&self, prepaid: Vec<(usize, CartRef)>, payment: &mut [Replica<Payments>]) -> u64 {
+    fn return_prepayments(
+        &mut self,
+        prepaid: Sorted<(usize, CartRef)>,
+        payment: &mut [Replica<Payments>],
+    ) -> Result<u64> {
         let batches: Vec<_> =
             self.batches.values().filter(|it| matches!(it.load, Load::Orders { .. })).cloned().collect();
         let mut returned = 0;
-        for (place, cart) in prepaid {
+        for prepayment in prepaid {
+            let (place, cart) = prepayment?;
             let is_gone = match (cart.order.index(), parse_cart_id(cart.order.as_str())) {
                 // This cart came from a batch of test data. If a newer batch has replaced the cart, its payments are void,
                 // and nothing is refunded.
@@ -115,7 +130,8 @@ impl<T: Target> Work<'_, T> {
             if !self.shape.keeps_carts {
                 Payments::forget_cart(state, &cart);
             }
+            self.memory.step(states(payment))?;
         }
-        returned
+        Ok(returned)
     }
 }

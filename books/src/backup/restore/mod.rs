@@ -5,12 +5,13 @@
 //! 2. `completion` finishes unfinished purchases: stock moves the units for everything that payment had decided.
 //! 3. A batch of test data that had reached only some shards is loaded into all of them.
 //! 4. `carts` makes the scanned carts agree with their payments.
-//! 5. From cluster level 3 on, the orders are indexed.
+//! 5. From cluster level 3 on, `indexes` indexes the orders.
 //!
 //! Records go to the [`Tables`] whenever memory is full, so a restore streams. The same backup and [`Plan`] give the same bytes.
 
 mod carts;
 mod completion;
+mod indexes;
 mod redo;
 mod shards;
 
@@ -19,6 +20,7 @@ pub use shards::{Replica, Tables};
 use super::reader::Moment;
 use super::{Result, Target, levels};
 use crate::Cluster;
+use crate::spill::Scratch;
 use kassa_contract::ledger::{LedgerAnswer, LedgerOp};
 use kassa_contract::level::Level;
 use kassa_contract::orders::Order;
@@ -29,7 +31,7 @@ use kassa_shop::batch::{BatchRecord, Load, insert_and_prune};
 use kassa_shop::cluster;
 use kassa_shop::ledger::{Body, Entry, Fork, ForkReason, Ledger};
 use kassa_shop::machine::Machine;
-use kassa_shop::payment::{self, Payments};
+use kassa_shop::payment::{Expiries, Payments};
 use kassa_shop::restore::{Restorable, Shape};
 use kassa_shop::stock::Stock;
 use shards::Memory;
@@ -37,9 +39,8 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// While orders are indexed, a shard is written once so many of its records have changed. Each step looks at all of them.
-const INDEX_RECORDS_MAX: usize = 1 << 15;
-const INDEX_STEP_ORDERS: u16 = 1_024;
+/// The most holds that a restore lists. It only counts the others.
+pub const LISTED_HOLDS_MAX: usize = 100;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Plan {
@@ -66,6 +67,7 @@ pub struct Restored {
     pub stock: RefCell<Vec<Replica<Stock>>>,
     pub payment: RefCell<Vec<Replica<Payments>>>,
     disk: Arc<dyn Disk>,
+    scratch: Scratch,
     /// The Paxos ballot round in which the new cluster starts. Transaction ids contain a ballot, so this round is higher
     /// than that of any restored transaction, and no id is used twice.
     pub round: u64,
@@ -76,8 +78,10 @@ pub struct Restored {
     /// How many prepayments (money paid for a cart before its checkout) were refunded, because their carts were not
     /// restored.
     pub returned: u64,
-    /// The orders that wait for a payment, in the order of their deadlines.
+    /// The first [`LISTED_HOLDS_MAX`] orders that wait for a payment, in the order of their deadlines.
     pub holds: Vec<Order>,
+    /// The number of all orders that wait for a payment.
+    pub hold_count: usize,
 }
 
 /// The state that the steps of a restore share.
@@ -141,40 +145,36 @@ pub async fn restore_up_to(
         work.complete(&mut payment, &mut stock).await?
     };
     work.load_batches(&mut payment, &mut stock)?;
+    stock.iter_mut().try_for_each(|replica| work.memory.finish(replica))?;
     let returned = if is_cluster { work.restore_carts(&mut payment).await? } else { 0 };
     if is_cluster && work.level >= Level::COMMERCE {
         payment.iter_mut().try_for_each(|replica| work.index_orders(replica))?;
     }
 
-    let mut holds: Vec<Order> = payment.iter_mut().flat_map(|it| Payments::holds(&mut it.state)).collect();
-    holds.sort_by_key(|order| order.expires_at);
-    payment.iter_mut().try_for_each(|replica| work.memory.finish(replica))?;
-    stock.iter_mut().try_for_each(|replica| work.memory.finish(replica))?;
+    let (mut holds, mut hold_count) = (Vec::new(), 0);
+    for replica in &mut payment {
+        hold_count += Expiries::orders(&replica.state).count();
+        holds.extend(Payments::first_holds(&mut replica.state, LISTED_HOLDS_MAX));
+        holds.sort_by_key(|order| order.expires_at);
+        holds.truncate(LISTED_HOLDS_MAX);
+        work.memory.finish(replica)?;
+    }
     let (stock, payment) = (RefCell::new(stock), RefCell::new(payment));
     Ok(Restored {
         stock,
         payment,
         disk: tables.disk(),
+        scratch: tables.scratch(),
         round: work.round + 1,
         level: work.level,
         completed,
         returned,
         holds,
+        hold_count,
     })
 }
 
 impl<T: Target> Work<'_, T> {
-    /// Builds the shard's indexes and sales sums, which no backup contains.
-    fn index_orders(&self, Replica { shard, machine, state }: &mut Replica<Payments>) -> Result<()> {
-        while !machine.is_indexed() {
-            machine.execute(&payment::Command::Backfill(INDEX_STEP_ORDERS), state);
-            if machine.is_indexed() || state.dirty() >= INDEX_RECORDS_MAX {
-                self.memory.release(*shard, state)?;
-            }
-        }
-        Ok(())
-    }
-
     /// Loads each batch of test data into all shards of its module. Also advances the cluster group's batch counter past
     /// these batches, since shards would ignore a new batch with a lower number.
     fn load_batches(
@@ -224,19 +224,25 @@ impl Cluster for Restored {
     }
 
     async fn ask(&self, shard: Shard, op: LedgerOp) -> crate::Result<LedgerAnswer> {
-        fn ask<M: Restorable>(replica: &mut Replica<M>, op: LedgerOp, disk: &dyn Disk) -> LedgerAnswer {
-            replica
-                .machine
-                .answer_offline(&mut replica.state, op)
-                .unwrap_or_else(|cold| cold.run(replica.shard, disk))
+        fn ask<M: Restorable>(restored: &Restored, replica: &mut Replica<M>, op: LedgerOp) -> LedgerAnswer {
+            let answer = replica.machine.answer_offline(&mut replica.state, op);
+            // A state keeps the records that it has read, and an audit reads all of them.
+            if replica.state.dirty() == 0 {
+                replica.state = restored.records(replica.shard);
+            }
+            answer.unwrap_or_else(|cold| cold.run(replica.shard, &*restored.disk))
         }
         let no = usize::from(shard.no.0);
         Ok(if shard.module == Module::Stock {
-            ask(&mut self.stock.borrow_mut()[no], op, &*self.disk)
+            ask(self, &mut self.stock.borrow_mut()[no], op)
         } else {
-            ask(&mut self.payment.borrow_mut()[no], op, &*self.disk)
+            ask(self, &mut self.payment.borrow_mut()[no], op)
         })
     }
 
     async fn pause(&self) {}
+
+    fn scratch(&self) -> Scratch {
+        self.scratch.clone()
+    }
 }

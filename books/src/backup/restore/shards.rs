@@ -1,6 +1,7 @@
 //! The shards that are being restored, and the limit on the memory that their records take.
 
 use crate::backup::Result;
+use crate::spill::Scratch;
 use kassa_protocols::ids::Shard;
 use kassa_protocols::tables::{Change, Disk, State};
 use kassa_shop::batch::BatchRecord;
@@ -8,7 +9,7 @@ use kassa_shop::restore::Restorable;
 use std::sync::Arc;
 
 /// The number of records or entries between two checks of the memory in use.
-const LOOK_EVERY: u32 = 256;
+const LOOK_EVERY: u32 = 32;
 /// The number of records or entries between two reports of progress.
 const REPORT_EVERY: u32 = 1 << 16;
 
@@ -20,6 +21,11 @@ pub trait Tables {
     /// # Errors
     /// If a disk fails or is full.
     fn write(&self, shard: Shard, changes: Vec<Change>) -> Result<()>;
+
+    /// Where the restore and its audit sort the data that does not fit in memory.
+    fn scratch(&self) -> Scratch {
+        Scratch::in_memory()
+    }
 }
 
 pub struct Replica<M> {
@@ -38,8 +44,8 @@ impl<M: Restorable> Replica<M> {
 }
 
 pub(super) struct Memory<'a> {
-    tables: &'a dyn Tables,
-    bytes_max: usize,
+    pub tables: &'a dyn Tables,
+    pub bytes_max: usize,
     steps: u32,
     report: &'a mut dyn FnMut(),
 }

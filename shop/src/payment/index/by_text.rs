@@ -8,7 +8,7 @@ use kassa_contract::search::SortKey;
 use kassa_protocols::tables::State;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-const TABLE: u8 = b'j';
+pub const TABLE: u8 = b'j';
 /// The length of the table's letter and the hash.
 const PREFIX_BYTES: usize = 9;
 

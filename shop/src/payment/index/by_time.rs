@@ -13,7 +13,7 @@ use kassa_contract::search::SortKey;
 use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize};
 
-const TABLE: u8 = b't';
+pub const TABLE: u8 = b't';
 /// The most keys of a run, which then takes 1 KiB.
 const RUN_KEYS_MAX: usize = 32;
 /// The most runs that are read at a time.

@@ -64,6 +64,21 @@ impl Backfill {
 }
 
 impl Indexes {
+    fn new(upgraded_at: LedgerTime, needs_backfill: bool) -> Self {
+        Self {
+            backfill: needs_backfill.then_some(Backfill { upgraded_at, passed: None }),
+            by_time: TimeIndex::new(upgraded_at),
+            sales: SalesTree::default(),
+            open: OpenOrders::default(),
+        }
+    }
+
+    /// Whether indexing never reads or changes this record after writing it. A restore may store such a record later.
+    #[must_use]
+    pub const fn is_written_once(key: &[u8]) -> bool {
+        matches!(key, [by_text::TABLE | by_time::TABLE, ..])
+    }
+
     pub(super) fn load(state: &State) -> Option<Self> {
         let (_, head) = state.scan(&[HEAD]).pop()?;
         Some(Self { open: OpenOrders::load(state), ..decode(&head) })
@@ -146,12 +161,13 @@ impl Payments {
     /// Begins the indexes, unless the shard has them already.
     pub(super) fn upgrade(&mut self) -> &mut Indexes {
         let upgraded_at = self.ledger.head().time;
-        self.indexes.get_or_insert_with(|| Indexes {
-            backfill: self.has_orders.then_some(Backfill { upgraded_at, passed: None }),
-            by_time: TimeIndex::new(upgraded_at),
-            sales: SalesTree::default(),
-            open: OpenOrders::default(),
-        })
+        self.indexes.get_or_insert_with(|| Indexes::new(upgraded_at, self.has_orders))
+    }
+
+    /// Indexes one order of a restored shard, in place of a backfill. The caller must pass each order once, oldest first.
+    pub fn index_restored(&mut self, state: &mut State, at: Ref, order: &Order) {
+        let indexes = self.indexes.get_or_insert_with(|| Indexes::new(LedgerTime::default(), false));
+        indexes.write(state, at, None, order);
     }
 
     pub(super) fn read_index(

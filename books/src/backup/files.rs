@@ -1,10 +1,18 @@
 //! Reads and writes the files of a backup. A file is written once, and its size and checksum are verified at every read.
+//!
+//! A file of format 2 is a raw DEFLATE stream (RFC 1951). Its size and checksum are those of the compressed bytes.
 
-use super::format::{File, Manifest, Part, sha256};
+use super::format::{File, Manifest, sha256};
 use super::{Error, FILES, MANIFEST, Result, Target};
+use bytes::Bytes;
+use kassa_contract::level::Level;
+use miniz_oxide::{deflate, inflate};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::cell::{Cell, RefCell};
+
+/// The fastest level. Much of a record is hashes, so higher levels save little.
+const COMPRESSION_LEVEL: u8 = 1;
 
 /// Reads the backup's manifest. Returns `None` if the target has none.
 pub async fn read_manifest(target: &impl Target) -> Result<Option<Manifest>> {
@@ -14,7 +22,7 @@ pub async fn read_manifest(target: &impl Target) -> Result<Option<Manifest>> {
 /// Like [`read_manifest`], but a missing manifest counts as damage if other files of a backup are there.
 pub async fn find_manifest(target: &impl Target) -> Result<Option<Manifest>> {
     match read_manifest(target).await? {
-        None if target.list().await?.iter().any(|name| writer_of(name).is_some()) => Err(missing(MANIFEST)),
+        None if target.list().await?.iter().any(|name| serial_of(name).is_some()) => Err(missing(MANIFEST)),
         found => Ok(found),
     }
 }
@@ -24,7 +32,7 @@ pub fn missing(name: &str) -> Error {
 }
 
 /// Reads a file, and verifies its size and its checksum.
-pub async fn read_checked(target: &impl Target, file: &File) -> Result<bytes::Bytes> {
+pub async fn read_checked(target: &impl Target, file: &File) -> Result<Bytes> {
     let stored = target.read(&file.name).await?.ok_or_else(|| missing(&file.name))?;
     let problem = if stored.len() as u64 != file.bytes {
         format!("has {} bytes, and was written with {}", stored.len(), file.bytes)
@@ -36,29 +44,36 @@ pub async fn read_checked(target: &impl Target, file: &File) -> Result<bytes::By
     Err(Error::Damaged(file.name.clone(), problem))
 }
 
+/// Reads and verifies a file, and decompresses it if it is compressed.
+pub async fn read_plain(target: &impl Target, file: &File) -> Result<Bytes> {
+    let stored = read_checked(target, file).await?;
+    if !file.is_compressed() {
+        return Ok(stored);
+    }
+    let limit = usize::try_from(file.plain_bytes()).unwrap_or(usize::MAX);
+    let undecodable = |why| Error::Damaged(file.name.clone(), format!("cannot be decompressed: {why}"));
+    inflate::decompress_to_vec_with_limit(&stored, limit).map(Bytes::from).map_err(undecodable)
+}
+
 pub async fn read<T: DeserializeOwned>(target: &impl Target, file: &File) -> Result<T> {
     let undecodable = |why| Error::Damaged(file.name.clone(), format!("cannot be decoded: {why}"));
-    postcard::from_bytes(&read_checked(target, file).await?).map_err(undecodable)
+    postcard::from_bytes(&read_plain(target, file).await?).map_err(undecodable)
 }
 
-/// Reads these index files, and returns the parts (data files) that they list, in order.
-pub async fn read_indexes<'a>(
-    target: &impl Target,
-    indexes: impl IntoIterator<Item = &'a File>,
-) -> Result<Vec<Part>> {
-    let mut parts = Vec::new();
-    for index in indexes {
-        parts.extend(read::<Vec<Part>>(target, index).await?);
-    }
-    Ok(parts)
+/// The numbers in a file's name. They order the files by when they were begun.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Serial {
+    /// The number of the backup process that made the file.
+    pub writer: u64,
+    pub count: u64,
 }
 
-/// Returns the number of the backup process (the writer) that made a file, whose name ends in `WRITER-COUNT.kassa`. `None`
-/// if the file is not one of kassa's.
-pub fn writer_of(name: &str) -> Option<u64> {
-    let (writer, number) =
-        name.strip_prefix(FILES)?.rsplit_once('/')?.1.strip_suffix(".kassa")?.split_once('-')?;
-    number.parse::<u64>().ok().and(writer.parse().ok())
+/// Returns `None` if the file is not one of kassa's.
+pub fn serial_of(name: &str) -> Option<Serial> {
+    let stem = name.strip_prefix(FILES)?.rsplit_once('/')?.1.strip_suffix(".kassa")?;
+    let (numbers, size) = stem.split_once(".z").unwrap_or((stem, "0"));
+    let (writer, count) = size.parse::<u64>().ok().and(numbers.split_once('-'))?;
+    Some(Serial { writer: writer.parse().ok()?, count: count.parse().ok()? })
 }
 
 /// Writes new files to a backup, and remembers their names so that a failed attempt can delete them. The files become part
@@ -68,13 +83,21 @@ pub struct NewFiles<'a, T> {
     writer: u64,
     /// How many files this backup process has started to write. The count makes each file's name unique.
     count: &'a Cell<u64>,
+    compresses: bool,
     begun: RefCell<Vec<String>>,
     bytes: Cell<u64>,
 }
 
 impl<'a, T: Target> NewFiles<'a, T> {
-    pub fn new(target: &'a T, writer: u64, count: &'a Cell<u64>) -> Self {
-        Self { target, writer, count, begun: RefCell::default(), bytes: Cell::new(0) }
+    /// Below cluster level 3, the files are of format 1, because the cluster can still go back to kassa 0.2.0.
+    pub fn new(target: &'a T, writer: u64, count: &'a Cell<u64>, level: Level) -> Self {
+        let compresses = level >= Level::COMMERCE;
+        Self { target, writer, count, compresses, begun: RefCell::default(), bytes: Cell::new(0) }
+    }
+
+    /// Whether the files are of format 2.
+    pub const fn compresses(&self) -> bool {
+        self.compresses
     }
 
     pub const fn target(&self) -> &'a T {
@@ -87,8 +110,14 @@ impl<'a, T: Target> NewFiles<'a, T> {
 
     pub async fn write(&self, folder: &str, content: &impl Serialize) -> Result<File> {
         self.count.set(self.count.get() + 1);
-        let name = format!("{FILES}/{folder}/{:06}-{:09}.kassa", self.writer, self.count.get());
-        let stored = postcard::to_allocvec(content).expect("the content of a file serializes");
+        let stem = format!("{FILES}/{folder}/{:06}-{:09}", self.writer, self.count.get());
+        let (name, stored) = match postcard::to_allocvec(content).expect("the content of a file serializes") {
+            plain if self.compresses => (
+                format!("{stem}.z{}.kassa", plain.len()),
+                deflate::compress_to_vec(&plain, COMPRESSION_LEVEL),
+            ),
+            plain => (format!("{stem}.kassa"), plain),
+        };
         let file = File { name, bytes: stored.len() as u64, sha256: sha256(&stored) };
         self.begun.borrow_mut().push(file.name.clone());
         self.target.write(&file.name, stored.into()).await?;

@@ -2,6 +2,9 @@
 //! the manifest that may be absent: earlier releases ignore it, and drop it when they write.
 //!
 //! The manifest is JSON, and all other files are postcard. Records and entries are as the pods store them.
+//!
+//! Format 2 adds compressed files, nested indexes ([`Node`]), and dropped entries ([`History::dropped_below`]). A file's name
+//! tells its format, so one backup can have files of both.
 
 use super::{Error, MANIFEST, Result};
 use bytes::Bytes;
@@ -12,7 +15,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use std::ops::RangeInclusive;
 
-pub const FORMAT: u32 = 1;
+/// The newest format.
+pub const FORMAT: u32 = 2;
 
 /// The top level of the manifest file, which wraps the manifest with a format number and a checksum.
 #[derive(Serialize, Deserialize)]
@@ -40,7 +44,8 @@ pub struct Manifest {
 pub struct History {
     /// When the cluster's ledger began.
     pub began: LedgerTime,
-    /// The time up to which the cluster had already trimmed its ledger when this history began.
+    /// The time from which this history has all entries. The cluster had trimmed the earlier ones before the history began, or
+    /// retention has dropped them.
     pub trimmed: LedgerTime,
     /// The time up to which the cluster had trimmed its ledger when the backup was last updated. A trim deletes entries only
     /// in the cluster: the backup keeps those that it had copied.
@@ -48,15 +53,33 @@ pub struct History {
     /// For each ledger, a position before which all entries are older than `last_trim`. Empty if that is not known.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub trimmed_below: Vec<Position>,
+    /// Some of the trims before `last_trim`, oldest first: for each scan, the last trim up to a time before that scan.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub earlier_trims: Vec<Trim>,
+    /// For each ledger, the position before which retention has dropped the entries. A file with only such entries is no part
+    /// of the backup, even if an index lists the file. Empty if no entries are dropped.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub dropped_below: Vec<Position>,
     /// The time up to which all ledgers are copied, which is the latest time that this history can restore.
     pub until: LedgerTime,
     pub ledgers: Vec<Copied>,
     /// The full copies of all records, oldest first. There is at least one.
     pub scans: Vec<Scan>,
+    /// The copies of the carts alone, oldest first. They have no `noted` positions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub cart_scans: Vec<Scan>,
     /// Index files, oldest first. They list the files with the older entries, each of which belongs to one shard.
     pub sealed: Vec<File>,
     /// The files with the newest entries. Each file has entries of all shards, from one or more backup runs.
     pub tail: Vec<File>,
+}
+
+/// One of the cluster's trims.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Trim {
+    pub time: LedgerTime,
+    /// For each ledger, a position before which all entries are older than `time`.
+    pub below: Vec<Position>,
 }
 
 /// How far one shard's ledger is copied.
@@ -79,12 +102,13 @@ pub struct Scan {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct File {
+    /// Ends in `WRITER-COUNT.kassa` in format 1, and in `WRITER-COUNT.zBYTES.kassa` in format 2, with the uncompressed size.
     pub name: String,
     pub bytes: u64,
     pub sha256: String,
 }
 
-/// One element of an index file. It names a data file, which holds records or ledger entries of one shard. An index lists
+/// One element of a format-1 index. It names a data file, which holds records or ledger entries of one shard. An index lists
 /// each shard's data files in order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Part {
@@ -92,6 +116,18 @@ pub struct Part {
     /// The ledger position of the file's last entry. `None` if the file holds records instead of ledger entries.
     pub last: Option<Position>,
     pub file: File,
+}
+
+/// One element of a format-2 index. It names a data file, or a further index of one shard's files.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Node {
+    pub part: Part,
+    /// Zero for a data file. An index is higher than all nodes that it lists.
+    pub height: u8,
+    /// The number of data files at or below this node.
+    pub data_files: u64,
+    /// The uncompressed size of those files.
+    pub data_bytes: u64,
 }
 
 /// The contents of one file of a scan: the keys and values of records.
@@ -113,23 +149,79 @@ pub fn sha256(bytes: &[u8]) -> String {
     hex::encode(digest(&SHA256, bytes))
 }
 
+impl File {
+    #[must_use]
+    pub fn is_compressed(&self) -> bool {
+        self.size_in_name().is_some()
+    }
+
+    /// The file's uncompressed size.
+    #[must_use]
+    pub fn plain_bytes(&self) -> u64 {
+        self.size_in_name().unwrap_or(self.bytes)
+    }
+
+    fn size_in_name(&self) -> Option<u64> {
+        self.name.strip_suffix(".kassa")?.rsplit_once('.')?.1.strip_prefix('z')?.parse().ok()
+    }
+}
+
+impl Node {
+    pub(super) fn of_data(part: Part) -> Self {
+        Self { height: 0, data_files: 1, data_bytes: part.file.plain_bytes(), part }
+    }
+
+    pub(super) const fn is_index(&self) -> bool {
+        self.height > 0
+    }
+}
+
 impl History {
     /// The times that can be restored.
     #[must_use]
     pub fn times(&self) -> RangeInclusive<LedgerTime> {
-        self.scans.first().map_or(self.until, |scan| scan.from)..=self.until
+        let scanned = self.scans.first().map_or(self.until, |scan| scan.from);
+        let first = if self.dropped_below.is_empty() { scanned } else { scanned.max(self.trimmed) };
+        first..=self.until
     }
 
+    /// The root indexes: those that the manifest names.
     pub fn indexes(&self) -> impl Iterator<Item = &File> {
-        self.scans.iter().map(|scan| &scan.index).chain(&self.sealed)
+        self.scans.iter().chain(&self.cart_scans).map(|scan| &scan.index).chain(&self.sealed)
+    }
+
+    /// The trims whose positions are known, oldest first.
+    pub(super) fn trims(&self) -> impl DoubleEndedIterator<Item = Trim> {
+        let last = Trim { time: self.last_trim, below: self.trimmed_below.clone() };
+        self.earlier_trims.iter().cloned().chain([last]).filter(|trim| !trim.below.is_empty())
+    }
+
+    /// The position in the shard's ledger before which retention has dropped the entries.
+    pub(super) fn floor(&self, shard: Shard) -> Position {
+        let shards = u16::try_from(self.ledgers.len() / 2).unwrap_or(u16::MAX);
+        self.dropped_below.get(place(shard, shards)).copied().unwrap_or_default()
+    }
+
+    /// Whether a file that one of this history's indexes lists is still a part of the backup.
+    pub(super) fn keeps(&self, part: &Part) -> bool {
+        part.last.is_none_or(|last| last >= self.floor(part.shard))
     }
 }
 
 impl Manifest {
+    /// The oldest format that has everything that this backup uses.
+    #[must_use]
+    pub fn format(&self) -> u32 {
+        let needs_2 = |it: &History| {
+            !it.dropped_below.is_empty() || it.indexes().chain(&it.tail).any(File::is_compressed)
+        };
+        if self.histories.iter().any(needs_2) { 2 } else { 1 }
+    }
+
     #[must_use]
     pub fn encode(&self) -> Bytes {
         let backup = serde_json::value::to_raw_value(self).expect("a manifest is JSON");
-        let envelope = Envelope { format: FORMAT, sha256: sha256(backup.get().as_bytes()), backup };
+        let envelope = Envelope { format: self.format(), sha256: sha256(backup.get().as_bytes()), backup };
         serde_json::to_vec(&envelope).expect("a manifest is JSON").into()
     }
 
@@ -146,7 +238,7 @@ impl Manifest {
         }
         let Envelope { format, sha256: sum, backup } =
             serde_json::from_slice(stored).map_err(|why| damaged(&why))?;
-        if format != FORMAT || sum != sha256(backup.get().as_bytes()) {
+        if format == 0 || sum != sha256(backup.get().as_bytes()) {
             return Err(damaged(&"its SHA-256 sum differs"));
         }
         serde_json::from_str(backup.get()).map_err(|why| damaged(&why))

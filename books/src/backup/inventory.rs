@@ -3,11 +3,11 @@
 //! A comparison needs only one listing, so a writer can afford it often. Damage is not recorded in the backup. Each comparison
 //! finds the damage again, and a history is intact again once its files are put back.
 
-use super::files;
-use super::format::{File, History, Manifest};
+use super::files::{self, Serial};
+use super::format::{File, Manifest, Node};
+use super::index::{self, Walk};
 use super::{Error, Result, Target};
 use kassa_contract::ledger::LedgerTime;
-use kassa_protocols::collect::CollectTree;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -22,20 +22,23 @@ pub struct Damage {
     pub problem: Error,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Comparison {
     pub damage: Vec<Damage>,
-    /// The files that are in the backup's storage, but that the manifest does not refer to.
-    pub unnamed: BTreeSet<String>,
+    /// The files that are in the backup's storage, but that the manifest does not refer to, with their sizes.
+    pub unnamed: BTreeMap<String, u64>,
     /// How many files the target has listed.
     pub files: usize,
+    /// How many files the manifest refers to.
+    pub named_files: u64,
+    pub named_bytes: u64,
 }
 
 /// The state that is kept between two comparisons of the manifest with the target's files.
 #[derive(Default)]
 pub(super) struct Inventory {
-    /// The data files that each index file lists, by the index file's name. An index file never changes, so it is read once.
-    indexes: RefCell<BTreeMap<String, Vec<File>>>,
+    /// The contents of each index file, by the index file's name. An index file never changes, so it is read once.
+    indexes: RefCell<BTreeMap<String, Vec<Node>>>,
     /// Files whose checksums are verified even if their sizes are right.
     suspects: RefCell<BTreeSet<String>>,
 }
@@ -46,45 +49,63 @@ impl Inventory {
     }
 
     pub async fn compare(&self, target: &impl Target, manifest: &Manifest) -> Result<Comparison> {
-        let sizes = target.sizes().await?;
-        let (mut damage, mut unnamed) = (Vec::new(), sizes.keys().cloned().collect_tree::<BTreeSet<_>>());
-        for (place, history) in manifest.histories.iter().enumerate() {
-            let (mut named, mut problem) = (history.tail.clone(), None);
-            for index in history.indexes() {
-                named.push(index.clone());
-                match self.parts(target, index).await {
-                    Ok(parts) => named.extend(parts),
-                    Err(error @ Error::Damaged(..)) => {
-                        // A damaged index file cannot say which data files it lists, and files that stay in `unnamed` may be
-                        // deleted. So take out all files that were written by the same backup process as the index.
-                        unnamed.retain(|name| files::writer_of(name) != files::writer_of(&index.name));
-                        problem.get_or_insert(error);
-                    }
-                    Err(error) => return Err(error),
-                }
-            }
-            for file in &named {
-                unnamed.remove(&file.name);
-                if problem.is_none() {
-                    problem = self.problem_of(target, file, sizes.get(&file.name)).await?;
-                }
-            }
-            damage.extend(problem.map(|problem| Damage { history: place, times: history.times(), problem }));
-        }
-        let in_use: BTreeSet<&String> =
-            manifest.histories.iter().flat_map(History::indexes).map(|index| &index.name).collect_tree();
-        self.indexes.borrow_mut().retain(|name, _| in_use.contains(name));
-        Ok(Comparison { damage, unnamed, files: sizes.len() })
+        self.compare_with(target, manifest, target.sizes().await?).await
     }
 
-    async fn parts(&self, target: &impl Target, index: &File) -> Result<Vec<File>> {
-        if let Some(parts) = self.indexes.borrow().get(&index.name) {
-            return Ok(parts.clone());
+    /// Compares the manifest with `sizes`, a listing of the target.
+    pub async fn compare_with(
+        &self,
+        target: &impl Target,
+        manifest: &Manifest,
+        sizes: BTreeMap<String, u64>,
+    ) -> Result<Comparison> {
+        let mut found = Comparison { files: sizes.len(), unnamed: sizes, ..Comparison::default() };
+        let (mut in_use, mut lost) = (BTreeSet::new(), Vec::new());
+        for (place, history) in manifest.histories.iter().enumerate() {
+            let tail = history.tail.iter().map(|file| (file.clone(), false));
+            let mut roots = tail.chain(history.indexes().map(|file| (file.clone(), true)));
+            let (mut walk, mut problem) = (Walk::new(history, Vec::new()), None);
+            while let Some((file, is_index)) =
+                walk.pop().map(|node| (node.part.file, node.height > 0)).or_else(|| roots.next())
+            {
+                (found.named_files, found.named_bytes) =
+                    (found.named_files + 1, found.named_bytes + file.bytes);
+                let listed_bytes = found.unnamed.remove(&file.name);
+                if problem.is_none() {
+                    problem = self.problem_of(target, &file, listed_bytes).await?;
+                }
+                if is_index {
+                    match self.nodes(target, &file).await {
+                        Ok(nodes) => walk.descend(nodes),
+                        Err(error @ Error::Damaged(..)) => {
+                            lost.extend(may_list(&file));
+                            problem.get_or_insert(error);
+                        }
+                        Err(error) => return Err(error),
+                    }
+                    in_use.insert(file.name);
+                }
+            }
+            found.damage.extend(problem.map(|problem| Damage {
+                history: place,
+                times: history.times(),
+                problem,
+            }));
         }
-        let parts = files::read_indexes(target, [index]).await?;
-        let parts: Vec<File> = parts.into_iter().map(|part| part.file).collect();
-        self.indexes.borrow_mut().insert(index.name.clone(), parts.clone());
-        Ok(parts)
+        // A damaged index cannot say which files it lists, and files that stay in `unnamed` may be deleted.
+        let may_be_listed = |serial| lost.iter().any(|range| range.contains(&serial));
+        found.unnamed.retain(|name, _| !files::serial_of(name).is_some_and(may_be_listed));
+        self.indexes.borrow_mut().retain(|name, _| in_use.contains(name));
+        Ok(found)
+    }
+
+    async fn nodes(&self, target: &impl Target, index: &File) -> Result<Vec<Node>> {
+        if let Some(nodes) = self.indexes.borrow().get(&index.name) {
+            return Ok(nodes.clone());
+        }
+        let nodes = index::read(target, index).await?;
+        self.indexes.borrow_mut().insert(index.name.clone(), nodes.clone());
+        Ok(nodes)
     }
 
     /// Returns the damage of one file, if any. A file passes unread if the storage's listing shows the right size, and the
@@ -94,9 +115,9 @@ impl Inventory {
         &self,
         target: &impl Target,
         file: &File,
-        listed_bytes: Option<&u64>,
+        listed_bytes: Option<u64>,
     ) -> Result<Option<Error>> {
-        if listed_bytes == Some(&file.bytes) && !self.suspects.borrow().contains(&file.name) {
+        if listed_bytes == Some(file.bytes) && !self.suspects.borrow().contains(&file.name) {
             return Ok(None);
         }
         match files::read_checked(target, file).await {
@@ -108,4 +129,10 @@ impl Inventory {
             Err(error) => Err(error),
         }
     }
+}
+
+/// The files that an index may list. All are older than the index, and in format 1 they have the same writer.
+fn may_list(index: &File) -> Option<RangeInclusive<Serial>> {
+    let last = files::serial_of(&index.name)?;
+    Some(Serial { writer: if index.is_compressed() { 0 } else { last.writer }, count: 0 }..=last)
 }

@@ -5,7 +5,8 @@
 //! costs only two writes (a tail file and the manifest), and a restore still reads few small files.
 
 use super::files::{self, NewFiles};
-use super::format::{Copied, Entries, File, History, Part, Tail};
+use super::format::{Copied, Entries, File, History, Node, Part, Tail, Trim};
+use super::index::{self, Tree};
 use super::{Result, Sizes, Target};
 use crate::cut::{Closed, Cut};
 use crate::{Cluster, WINDOWS_MAX, all_shards, heads, read_windows, seek, unexpected};
@@ -31,6 +32,13 @@ pub async fn ends(cluster: &impl Cluster, cut: &Cut) -> Result<Vec<Copied>> {
         Ok(copied)
     };
     try_join_all(cut.shards.iter().map(end)).await
+}
+
+/// Whether the cluster's new entries can be appended to this history.
+pub async fn is_continued(cluster: &impl Cluster, cut: &Cut, history: &History) -> Result<bool> {
+    // Copies of the disks from before a trim bring back entries that retention has dropped since.
+    let lacks_entries = !history.dropped_below.is_empty() && cut.trimmed() < history.trimmed;
+    Ok(!lacks_entries && are_continued(cluster, cut, &history.ledgers).await?)
 }
 
 /// Whether each of the cluster's ledgers continues from the last entry that was copied.
@@ -72,7 +80,7 @@ pub async fn extend(
     sizes: Sizes,
     progress: &mut dyn FnMut(u64, u64),
 ) -> Result<Vec<File>> {
-    let room = sizes.tail_bytes.saturating_sub(history.tail.iter().map(|file| file.bytes).sum());
+    let room = sizes.tail_bytes.saturating_sub(history.tail.iter().map(File::plain_bytes).sum());
     let Some(mut new) = read_few(cluster, &history.ledgers, ends, room).await? else {
         return seal(cluster, files, (history, ends), sizes, progress).await;
     };
@@ -101,8 +109,10 @@ pub async fn extend(
 fn files_to_merge(tail: &[File], new_bytes: u64, sizes: Sizes) -> usize {
     let large_bytes = sizes.tail_bytes / sizes.tail_files.max(1) as u64;
     let (mut total, mut largest, mut merged) = (new_bytes, 0, 0);
-    for (count, file) in (1..).zip(tail.iter().rev().take_while(|file| file.bytes < large_bytes)) {
-        (total, largest) = (total + file.bytes, file.bytes.max(largest));
+    for (count, bytes) in
+        (1..).zip(tail.iter().rev().map(File::plain_bytes).take_while(|it| *it < large_bytes))
+    {
+        (total, largest) = (total + bytes, bytes.max(largest));
         if total >= 2 * largest {
             merged = count;
         }
@@ -110,8 +120,26 @@ fn files_to_merge(tail: &[File], new_bytes: u64, sizes: Sizes) -> usize {
     merged
 }
 
+/// Records the cut's time in the history, and how far the cluster was trimmed then.
+pub async fn note_cut(cluster: &impl Cluster, cut: &Cut, history: &mut History) -> Result<()> {
+    let trimmed = cut.trimmed();
+    if history.last_trim != trimmed {
+        let earlier: Vec<Trim> = history.trims().filter(|trim| trim.time < trimmed).collect();
+        let of_scans =
+            history.scans.iter().filter_map(|scan| earlier.iter().rfind(|trim| trim.time <= scan.from));
+        history.earlier_trims = of_scans.cloned().collect();
+        history.earlier_trims.dedup();
+        history.trimmed_below.clear();
+    }
+    if trimmed > history.trimmed && history.trimmed_below.is_empty() {
+        history.trimmed_below = trimmed_below(cluster, cut).await?;
+    }
+    (history.until, history.last_trim) = (cut.time, trimmed);
+    Ok(())
+}
+
 /// For each ledger, the position of the first entry that the cluster has not trimmed at this cut. Empty if a trim is under way.
-pub async fn trimmed_below(cluster: &impl Cluster, cut: &Cut) -> Result<Vec<Position>> {
+async fn trimmed_below(cluster: &impl Cluster, cut: &Cut) -> Result<Vec<Position>> {
     let (shards, trimmed) = (all_shards(cluster), cut.trimmed());
     let found = try_join_all(shards.iter().map(|&shard| seek(cluster, shard, trimmed))).await?;
     // If another trim came after the cut, the positions found belong to that trim, and are too high.
@@ -177,13 +205,13 @@ async fn seal(
     };
     let mut copies =
         stream::iter(history.ledgers.iter_mut().zip(ends)).map(copy).buffer_unordered(SHARDS_AT_ONCE);
-    let (mut index, mut done) = (Vec::new(), 0);
+    let (mut nodes, mut done) = (Vec::new(), 0);
     while let Some(parts) = copies.next().await {
-        index.extend(parts?);
+        nodes.extend(parts?);
         done += 1;
         progress(done, ends.len() as u64);
     }
-    history.sealed.push(files.write("ledgers", &index).await?);
+    history.sealed.push(index::write(files, "ledgers", nodes).await?);
     Ok(std::mem::take(&mut history.tail))
 }
 
@@ -196,20 +224,20 @@ async fn seal_shard(
     (copied, end): (&mut Copied, Position),
     mut entries: Entries,
     sizes: Sizes,
-) -> Result<Vec<Part>> {
-    let (folder, mut from, mut parts) =
-        (format!("ledgers/{}-{}", shard.module, shard.no.0), copied.end, Vec::new());
+) -> Result<Vec<Node>> {
+    let (mut tree, mut from) = (Tree::new("ledgers", shard, sizes), copied.end);
     while from < end || !entries.is_empty() {
         entries.extend(read_windows(cluster, shard, &mut from, end, WINDOWS_MAX).await?);
         if from >= end || bytes(&entries) >= sizes.part_bytes {
             copied.advance(from, &entries);
             if let Some(&(last, _)) = entries.last() {
-                parts.push(Part { shard, last: Some(last), file: files.write(&folder, &entries).await? });
+                let file = files.write(&tree.folder, &entries).await?;
+                tree.push(files, Node::of_data(Part { shard, last: Some(last), file })).await?;
             }
             entries.clear();
         }
     }
-    Ok(parts)
+    Ok(tree.nodes)
 }
 
 #[cfg(test)]

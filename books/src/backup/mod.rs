@@ -4,20 +4,25 @@
 //! since the last run. The *manifest* lists all files. Nothing here does IO itself, so the simulator runs this code too.
 //!
 //! # Layout
-//! - [`mod@format`] defines what is stored, and `files` reads and writes it through a [`Target`].
+//! - [`mod@format`] defines what is stored, and `files` reads and writes it through a [`Target`]. `index` has the files that list other
+//!   files.
 //! - [`writer`] keeps a backup up to date: `scan` copies records, `ledgers` copies entries, and [`levels`] records the cluster
 //!   level.
+//! - [`upkeep`] decides when to scan, and drops what [`retention`] finds expired.
 //! - [`inventory`] notices lost files.
 //! - [`reader`] finds the files for one point in time, and [`restore`] turns them into the records of a new cluster.
 
 mod files;
 pub mod format;
+mod index;
 pub mod inventory;
 mod ledgers;
 pub mod levels;
 pub mod reader;
 pub mod restore;
+pub mod retention;
 mod scan;
+pub mod upkeep;
 pub mod writer;
 
 use bytes::Bytes;
@@ -79,7 +84,15 @@ pub enum Error {
 
 pub type Result<T> = std::result::Result<T, Error>;
 
-/// Limits on the size and number of a backup's files. They can change without making existing backups unreadable.
+/// Which records a scan copies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Scope {
+    All,
+    Carts,
+}
+
+/// Limits on the size and number of a backup's files. They count uncompressed bytes, and can change without making existing
+/// backups unreadable.
 #[derive(Clone, Copy, Debug)]
 pub struct Sizes {
     /// The size at which a file of records or entries is closed, and the next file is begun.
@@ -92,7 +105,7 @@ pub struct Sizes {
     /// The tail's largest size. Beyond it the tail is *sealed*: its entries move into separate files for each shard.
     pub tail_bytes: u64,
     /// How many recent scans (full copies of all records) are kept for each unbroken range of time, in addition to the
-    /// range's first scan.
+    /// range's first scan. As many scans of carts are kept.
     pub scans: usize,
 }
 
@@ -103,5 +116,10 @@ impl Sizes {
     pub fn of(shards: u16) -> Self {
         let part_bytes = ((24 << 20) / usize::from(shards.max(1))).clamp(64 << 10, 4 << 20);
         Self { part_bytes, page: u16::MAX, tail_files: 32, tail_bytes: 24 << 20, scans: 7 }
+    }
+
+    /// How many files or indexes of one kind are gathered into a further index.
+    fn index_nodes(self) -> usize {
+        self.tail_files.max(2)
     }
 }

@@ -1,22 +1,25 @@
 //! Reads a backup: which times it has, whether its files are whole, and what a restore to one time needs.
 
+mod checksums;
 mod entries;
 
+pub use checksums::{verify, verify_histories};
 pub(super) use entries::Merged;
 
 use super::files;
-use super::format::{self, File, History, Manifest, Part, Records, Scan};
+use super::format::{self, File, History, Manifest, Node, Records, Scan};
+use super::index::{self, Walk};
 use super::{Error, MANIFEST, Result, Target, ledgers};
 use crate::{Cluster, shapes};
 use bytes::Bytes;
 use entries::TailFile;
 use kassa_contract::ledger::{LedgerTime, Position};
 use kassa_protocols::breaks;
-use kassa_protocols::ids::Shard;
+use kassa_protocols::ids::{Module, Shard};
 use std::cell::Cell;
 
-/// The most attempts to read the files with the newest entries. A running backup may replace those files during a read.
-const ATTEMPTS_MAX: u32 = 5;
+/// The most attempts to read the files that the manifest names. A running backup may replace those files during a read.
+pub(super) const ATTEMPTS_MAX: u32 = 5;
 
 /// # Errors
 /// If the target fails, has no backup, or has a manifest that cannot be read.
@@ -52,56 +55,9 @@ pub async fn require_entries(manifest: &Manifest, cluster: &impl Cluster, before
         Some(history) if before.0 > history.until.0 + 1 && !breaks::is("trim-passes-backup") => {
             lacks(format!("ends at {}", shapes::time(history.until)))
         }
-        Some(history) if ledgers::are_continued(cluster, &cluster.cut().await?, &history.ledgers).await? => {
-            Ok(())
-        }
+        Some(history) if ledgers::is_continued(cluster, &cluster.cut().await?, history).await? => Ok(()),
         Some(_) | None => lacks("is of an earlier history of this cluster".to_owned()),
     }
-}
-
-/// Reads every file, and returns an error for each damaged file. `progress` gets the files read and their total.
-///
-/// # Errors
-/// If the target fails, has no backup, or has a manifest that cannot be read.
-pub async fn verify(target: &impl Target, progress: impl FnMut(u64, u64)) -> Result<Vec<Error>> {
-    Ok(verify_histories(target, progress).await?.into_iter().flat_map(|(_, problems)| problems).collect())
-}
-
-/// Reads every file. Returns each history, oldest first, with an error for each of its damaged files.
-///
-/// # Errors
-/// If the target fails, has no backup, or has a manifest that cannot be read.
-pub async fn verify_histories(
-    target: &impl Target,
-    mut progress: impl FnMut(u64, u64),
-) -> Result<Vec<(History, Vec<Error>)>> {
-    // `all` pairs each data file with the name by which the manifest refers to it. The manifest names the files with the
-    // newest entries (the tail) directly, and all others through an index file. Tail files are read first, because a running
-    // backup soon replaces them.
-    let (first, mut problems) = (manifest(target).await?, Vec::new());
-    let mut all: Vec<_> =
-        first.histories.iter().flat_map(|it| &it.tail).map(|file| (file.clone(), &file.name)).collect();
-    for index in first.histories.iter().flat_map(History::indexes) {
-        match files::read_indexes(target, [index]).await {
-            Ok(parts) => all.extend(parts.into_iter().map(|part| (part.file, &index.name))),
-            Err(error @ Error::Damaged(..)) => problems.push((error, &index.name)),
-            Err(error) => return Err(error),
-        }
-    }
-    for (done, (file, root)) in (1..).zip(&all) {
-        match files::read_checked(target, file).await {
-            Ok(_) => progress(done, all.len() as u64),
-            Err(error @ Error::Damaged(..)) => problems.push((error, root)),
-            Err(error) => return Err(error),
-        }
-    }
-    // A running backup may have deleted files meanwhile. So report only the files that the current manifest still needs.
-    let now = manifest(target).await?;
-    let problems_of = |history: &History| {
-        let is_named = |root: &str| history.indexes().chain(&history.tail).any(|file| file.name == root);
-        problems.iter().filter(|(_, root)| is_named(root)).map(|(error, _)| error.clone()).collect()
-    };
-    Ok(first.histories.iter().cloned().zip(now.histories.iter().map(problems_of)).collect())
 }
 
 /// A backup, opened for a restore to one point in time.
@@ -112,12 +68,14 @@ pub struct Moment<'a, T> {
     /// The newest scan (a full copy of all records) from which `time` can be restored.
     pub scan: Scan,
     pub time: LedgerTime,
-    scanned: Vec<Part>,
-    /// The files with the older entries of all ledgers. A damaged index appears as one error, in place of the files that it
-    /// lists.
-    sealed: Vec<Result<Part>>,
+    /// The scan of carts that is used in place of the carts in `scan`, because it is newer.
+    cart_scan: Option<Scan>,
+    /// The contents of the root indexes of both scans.
+    scanned: Vec<Node>,
+    /// The contents of the ledgers' root indexes. A damaged index appears as one error, in place of the files that it lists.
+    sealed: Vec<Result<Node>>,
     tail: Vec<TailFile>,
-    /// The bytes of the data files that were read so far, for reports of progress.
+    /// The uncompressed bytes of the data files that were read so far, for reports of progress.
     read: Cell<u64>,
 }
 
@@ -127,39 +85,58 @@ impl<'a, T: Target> Moment<'a, T> {
     /// # Errors
     /// If the manifest cannot be read, the backup does not cover that time, or the index of the needed scan is damaged.
     pub async fn open(target: &'a T, at: Option<LedgerTime>) -> Result<Self> {
-        let (mut found, mut attempts) = (manifest(target).await?, 1);
-        let (history, time, tail) = loop {
-            let history =
-                found.histories.iter().rfind(|it| at.is_none_or(|at| it.times().contains(&at))).cloned();
-            let Some(history) = history else {
-                let (at, times) = (shapes::time(at.unwrap_or_default()), times(&found));
-                return Err(Error::Refused(format!(
-                    "the backup does not have {at}\nit can be restored to any time {times}"
-                )));
+        let mut attempts = 1;
+        loop {
+            let found = manifest(target).await?;
+            let opened = Self::open_in(target, found.clone(), at).await;
+            let is_damaged = match &opened {
+                Ok(it) => it.tail.iter().any(Result::is_err) || it.sealed.iter().any(Result::is_err),
+                Err(error) => matches!(error, Error::Damaged(..)),
             };
-            let time = at.unwrap_or(history.until);
-            let tail = entries::read_tail(target, &history.tail, time).await?;
-            if tail.iter().any(Result::is_err) && attempts < ATTEMPTS_MAX {
-                let now = manifest(target).await?;
-                if now != found {
-                    (found, attempts) = (now, attempts + 1);
-                    continue;
-                }
+            if !is_damaged || attempts == ATTEMPTS_MAX || manifest(target).await? == found {
+                return opened;
             }
-            break (history, time, tail);
+            attempts += 1;
+        }
+    }
+
+    async fn open_in(target: &'a T, manifest: Manifest, at: Option<LedgerTime>) -> Result<Self> {
+        let history = manifest.histories.iter().rfind(|it| at.is_none_or(|at| it.times().contains(&at)));
+        let Some(history) = history.cloned() else {
+            let (at, times) = (shapes::time(at.unwrap_or_default()), times(&manifest));
+            return Err(Error::Refused(format!(
+                "the backup does not have {at}\nit can be restored to any time {times}"
+            )));
         };
+        let time = at.unwrap_or(history.until);
+        let tail = entries::read_tail(target, &history.tail, time).await?;
+        let sealed = index::read_all(target, &history.sealed).await?;
         let no_scan = || Error::Damaged(MANIFEST.to_owned(), "names no scan".to_owned());
         let scan = history.scans.iter().rfind(|scan| scan.from <= time).ok_or_else(no_scan)?.clone();
-        let scanned = files::read_indexes(target, [&scan.index]).await?;
-        let mut sealed = Vec::new();
-        for index in &history.sealed {
-            match files::read_indexes(target, [index]).await {
-                Ok(parts) => sealed.extend(parts.into_iter().map(Ok)),
-                Err(error @ Error::Damaged(..)) => sealed.push(Err(error)),
-                Err(error) => return Err(error),
-            }
+        let cart_scan = history.cart_scans.iter().rfind(|it| scan.from < it.from && it.from <= time).cloned();
+        let mut scanned = index::read(target, &scan.index).await?;
+        if let Some(carts) = &cart_scan {
+            scanned.retain(|node| node.part.shard.module != Module::Order);
+            scanned.extend(index::read(target, &carts.index).await?);
         }
-        Ok(Self { target, manifest: found, history, scan, time, scanned, sealed, tail, read: Cell::new(0) })
+        Ok(Self {
+            target,
+            manifest,
+            history,
+            scan,
+            time,
+            cart_scan,
+            scanned,
+            sealed,
+            tail,
+            read: Cell::new(0),
+        })
+    }
+
+    /// The time of the scan from which the unpaid carts are restored.
+    #[must_use]
+    pub fn carts_as_of(&self) -> LedgerTime {
+        self.cart_scan.as_ref().unwrap_or(&self.scan).from
     }
 
     /// The number of shards of each module.
@@ -197,23 +174,51 @@ impl<'a, T: Target> Moment<'a, T> {
     #[must_use]
     pub fn progress(&self) -> (u64, u64) {
         let sealed = || self.sealed.iter().flatten();
-        let once = sealed().filter(|part| part.last >= Some(self.first_used(part.shard)));
-        let twice = sealed().filter(|part| part.last >= Some(self.noted(part.shard)));
-        (self.read.get(), self.scanned.iter().chain(once).chain(twice).map(|part| part.file.bytes).sum())
+        let once = sealed().filter(|node| node.part.last >= Some(self.first_used(node.part.shard)));
+        let twice = sealed().filter(|node| node.part.last >= Some(self.noted(node.part.shard)));
+        (self.read.get(), self.scanned.iter().chain(once).chain(twice).map(|node| node.data_bytes).sum())
     }
 
-    /// The files that hold the copy of one shard's records.
-    pub(super) fn scanned(&self, shard: Shard) -> impl Iterator<Item = &File> {
-        self.scanned.iter().filter(move |part| part.shard == shard).map(|part| &part.file)
+    /// The files that hold the copy of one shard's records, for [`Self::records`] to read.
+    pub(super) fn scanned(&self, shard: Shard) -> Walk<'_> {
+        Walk::new(
+            &self.history,
+            self.scanned.iter().filter(|node| node.part.shard == shard).cloned().collect(),
+        )
+    }
+
+    /// Reads the next of these files. Returns `None` after the last.
+    pub(super) async fn records(&self, scanned: &mut Walk<'_>) -> Result<Option<Records>> {
+        let read = async {
+            let Some(file) = scanned.next_data(self.target).await? else { return Ok(None) };
+            self.read.set(self.read.get() + file.plain_bytes());
+            files::read(self.target, &file).await.map(Some)
+        };
+        match read.await {
+            Err(error) => Err(self.explain(error).await),
+            records => records,
+        }
     }
 
     async fn read(&self, part: &File) -> Result<Bytes> {
-        self.read.set(self.read.get() + part.bytes);
-        files::read_checked(self.target, part).await
+        self.read.set(self.read.get() + part.plain_bytes());
+        files::read_plain(self.target, part).await
     }
 
-    pub(super) async fn records(&self, part: &File) -> Result<Records> {
-        self.read.set(self.read.get() + part.bytes);
-        files::read(self.target, part).await
+    /// Tells damage from a file that a running backup has dropped since this moment was opened.
+    async fn explain(&self, error: Error) -> Error {
+        let is_unchanged = |now: &History| {
+            now.scans.contains(&self.scan)
+                && self.cart_scan.iter().all(|scan| now.cart_scans.contains(scan))
+                && now.dropped_below == self.history.dropped_below
+        };
+        if matches!(error, Error::Damaged(..))
+            && manifest(self.target).await.is_ok_and(|now| !now.histories.iter().any(is_unchanged))
+        {
+            return Error::Refused(format!(
+                "{error}: `kassa backup` has dropped old files since this command began\nrepeat the command"
+            ));
+        }
+        error
     }
 }

@@ -1,9 +1,12 @@
 //! Copies all records while the cluster keeps changing them. The scan first notes the end of each ledger. A restore replays the
 //! entries from those positions on, which repairs whatever changed during the scan.
+//!
+//! Edits of carts are in no ledger, so the carts can also be scanned alone, and more often.
 
 use super::files::NewFiles;
-use super::format::{Copied, Part, Records, Scan};
-use super::{Result, Sizes, Target, ledgers};
+use super::format::{Copied, File, Node, Part, Records, Scan};
+use super::index::{self, Tree};
+use super::{Result, Scope, Sizes, Target, ledgers};
 use crate::cut::wait_until_finished;
 use crate::{Cluster, all_shards, heads, shards_of, unexpected};
 use bytes::Bytes;
@@ -18,24 +21,33 @@ use kassa_shop::stock::Stock;
 /// A busy leader takes tens of milliseconds for each page, so several shards are scanned at a time.
 const SHARDS_AT_ONCE: usize = 6;
 
-/// A finished scan (a full copy of all records) whose files are written, but not yet listed in the backup's manifest.
+/// A finished scan whose files are written, but not yet listed in the backup's manifest.
 #[derive(Clone)]
 pub struct Scanned {
+    pub scope: Scope,
     pub scan: Scan,
     /// The ledgers' ends before the scan. The scan is usable only if the cluster's ledgers still continue from there.
     pub before: Vec<Copied>,
 }
 
-/// Scans all shards. `progress` gets the shards done and their total.
+/// Scans the shards in `scope`. `progress` gets the shards done and their total.
 pub async fn scan(
     cluster: &impl Cluster,
     files: &NewFiles<'_, impl Target>,
+    scope: Scope,
     sizes: Sizes,
     progress: &mut dyn FnMut(u64, u64),
 ) -> Result<Scanned> {
     // Remember how each ledger ends, so that the writer can later check that none was rolled back during the scan. Taking
     // the cut also starts any ledger that has not begun yet.
     let before = ledgers::ends(cluster, &cluster.cut().await?).await?;
+    let carts: Vec<Shard> = shards_of(cluster, Module::Order).collect();
+    if scope == Scope::Carts {
+        let index = scan_shards(cluster, files, &carts, sizes, progress).await?;
+        let from = cluster.cut().await?.time;
+        return Ok(Scanned { scope, scan: Scan { from, noted: Vec::new(), index }, before });
+    }
+
     // Note where each ledger ends, since a restore looks for unfinished purchases from there on. Ask stock before payment.
     // In the other order, a purchase between the two questions would show its charge to the restore but not its sale, and
     // the restore would sell the units again.
@@ -47,17 +59,7 @@ pub async fn scan(
         of_stock = heads(cluster, &stock, &LedgerOp::Head).await?;
     }
 
-    let shards: Vec<Shard> =
-        all_shards(cluster).into_iter().chain(shards_of(cluster, Module::Order)).collect();
-    let mut scans = stream::iter(&shards)
-        .map(|&shard| scan_shard(cluster, files, shard, sizes))
-        .buffer_unordered(SHARDS_AT_ONCE);
-    let (mut index, mut done) = (Vec::new(), 0);
-    while let Some(parts) = scans.next().await {
-        index.extend(parts?);
-        done += 1;
-        progress(done, shards.len() as u64);
-    }
+    let index = scan_shards(cluster, files, &[all_shards(cluster), carts].concat(), sizes, progress).await?;
 
     // Wait until stock has carried out the decisions that payment made before the scan began. A restore finishes only later
     // decisions, so the earlier ones must be complete by `from`, the first time that this scan can restore.
@@ -67,8 +69,27 @@ pub async fn scan(
     }
     let from = cluster.cut().await?.time;
     let noted = of_stock.iter().chain(&of_payment).map(|(head, _)| head.end).collect();
-    let index = files.write("scans", &index).await?;
-    Ok(Scanned { scan: Scan { from, noted, index }, before })
+    Ok(Scanned { scope, scan: Scan { from, noted, index }, before })
+}
+
+/// Copies the records of these shards, and returns the root index of their files.
+async fn scan_shards(
+    cluster: &impl Cluster,
+    files: &NewFiles<'_, impl Target>,
+    shards: &[Shard],
+    sizes: Sizes,
+    progress: &mut dyn FnMut(u64, u64),
+) -> Result<File> {
+    let mut scans = stream::iter(shards)
+        .map(|&shard| scan_shard(cluster, files, shard, sizes))
+        .buffer_unordered(SHARDS_AT_ONCE);
+    let (mut nodes, mut done) = (Vec::new(), 0);
+    while let Some(of_shard) = scans.next().await {
+        nodes.extend(of_shard?);
+        done += 1;
+        progress(done, shards.len() as u64);
+    }
+    index::write(files, "scans", nodes).await
 }
 
 async fn scan_shard(
@@ -76,15 +97,19 @@ async fn scan_shard(
     files: &NewFiles<'_, impl Target>,
     shard: Shard,
     sizes: Sizes,
-) -> Result<Vec<Part>> {
-    let (folder, limit) = (format!("scans/{}-{}", shard.module, shard.no.0), sizes.page);
+) -> Result<Vec<Node>> {
+    let (mut tree, limit) = (Tree::new("scans", shard, sizes), sizes.page);
+    let mut write = async |records: Records| {
+        let file = files.write(&tree.folder, &records).await?;
+        tree.push(files, Node::of_data(Part { shard, last: None, file })).await
+    };
     // Carts are requested from the payment shard with the same number, because that shard's leader serves them.
     let (asked, tables) = match shard.module {
         Module::Stock => (shard, Stock::SCANNED.iter().copied().map(Some).collect()),
         Module::Payment => (shard, Payments::SCANNED.iter().copied().map(Some).collect()),
         Module::Order | Module::Cluster => (Shard { module: Module::Payment, ..shard }, vec![None]),
     };
-    let (mut parts, mut records, mut bytes) = (Vec::new(), Records::new(), 0);
+    let (mut records, mut bytes) = (Records::new(), 0);
     for table in tables {
         let mut next = Some(Bytes::new());
         while let Some(after) = next {
@@ -99,13 +124,13 @@ async fn scan_shard(
             records.extend(page);
             next = more;
             if bytes >= sizes.part_bytes {
-                parts.push(Part { shard, last: None, file: files.write(&folder, &records).await? });
+                write(records).await?;
                 (records, bytes) = (Records::new(), 0);
             }
         }
     }
     if !records.is_empty() {
-        parts.push(Part { shard, last: None, file: files.write(&folder, &records).await? });
+        write(records).await?;
     }
-    Ok(parts)
+    Ok(tree.nodes)
 }

@@ -6,33 +6,43 @@
 //! A *history* is one unbroken range of time that the backup can restore. A history that has lost a file is not continued.
 //! It stays as it is, and the next update of the backup (a *run*) begins another.
 
-use super::files::{self, NewFiles};
+use super::files::{self, NewFiles, Serial};
 use super::format::{Copied, File, History, Manifest};
 use super::inventory::{Comparison, Damage, Inventory};
 use super::scan::{self, Scanned};
-use super::{Error, MANIFEST, Result, Sizes, Target, ledgers};
+use super::{Error, MANIFEST, Result, Scope, Sizes, Target, index, ledgers};
 use crate::cut::Cut;
 use crate::{Cluster, all_shards, heads, shards_of};
+use futures_util::future::try_join_all;
 use kassa_contract::ledger::{LedgerOp, Origin, Position};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, Shard};
 use std::cell::{Cell, RefCell};
 
+/// S3 takes tens of milliseconds for each deletion.
+const DELETIONS_AT_ONCE: usize = 16;
+
 pub struct Writer<'a, T> {
-    target: &'a T,
+    pub(super) target: &'a T,
     /// The number that this writer stored in [`Manifest::writer`] when it started. A different number there means that
     /// another process has taken the backup over, and this writer must stop.
     number: u64,
-    sizes: Sizes,
+    pub(super) sizes: Sizes,
     /// How many files this writer has started to write. The count makes each file's name unique.
     count: Cell<u64>,
-    /// A finished copy of all records, which the next call of [`Self::run`] adds to the manifest.
+    /// A finished scan, which the next call of [`Self::run`] adds to the manifest.
     scanned: RefCell<Option<Scanned>>,
     is_scanning: Cell<bool>,
+    /// The value of `count` when the last scan began.
+    count_before_scan: Cell<u64>,
+    /// Besides the first scan and the newest ones, a scan is kept if the previous kept scan is this much older.
+    scan_spacing_ms: Cell<u64>,
+    /// Files that no manifest will list again, and that wait to be deleted.
+    unlisted: RefCell<Vec<String>>,
     written: Cell<u64>,
     /// An update whose manifest could not be written. The next run retries that write first.
     uncommitted: RefCell<Option<Update>>,
-    inventory: Inventory,
+    pub(super) inventory: Inventory,
     /// The result of the last comparison of the manifest with the target's files.
     compared: RefCell<Comparison>,
     /// How many histories (unbroken ranges of restorable time) the manifest has.
@@ -43,7 +53,7 @@ pub struct Writer<'a, T> {
 #[derive(Clone)]
 struct Update {
     manifest: Manifest,
-    /// Files of recent entries that were rewritten into new files. They are deleted once the manifest is written.
+    /// Files of recent entries, and root indexes, that were rewritten into new files. They are deleted once the manifest is written.
     replaced: Vec<File>,
     /// The index files of old scans (copies of all records) that are no longer kept. They are deleted with the files that
     /// they list, once the manifest is written.
@@ -92,22 +102,55 @@ impl<'a, T: Target> Writer<'a, T> {
             count: Cell::new(0),
             scanned: RefCell::new(None),
             is_scanning: Cell::new(false),
+            count_before_scan: Cell::new(0),
+            scan_spacing_ms: Cell::new(u64::MAX),
+            unlisted: RefCell::default(),
             written: Cell::new(0),
             uncommitted: RefCell::new(None),
             inventory,
             compared: RefCell::default(),
             histories: Cell::new(0),
         };
-        writer.compare_files().await?;
-
-        // Delete the unlisted files of earlier writers, who can no longer add them to the manifest. Files with a higher
-        // number belong to a later writer, and stay.
-        let unnamed = std::mem::take(&mut writer.compared.borrow_mut().unnamed);
-        for name in unnamed.iter().filter(|name| files::writer_of(name).is_some_and(|it| it < writer.number))
-        {
-            target.delete(name).await?;
-        }
+        writer.find_unlisted().await?;
+        // A target that refuses deletions must not prevent the backup. The next `delete_unlisted` returns the error.
+        let _ = writer.delete_unlisted().await;
         Ok(writer)
+    }
+
+    pub(super) fn keep_a_scan_every(&self, spacing_ms: u64) {
+        self.scan_spacing_ms.set(spacing_ms);
+    }
+
+    /// Calls [`Self::compare_files`], and notes the files that [`Self::delete_unlisted`] can delete.
+    pub(super) async fn find_unlisted(&self) -> Result<Comparison> {
+        assert!(self.uncommitted.borrow().is_none(), "no run has files that wait for their manifest");
+        // Earlier writers can no longer add files to the manifest. A later writer can, and so can this writer's current scan.
+        let is_scan_open = self.is_scanning.get() || self.has_scan();
+        let count = if is_scan_open { self.count_before_scan.get() } else { self.count.get() };
+        let last = Serial { writer: self.number, count };
+        self.compare_files().await?;
+        let unnamed = std::mem::take(&mut self.compared.borrow_mut().unnamed).into_keys();
+        self.unlisted
+            .replace(unnamed.filter(|name| files::serial_of(name).is_some_and(|it| it <= last)).collect());
+        Ok(self.compared.borrow().clone())
+    }
+
+    /// Deletes the files that retention has dropped, or that earlier writers have left. Runs may go on meanwhile.
+    ///
+    /// # Errors
+    /// If the target fails. The next call tries the remaining files again.
+    pub async fn delete_unlisted(&self) -> Result<()> {
+        let mut names = self.unlisted.take();
+        while !names.is_empty() {
+            let rest = names.len().saturating_sub(DELETIONS_AT_ONCE);
+            if let Err(error) = try_join_all(names[rest..].iter().map(|name| self.target.delete(name))).await
+            {
+                self.unlisted.replace(names);
+                return Err(error);
+            }
+            names.truncate(rest);
+        }
+        Ok(())
     }
 
     /// Compares the names and sizes of all files with the manifest, and so brings [`Self::damage`] up to date. Do not call
@@ -153,7 +196,7 @@ impl<'a, T: Target> Writer<'a, T> {
         self.written.get()
     }
 
-    /// Whether [`Self::scan`] has finished a copy of all records that [`Self::run`] has yet to add to the manifest.
+    /// Whether a scan has finished that [`Self::run`] has yet to add to the manifest.
     #[must_use]
     pub fn has_scan(&self) -> bool {
         self.scanned.borrow().is_some()
@@ -164,12 +207,30 @@ impl<'a, T: Target> Writer<'a, T> {
     ///
     /// # Errors
     /// If the cluster or the target fails.
-    pub async fn scan(&self, cluster: &impl Cluster, mut progress: impl FnMut(u64, u64)) -> Result<()> {
-        if self.has_scan() || self.is_scanning.replace(true) {
+    pub async fn scan(&self, cluster: &impl Cluster, progress: impl FnMut(u64, u64)) -> Result<()> {
+        self.scan_only(cluster, Scope::All, progress).await
+    }
+
+    /// Like [`Self::scan`], for the records in `scope`. A scan of all records replaces a waiting scan of carts.
+    ///
+    /// # Errors
+    /// If the cluster or the target fails.
+    pub async fn scan_only(
+        &self,
+        cluster: &impl Cluster,
+        scope: Scope,
+        mut progress: impl FnMut(u64, u64),
+    ) -> Result<()> {
+        let files = NewFiles::new(self.target, self.number, &self.count, cluster.level().await?);
+        let is_waiting =
+            self.scanned.borrow().as_ref().is_some_and(|it| [Scope::All, scope].contains(&it.scope));
+        if is_waiting || self.is_scanning.replace(true) {
             return Ok(());
         }
-        let files = NewFiles::new(self.target, self.number, &self.count);
-        let scanned = files.unless_failed(scan::scan(cluster, &files, self.sizes, &mut progress).await).await;
+        self.scanned.take();
+        self.count_before_scan.set(self.count.get());
+        let scanned =
+            files.unless_failed(scan::scan(cluster, &files, scope, self.sizes, &mut progress).await).await;
         self.is_scanning.set(false);
         self.scanned.replace(Some(scanned?));
         self.written.set(self.written.get() + files.bytes());
@@ -187,35 +248,33 @@ impl<'a, T: Target> Writer<'a, T> {
         origin: &Origin,
         mut progress: impl FnMut(u64, u64),
     ) -> Result<Manifest> {
-        let mut manifest = self.read_manifest().await?;
-        let uncommitted = self.uncommitted.borrow().clone();
-        if let Some(update) = uncommitted {
-            manifest = self.commit(update).await?;
-        }
+        let mut manifest = self.current_manifest().await?;
         check_origin(&manifest, origin)?;
         // Look for a finished scan (a copy of all records) before taking the cut. A scan can restore only times after its
         // end, so one that ends after the cut has to wait for the next run.
         let scanned = self.scanned.borrow().clone();
         let (cut, ends) = close(cluster).await?;
         let until = manifest.histories.last().map(|last| last.until).unwrap_or_default();
-        super::levels::record(&mut manifest.origin, until, cluster.level().await?);
+        let level = cluster.level().await?;
+        super::levels::record(&mut manifest.origin, until, level);
         let mut history = match manifest.histories.last().filter(|_| self.newest_damage().is_none()) {
-            Some(last) if ledgers::are_continued(cluster, &cut, &last.ledgers).await? => {
-                manifest.histories.pop()
-            }
+            Some(last) if ledgers::is_continued(cluster, &cut, last).await? => manifest.histories.pop(),
             Some(_) | None => None,
         };
-        if let Some(Scanned { scan, before }) = &scanned
+        if let Some(Scanned { scope, scan, before }) = &scanned
             && ledgers::are_continued(cluster, &cut, before).await?
         {
-            history.get_or_insert_with(|| begin(&cut)).scans.push(scan.clone());
+            match scope {
+                Scope::All => history.get_or_insert_with(|| begin(&cut)).scans.push(scan.clone()),
+                Scope::Carts => history.iter_mut().for_each(|it| it.cart_scans.push(scan.clone())),
+            }
         }
         let Some(mut history) = history else {
             self.scanned.take();
             return Err(Error::NeedsScan);
         };
 
-        let files = NewFiles::new(self.target, self.number, &self.count);
+        let files = NewFiles::new(self.target, self.number, &self.count, level);
         let extended = self.extend(cluster, &files, &mut history, (&cut, &ends), &mut progress).await;
         let replaced = match files.unless_failed(extended).await {
             Err(Error::Damaged(name, problem)) => {
@@ -225,15 +284,37 @@ impl<'a, T: Target> Writer<'a, T> {
             }
             replaced => replaced?,
         };
-        // Keep only the first scan and the newest few. The first scan and the ledgers can restore every time, so the other
-        // scans only make a restore faster.
-        let kept_from = history.scans.len().saturating_sub(self.sizes.scans).max(1);
-        let dropped: Vec<File> = history.scans.drain(1..kept_from).map(|scan| scan.index).collect();
+        let dropped = self.thin_out_scans(&mut history);
         manifest.histories.push(history);
-        if scanned.is_some() {
-            self.scanned.take();
-        }
+        self.scanned.borrow_mut().take_if(|waiting| scanned.is_some_and(|it| it.scan == waiting.scan));
         self.commit(Update { manifest, replaced, dropped, added_bytes: files.bytes() }).await
+    }
+
+    /// Takes surplus scans out of the history, and returns their indexes. The first scan and the ledgers can restore every time,
+    /// so the other scans only make a restore faster, and its carts newer.
+    fn thin_out_scans(&self, History { scans, cart_scans, .. }: &mut History) -> Vec<File> {
+        let (mut kept, recent) = (scans[0].from, scans.len().saturating_sub(self.sizes.scans).max(1));
+        let surplus = scans.extract_if(1..recent, |scan| {
+            let is_close = scan.from.0.saturating_sub(kept.0) < self.scan_spacing_ms.get();
+            kept = if is_close { kept } else { scan.from };
+            is_close
+        });
+        let of_carts = cart_scans.drain(..cart_scans.len().saturating_sub(self.sizes.scans));
+        surplus.chain(of_carts).map(|scan| scan.index).collect()
+    }
+
+    /// Returns the manifest on which the next change builds. First repeats a run's failed write of the manifest.
+    pub(super) async fn current_manifest(&self) -> Result<Manifest> {
+        let manifest = self.read_manifest().await?;
+        if manifest.histories.len() < self.histories.get() {
+            // Retention has dropped a history in a write that seemed to fail, so the damaged histories have new indexes.
+            self.compare_files().await?;
+        }
+        let uncommitted = self.uncommitted.borrow().clone();
+        match uncommitted {
+            Some(update) => self.commit(update).await,
+            None => Ok(manifest),
+        }
     }
 
     /// Reads the manifest. Fails if another writer has taken the backup over.
@@ -245,7 +326,7 @@ impl<'a, T: Target> Writer<'a, T> {
         Ok(manifest)
     }
 
-    /// Copies the ledgers into `history` up to the cut. Returns the old files whose entries were rewritten into new files.
+    /// Copies the ledgers into `history` up to the cut. Returns the old files that were rewritten into new files.
     async fn extend(
         &self,
         cluster: &impl Cluster,
@@ -254,16 +335,13 @@ impl<'a, T: Target> Writer<'a, T> {
         (cut, ends): (&Cut, &[(Shard, Position)]),
         progress: &mut dyn FnMut(u64, u64),
     ) -> Result<Vec<File>> {
-        let replaced = ledgers::extend(cluster, files, (history, ends), self.sizes, progress).await?;
-        let is_known = history.last_trim == cut.trimmed() && !history.trimmed_below.is_empty();
-        if cut.trimmed() > history.trimmed && !is_known {
-            history.trimmed_below = ledgers::trimmed_below(cluster, cut).await?;
-        }
+        let mut replaced = ledgers::extend(cluster, files, (history, ends), self.sizes, progress).await?;
+        replaced.extend(index::fold(files, history, self.sizes).await?);
+        ledgers::note_cut(cluster, cut, history).await?;
         let now = heads(cluster, &all_shards(cluster), &LedgerOp::Head).await?;
         if !now.iter().map(|(head, _)| head.epoch).eq(cut.shards.values().map(|it| it.head.epoch)) {
             return Err(Error::NeedsScan);
         }
-        (history.until, history.last_trim) = (cut.time, cut.trimmed());
         Ok(replaced)
     }
 
@@ -283,9 +361,15 @@ impl<'a, T: Target> Writer<'a, T> {
         Ok(manifest)
     }
 
-    async fn delete(&self, files: Vec<File>, indexes: Vec<File>) -> Result<()> {
-        let parts = files::read_indexes(self.target, &indexes).await?;
-        for file in parts.into_iter().map(|part| part.file).chain(indexes).chain(files) {
+    async fn delete(&self, mut files: Vec<File>, mut indexes: Vec<File>) -> Result<()> {
+        while let Some(index) = indexes.pop() {
+            for node in index::read(self.target, &index).await? {
+                let list = if node.is_index() { &mut indexes } else { &mut files };
+                list.push(node.part.file);
+            }
+            files.push(index);
+        }
+        for file in files {
             self.target.delete(&file.name).await?;
         }
         Ok(())
@@ -301,9 +385,12 @@ fn begin(cut: &Cut) -> History {
         trimmed: cut.trimmed(),
         last_trim: cut.trimmed(),
         trimmed_below: Vec::new(),
+        earlier_trims: Vec::new(),
+        dropped_below: Vec::new(),
         until: cut.time,
         ledgers: ledgers.collect(),
         scans: Vec::new(),
+        cart_scans: Vec::new(),
         sealed: Vec::new(),
         tail: Vec::new(),
     }

@@ -1,10 +1,12 @@
 //! `kassa backup --follow`: updates the backup every few seconds, and retries when the cluster or the target fails. A signal ends
 //! the command after one last run.
 
+use super::keep;
 use super::keeper::{Keeper, withdraw};
 use crate::target::{Location, Use};
 use kassa_books::backup::format::{History, Manifest};
-use kassa_books::backup::{Error, Result};
+use kassa_books::backup::retention::Keep;
+use kassa_books::backup::{Error, Result, Scope};
 use kassa_books::{all_shards, heads, shapes};
 use kassa_client::books::Remote;
 use kassa_client::operate::Cluster;
@@ -14,6 +16,7 @@ use kassa_contract::ledger::LedgerOp;
 use kassa_contract::print;
 use kassa_supervisor::stop::Stop;
 use std::cell::{Cell, RefCell};
+use std::convert::Infallible;
 use std::time::Duration;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval, sleep};
 
@@ -21,9 +24,10 @@ const RUN_EVERY: Duration = Duration::from_secs(5);
 /// How often the backup is updated while the cluster is idle. There is nothing to copy, but each update still advances the
 /// latest restorable time.
 const IDLE_RUN_EVERY: Duration = Duration::from_secs(60);
-const SCAN_EVERY_MS: u64 = 24 * 60 * 60 * 1_000;
-/// The shortest pause between two scans of all records. The ledgers are still copied meanwhile.
+/// The shortest pause between two scans. The ledgers are still copied meanwhile.
 const SCAN_AGAIN_AFTER: Duration = Duration::from_secs(300);
+/// The pause after a failure to drop or delete old files.
+const CLEAN_UP_AGAIN_AFTER: Duration = Duration::from_secs(300);
 /// The interval between two checks for lost files grows by this much for each thousand files, since S3 lists a thousand
 /// files per request.
 const COMPARE_EVERY: Duration = Duration::from_secs(10);
@@ -43,7 +47,7 @@ struct Follower<'a> {
 /// How far the backup has come.
 #[derive(Default)]
 struct RunState {
-    /// The manifest that the last run wrote, and when. `None` before the first run, and after damage was found.
+    /// The manifest that the last run wrote, and when. `None` before the first run, and after files were lost or dropped.
     last: RefCell<Option<(Manifest, Instant)>>,
     /// The error that was last shown to the user. `None` while runs succeed.
     problem: RefCell<Option<String>>,
@@ -51,10 +55,15 @@ struct RunState {
 
 /// Keeps the backup up to date until a signal arrives, and then updates it one last time. Returns early on an error that no
 /// retry can fix.
-pub async fn follow(cluster: &Cluster, place: Location, full: bool) -> anyhow::Result<Exit> {
+pub async fn follow(
+    cluster: &Cluster,
+    place: Location,
+    full: bool,
+    keep: Option<Keep>,
+) -> anyhow::Result<Exit> {
     let (stop, state) = (Stop::listen()?, RunState::default());
     let why = tokio::select! {
-        ended = follow_until_stopped(cluster, place, full, &state, &stop) => match ended {
+        ended = follow_until_stopped(cluster, place, full, keep, &state, &stop) => match ended {
             Ok(()) => return Ok(Exit::Done),
             Err(error) if stop.is_requested() => format!("{error:#}"),
             Err(error) => return Err(error),
@@ -78,18 +87,20 @@ async fn follow_until_stopped(
     cluster: &Cluster,
     place: Location,
     full: bool,
+    keep: Option<Keep>,
     state: &RunState,
     stop: &Stop,
 ) -> anyhow::Result<()> {
     let remote = Remote::connect(cluster).await?;
     let store = place.open(Use::Write)?;
-    let keeper = Keeper::open(&store, &remote).await.map_err(|error| store.failure(&error))?;
+    let keeper = Keeper::open(&store, &remote, keep).await.map_err(|error| store.failure(&error))?;
     drop(remote);
     let (compared_at, wants_scan) = (Cell::new(Instant::now()), Cell::new(full));
     let follower = Follower { cluster, keeper: &keeper, state, compared_at, wants_scan };
     let ended = tokio::select! {
         ended = follower.run_until_stopped(stop) => ended,
         error = follower.scan_for_ever() => Err(error),
+        never = follower.clean_up_for_ever() => match never {},
     };
     Ok(ended.map_err(|error| store.failure(&error))?)
 }
@@ -167,6 +178,14 @@ impl Follower<'_> {
             keeper.compare_files(remote).await?;
             self.compared_at.set(Instant::now());
         }
+        if !is_last
+            && let Some(dropped) = keeper.drop_expired(remote).await?
+            && dropped.after != dropped.before
+        {
+            keeper.report_dropped(&dropped);
+            // Makes this run print the times that remain.
+            last.take();
+        }
         if keeper.writer.newest_damage().is_some() {
             last.take();
         }
@@ -204,20 +223,15 @@ impl Follower<'_> {
             .eq(history.ledgers.iter().map(|it| (it.epoch, it.end))))
     }
 
-    /// Scans all records once a day, or when a full backup was requested. The ledgers are copied concurrently, so the backup
+    /// Scans whenever a scan is due, or when a full backup was requested. The ledgers are copied concurrently, so the backup
     /// does not fall behind during a scan.
     async fn scan_for_ever(&self) -> Error {
         let mut ticks = ticks();
         loop {
             ticks.tick().await;
-            let Some((History { until, scans, .. }, _)) = self.state.history() else { continue };
-            let is_due =
-                scans.last().is_some_and(|scan| until.0.saturating_sub(scan.from.0) >= SCAN_EVERY_MS);
-            if !is_due && !self.wants_scan.get() {
-                continue;
-            }
-            match async { self.keeper.writer.scan(&self.connect().await?, |_, _| {}).await }.await {
-                Ok(()) => self.wants_scan.set(false),
+            match self.scan_if_due().await {
+                Ok(false) => continue,
+                Ok(true) => self.wants_scan.set(false),
                 Err(error @ Error::Refused(_)) => return error,
                 Err(error) => {
                     say(&format!(
@@ -227,6 +241,36 @@ impl Follower<'_> {
                 }
             }
             sleep(SCAN_AGAIN_AFTER).await;
+        }
+    }
+
+    /// Returns whether a scan was due.
+    async fn scan_if_due(&self) -> Result<bool> {
+        let Keeper { writer, upkeep, .. } = self.keeper;
+        let Some((history, _)) = self.state.history() else { return Ok(false) };
+        let due =
+            if self.wants_scan.get() { Some(Scope::All) } else { upkeep.due_scan(writer, &history).await? };
+        let Some(scope) = due else { return Ok(false) };
+        writer.scan_only(&self.connect().await?, scope, |_, _| {}).await.map(|()| true)
+    }
+
+    /// Takes the slow steps of retention, while the ledgers are copied concurrently.
+    async fn clean_up_for_ever(&self) -> Infallible {
+        let (Keeper { store, writer, upkeep, .. }, mut ticks) = (self.keeper, ticks());
+        loop {
+            ticks.tick().await;
+            let Some((manifest, _)) = self.state.last.borrow().clone() else { continue };
+            let cleaned = async {
+                writer.delete_unlisted().await?;
+                upkeep.prepare(writer, &manifest, keep::now()).await
+            };
+            if let Err(error) = cleaned.await {
+                say(&format!(
+                    "deleting old files has failed, and is tried again later: {}",
+                    store.failure(&error)
+                ));
+                sleep(CLEAN_UP_AGAIN_AFTER).await;
+            }
         }
     }
 }

@@ -1,34 +1,47 @@
 //! Drives a backup's [`Writer`], and reports the backup's state to the user and to the cluster.
 
+use super::keep;
 use crate::target::Store;
 use indicatif::HumanBytes;
 use kassa_books::backup::format::Manifest;
 use kassa_books::backup::inventory::Damage;
+use kassa_books::backup::retention::{Dropped, Keep};
+use kassa_books::backup::upkeep::Upkeep;
 use kassa_books::backup::writer::Writer;
-use kassa_books::backup::{Error, Result, Sizes, reader};
+use kassa_books::backup::{Error, Result, Sizes};
 use kassa_books::shapes;
 use kassa_client::books::Remote;
 use kassa_client::progress;
 use kassa_contract::exit::say;
 use kassa_contract::ledger::LedgerTime;
+use kassa_contract::print;
 use kassa_server::operator::report::BACKUP_DAMAGED_MS;
 use std::cell::{Cell, RefCell};
 
 pub struct Keeper<'a> {
     pub store: &'a Store,
     pub writer: Writer<'a, Store>,
-    /// The backup's histories (ranges of restorable time) whose damage was already reported to the user, as indexes into the
-    /// manifest.
-    reported: RefCell<Vec<usize>>,
+    pub upkeep: Upkeep,
+    keep: Option<Keep>,
+    /// The last times of the histories (ranges of restorable time) whose damage was already reported to the user.
+    reported: RefCell<Vec<LedgerTime>>,
     has_ended_a_range: Cell<bool>,
 }
 
 impl<'a> Keeper<'a> {
     /// # Errors
     /// If the target fails, or its manifest is damaged or belongs to another cluster.
-    pub async fn open(store: &'a Store, remote: &Remote) -> Result<Self> {
+    pub async fn open(store: &'a Store, remote: &Remote, keep: Option<Keep>) -> Result<Self> {
         let writer = Writer::open(store, &remote.origin, Sizes::of(remote.origin.shards)).await?;
-        Ok(Self { store, writer, reported: RefCell::default(), has_ended_a_range: Cell::new(false) })
+        let upkeep = Upkeep::new(&writer, remote, keep).await?;
+        Ok(Self {
+            store,
+            writer,
+            upkeep,
+            keep,
+            reported: RefCell::default(),
+            has_ended_a_range: Cell::new(false),
+        })
     }
 
     /// Whether the newest history was found damaged, so that this command had to begin a new range of restorable times.
@@ -69,6 +82,19 @@ impl<'a> Keeper<'a> {
         Ok(())
     }
 
+    /// Calls [`Upkeep::drop_expired`], and reports the damage that it finds.
+    pub async fn drop_expired(&self, remote: &Remote) -> Result<Option<Dropped>> {
+        let dropped = self.upkeep.drop_expired(&self.writer).await?;
+        self.report_damage(remote).await;
+        Ok(dropped)
+    }
+
+    pub fn report_dropped(&self, dropped: &Dropped) {
+        if let Some(keep) = self.keep {
+            print::line(&format!("--keep has dropped {}", keep::describe(dropped, keep)));
+        }
+    }
+
     /// Copies the new ledger entries. First makes a scan (a full copy of all records) if `wants_scan` is set, or if the
     /// backup cannot be continued without one.
     async fn copy(&self, remote: &Remote, wants_scan: bool) -> Result<Manifest> {
@@ -88,8 +114,10 @@ impl<'a> Keeper<'a> {
 
     async fn report_damage(&self, remote: &Remote) {
         let (damage, newest) = (self.writer.damage(), self.writer.newest_damage());
-        let reported = self.reported.replace(damage.iter().map(|it| it.history).collect());
-        for Damage { history, times, problem } in damage.iter().filter(|it| !reported.contains(&it.history)) {
+        let reported = self.reported.replace(damage.iter().map(|it| *it.times.end()).collect());
+        for Damage { history, times, problem } in
+            damage.iter().filter(|it| !reported.contains(it.times.end()))
+        {
             let (from, until) = (shapes::time(*times.start()), shapes::time(*times.end()));
             let next = if newest.as_ref().is_some_and(|newest| newest.history == *history) {
                 "a new range of times begins. If an expiry rule or a clean-up job deletes old files there, turn it off"
@@ -110,9 +138,6 @@ impl<'a> Keeper<'a> {
 
     /// Tells the user how much was written, and which times the undamaged histories can restore.
     pub fn summary(&self, manifest: &Manifest) -> String {
-        let damage = self.writer.damage();
-        let is_whole = |place: &usize| damage.iter().all(|damage| damage.history != *place);
-        let whole = (0..manifest.histories.len()).filter(is_whole).map(|place| &manifest.histories[place]);
         let trimmed = manifest.histories.last().map(|history| history.trimmed).filter(|time| time.0 > 0);
         let lacks = trimmed.map(|time| {
             format!(
@@ -124,7 +149,7 @@ impl<'a> Keeper<'a> {
             "wrote {} to {}\nit can be restored to any time {}{}",
             HumanBytes(self.writer.written()),
             self.store,
-            reader::times_of(whole),
+            keep::whole_times(manifest, &self.writer.damage()),
             lacks.unwrap_or_default()
         )
     }

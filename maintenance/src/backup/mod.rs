@@ -2,34 +2,46 @@
 //!
 //! # Layout
 //! - This file updates a backup once, and `follow` keeps updating it. Both use a `keeper`.
+//! - [`keep`] says what retention drops.
 //! - [`restore`] writes the directories of a new cluster.
 //! - [`audit`] verifies a backup's files, and audits a trial restore, which `temporary` makes.
 
 pub mod audit;
 mod follow;
+pub mod keep;
 mod keeper;
 pub mod restore;
 pub(crate) mod temporary;
 
 use crate::target::{Location, Use};
+use kassa_books::backup::Scope;
+use kassa_books::backup::format::Manifest;
+use kassa_books::backup::retention::Keep;
 use kassa_client::books::Remote;
 use kassa_client::operate::Cluster;
-use kassa_contract::fail::Exit;
+use kassa_contract::exit::say;
+use kassa_contract::fail::{self, Exit};
 use kassa_contract::print;
 use keeper::Keeper;
 
 /// Brings the backup up to date, and prints which times it can restore. `full` asks for a new copy of all records, besides
-/// the new ledger entries. With `follows`, continues until a signal arrives.
+/// the new ledger entries. With `follows`, continues until a signal arrives. With `keep`, drops what has expired.
 ///
 /// # Errors
 /// If the cluster or the target fails, or the manifest there is damaged or of another cluster.
-pub fn run(cluster: &Cluster, place: Location, follows: bool, full: bool) -> anyhow::Result<Exit> {
+pub fn run(
+    cluster: &Cluster,
+    place: Location,
+    follows: bool,
+    full: bool,
+    keep: Option<Keep>,
+) -> anyhow::Result<Exit> {
     let runtime = kassa_client::runtime()?;
     let exit = runtime.block_on(async {
         if follows {
-            follow::follow(cluster, place, full).await
+            follow::follow(cluster, place, full, keep).await
         } else {
-            run_once(cluster, place, full).await
+            run_once(cluster, place, full, keep).await
         }
     });
     // Shut down without waiting. Simply dropping the runtime would block for as long as a write to the backup's volume
@@ -38,12 +50,49 @@ pub fn run(cluster: &Cluster, place: Location, follows: bool, full: bool) -> any
     exit
 }
 
-async fn run_once(cluster: &Cluster, place: Location, full: bool) -> anyhow::Result<Exit> {
+async fn run_once(
+    cluster: &Cluster,
+    place: Location,
+    full: bool,
+    keep: Option<Keep>,
+) -> anyhow::Result<Exit> {
     let remote = Remote::connect(cluster).await?;
     let store = place.open(Use::Write)?;
     let failure = |error| store.failure(&error);
-    let keeper = Keeper::open(&store, &remote).await.map_err(failure)?;
-    let manifest = keeper.run_and_compare(&remote, full).await.map_err(failure)?;
+    let keeper = Keeper::open(&store, &remote, keep).await.map_err(failure)?;
+    let mut manifest = keeper.run_and_compare(&remote, full).await.map_err(failure)?;
+    if keep.is_some() {
+        manifest = apply_retention(&keeper, &remote, manifest).await.map_err(|error| {
+            fail::impossible(format!(
+                "the backup is up to date, but --keep has not finished: {}",
+                failure(error)
+            ))
+        })?;
+    } else if let Err(error) = keeper.writer.delete_unlisted().await {
+        say(&format!("warning: files that the backup no longer needs cannot be deleted: {}", failure(error)));
+    }
     print::line(&keeper.summary(&manifest));
     Ok(if keeper.has_ended_a_range() { Exit::Wrong } else { Exit::Done })
+}
+
+/// Drops and deletes what has expired. Then makes a scan if one is due, without which later commands could drop nothing more.
+async fn apply_retention(
+    keeper: &Keeper<'_>,
+    remote: &Remote,
+    manifest: Manifest,
+) -> kassa_books::backup::Result<Manifest> {
+    let Keeper { writer, upkeep, .. } = keeper;
+    upkeep.prepare(writer, &manifest, keep::now()).await?;
+    let Some(dropped) = keeper.drop_expired(remote).await? else {
+        say("--keep drops nothing this time, because it has found a damaged file");
+        return keeper.run_and_compare(remote, false).await;
+    };
+    writer.delete_unlisted().await?;
+    keeper.report_dropped(&dropped);
+    match dropped.after.histories.last() {
+        Some(newest) if upkeep.due_scan(writer, newest).await? == Some(Scope::All) => {
+            keeper.run_and_compare(remote, true).await
+        }
+        Some(_) | None => Ok(dropped.after),
+    }
 }

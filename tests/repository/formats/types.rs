@@ -122,6 +122,7 @@ fn of_level_2() -> Vec<Type> {
 fn of_level_3() -> Vec<Type> {
     vec![
         postcard::<ledger::ForkReason>("ForkReason"),
+        postcard::<kassa_books::backup::format::Node>("BackupNode"),
         // The indexes of orders.
         postcard::<kassa_contract::search::Awaited>("Awaited"),
         postcard::<kassa_contract::search::OrderIndex>("OrderIndex"),

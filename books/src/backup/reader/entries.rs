@@ -3,13 +3,14 @@
 //! A file that cannot be read leaves a gap in the ledgers. The gap is an error only if it may hold an entry that the restore uses.
 
 use super::Moment;
-use crate::backup::format::{self, File};
-use crate::backup::{Error, Result, Target, ledgers};
+use crate::backup::format::{self, File, Node};
+use crate::backup::{Error, Result, Target, index, ledgers};
 use bytes::{Buf, Bytes};
 use kassa_contract::ledger::{LedgerTime, Position};
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, Shard};
 use kassa_shop::ledger::Entry;
+use std::borrow::Cow;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 
@@ -67,13 +68,14 @@ struct Ledger<'a> {
     /// The unread bytes of the current file. They are decoded one entry at a time to save memory, because a file of every
     /// shard is open at once.
     rest: Bytes,
-    pieces: std::vec::IntoIter<Piece<'a>>,
+    /// The sources that are not opened yet, with the next one last.
+    pieces: Vec<Piece<'a>>,
 }
 
-/// One source of a shard's entries: a file of older entries (`Sealed`), or the shard's share of a file of recent entries
-/// (`Tail`).
+/// One source of a shard's entries: a file of older entries or an index of such files (`Sealed`), or the shard's share of a
+/// file of recent entries (`Tail`).
 enum Piece<'a> {
-    Sealed(&'a File),
+    Sealed(Cow<'a, Node>),
     Tail(&'a Bytes),
     /// A damaged file that may have held or listed entries of any shard.
     Lost(&'a Error),
@@ -99,7 +101,11 @@ impl<'a, T: Target> Merged<'a, T> {
 
     async fn advance(&mut self, place: usize) -> Result<()> {
         let (moment, ledger) = (self.moment, &mut self.ledgers[place]);
-        if let Some((at, entry)) = ledger.read(moment).await?.filter(|(_, entry)| entry.time <= moment.time) {
+        let next = match ledger.read(moment).await {
+            Ok(next) => next,
+            Err(error) => return Err(Box::pin(moment.explain(error)).await),
+        };
+        if let Some((at, entry)) = next.filter(|(_, entry)| entry.time <= moment.time) {
             self.next.push(Reverse((entry.time, ledger.shard.module == Module::Stock, place)));
             ledger.first = Some((at, entry));
         }
@@ -110,11 +116,10 @@ impl<'a, T: Target> Merged<'a, T> {
 impl<'a> Ledger<'a> {
     fn new<T>(moment: &'a Moment<'a, T>, shard: Shard, from: Position) -> Self {
         let mut pieces = Vec::new();
-        for part in &moment.sealed {
-            match part {
-                Ok(part) if part.shard != shard => {}
-                Ok(part) if part.last < Some(from) => pieces.clear(),
-                Ok(part) => pieces.push(Piece::Sealed(&part.file)),
+        for node in &moment.sealed {
+            match node {
+                Ok(node) if node.part.shard != shard => {}
+                Ok(node) => pieces.push(Piece::Sealed(Cow::Borrowed(node))),
                 Err(error) => pieces.push(Piece::Lost(error)),
             }
         }
@@ -122,7 +127,8 @@ impl<'a> Ledger<'a> {
             Ok(shards) => shards.get(&shard).map(Piece::Tail),
             Err(error) => Some(Piece::Lost(error)),
         }));
-        Self { shard, from, first: None, rest: Bytes::new(), pieces: pieces.into_iter() }
+        pieces.reverse();
+        Self { shard, from: from.max(moment.history.floor(shard)), first: None, rest: Bytes::new(), pieces }
     }
 
     /// Returns the next entry at or after `from`.
@@ -146,8 +152,25 @@ impl<'a> Ledger<'a> {
                 self.from = Position(at.0 + 1);
                 return gap.filter(|_| !is_unused).map_or(Ok(Some((at, entry))), Err);
             }
-            let part = match self.pieces.next() {
-                Some(Piece::Sealed(file)) => moment.read(file).await,
+            // Free the finished file before the next one is read.
+            self.rest = Bytes::new();
+            let part = match self.pieces.pop() {
+                Some(Piece::Sealed(node)) if node.part.last < Some(from) => {
+                    gap = None;
+                    continue;
+                }
+                Some(Piece::Sealed(node)) if node.is_index() => {
+                    match Box::pin(index::read(moment.target, &node.part.file)).await {
+                        Ok(nodes) => {
+                            self.pieces
+                                .extend(nodes.into_iter().rev().map(|it| Piece::Sealed(Cow::Owned(it))));
+                            continue;
+                        }
+                        Err(error) => Err(error),
+                    }
+                }
+                // This function is called for each entry, so the rare large futures are boxed.
+                Some(Piece::Sealed(node)) => Box::pin(moment.read(&node.part.file)).await,
                 Some(Piece::Tail(part)) => Ok(part.clone()),
                 Some(Piece::Lost(error)) => Err(error.clone()),
                 None => {

@@ -34,8 +34,7 @@ pub(super) fn check_shard_count(moment: &Moment<'_, impl Target>, shape: Shape) 
 /// Fails if the backup has records of carts that are to be kept, and the restore changes the number of shards. A cart cannot
 /// move to another shard, because its id contains its shard's number.
 pub(super) fn check_scan(moment: &Moment<'_, impl Target>, shape: Shape) -> Result<()> {
-    let has_carts =
-        (0..moment.shards()).any(|no| moment.scanned(Shard::new(Module::Order, no)).next().is_some());
+    let has_carts = (0..moment.shards()).any(|no| !moment.scanned(Shard::new(Module::Order, no)).is_empty());
     if has_carts { check_shard_count(moment, shape) } else { Ok(()) }
 }
 
@@ -63,8 +62,11 @@ impl<T: Target> Work<'_, T> {
         for (place, replica) in payment.iter().enumerate() {
             let shard = Shard { module: Module::Order, ..replica.shard };
             let mut carts = self.memory.state(shard);
-            for part in moment.scanned(shard).filter(|_| self.shape.keeps_carts) {
-                for (key, stored) in moment.records(part).await? {
+            let mut scanned = moment.scanned(shard);
+            while self.shape.keeps_carts
+                && let Some(records) = moment.records(&mut scanned).await?
+            {
+                for (key, stored) in records {
                     carts.install(key, Some(stored));
                     self.memory.step([(shard, &mut carts)])?;
                 }

@@ -64,8 +64,9 @@ impl<T: Target> Work<'_, T> {
         place: impl Fn(ShardNo) -> usize,
     ) -> Result<()> {
         let moment = self.moment;
-        for part in moment.scanned(shard) {
-            for (key, stored) in moment.records(part).await? {
+        let mut scanned = moment.scanned(shard);
+        while let Some(records) = moment.records(&mut scanned).await? {
+            for (key, stored) in records {
                 if key[0] == M::SCANNED[0] {
                     self.import_batch(decode(&stored), replicas)?;
                     continue;

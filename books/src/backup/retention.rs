@@ -1,0 +1,212 @@
+//! Decides what a backup no longer needs, if it has to restore only the times from a *cutoff* on.
+//!
+//! A history's *base* is its newest scan that had ended by the cutoff. No restore of a later time reads an older scan. Such a
+//! restore does read older entries, to put them into the restored ledger, unless the cluster has trimmed them.
+//!
+//! Retention changes only the manifest. The files that the manifest then no longer lists are deleted afterwards.
+
+use super::format::{History, Manifest, Scan, Tail, Trim, place};
+use super::inventory::{Comparison, Damage, Inventory};
+use super::writer::check_origin;
+use super::{Error, Result, Target, files, ledgers, reader};
+use crate::Cluster;
+use kassa_contract::ledger::{LedgerTime, Origin};
+use kassa_contract::level::Level;
+use kassa_protocols::breaks;
+
+/// What `kassa backup --keep` asks for.
+#[derive(Clone, Copy, Debug)]
+pub struct Keep {
+    /// How far back the backup has to be restorable.
+    pub period_ms: u64,
+    /// Whether entries that the cluster has trimmed may be dropped. The backup may have their only copy.
+    pub drops_trimmed: bool,
+}
+
+/// What retention has taken out of a backup, or would take out.
+#[derive(Clone, Debug)]
+pub struct Dropped {
+    pub before: Manifest,
+    pub after: Manifest,
+    /// The damaged histories of `after`.
+    pub damage: Vec<Damage>,
+    pub files: u64,
+    pub bytes: u64,
+}
+
+impl Dropped {
+    pub(super) fn between(before: (Manifest, &Comparison), after: (Manifest, &Comparison)) -> Self {
+        Self {
+            files: before.1.named_files.saturating_sub(after.1.named_files),
+            bytes: before.1.named_bytes.saturating_sub(after.1.named_bytes),
+            damage: after.1.damage.clone(),
+            before: before.0,
+            after: after.0,
+        }
+    }
+}
+
+impl Keep {
+    /// # Errors
+    /// If entries are to be dropped from a backup that has to stay in format 1, or the cluster does not answer.
+    pub async fn check_level(self, cluster: &impl Cluster) -> Result<()> {
+        if self.drops_trimmed && cluster.level().await? < Level::COMMERCE {
+            return Err(Error::Refused(
+                "--drop-trimmed needs cluster level 3, because kassa 0.2.0 cannot read a backup with dropped entries\n\
+                 run `kassa upgrade` first, or give --keep alone"
+                    .to_owned(),
+            ));
+        }
+        Ok(())
+    }
+
+    /// The earliest time that has to stay restorable. `now` is this machine's time. The period ends at the earlier of `now` and
+    /// the backup's end, so nothing is dropped too soon if either this machine's clock or the cluster's is ahead.
+    pub(super) fn cutoff(self, manifest: &Manifest, now: LedgerTime) -> LedgerTime {
+        let until = manifest.histories.last().map(|history| history.until).unwrap_or_default();
+        LedgerTime(until.min(now).0.saturating_sub(self.period_ms))
+    }
+
+    /// Whether a whole history can go. Without `drops_trimmed`, the newest history must have all its trimmed entries too.
+    fn is_expired(self, history: &History, manifest: &Manifest, cutoff: LedgerTime) -> bool {
+        manifest.histories.last().is_some_and(|newest| {
+            let is_covered = self.drops_trimmed || newest.trimmed <= history.trimmed;
+            history != newest && history.until < cutoff && is_covered
+        })
+    }
+
+    /// The bases that take the place of older scans or histories, and so have to be whole.
+    pub(super) fn new_bases(self, manifest: &Manifest, cutoff: LedgerTime) -> Vec<(&History, &Scan)> {
+        let (expired, kept): (Vec<_>, Vec<_>) =
+            manifest.histories.iter().partition(|it| self.is_expired(it, manifest, cutoff));
+        let replacing = kept.into_iter().filter(|it| base(&it.scans, cutoff) > 0 || !expired.is_empty());
+        replacing.filter_map(|it| Some((it, it.scans.get(base(&it.scans, cutoff))?))).collect()
+    }
+
+    /// Returns the manifest without what no restore from `cutoff` on needs. A damaged history goes as a whole or not at all.
+    pub(super) async fn apply(
+        self,
+        target: &impl Target,
+        manifest: &Manifest,
+        damage: &[Damage],
+        cutoff: LedgerTime,
+    ) -> Result<Manifest> {
+        let mut histories = Vec::new();
+        for (place, history) in manifest.histories.iter().enumerate() {
+            if self.is_expired(history, manifest, cutoff) {
+                continue;
+            }
+            let mut history = history.clone();
+            if damage.iter().all(|it| it.history != place) {
+                drop_scans(&mut history, cutoff);
+                if self.drops_trimmed {
+                    drop_entries(target, &mut history, manifest.origin.shards, cutoff).await?;
+                }
+            }
+            histories.push(history);
+        }
+        Ok(Manifest { origin: manifest.origin.clone(), writer: manifest.writer, histories })
+    }
+
+    /// Finds what a run at the time `now` would drop. Writes nothing, so a writer may run meanwhile.
+    ///
+    /// # Errors
+    /// If the cluster or the target fails, or the backup's newest history cannot be continued.
+    pub async fn preview(
+        self,
+        target: &impl Target,
+        cluster: &impl Cluster,
+        origin: &Origin,
+        now: LedgerTime,
+    ) -> Result<Dropped> {
+        self.check_level(cluster).await?;
+        let (inventory, mut attempts) = (Inventory::default(), 1);
+        loop {
+            let manifest = reader::manifest(target).await?;
+            check_origin(&manifest, origin)?;
+            let found = self.preview_once(target, cluster, &inventory, manifest.clone(), now).await;
+            // A running writer may have replaced the file that seems to be lost.
+            let may_differ = matches!(found, Err(Error::Damaged(..))) && attempts < reader::ATTEMPTS_MAX;
+            if !may_differ || reader::manifest(target).await? == manifest {
+                return found;
+            }
+            attempts += 1;
+        }
+    }
+
+    async fn preview_once(
+        self,
+        target: &impl Target,
+        cluster: &impl Cluster,
+        inventory: &Inventory,
+        mut manifest: Manifest,
+        now: LedgerTime,
+    ) -> Result<Dropped> {
+        // A real run first brings the backup up to date, and so learns of the latest trim.
+        let (cut, newest) = (cluster.cut().await?, manifest.histories.len() - 1);
+        let history = &mut manifest.histories[newest];
+        if !ledgers::is_continued(cluster, &cut, history).await? {
+            let why = "the backup is of an earlier history of this cluster: run `kassa backup` without --keep first";
+            return Err(Error::Refused(why.to_owned()));
+        }
+        ledgers::note_cut(cluster, &cut, history).await?;
+
+        let sizes = target.sizes().await?;
+        let before = inventory.compare_with(target, &manifest, sizes.clone()).await?;
+        if let Some(damage) = before.damage.iter().find(|it| it.history == newest) {
+            return Err(damage.problem.clone());
+        }
+        let kept = self.apply(target, &manifest, &before.damage, self.cutoff(&manifest, now)).await?;
+        let after = inventory.compare_with(target, &kept, sizes).await?;
+        Ok(Dropped::between((manifest, &before), (kept, &after)))
+    }
+}
+
+/// The index of the newest scan that had ended by `cutoff`, or else of the first scan.
+fn base(scans: &[Scan], cutoff: LedgerTime) -> usize {
+    if breaks::is("keep-drops-base") {
+        return scans.iter().position(|scan| scan.from > cutoff).unwrap_or(0);
+    }
+    scans.iter().rposition(|scan| scan.from <= cutoff).unwrap_or(0)
+}
+
+fn drop_scans(History { scans, cart_scans, .. }: &mut History, cutoff: LedgerTime) {
+    scans.drain(..base(scans, cutoff));
+    cart_scans.drain(..base(cart_scans, cutoff));
+    cart_scans.retain(|carts| scans.first().is_some_and(|base| base.from < carts.from));
+}
+
+/// Drops the entries that are both trimmed and older than the history's first scan.
+///
+/// The backup's ledger then begins at the time of one of the cluster's trims. Only for those times has `kassa trim` checked that
+/// an audit can begin there.
+async fn drop_entries(
+    target: &impl Target,
+    history: &mut History,
+    shards: u16,
+    cutoff: LedgerTime,
+) -> Result<()> {
+    let trim = history.trims().rfind(|trim| trim.time <= cutoff);
+    let Some((Trim { time, mut below }, base)) = trim.zip(history.scans.first()) else { return Ok(()) };
+    for (place, position) in below.iter_mut().enumerate() {
+        if !breaks::is("keep-drops-unscanned-entries") {
+            *position = base.noted[place].min(*position);
+        }
+        *position = history.dropped_below.get(place).copied().unwrap_or_default().max(*position);
+    }
+    if below == history.dropped_below {
+        return Ok(());
+    }
+    while let Some(oldest) = history.tail.first() {
+        let tail: Tail = files::read(target, oldest).await?;
+        if tail
+            .iter()
+            .any(|(shard, entries)| entries.last().is_some_and(|it| it.0 >= below[place(*shard, shards)]))
+        {
+            break;
+        }
+        history.tail.remove(0);
+    }
+    (history.trimmed, history.dropped_below) = (history.trimmed.max(time), below);
+    Ok(())
+}

@@ -1,0 +1,168 @@
+//! Decides when a backup gets a new scan, and carries out its [retention](super::retention).
+//!
+//! Retention takes three steps, so that the slow ones do not hold up the copying of the ledgers:
+//!
+//! 1. [`Upkeep::prepare`] reads the scans that will replace older ones. Runs may go on meanwhile.
+//! 2. [`Upkeep::drop_expired`] writes a manifest that lists fewer files, between two runs.
+//! 3. [`Writer::delete_unlisted`] deletes those files. Runs may go on meanwhile.
+
+use super::format::{File, History, Manifest, Scan};
+use super::index::{self, Walk};
+use super::retention::{Dropped, Keep};
+use super::writer::Writer;
+use super::{Error, FILES, Result, Scope, Target, files};
+use crate::Cluster;
+use kassa_contract::ledger::LedgerTime;
+use std::cell::{Cell, RefCell};
+
+const HOUR_MS: u64 = 60 * 60 * 1_000;
+/// Edits of carts are in no ledger, so a restore loses the edits of up to this long.
+const SCAN_CARTS_EVERY_MS: u64 = 24 * HOUR_MS;
+/// The least size of a full ledger page, with which the bytes between two positions are estimated.
+const PAGE_BYTES: u64 = 4 << 10;
+
+pub struct Upkeep {
+    keep: Option<Keep>,
+    /// The index of the newest scan, and the uncompressed size of that scan.
+    measured: RefCell<Option<(File, u64)>>,
+    /// The cutoff of the last [`Self::prepare`].
+    cutoff: Cell<Option<LedgerTime>>,
+    /// Whether [`Self::drop_expired`] has yet to act on `cutoff`.
+    is_prepared: Cell<bool>,
+    /// The indexes of the scans whose checksums [`Self::prepare`] has compared.
+    verified: RefCell<Vec<File>>,
+}
+
+impl Upkeep {
+    /// Call this before the writer's first run.
+    ///
+    /// # Errors
+    /// If the cluster's level does not allow `keep`, or the cluster does not answer.
+    pub async fn new(
+        writer: &Writer<'_, impl Target>,
+        cluster: &impl Cluster,
+        keep: Option<Keep>,
+    ) -> Result<Self> {
+        if let Some(keep) = keep {
+            keep.check_level(cluster).await?;
+            // Some scans have to outlast the period, or the first scan could never be dropped.
+            writer.keep_a_scan_every(keep.period_ms / 4);
+        }
+        Ok(Self {
+            keep,
+            measured: RefCell::new(None),
+            cutoff: Cell::new(None),
+            is_prepared: Cell::new(false),
+            verified: RefCell::default(),
+        })
+    }
+
+    /// Which scan the newest history needs now, if any.
+    ///
+    /// All records are due once the entries since the last scan have half of that scan's size. So scans cost a fixed multiple
+    /// of the new entries, however old the shop is. If trimmed entries are dropped, all records are also due twice in each
+    /// period, because only the entries before a scan can go.
+    ///
+    /// # Errors
+    /// If the index of the last scan cannot be read.
+    pub async fn due_scan(
+        &self,
+        writer: &Writer<'_, impl Target>,
+        history: &History,
+    ) -> Result<Option<Scope>> {
+        let Some(last) = history.scans.last().filter(|_| !writer.has_scan()) else { return Ok(None) };
+        let age_ms = |scan: &Scan| history.until.0.saturating_sub(scan.from.0);
+        let since = || last.noted.iter().zip(&history.ledgers).map(|(noted, copied)| (*noted, copied.end));
+        let new_bytes =
+            PAGE_BYTES * since().map(|(from, to)| to.page().saturating_sub(from.page())).sum::<u64>();
+        let is_outgrown = new_bytes >= writer.sizes.part_bytes as u64
+            && 2 * new_bytes >= self.size_of(writer.target, last).await?;
+        let is_old = self.keep.is_some_and(|keep| keep.drops_trimmed && age_ms(last) >= keep.period_ms / 2);
+        if is_outgrown || is_old && since().any(|(from, to)| from < to) {
+            return Ok(Some(Scope::All));
+        }
+        let is_due = history.cart_scans.iter().chain([last]).all(|scan| age_ms(scan) >= SCAN_CARTS_EVERY_MS);
+        Ok(is_due.then_some(Scope::Carts))
+    }
+
+    async fn size_of(&self, target: &impl Target, scan: &Scan) -> Result<u64> {
+        if let Some((_, bytes)) = self.measured.borrow().as_ref().filter(|(index, _)| *index == scan.index) {
+            return Ok(*bytes);
+        }
+        let bytes = index::read(target, &scan.index).await?.iter().map(|node| node.data_bytes).sum();
+        self.measured.replace(Some((scan.index.clone(), bytes)));
+        Ok(bytes)
+    }
+
+    /// Prepares [`Self::drop_expired`], if retention is due: every hour, or ten times in a shorter period. `manifest` is that of
+    /// the last run, and `now` is this machine's time.
+    ///
+    /// # Errors
+    /// If the target fails, or refuses to delete files.
+    pub async fn prepare(
+        &self,
+        writer: &Writer<'_, impl Target>,
+        manifest: &Manifest,
+        now: LedgerTime,
+    ) -> Result<()> {
+        let Some(keep) = self.keep else { return Ok(()) };
+        let cutoff = keep.cutoff(manifest, now);
+        if self.cutoff.get().is_some_and(|last| last.0.abs_diff(cutoff.0) < HOUR_MS.min(keep.period_ms / 10))
+        {
+            return Ok(());
+        }
+        // On a target that refuses deletions, retention would give up restorable times and free no space.
+        writer.target.delete(&format!("{FILES}/no-such-file")).await?;
+        let bases = keep.new_bases(manifest, cutoff);
+        for (history, scan) in &bases {
+            if !self.verified.borrow().contains(&scan.index) {
+                match verify(writer.target, history, scan).await {
+                    Err(Error::Damaged(name, _)) => writer.inventory.suspect(&name),
+                    verified => verified?,
+                }
+            }
+        }
+        self.verified.replace(bases.iter().map(|(_, scan)| scan.index.clone()).collect());
+        self.cutoff.set(Some(cutoff));
+        self.is_prepared.set(true);
+        Ok(())
+    }
+
+    /// Takes everything out of the manifest that has expired. Does nothing, and returns `None`, unless [`Self::prepare`] has
+    /// come first and the newest history is whole. Do not call this during [`Writer::run`].
+    ///
+    /// # Errors
+    /// If the target fails, or another writer has taken over.
+    pub async fn drop_expired(&self, writer: &Writer<'_, impl Target>) -> Result<Option<Dropped>> {
+        let prepared = self.keep.zip(self.cutoff.get()).filter(|_| self.is_prepared.take());
+        let Some((keep, cutoff)) = prepared else { return Ok(None) };
+        let manifest = writer.current_manifest().await?;
+        let before = writer.find_unlisted().await?;
+        // A run since the preparation may have changed the list of scans.
+        let is_verified = |(_, scan): &(_, &Scan)| self.verified.borrow().contains(&scan.index);
+        if writer.newest_damage().is_some() || !keep.new_bases(&manifest, cutoff).iter().all(is_verified) {
+            return Ok(None);
+        }
+        let kept = match keep.apply(writer.target, &manifest, &before.damage, cutoff).await {
+            Err(Error::Damaged(name, _)) => {
+                writer.inventory.suspect(&name);
+                return writer.compare_files().await.map(|()| None);
+            }
+            kept => kept?,
+        };
+        if kept == manifest {
+            return Ok(Some(Dropped::between((manifest, &before), (kept, &before))));
+        }
+        writer.target.replace_manifest(kept.encode()).await?;
+        let after = writer.find_unlisted().await?;
+        Ok(Some(Dropped::between((manifest, &before), (kept, &after))))
+    }
+}
+
+async fn verify(target: &impl Target, history: &History, scan: &Scan) -> Result<()> {
+    let mut walk = Walk::new(history, index::read(target, &scan.index).await?);
+    while let Some(file) = walk.next_data(target).await? {
+        files::read_checked(target, &file).await?;
+    }
+    Ok(())
+}

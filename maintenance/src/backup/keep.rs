@@ -1,0 +1,73 @@
+//! `kassa backup --keep`: tells the user what retention drops, also in a dry run.
+
+use crate::target::{Location, Use};
+use indicatif::HumanBytes;
+use kassa_books::backup::format::Manifest;
+use kassa_books::backup::inventory::Damage;
+use kassa_books::backup::reader;
+use kassa_books::backup::retention::{Dropped, Keep};
+use kassa_books::shapes;
+use kassa_client::books::Remote;
+use kassa_client::operate::Cluster;
+use kassa_contract::fail::Exit;
+use kassa_contract::ledger::LedgerTime;
+use kassa_contract::print;
+use std::time::UNIX_EPOCH;
+
+/// Prints what `keep` would drop now. Takes no lock, and writes nothing.
+///
+/// # Errors
+/// If the cluster or the target fails, or the backup cannot be continued.
+pub fn dry_run(cluster: &Cluster, place: Location, keep: Keep) -> anyhow::Result<Exit> {
+    kassa_client::runtime()?.block_on(async {
+        let remote = Remote::connect(cluster).await?;
+        let store = place.open(Use::Read)?;
+        let found = keep.preview(&store, &remote, &remote.origin, now()).await;
+        let found = found.map_err(|error| store.failure(&error))?;
+        print::line(&format!(
+            "--keep would drop {}\nthe backup could then be restored to any time {}\nnothing is changed, because this is a dry run",
+            describe(&found, keep),
+            whole_times(&found.after, &found.damage)
+        ));
+        Ok(Exit::Done)
+    })
+}
+
+/// This machine's time.
+pub(super) fn now() -> LedgerTime {
+    LedgerTime(UNIX_EPOCH.elapsed().ok().and_then(|it| it.as_millis().try_into().ok()).unwrap_or(0))
+}
+
+/// The times that the undamaged histories can restore.
+pub(super) fn whole_times(manifest: &Manifest, damage: &[Damage]) -> String {
+    let is_whole = |place: &usize| damage.iter().all(|damage| damage.history != *place);
+    reader::times_of((0..manifest.histories.len()).filter(is_whole).map(|place| &manifest.histories[place]))
+}
+
+/// The words that follow "dropped" or "would drop".
+pub(super) fn describe(Dropped { before, after, files, bytes, .. }: &Dropped, keep: Keep) -> String {
+    let scans =
+        |of: &Manifest| of.histories.iter().map(|it| it.scans.len() + it.cart_scans.len()).sum::<usize>();
+    let counts = [
+        (before.histories.len() - after.histories.len(), "earlier ranges of times"),
+        (scans(before) - scans(after), "scans"),
+    ];
+    let mut kinds: Vec<_> =
+        counts.iter().filter(|it| it.0 > 0).map(|(count, kind)| format!("{count} {kind}")).collect();
+    let shortened = after.histories.iter().rfind(|history| {
+        !history.dropped_below.is_empty()
+            && before.histories.iter().all(|it| it.dropped_below != history.dropped_below)
+    });
+    kinds.extend(shortened.map(|it| format!("the trimmed entries before {}", shapes::time(it.trimmed))));
+    let mut text = if kinds.is_empty() {
+        "nothing".to_owned()
+    } else {
+        format!("{files} files with {}: {}", HumanBytes(*bytes), kinds.join(", "))
+    };
+    let last_trim = after.histories.last().map(|it| it.last_trim).unwrap_or_default();
+    if !keep.drops_trimmed && after.histories.iter().any(|it| it.trimmed < last_trim) {
+        text +=
+            "\nthe entries that the cluster has trimmed stay in the backup, unless you add --drop-trimmed";
+    }
+    text
+}

@@ -1,6 +1,7 @@
 //! Tests the audit, the export and the feed on one real stock shard and one payment shard, whose records are damaged on
 //! purpose.
 
+mod backups;
 mod commerce;
 mod export_periods;
 mod forged;

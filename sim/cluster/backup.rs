@@ -1,5 +1,8 @@
 //! Takes backups while faults happen. Writes to the backup's storage sometimes fail, and the writer sometimes
 //! dies. In the end the backup is restored to random times, and some seeds trim the ledger.
+//!
+//! Some seeds drop old scans during the faults, and every trim is followed by retention. The format follows the
+//! cluster level, so a seed with an upgrade has both formats.
 
 use crate::expected::{Books, Events};
 use crate::readers::Port;
@@ -7,12 +10,15 @@ use bytes::Bytes;
 use futures_util::future::join;
 use kassa_books::backup::reader::{self, Moment};
 use kassa_books::backup::restore::{Plan, Tables, restore};
+use kassa_books::backup::retention::Keep;
+use kassa_books::backup::upkeep::Upkeep;
 use kassa_books::backup::writer::Writer;
-use kassa_books::backup::{Error, FILES, MANIFEST, Result, Sizes, Target};
+use kassa_books::backup::{Error, FILES, MANIFEST, Result, Scope, Sizes, Target};
 use kassa_books::cut::Settled;
 use kassa_books::feed::{self, Start};
 use kassa_books::{Cluster, audit::audit, export, trim};
 use kassa_contract::ledger::{LedgerTime, Origin};
+use kassa_contract::level::Level;
 use kassa_protocols::ids::{Module, Shard};
 use kassa_protocols::tables::{Change, Disk};
 use kassa_shop::restore::Shape;
@@ -21,7 +27,7 @@ use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -40,9 +46,17 @@ pub struct Bucket {
     /// A copy of all files after each run of the backup writer, including failed runs.
     past: RefCell<Vec<BTreeMap<String, Bytes>>>,
     has_run: Cell<bool>,
+    /// The names of the files that were read.
+    read: RefCell<BTreeSet<String>>,
 }
 
 impl Bucket {
+    /// Plans a random fault within the next `changes` writes and deletions.
+    fn plan_fault(&self, changes: u32, rng: &mut ChaCha8Rng) {
+        let faults = [Fault::Fails { takes_effect: false }, Fault::Fails { takes_effect: true }, Fault::Dies];
+        self.fault.set(Some((rng.random_range(0..changes), faults[rng.random_range(0..faults.len())])));
+    }
+
     fn change(&self, name: &str, bytes: Option<Bytes>) -> Result<()> {
         let fault = self.fault.get().filter(|(left, _)| *left == 0).map(|(_, fault)| fault);
         self.fault.update(|it| {
@@ -60,6 +74,7 @@ impl Bucket {
 
 impl Target for Bucket {
     async fn read(&self, name: &str) -> Result<Option<Bytes>> {
+        self.read.borrow_mut().insert(name.to_owned());
         Ok(self.files.borrow().get(name).cloned())
     }
     async fn write(&self, name: &str, bytes: Bytes) -> Result<()> {
@@ -71,6 +86,14 @@ impl Target for Bucket {
     }
     async fn list(&self) -> Result<Vec<String>> {
         Ok(self.files.borrow().keys().filter(|name| name.starts_with(FILES)).cloned().collect())
+    }
+    async fn sizes(&self) -> Result<BTreeMap<String, u64>> {
+        let files = self.files.borrow();
+        Ok(files
+            .iter()
+            .filter(|it| it.0 != MANIFEST)
+            .map(|(name, it)| (name.clone(), it.len() as u64))
+            .collect())
     }
     async fn delete(&self, name: &str) -> Result<()> {
         self.change(name, None)
@@ -129,12 +152,32 @@ fn sizes(rng: &mut ChaCha8Rng) -> Sizes {
     }
 }
 
-/// Runs the backup writer once. If `scans` is set, a scan of the shards runs concurrently, for the next run
-/// to use.
-async fn run(writer: &Writer<'_, Bucket>, port: &Port, bucket: &Bucket, scans: bool) -> Result<()> {
+/// Runs the backup writer once, and then retention if `keep` is given. A `scan` runs concurrently with both,
+/// for the next run to use.
+async fn run(
+    writer: &Writer<'_, Bucket>,
+    port: &Port,
+    bucket: &Bucket,
+    scan: Option<Scope>,
+    keep: Option<Keep>,
+) -> Result<()> {
     let (origin, quiet) = (origin(port), |_, _| {});
-    let scan = async { if scans { writer.scan(port, quiet).await } else { Ok(()) } };
-    let manifest = match join(writer.run(port, &origin, quiet), scan).await {
+    let scan =
+        async { if let Some(scope) = scan { writer.scan_only(port, scope, quiet).await } else { Ok(()) } };
+    let run_and_drop = async {
+        let upkeep = Upkeep::new(writer, port, keep).await?;
+        let manifest = writer.run(port, &origin, quiet).await?;
+        upkeep.prepare(writer, &manifest, LedgerTime(u64::MAX)).await?;
+        if let Some((keep, dropped)) = keep.zip(upkeep.drop_expired(writer).await?) {
+            let (before, after) = (manifest.histories[0].times(), dropped.after.histories[0].times());
+            let needed = LedgerTime(before.end().0.saturating_sub(keep.period_ms)).max(*before.start());
+            if !after.contains(&needed) {
+                return Err(Error::Refused(format!("{keep:?} leaves only {after:?} of {before:?}")));
+            }
+        }
+        writer.delete_unlisted().await.map(|()| manifest)
+    };
+    let manifest = match join(run_and_drop, scan).await {
         (Err(Error::NeedsScan), _) => {
             writer.scan(port, quiet).await?;
             writer.run(port, &origin, quiet).await?
@@ -142,6 +185,7 @@ async fn run(writer: &Writer<'_, Bucket>, port: &Port, bucket: &Bucket, scans: b
         (ran, scanned) => scanned.and(ran)?,
     };
     assert_eq!(manifest.histories.len(), 1, "nothing in a seed ends a history");
+    assert!(manifest.format() == 1 || port.level().await? >= Level::COMMERCE, "0.2.0 can read the backup");
     bucket.has_run.set(true);
     Ok(())
 }
@@ -153,16 +197,18 @@ pub async fn keep(
     is_stopping: &Cell<bool>,
 ) -> std::result::Result<(), String> {
     let pause_us = rng.random_range(100_000..4_000_000);
+    let keep =
+        rng.random_bool(0.25).then(|| Keep { period_ms: rng.random_range(0..8_000), drops_trimmed: false });
     while !is_stopping.get() {
         port.sleep(rng.random_range(0..pause_us)).await;
         bucket.fault.set(None);
         let writer = Writer::open(bucket, &origin(port), sizes(&mut rng))
             .await
             .map_err(|it| format!("the backup does not open: {it}"))?;
-        let faults = [Fault::Fails { takes_effect: false }, Fault::Fails { takes_effect: true }, Fault::Dies];
-        bucket.fault.set(Some((rng.random_range(0..60), faults[rng.random_range(0..faults.len())])));
+        bucket.plan_fault(60, &mut rng);
         while !is_stopping.get() && bucket.fault.get() != Some((0, Fault::Dies)) {
-            let ran = run(&writer, port, bucket, rng.random_bool(0.2)).await;
+            let scan = [Scope::All, Scope::All, Scope::Carts].get(rng.random_range(0..10)).copied();
+            let ran = run(&writer, port, bucket, scan, keep).await;
             bucket.past.borrow_mut().extend(bucket.has_run.get().then(|| bucket.files.borrow().clone()));
             match ran {
                 Ok(()) | Err(Error::Unavailable(_)) => port.sleep(rng.random_range(0..pause_us)).await,
@@ -185,13 +231,13 @@ pub async fn check(
     let failed = |error: Error| format!("the backup fails: {error}");
     bucket.fault.set(None);
     let writer = Writer::open(bucket, &origin(port), sizes(rng)).await.map_err(failed)?;
-    run(&writer, port, bucket, false).await.map_err(failed)?;
-    let mut files = 0;
-    if let Some(problem) = reader::verify(bucket, |_, all| files = all).await.map_err(failed)?.pop() {
+    run(&writer, port, bucket, None, None).await.map_err(failed)?;
+    bucket.read.take();
+    if let Some(problem) = reader::verify(bucket, |_, _| {}).await.map_err(failed)?.pop() {
         return Err(failed(problem));
     }
     let history = reader::manifest(bucket).await.map_err(failed)?.histories.remove(0);
-    let unnamed = bucket.files.borrow().len() as u64 - files - history.indexes().count() as u64 - 1;
+    let unnamed = bucket.files.borrow().len() - bucket.read.borrow().len();
     if unnamed > 0 {
         return Err(format!("the backup has {unnamed} files that nothing names"));
     }
@@ -203,7 +249,7 @@ pub async fn check(
         .map(|(_, entry)| entry.time)
         .filter(|time| history.times().contains(time))
         .collect();
-    let of_scans: Vec<_> = history.scans.iter().map(|scan| scan.from).collect();
+    let of_scans: Vec<_> = history.scans.iter().map(|scan| scan.from.max(*history.times().start())).collect();
     // Also restore from earlier states of the backup, as if the cluster had been lost then.
     let mut earlier = || Bucket {
         files: bucket.past.borrow().choose(rng).unwrap_or(&bucket.files.borrow()).clone().into(),
@@ -317,5 +363,30 @@ pub async fn check_trim(
         ));
     }
     check(port, bucket, books, rng, 1).await?;
+    check_retention(port, bucket, books, rng).await?;
     check(port, &Bucket::default(), books, rng, 1).await.map(|()| bytes)
+}
+
+/// Drops what a random period does not need from the backup of a trimmed cluster, perhaps with a fault, and
+/// checks a restore.
+async fn check_retention(
+    port: &Port,
+    bucket: &Bucket,
+    books: &Books,
+    rng: &mut ChaCha8Rng,
+) -> std::result::Result<(), String> {
+    let dropped = async {
+        let history = reader::manifest(bucket).await?.histories.remove(0);
+        let period_ms = rng.random_range(0..=history.until.0.saturating_sub(history.last_trim.0) * 5 / 4);
+        let keep = Keep { period_ms, drops_trimmed: port.level().await? >= Level::COMMERCE };
+        let writer = Writer::open(bucket, &origin(port), sizes(rng)).await?;
+        bucket.plan_fault(20, rng);
+        run(&writer, port, bucket, None, Some(keep)).await
+    };
+    match dropped.await {
+        Ok(()) | Err(Error::Unavailable(_)) => {
+            check(port, bucket, books, rng, 1).await.map_err(|wrong| format!("after retention: {wrong}"))
+        }
+        Err(error) => Err(format!("retention fails: {error}")),
+    }
 }

@@ -50,9 +50,14 @@ pub async fn read_plain(target: &impl Target, file: &File) -> Result<Bytes> {
     if !file.is_compressed() {
         return Ok(stored);
     }
-    let limit = usize::try_from(file.plain_bytes()).unwrap_or(usize::MAX);
-    let undecodable = |why| Error::Damaged(file.name.clone(), format!("cannot be decompressed: {why}"));
-    inflate::decompress_to_vec_with_limit(&stored, limit).map(Bytes::from).map_err(undecodable)
+    let size = usize::try_from(file.plain_bytes()).unwrap_or_default();
+    // The spare byte lets the decoder reach the stream's end without running out of room.
+    let mut plain = vec![0; size + 1];
+    if inflate::decompress_slice_iter_to_slice(&mut plain, [&*stored].into_iter(), false, true) != Ok(size) {
+        return Err(Error::Damaged(file.name.clone(), "cannot be decompressed".to_owned()));
+    }
+    plain.truncate(size);
+    Ok(plain.into())
 }
 
 pub async fn read<T: DeserializeOwned>(target: &impl Target, file: &File) -> Result<T> {

@@ -13,6 +13,7 @@ use crate::Cluster;
 use kassa_contract::ledger::{LedgerTime, Origin};
 use kassa_contract::level::Level;
 use kassa_protocols::breaks;
+use std::collections::BTreeMap;
 
 /// What `kassa backup --keep` asks for.
 #[derive(Clone, Copy, Debug)]
@@ -70,7 +71,7 @@ impl Keep {
     /// Whether a whole history can go. Without `drops_trimmed`, the newest history must have all its trimmed entries too.
     fn is_expired(self, history: &History, manifest: &Manifest, cutoff: LedgerTime) -> bool {
         manifest.histories.last().is_some_and(|newest| {
-            let is_covered = self.drops_trimmed || newest.trimmed <= history.trimmed;
+            let is_covered = self.drops_trimmed || newest.trimmed.max(history.last_trim) <= history.trimmed;
             history != newest && history.until < cutoff && is_covered
         })
     }
@@ -120,11 +121,12 @@ impl Keep {
         now: LedgerTime,
     ) -> Result<Dropped> {
         self.check_level(cluster).await?;
-        let (inventory, mut attempts) = (Inventory::default(), 1);
+        // The listing is slow, so it comes before the manifest. The comparison then reads the few newer files.
+        let (sizes, inventory, mut attempts) = (target.sizes().await?, Inventory::default(), 1);
         loop {
             let manifest = reader::manifest(target).await?;
             check_origin(&manifest, origin)?;
-            let found = self.preview_once(target, cluster, &inventory, manifest.clone(), now).await;
+            let found = self.preview_once(target, cluster, (&inventory, &sizes), manifest.clone(), now).await;
             // A running writer may have replaced the file that seems to be lost.
             let may_differ = matches!(found, Err(Error::Damaged(..))) && attempts < reader::ATTEMPTS_MAX;
             if !may_differ || reader::manifest(target).await? == manifest {
@@ -138,7 +140,7 @@ impl Keep {
         self,
         target: &impl Target,
         cluster: &impl Cluster,
-        inventory: &Inventory,
+        (inventory, sizes): (&Inventory, &BTreeMap<String, u64>),
         mut manifest: Manifest,
         now: LedgerTime,
     ) -> Result<Dropped> {
@@ -151,13 +153,12 @@ impl Keep {
         }
         ledgers::note_cut(cluster, &cut, history).await?;
 
-        let sizes = target.sizes().await?;
         let before = inventory.compare_with(target, &manifest, sizes.clone()).await?;
         if let Some(damage) = before.damage.iter().find(|it| it.history == newest) {
             return Err(damage.problem.clone());
         }
         let kept = self.apply(target, &manifest, &before.damage, self.cutoff(&manifest, now)).await?;
-        let after = inventory.compare_with(target, &kept, sizes).await?;
+        let after = inventory.compare_with(target, &kept, sizes.clone()).await?;
         Ok(Dropped::between((manifest, &before), (kept, &after)))
     }
 }

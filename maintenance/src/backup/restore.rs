@@ -77,9 +77,7 @@ pub fn run(place: Location, options: &Options) -> anyhow::Result<Option<Summary>
         // With a `name`, the cluster id is derived from every input that affects the records. So pods that are restored
         // separately form one cluster only if their data agrees.
         let agreed = |name| {
-            xxh3_128(
-                format!("{name} {} {:?} {pods} {shape:?}", moment.scan.index.sha256, moment.time).as_bytes(),
-            )
+            xxh3_128(format!("{name} {} {:?} {pods} {shape:?}", moment.sources(), moment.time).as_bytes())
         };
         let seed = name.map_or_else(rand::random, agreed);
         let cluster_id = new_cluster::id(&config, seed);
@@ -95,7 +93,7 @@ pub fn run(place: Location, options: &Options) -> anyhow::Result<Option<Summary>
             restore::restore(&moment, plan(shape, seed), &cluster.disks, progress::show("restoring"))
                 .await
                 .map_err(failure)?;
-        let carts_as_of = Some(moment.scan.from).filter(|scanned| keeps_carts && moment.time > *scanned);
+        let carts_as_of = Some(moment.carts_as_of()).filter(|scanned| keeps_carts && moment.time > *scanned);
         // Free the backup's newest entries before the audit needs its memory.
         drop(moment);
         let verdict =

@@ -5,6 +5,7 @@ mod commerce;
 mod damage;
 mod forks;
 mod history;
+mod keep;
 mod s3;
 mod stops;
 
@@ -93,12 +94,17 @@ impl Shop {
 
     /// Starts `--follow`, and waits for its first run. Its lines include what it prints.
     fn follow(&self) -> Process {
+        self.follow_with(&[])
+    }
+
+    fn follow_with(&self, flags: &[&str]) -> Process {
         // A file that is too long is an error then, as on a full disk, and no signal.
         let (backup, mut ignoring) = (self.backup(&["--follow"]), Command::new("sh"));
         ignoring
             .args(["-c", "trap '' XFSZ; exec \"$@\" >&2", "sh"])
             .arg(backup.get_program())
-            .args(backup.get_args());
+            .args(backup.get_args())
+            .args(flags);
 
         let follower = Process::start(ignoring, 0);
         follower.wait_line("it can be restored to any time");

@@ -9,14 +9,14 @@ use std::path::{Path, PathBuf};
 
 impl Shop {
     /// The files in a folder of the backup, and below it. Those of the tail are in the order of their runs.
-    fn backup_files(&self, folder: &str) -> Vec<PathBuf> {
+    pub(super) fn backup_files(&self, folder: &str) -> Vec<PathBuf> {
         let mut all = files(Path::new(&self.path(&format!("backup/files/{folder}"))));
         all.sort();
         all
     }
 
     /// Gives the last time of the backup. Stock has all sales by then.
-    fn settle_and_back_up(&self, flags: &[&str]) -> String {
+    pub(super) fn settle_and_back_up(&self, flags: &[&str]) -> String {
         expect(0, &mut self.operate(&["audit"]));
         last_time(&expect(0, &mut self.backup(flags)))
     }

@@ -139,3 +139,25 @@ fn a_self_signed_certificate_works_once_it_is_named() {
         assert!(told.contains(text), "{told}");
     }
 }
+
+#[test]
+fn a_bucket_that_refuses_deletions_stops_keep_and_not_the_backup() {
+    let (shop, bucket) = (Shop::start(1), Bucket::start(None));
+    expect(0, &mut backup(&shop, &bucket, &[]));
+    let leftover = "a/files/tail/000001-900000000.kassa";
+    bucket.state().objects.insert(leftover.to_owned(), "x".into());
+    bucket.refuse(|request| {
+        (request.method == Method::DELETE).then_some((403, "AccessDenied", "Access Denied"))
+    });
+    assert!(expect(0, &mut backup(&shop, &bucket, &["--full"])).contains("cannot be deleted"));
+    let told = expect(3, &mut backup(&shop, &bucket, &["--keep", "1s"]));
+    assert!(
+        told.contains("up to date, but --keep has not finished") && told.contains("s3:DeleteObject"),
+        "{told}"
+    );
+
+    bucket.refuse(|_| None);
+    expect(0, &mut backup(&shop, &bucket, &["--keep", "1s"]));
+    assert!(!bucket.state().objects.contains_key(leftover));
+    expect(0, &mut audit(&shop, &bucket));
+}

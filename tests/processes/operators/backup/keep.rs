@@ -1,0 +1,84 @@
+//! `kassa backup --keep`. `books/src/tests/backups.rs` follows a whole year.
+
+use super::{Shop, last_time};
+use kassa_testkit::{KILLED, eventually, expect, files, run};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+const DROP: [&str; 3] = ["--keep", "1s", "--drop-trimmed"];
+
+impl Shop {
+    /// Makes a backup whose first scan and first purchase have expired for [`DROP`]. Returns a time before the second scan.
+    fn back_up_and_trim(&self) -> String {
+        self.buy("trimmed");
+        let early = self.settle_and_back_up(&[]);
+        let until = self.settle_and_back_up(&[]);
+        expect(0, &mut self.operate(&["trim", "--before", &until, "--backup", &self.path("backup")]));
+        self.buy("kept");
+        let scanned: jiff::Timestamp = self.settle_and_back_up(&["--full"]).parse().unwrap();
+        eventually("the period has passed", || {
+            let until: jiff::Timestamp = last_time(&expect(0, &mut self.backup(&[]))).parse().unwrap();
+            until.min(jiff::Timestamp::now()).as_millisecond() > scanned.as_millisecond() + 1_000
+        });
+        early
+    }
+
+    fn stored(&self) -> Vec<(Vec<u8>, PathBuf)> {
+        files(Path::new(&self.path("backup"))).into_iter().map(|it| (fs::read(&it).unwrap(), it)).collect()
+    }
+}
+
+#[test]
+fn keep_drops_old_scans_and_trimmed_entries_only_when_told_to() {
+    let shop = Shop::start(1);
+    let early = shop.back_up_and_trim();
+    for wrong in
+        [&["--keep", "3m"][..], &["--dry-run"], &["--drop-trimmed"], &["--keep=1d", "--dry-run", "--follow"]]
+    {
+        expect(2, &mut shop.backup(wrong));
+    }
+    assert!(expect(0, &mut shop.backup(&["--keep", "90d", "--drop-trimmed"])).contains("dropped nothing"));
+    let before = shop.stored();
+    let told = expect(0, shop.backup(&DROP).arg("--dry-run"));
+    assert!(told.contains("1 scans, the trimmed entries before") && shop.stored() == before, "{told}");
+
+    let told = expect(0, &mut shop.backup(&["--keep", "1s"]));
+    assert!(told.contains("1 scans\n") && told.contains("unless you add --drop-trimmed"), "{told}");
+    assert!(expect(3, &mut shop.restore("new", &["--at", &early])).contains("does not have"));
+    assert_eq!(shop.backed_up(), 2);
+
+    let oldest = shop.backup_files("tail").remove(0);
+    let follower = shop.follow_with(&DROP);
+    follower.wait_line("the trimmed entries before");
+    assert!(expect(0, shop.backup(&DROP).arg("--dry-run")).contains("would drop nothing"));
+    eventually("the follower deletes the entries", || !oldest.exists());
+    assert_eq!(follower.terminate().0, Some(0));
+    assert_eq!(shop.backed_up(), 1);
+    expect(0, &mut shop.operate(&["trim", "--before", &early, "--backup", &shop.path("backup")]));
+}
+
+#[test]
+#[cfg_attr(not(debug_assertions), ignore = "a release build has no failpoints")]
+fn keep_can_be_killed_at_any_step_and_the_next_run_finishes() {
+    let shop = Shop::start(1);
+    shop.back_up_and_trim();
+    let copy = |from, to| expect(0, Command::new("cp").args(["-a", &shop.path(from), &shop.path(to)]));
+    copy("backup", "original");
+    expect(0, &mut shop.backup(&DROP));
+    let kept = shop.backup_files("");
+    for site in ["backup.before-manifest", "backup.after-manifest", "backup.file-deleted"] {
+        for passes in 1.. {
+            fs::remove_dir_all(shop.path("backup")).unwrap();
+            copy("original", "backup");
+            let ended = run(shop.backup(&DROP).env("KASSA_FAILPOINT", format!("{site}:{passes}")));
+            if ended.code.unwrap_or(KILLED) != KILLED {
+                assert!(ended.code == Some(0) && passes > 3, "{site}:{passes}: {}", ended.all());
+                break;
+            }
+            assert!(shop.backed_up() >= 1);
+            expect(0, &mut shop.backup(&DROP));
+            assert_eq!(shop.backup_files(""), kept, "{site}:{passes}");
+        }
+    }
+}

@@ -29,7 +29,7 @@ spec:
         - name: backup
           image: kassa
           imagePullPolicy: IfNotPresent
-          # The name has the addresses of all pods.
+          # The name has the addresses of all pods. Append --keep=90d to drop what only older restores need.
           args: [backup, $(BACKUP_URL), --follow, --url, "http://kassa-fabric:8100"]
           # BACKUP_URL, the AWS_ variables, and KASSA_TOKEN.
           envFrom:

@@ -28,6 +28,9 @@ pub struct NginxConfigArgs {
     /// compose; on Kubernetes all that are ready]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..=i64::from(layout::PODS_MAX)))]
     pods: Option<u16>,
+    /// How many worker processes it runs [default: one for every four cores beside `kassa up`, else 1]
+    #[arg(long, value_parser = clap::value_parser!(u8).range(1..))]
+    workers: Option<u8>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -75,6 +78,7 @@ pub fn run(args: &NginxConfigArgs) -> anyhow::Result<()> {
             ..on_kubernetes
         },
     };
+    let front = Front { workers: args.workers.map_or(front.workers, usize::from), ..front };
     print::line("# Printed by `kassa nginx-config`: change it there.");
     print::line(front.render().trim_end());
     Ok(())

@@ -19,7 +19,9 @@ use std::process::Command;
 const TEMPLATE: &str = include_str!("nginx.conf");
 /// Connections a worker may hold: clients' and pods' together.
 const CONNECTIONS: u64 = 8192;
-/// Of the first pods, where they are asked in order. With `least_conn`, each later one still holds one request at a time.
+/// nginx needs about a fifth of the processor time of a sale, so one worker serves this many cores.
+const CORES_A_WORKER: usize = 4;
+/// The weights that make nginx nearly always try the first two pods of a list before the others.
 const WEIGHTS: [&str; 2] = ["weight=1000000 ", "weight=1000 "];
 /// So many pods are always there in containers.
 pub const CONTAINER_PODS_MIN: usize = 3;
@@ -92,6 +94,8 @@ pub struct Front {
     /// The account of the worker, where nginx is started by root.
     pub worker_user: Option<String>,
     pub open_files_max: u64,
+    /// The number of worker processes.
+    pub workers: usize,
 }
 
 impl Front {
@@ -111,6 +115,8 @@ impl Front {
             connect_within_ms: 300,
             worker_user: worker_user(),
             open_files_max: open_files.unwrap_or(u64::MAX).min(2 * CONNECTIONS),
+            workers: std::thread::available_parallelism()
+                .map_or(1, |cores| cores.get().div_ceil(CORES_A_WORKER)),
         }
     }
 
@@ -131,6 +137,8 @@ impl Front {
             connect_within_ms: 100,
             worker_user: None,
             open_files_max: 2 * CONNECTIONS,
+            // nginx's `auto` counts the cores of the host, and so many workers may not fit into the container's memory.
+            workers: 1,
         }
     }
 
@@ -148,16 +156,6 @@ impl Front {
 
     #[must_use]
     pub fn render(&self) -> String {
-        let servers = |way: &dyn Fn(usize) -> Option<String>| {
-            let weights = WEIGHTS.into_iter().filter(|_| self.ordered).chain(std::iter::repeat(""));
-            let line =
-                |(number, (pod, weight))| Some(format!("        server {pod} {weight}{};\n", way(number)?));
-            self.pods.iter().zip(weights).enumerate().filter_map(line).collect::<String>()
-        };
-        let first = servers(&|number| {
-            let left_out_s = if number < CONTAINER_PODS_MIN { 1 } else { self.absent_s? };
-            Some(format!("max_fails=1 fail_timeout={left_out_s}s"))
-        });
         // Two rounds over the pods, and one more attempt where an answer of 400 is asked for again.
         let further = if self.looks_up { LOOKED_UP_MAX + 1 + self.pods.len() } else { 0 };
         let attempts = 2 * self.pods.len() + 1 + further;
@@ -169,8 +167,10 @@ impl Front {
         let in_doubt = in_doubt.chain([format!("        \"~^{}\" 1;\n", skip(attempts))]);
         let user = self.worker_user.as_ref().map(|user| format!("user {user};\n"));
         let if_looks_up = |text: &str| if self.looks_up { text.to_owned() } else { String::new() };
-        let first_pods =
-            format!("    upstream first_pods {{\n{}    }}\n", servers(&|_| Some("max_fails=0".to_owned())));
+        let first_pods = format!(
+            "    upstream first_pods {{\n{}    }}\n",
+            self.servers(&|_| Some("max_fails=0".to_owned()))
+        );
         let values = [
             ("@ready_pods@", if_looks_up(READY_PODS)),
             ("@first_upstream@", if_looks_up(&first_pods)),
@@ -183,7 +183,15 @@ impl Front {
             ("@open_files@", self.open_files_max.to_string()),
             ("@connections@", CONNECTIONS.min(self.open_files_max).to_string()),
             ("@in_doubt@", in_doubt.collect()),
-            ("@pods@", first + &servers(&|_| Some("backup max_fails=0".to_owned()))),
+            ("@workers@", self.workers.to_string()),
+            (
+                "@pods@",
+                if self.ordered && !self.is_in_container {
+                    self.pods_in_order()
+                } else {
+                    self.pods_by_load()
+                },
+            ),
             ("@connect_within@", format!("{}ms", self.connect_within_ms)),
             ("@listen@", self.listen.to_string()),
             ("@container@", if self.is_in_container { OF_CONTAINERS } else { "" }.to_owned()),
@@ -191,6 +199,40 @@ impl Front {
         let conf =
             values.iter().fold(with_answers(TEMPLATE), |conf, (name, value)| conf.replace(name, value));
         self.with_paths(&conf)
+    }
+
+    /// A `server` line for each pod to which `parameters` gives some.
+    fn servers(&self, parameters: &dyn Fn(usize) -> Option<String>) -> String {
+        let weights = WEIGHTS.into_iter().filter(|_| self.ordered).chain(std::iter::repeat(""));
+        let line = |(number, (pod, weight))| {
+            Some(format!("        server {pod} {weight}{};\n", parameters(number)?))
+        };
+        self.pods.iter().zip(weights).enumerate().filter_map(line).collect()
+    }
+
+    /// An upstream in which a request goes to the pod that has the fewest in progress, relative to its weight.
+    fn pods_by_load(&self) -> String {
+        let first_round = self.servers(&|number| {
+            let left_out_s = if number < CONTAINER_PODS_MIN { 1 } else { self.absent_s? };
+            Some(format!("max_fails=1 fail_timeout={left_out_s}s"))
+        });
+        format!(
+            "        least_conn;\n{first_round}{}",
+            self.servers(&|_| Some("backup max_fails=0".to_owned()))
+        )
+    }
+
+    /// An upstream in which the first pod gets every request until it fails. `least_conn` would prefer any idle pod, whatever
+    /// its weight, and that pod would have to forward the request to the leaders.
+    fn pods_in_order(&self) -> String {
+        let weights = WEIGHTS.into_iter().chain(std::iter::repeat(""));
+        let backups = weights.map(|weight| format!("{weight}backup max_fails=0"));
+        let parameters = std::iter::once("max_fails=1 fail_timeout=1s".to_owned()).chain(backups);
+        let twice = self.pods.iter().chain(&self.pods);
+        twice
+            .zip(parameters)
+            .map(|(pod, parameters)| format!("        server {pod} {parameters};\n"))
+            .collect()
     }
 
     /// Fills in the paths, last and in one pass, because a path may itself contain `@name@`.

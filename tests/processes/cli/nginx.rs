@@ -110,12 +110,16 @@ fn problem_code(answer: &Response) -> String {
 impl Running {
     /// `None` where there is no nginx on this machine.
     fn start(pods: &[SocketAddr]) -> Option<Self> {
+        Self::start_with(pods, |front| front)
+    }
+
+    fn start_with(pods: &[SocketAddr], change: fn(Front) -> Front) -> Option<Self> {
         find_program("nginx")?;
         // `Nginx::find` starts a process of its own.
         let nginx = spawning(Nginx::find).expect("kassa finds nginx too");
         let dir = tempfile::tempdir().expect("a directory");
         let listen = own_address();
-        let front = Front::local(dir.path().to_owned(), listen, pods);
+        let front = change(Front::local(dir.path().to_owned(), listen, pods));
         front.write().expect("written");
         let words = nginx.command(&front);
         let mut command = Command::new(&words[0]);
@@ -176,6 +180,19 @@ fn a_stopped_pods_requests_are_answered_by_another() {
         assert!(asked.elapsed() < Duration::from_millis(2500), "{:?}", asked.elapsed());
         assert!(started.elapsed() < Duration::from_secs(20), "the stopped pod was never asked");
     }
+}
+
+#[test]
+fn gathered_leaders_get_every_request_until_their_pod_fails() {
+    let pods = [Pod::start(Act::Hang), Pod::start(DONE), Pod::start(DONE)];
+    let ordered = |front| Front { ordered: true, workers: 1, ..front };
+    let Some(nginx) = Running::start_with(&pods.each_ref().map(|pod| pod.address), ordered) else { return };
+    let mut clients = [(); 3].map(|()| Conn::open(nginx.listen));
+    for client in &mut clients {
+        client.try_send(b"GET /v1/items HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
+    }
+    assert_eq!(clients.map(|mut client| client.response(true).unwrap().status), [200; 3]);
+    assert_eq!(pods.each_ref().map(|pod| pod.seen().len()), [3, 3, 0]);
 }
 
 /// A pod whose clock jumped ahead takes its requests' deadlines for passed, while their clients have time yet.

@@ -6,22 +6,20 @@ The exit code is 1 if a query takes more than three times as long in the large c
 """
 
 import argparse
-import contextlib
-import http.client
 import itertools
 import json
 import os
 import random
 import statistics
-import subprocess
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-from cluster import ASK_AGAIN, PATIENCE_S, Json, ask
+from cluster import Json
+from single_pod import Client, fake_clock, pod, set_clock
 
 ITEMS = 1_000
 ROWS = 125
@@ -36,52 +34,8 @@ BUYERS = 8
 GREEDY_READERS = 8
 
 
-class Client:
-    def __init__(self, port: int) -> None:
-        self.connection = http.client.HTTPConnection("127.0.0.1", port)
-
-    def send(self, method: str, target: str, body: Json | None = None) -> bytes:
-        deadline = time.monotonic() + PATIENCE_S
-        while True:
-            self.connection.request(method, f"/v1/{target}", None if body is None else json.dumps(body).encode())
-            answer = self.connection.getresponse()
-            text = answer.read()
-            if answer.status == 200 and (method != "POST" or text.endswith(b'"refused":[]}')):
-                return text
-            if answer.status not in ASK_AGAIN or time.monotonic() > deadline:
-                raise SystemExit(f"{method} {target}: {answer.status} {text[-300:]!r}")
-            time.sleep(0.05)
-
-    def time_ms(self, method: str, target: str, body: Json | None = None) -> float:
-        began = time.perf_counter()
-        self.send(method, target, body)
-        return 1_000 * (time.perf_counter() - began)
-
-
-@contextlib.contextmanager
-def pod(program: Path, folder: Path, port: int, environment: dict[str, str]) -> Iterator[None]:
-    command = [str(program.resolve()), "up", "--pods", "1", "--http-port", str(port), "--data", str(folder / "data")]
-    # An empty PATH leaves nginx out.
-    environment = {**os.environ, **environment, "PATH": ""}
-    with (folder / "log").open("w") as log, subprocess.Popen(command, env=environment, stdout=log, stderr=log) as up:
-        try:
-            deadline = time.monotonic() + PATIENCE_S
-            while ask(port, "GET", "/readyz")[0] != 200:
-                if up.poll() is not None or time.monotonic() > deadline:
-                    raise SystemExit(f"the pod does not start:\n{(folder / 'log').read_text()}")
-                time.sleep(0.1)
-            yield
-        finally:
-            up.terminate()
-
-
 def purchase(n: int) -> Json:
     return {"payment": "external", "lines": [{"sku": f"SKU-{n % ITEMS}", "quantity": 1}]}
-
-
-def set_clock(folder: Path, days_ago: float) -> None:
-    (folder / "next-clock").write_text(f"-{round(days_ago * 86_400)}\n")
-    (folder / "next-clock").replace(folder / "clock")
 
 
 def load(folder: Path, port: int, size: int) -> None:
@@ -157,8 +111,7 @@ def sell(port: int, seconds: float, readers: int, targets: list[str]) -> None:
 def measure(arguments: argparse.Namespace, folder: Path, size: int) -> dict[str, float]:
     """Returns the median time of each query."""
     set_clock(folder, LOADED_DAYS)
-    clock = {"FAKETIME_TIMESTAMP_FILE": str(folder / "clock"), "FAKETIME_NO_CACHE": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
-    with pod(arguments.kassa, folder, arguments.port, {"LD_PRELOAD": arguments.faketime, **clock} if arguments.faketime else {}):
+    with pod(arguments.kassa, folder, arguments.port, fake_clock(arguments.faketime, folder) if arguments.faketime else {}):
         load(folder, arguments.port, size)
     with pod(arguments.kassa, folder, arguments.port, {}):
         client = Client(arguments.port)

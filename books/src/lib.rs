@@ -9,7 +9,7 @@
 //! # Layout
 //! - [`pages`] and [`feed`] serve lists, statements and events, and continue from a [`cursor`]. [`shapes`] has their JSON.
 //! - [`search`] finds orders and low stock, and [`sales`] adds up the sales of each day.
-//! - [`cut`] closes a cut, which [`audit`], [`report`] and [`export`] read. `orders` rebuilds orders from entries.
+//! - [`cut`] closes a cut, which [`audit`], [`report`] and [`export`] read. `orders` rewinds an order to an earlier version.
 //! - [`backup`] copies records and ledgers, and [`backup::restore`] builds a new cluster from the copy.
 //! - [`recovery`] makes stock agree with payment after most disks were lost.
 //! - [`trim`] drops old entries.

@@ -1,6 +1,7 @@
 //! Tests the audit, the export and the feed on one real stock shard and one payment shard, whose records are damaged on
 //! purpose.
 
+mod audited_periods;
 mod backups;
 mod commerce;
 mod export_periods;
@@ -10,6 +11,8 @@ mod restore;
 
 use super::cut::Settled;
 use super::feed::Start;
+use super::period::Period;
+use super::spill::{Scratch, WithScratch};
 use super::*;
 use futures_util::FutureExt;
 use kassa_contract::money::Money;
@@ -125,13 +128,33 @@ impl Shop {
         self.confirm(txn(n));
     }
 
+    /// Makes stock forget its reservations, so that repeating checkout `n` takes the units again.
+    fn confirm_again(&self, n: u64) {
+        self.stock
+            .borrow_mut()
+            .offline(|state| state.scan(b"r").into_iter().for_each(|(key, _)| state.delete(key)));
+        self.reserve(n);
+        self.confirm(txn(n));
+    }
+
     fn findings(&self) -> Vec<String> {
         findings(self)
     }
 }
 
 fn findings(cluster: &impl Cluster) -> Vec<String> {
-    let verdict = now(audit::audit(cluster, |_, _| {})).unwrap();
+    findings_in(cluster, Period::ALL)
+}
+
+/// Audits in memory, and again with all or part of the state in temporary files. The results have to be the same.
+fn findings_in(cluster: &impl Cluster, period: Period) -> Vec<String> {
+    let verdict = now(audit::audit_period(cluster, period, |_, _| {})).unwrap();
+    for buffer_bytes in [0, 1_500] {
+        let cluster = WithScratch(cluster, Scratch::in_memory().with_buffer(buffer_bytes));
+        let spilled = now(audit::audit_period(&cluster, period, |_, _| {})).unwrap();
+        let counts = |it: &audit::Verdict| [it.entries, it.items, it.customers, it.checkouts];
+        assert_eq!((&spilled.wrong, counts(&spilled)), (&verdict.wrong, counts(&verdict)));
+    }
     assert_eq!(verdict.is_clean(), verdict.wrong.is_empty());
     verdict
         .wrong
@@ -200,13 +223,7 @@ fn a_doubled_confirmation_fails_its_item() {
     let shop = Shop::new();
     shop.sell(1);
     assert_eq!(shop.findings(), [""; 0]);
-    // Delete stock's records of reservations, so that it forgets the sale. Repeating the reservation and its confirmation
-    // then takes the units again.
-    shop.stock
-        .borrow_mut()
-        .offline(|state| state.scan(b"r").into_iter().for_each(|(key, _)| state.delete(key)));
-    shop.reserve(1);
-    shop.confirm(txn(1));
+    shop.confirm_again(1);
     assert_eq!(shop.findings(), ["item pen: 2 more units were sold than were paid for"]);
 }
 

@@ -151,3 +151,24 @@ pub fn scratch_in(dir: &Path, advice: &'static str) -> Scratch {
 pub fn failure(error: Error) -> fail::Failure {
     fail::impossible(error.to_string())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kassa_books::spill::Sorter;
+
+    #[test]
+    fn temporary_files_have_no_names_and_a_bad_directory_is_named() {
+        let dir = tempfile::tempdir().unwrap();
+        let sort = |dir: &Path| {
+            let mut sorter = Sorter::new(&scratch_in(dir, "choose another").with_buffer(0));
+            [2_u8, 1].iter().for_each(|n| sorter.push(n, n));
+            sorter.finish()
+        };
+        let sorted = sort(dir.path()).unwrap();
+        assert_eq!(dir.path().read_dir().unwrap().count(), 0);
+        assert!(sorted.eq([Ok(1), Ok(2)]));
+        let error = sort(&dir.path().join("missing")).err().unwrap().to_string();
+        assert!(error.contains("missing: No such file") && error.ends_with("choose another"), "{error}");
+    }
+}

@@ -107,9 +107,12 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: certs, mountPath: /certs, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
       volumes:
         - name: certs
           secret: {secretName: kassa-tls, defaultMode: 0440}
+        # Commands such as `kassa audit` sort a large shop here, if they are run with `kubectl exec`.
+        - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

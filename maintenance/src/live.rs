@@ -6,9 +6,10 @@
 
 use crate::target::{Location, Use};
 use kassa_books::Cluster as _;
-use kassa_books::audit::{Verdict, audit};
+use kassa_books::audit::{Verdict, audit_period};
 use kassa_books::backup::writer::check_origin;
 use kassa_books::backup::{Error, reader};
+use kassa_books::period::Period;
 use kassa_books::trim::{self, Preview};
 use kassa_client::books::{Remote, failure};
 use kassa_client::operate::Cluster;
@@ -34,8 +35,8 @@ impl LiveBooks {
         Ok(self.wait(self.remote.cut())?.time)
     }
 
-    pub fn audit(&self) -> Result<Verdict, Failure> {
-        self.wait(audit(&self.remote, progress::show("auditing")))
+    pub fn audit(&self, period: Period) -> Result<Verdict, Failure> {
+        self.wait(audit_period(&self.remote, period, progress::show("auditing")))
     }
 
     pub fn preview_trim(&self, before: LedgerTime) -> Result<Preview, Failure> {

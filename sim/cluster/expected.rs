@@ -170,6 +170,7 @@ impl Books {
                 .await
                 .map_err(failed)?;
         }
+        crate::periods::audit_one(restored, &entries).await?;
         let orders = self.orders(time);
         for (module, last @ Account { id, .. }) in &self.accounts {
             let same =

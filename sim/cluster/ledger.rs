@@ -5,6 +5,7 @@
 use crate::backup::{self, Bucket};
 use crate::expected::Books;
 use crate::finding;
+use crate::periods;
 use crate::readers::Port;
 use crate::run::until;
 use crate::scenario::Commit;
@@ -172,6 +173,10 @@ impl World {
             }
             check_cuts(port, seen).await
         });
+        self.stop_readers()?;
+
+        let (port, events) = (self.port(true), self.seen.events.borrow().clone());
+        self.spawn(async move { periods::audit_one(&port, &events).await });
         self.stop_readers()?;
 
         let (events, mut mirror) = (self.seen.events.take(), Mirror::default());

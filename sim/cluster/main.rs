@@ -56,6 +56,7 @@ mod lost;
 mod net;
 mod outage;
 mod ownerless;
+mod periods;
 mod pod;
 mod promised;
 mod quiet;

@@ -1,6 +1,7 @@
 //! `kassa audit`: see [`kassa_books::audit`] for what it checks.
 
 use super::books::verdict;
+use super::period::PeriodArgs;
 use super::time;
 use clap::Args;
 use kassa_client::operate::Cluster;
@@ -13,10 +14,11 @@ use kassa_maintenance::target::Location;
 #[command(after_help = "\
 Example:
   kassa audit                      checks the cluster in ./kassa-data
+  kassa audit --from yesterday     checks only the entries since then, and says what it takes as given
   kassa audit s3://shop/kassa      checks a backup, and says which times it can restore
 
 Every balance must be the sum of its entries, and every checkout must have taken its money and its units exactly once.
-The cluster sells meanwhile. With tokens, KASSA_TOKEN needs the right `operate`.
+The cluster sells meanwhile. A large shop is sorted in TMPDIR. With tokens, KASSA_TOKEN needs the right `operate`.
 Of a backup, every file is compared with its checksum. Then it is restored into TMPDIR, which needs room for one copy of the data.
 Exit codes: 0 the books balance; 1 they do not, or a file is damaged; 3 the audit could not be finished.")]
 pub struct AuditArgs {
@@ -26,6 +28,8 @@ pub struct AuditArgs {
     /// Check the backup as of this time [default: its last]
     #[arg(long, value_name = "TIME", requires = "backup")]
     at: Option<String>,
+    #[command(flatten)]
+    period: PeriodArgs,
     /// Print the verdict as one JSON object
     #[arg(long)]
     json: bool,
@@ -37,9 +41,10 @@ pub struct AuditArgs {
 /// If the cluster or the backup cannot be read to the end.
 pub fn run(args: &AuditArgs) -> anyhow::Result<Exit> {
     let at = || args.at.as_deref().map(|text| time::read("--at", text)).transpose();
+    let period = args.period.read()?;
     let verdict = match &args.backup {
-        Some(url) => kassa_maintenance::backup::audit::run(Location::parse(url)?, at()?)?,
-        None => LiveBooks::connect(&args.cluster)?.audit()?,
+        Some(url) => kassa_maintenance::backup::audit::run(Location::parse(url)?, at()?, period)?,
+        None => LiveBooks::connect(&args.cluster)?.audit(period)?,
     };
     print::line(&if args.json { verdict::as_json(&verdict) } else { verdict::as_text(&verdict) });
     Ok(if verdict.is_clean() { Exit::Done } else { Exit::Wrong })

@@ -3,33 +3,43 @@
 //! Both sums start from the stored accounts and orders, which the audit reads after the cut, and undo what was decided since
 //! the cut. So the comparison needs no older ledger entry, and works after old entries were trimmed.
 
-use super::Verdict;
-use crate::orders::Replayed;
+use super::by_account::ByAccount;
+use super::verdict::{AT_END, Findings};
+use crate::Result;
+use crate::spill::Scratch;
 use kassa_contract::ledger::AccountId;
 use kassa_contract::orders::{Order, OrderState};
 use kassa_protocols::ids::Module;
-use std::collections::BTreeMap;
+use serde::{Deserialize, Serialize};
 
 /// Accounts without such units or orders are left out.
-#[derive(Default)]
-pub struct Pools {
-    held: BTreeMap<AccountId, Sums>,
-    committed: BTreeMap<AccountId, Sums>,
+pub struct Pools(ByAccount<Sums, Sums>);
+
+/// Each array has the held units, and then the committed units.
+#[derive(Default, Serialize, Deserialize)]
+struct Sums {
+    of_stock: [i128; 2],
+    of_orders: [i128; 2],
 }
 
-#[derive(Default)]
-struct Sums {
-    of_stock: i128,
-    of_orders: i128,
+impl Sums {
+    fn add(&mut self, other: Self) {
+        for pool in 0..2 {
+            self.of_stock[pool] += other.of_stock[pool];
+            self.of_orders[pool] += other.of_orders[pool];
+        }
+    }
 }
 
 impl Pools {
+    pub fn new(scratch: &Scratch) -> Self {
+        Self(ByAccount::new(scratch))
+    }
+
     /// Adds to the units that stock counts in an account.
     pub fn add_stock(&mut self, account: &AccountId, held: i128, committed: i128) {
-        for (pool, units) in [(&mut self.held, held), (&mut self.committed, committed)] {
-            if units != 0 {
-                pool.entry(account.clone()).or_default().of_stock += units;
-            }
+        if (held, committed) != (0, 0) {
+            self.0.update(account, Sums { of_stock: [held, committed], ..Sums::default() }, Sums::add);
         }
     }
 
@@ -41,31 +51,36 @@ impl Pools {
     ///
     /// The decision's moves would not do for that. A replacement passes units on without a change at stock, and the audit may
     /// have read only one of the two orders after the replacement.
-    pub fn undo(&mut self, Replayed { before, order, .. }: &Replayed) {
-        self.count(order, -1);
-        before.iter().for_each(|before| self.count(before, 1));
+    pub fn undo(&mut self, before: Option<&Order>, after: &Order) {
+        self.count(after, -1);
+        before.into_iter().for_each(|before| self.count(before, 1));
     }
 
     fn count(&mut self, order: &Order, sign: i128) {
-        let (pool, units) = match order.state {
-            OrderState::Held => (&mut self.held, order.units()),
-            OrderState::Paid if order.ship => (&mut self.committed, order.committed_units()),
+        let (signs, units) = match order.state {
+            OrderState::Held => ([sign, 0], order.units()),
+            OrderState::Paid if order.ship => ([0, sign], order.committed_units()),
             OrderState::Paid | OrderState::Released | OrderState::Expired => return,
         };
         for (account, units) in units {
-            pool.entry(account.0).or_default().of_orders += sign * i128::from(units);
+            let of_orders = signs.map(|sign| sign * i128::from(units));
+            self.0.update(&account.0, Sums { of_orders, ..Sums::default() }, Sums::add);
         }
     }
 
-    pub fn finish(self, verdict: &mut Verdict) {
-        for (pool, name, orders) in [(self.held, "held", "holds"), (self.committed, "committed", "orders")] {
-            for (account, Sums { of_stock, of_orders }) in pool {
+    pub fn finish(self, findings: &mut Findings) -> Result<()> {
+        let mut accounts = self.0.finish()?;
+        while let Some((account, sums)) = accounts.next(|_, sums, part| sums.add(part))? {
+            for (pool, (name, orders)) in [("held", "holds"), ("committed", "orders")].into_iter().enumerate()
+            {
+                let (of_stock, of_orders) = (sums.of_stock[pool], sums.of_orders[pool]);
                 if of_stock != of_orders {
                     let problem =
-                        || format!("{of_stock} units are {name}, and its open {orders} have {of_orders}");
-                    verdict.blame(Module::Stock, &account, problem);
+                        format!("{of_stock} units are {name}, and its open {orders} have {of_orders}");
+                    findings.blame(Module::Stock, &account, AT_END, problem);
                 }
             }
         }
+        Ok(())
     }
 }

@@ -34,8 +34,17 @@ fn records(expected: &str, forge: impl Fn(&mut Account)) {
     });
 }
 
+/// A forged entry has to fail the audit of its period too.
 fn postings(expected: &str, forge: impl Fn(&mut Posting)) {
-    answers(expected, &|answer| {
+    let forge = forge_postings(forge);
+    answers(expected, &forge);
+    let found =
+        findings_in(&Forged(Shop::after_story(), &forge), Period { from: Some(LedgerTime(1_000)), to: None });
+    assert!(!found.is_empty(), "the period hides {expected:?}");
+}
+
+pub fn forge_postings(forge: impl Fn(&mut Posting)) -> impl Fn(&mut LedgerAnswer) {
+    move |answer| {
         let LedgerAnswer::Entries { entries, .. } = answer else { return };
         for (_, stored) in entries {
             let mut entry = Entry::decode(stored).unwrap();
@@ -43,7 +52,7 @@ fn postings(expected: &str, forge: impl Fn(&mut Posting)) {
             forge(posting);
             *stored = postcard::to_allocvec(&entry).unwrap().into();
         }
-    });
+    }
 }
 
 fn purchases(expected: &str, forge: impl Fn(&mut Order)) {

@@ -23,7 +23,7 @@ pub(super) fn at(n: u64) -> Locator {
 
 impl Shop {
     /// Places order `n` for two pens. Stock reserves the pens, but gets no confirmation yet.
-    fn place(&self, n: u64, terms: Terms) {
+    pub(super) fn place(&self, n: u64, terms: Terms) {
         let purpose = stock::Purpose::Order(Move::first(name(n), terms == HOLD).into());
         self.stock(&stock::Command::ReserveFor {
             txn: txn(n),

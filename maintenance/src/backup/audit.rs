@@ -3,25 +3,30 @@
 use super::temporary::TemporaryCopy;
 use crate::data::workspace::Workspace;
 use crate::target::{Location, Use};
-use kassa_books::audit::{Verdict, audit};
+use kassa_books::audit::{Verdict, audit_period};
 use kassa_books::backup::Error;
 use kassa_books::backup::reader::{self, Moment};
 use kassa_books::backup::restore::Extent;
+use kassa_books::period::Period;
 use kassa_books::spill::WithScratch;
 use kassa_client::books::temporary_scratch;
 use kassa_client::progress;
 use kassa_contract::exit::say;
 use kassa_contract::ledger::LedgerTime;
 
-/// Verifies every file, restores the time `at` into a temporary directory, and audits the result.
+/// Verifies every file, restores the time `at` into a temporary directory, and audits `period` in the result.
 ///
 /// # Errors
 /// If the target or the temporary directory fails, or the backup does not have that time.
-pub fn run(place: Location, at: Option<LedgerTime>) -> anyhow::Result<Verdict> {
-    kassa_client::runtime()?.block_on(verify_and_audit(place, at))
+pub fn run(place: Location, at: Option<LedgerTime>, period: Period) -> anyhow::Result<Verdict> {
+    kassa_client::runtime()?.block_on(verify_and_audit(place, at, period))
 }
 
-async fn verify_and_audit(place: Location, at: Option<LedgerTime>) -> anyhow::Result<Verdict> {
+async fn verify_and_audit(
+    place: Location,
+    at: Option<LedgerTime>,
+    period: Period,
+) -> anyhow::Result<Verdict> {
     let store = place.open(Use::Read)?;
     let damaged = |problems: &[Error]| Verdict {
         damaged: problems.iter().map(Error::to_string).collect(),
@@ -50,5 +55,7 @@ async fn verify_and_audit(place: Location, at: Option<LedgerTime>) -> anyhow::Re
 
     let copy = TemporaryCopy::restore(&store, moment, LedgerTime(0), Extent::Cluster, workspace).await?;
     let restored = WithScratch(&copy.restored, temporary_scratch());
-    Ok(audit(&restored, progress::show("auditing")).await.map_err(|error| store.failure(&error.into()))?)
+    Ok(audit_period(&restored, period, progress::show("auditing"))
+        .await
+        .map_err(|error| store.failure(&error.into()))?)
 }

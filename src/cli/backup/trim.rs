@@ -4,6 +4,7 @@ use crate::cli::books::verdict;
 use crate::cli::time;
 use clap::{ArgGroup, Args};
 use indicatif::{HumanBytes, HumanDuration};
+use kassa_books::period::Period;
 use kassa_books::shapes;
 use kassa_books::trim::Preview;
 use kassa_client::operate::Cluster;
@@ -23,6 +24,7 @@ Example:
 
 Statements, the feed and reports then begin at that time. Accounts, orders and adjustments stay, and so does the backup.
 The command first reads the whole backup, and audits the cluster. It refuses books that do not balance. The cluster sells meanwhile.
+The audit of a large shop needs room in TMPDIR.
 With tokens, KASSA_TOKEN needs the right `operate`.")]
 pub struct TrimArgs {
     /// Such as 2026-03-01 or "90d ago"; "3mo ago" is months, and "3m ago" minutes. Without a zone it is this machine's
@@ -88,7 +90,7 @@ pub fn run(args: &TrimArgs) -> anyhow::Result<Exit> {
 
 /// A trim must neither hide what the audit finds, nor make a later audit fail.
 fn check_books(books: &LiveBooks, before: LedgerTime, despite_audit: bool) -> Result<(), Failure> {
-    let now = books.audit()?;
+    let now = books.audit(Period::ALL)?;
     if !now.is_clean() {
         say(&verdict::as_text(&now));
         if !despite_audit {
@@ -98,6 +100,7 @@ fn check_books(books: &LiveBooks, before: LedgerTime, despite_audit: bool) -> Re
             ));
         }
     }
+    drop(now);
     let harm = books.harm_of_trim(before)?;
     if !harm.is_clean() {
         return Err(fail::impossible(format!(

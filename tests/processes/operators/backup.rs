@@ -1,5 +1,6 @@
 //! `kassa backup`, `restore`, `trim` and `audit URL` with running pods. `tests/backup/run.sh` has the same under load, and with S3.
 
+mod audited_periods;
 mod bucket;
 mod commerce;
 mod damage;

@@ -100,6 +100,8 @@ fn the_audit_names_an_item_that_has_lost_a_unit() {
             && text.contains("do NOT balance: 1 account is wrong"),
         "{text}"
     );
+    let (code, of_period) = printed(&mut plan.operate(0, &["audit", "--from", "yesterday"]));
+    assert_eq!((code, of_period.lines().next()), (Some(1), text.lines().next()));
 }
 
 #[test]

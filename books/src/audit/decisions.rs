@@ -1,0 +1,74 @@
+//! Checks a purchase, and each later decision against the order as it was.
+
+use kassa_contract::money::Money;
+use kassa_contract::orders::{Line, Order, OrderState, Progress};
+use kassa_shop::ledger::{Decision, OrderEvent};
+
+/// Checks the amounts of an order that has just been placed.
+pub fn check_purchase(order: &Order) -> Result<(), String> {
+    if order.checked_total().ok() != Some(order.total) {
+        let tax = if order.currency.is_some() { " and with the tax" } else { "" };
+        Err(format!("{} is not the sum of its lines, less the discount{tax}", order.total))
+    } else if order.wallet_part > order.total {
+        Err(format!("the wallet pays {} of its total of {}", order.wallet_part, order.total))
+    } else {
+        Ok(())
+    }
+}
+
+/// Checks that `decision` can be the order's next one.
+pub fn check_decision(order: &Order, decision: &Decision) -> Result<(), String> {
+    use OrderEvent::{Captured, Expired, Extended, Refunded, Released, Replaced, Shipped};
+    let Decision { version, captured_at, ref event, .. } = *decision;
+    if *decision != (Decision { captured_at, ..Decision::about(order, event.clone()) })
+        || matches!(event, Shipped(shipment) if shipment.version != version)
+    {
+        return Err(format!("its entry of version {version} does not continue the order"));
+    }
+    let needed = if matches!(event, Refunded(_) | Shipped(_)) { OrderState::Paid } else { OrderState::Held };
+    if order.state != needed {
+        let [needed, state] = [needed, order.state].map(<&str>::from);
+        return Err(format!("version {version} needs it {needed}, and it is {state}"));
+    }
+    let lacks = |line: usize| line >= order.lines.len();
+    let problem = match event {
+        Refunded(new) if order.refunds.iter().any(|it| it.id == new.id) => "a refund is made twice",
+        Refunded(new) if new.lines.iter().any(|(line, _)| lacks(*line)) => "a refund names an unknown line",
+        Refunded(new) if new.wallet_part > new.amount => "the wallet gets more than a refund's amount",
+        Refunded(new) if new.unshipped && !order.ship => "units are cancelled that left with the sale",
+        Shipped(new) if order.shipments.iter().any(|it| it.id == new.id) => "a shipment is made twice",
+        Shipped(new) if new.lines.iter().any(|(line, _)| lacks(*line)) => "a shipment names an unknown line",
+        Extended(until) if Some(*until) <= order.expires_at => "an extension does not make the hold longer",
+        Refunded(_) | Shipped(_) | Extended(_) | Captured { .. } | Released | Expired | Replaced { .. } => {
+            return Ok(());
+        }
+    };
+    Err(problem.to_owned())
+}
+
+/// Checks that the order's refunds and shipments stay within its money and its units.
+pub fn check_bounds(order: &Order) -> Result<(), String> {
+    let progress = order.progress();
+    let lines = || order.lines.iter().zip(&progress);
+    let ships = |line: &Line| order.ship && line.stock;
+    let is_overdrawn = |(line, it): (&Line, &Progress)| {
+        if ships(line) { it.shipped.saturating_add(it.cancelled) > line.quantity } else { it.shipped > 0 }
+    };
+    let tax: Money = order.refunds.iter().map(|refund| refund.tax).sum();
+    let external: Money = order.refunds.iter().map(|refund| order.refunded_externally(refund)).sum();
+    if order.refunded() > order.total || lines().any(|(line, it)| it.refunded > line.quantity) {
+        Err(format!("its refunds of {} exceed its total of {}, or its units", order.refunded(), order.total))
+    } else if tax > order.tax() {
+        Err(format!("its refunds have {tax} of tax, and it has {}", order.tax()))
+    } else if external > order.external_amount() {
+        Err(format!("the provider pays back {external}, and has taken {}", order.external_amount()))
+    } else if let Some(line) = lines().position(is_overdrawn) {
+        Err(format!("more units of line {line} are shipped or cancelled than were committed"))
+    } else if let Some(line) =
+        lines().position(|(line, it)| ships(line) && it.refunded - it.cancelled > it.shipped)
+    {
+        Err(format!("more units of line {line} are returned than were shipped"))
+    } else {
+        Ok(())
+    }
+}

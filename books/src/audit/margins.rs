@@ -1,0 +1,137 @@
+//! Finds the other half of each move that has only one of its two entries in the audited period.
+//!
+//! Stock carries out a decision within milliseconds, or after an outage of any length. So no fixed margin around the period would
+//! do. The search widens its margins until each move is complete, or the ledger ends.
+
+use super::digest::hash;
+use super::lookups;
+use super::scope::Scope;
+use super::tallies::{Tallies, Tally};
+use super::verdict::Findings;
+use crate::spill::Sorter;
+use crate::{Cluster, Result, all_shards, read, shards_of};
+use kassa_contract::ledger::{LedgerTime, Position};
+use kassa_contract::orders::OrderName;
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{Module, Shard};
+use kassa_shop::ledger::{Cause, Change, Decision, Entry, Move};
+use std::collections::HashSet;
+use std::ops::Range;
+
+/// The width of the first margins. Each later round reads `GROWTH` times as long a time as the round before.
+const FIRST_WIDTH_MS: u64 = 1_000;
+const GROWTH: u64 = 4;
+/// The most values that a [`CauseFilter`] holds.
+const FILTER_SIZE: u64 = 1 << 18;
+
+/// Completes the period's `tallies` with entries from outside the period, and calls `unmatched` with those that stay wrong.
+pub async fn search(
+    cluster: &impl Cluster,
+    scope: &Scope,
+    period: &Range<LedgerTime>,
+    mut tallies: Tallies,
+    findings: &mut Findings,
+    unmatched: &mut dyn FnMut(Tally),
+) -> Result<()> {
+    let earliest = scope.settled.horizon.max(scope.settled.cut.began());
+    let (mut covered, mut width_ms) = (period.clone(), FIRST_WIDTH_MS);
+    let mut has_later = !breaks::is("period-ignores-later-stock");
+    loop {
+        let has_earlier = covered.start > earliest && !breaks::is("period-ignores-earlier-decisions");
+        let (mut earlier, mut later) = (CauseFilter::default(), CauseFilter::default());
+        let mut incomplete = Sorter::new(&scope.scratch);
+        tallies.finish(findings, &mut |tally| {
+            match tally {
+                Tally { decided: 0, .. } if has_earlier => earlier.insert(tally.cause),
+                Tally { carried_out: 0, .. } if has_later => later.insert(tally.cause),
+                _ => return unmatched(tally),
+            }
+            incomplete.push((), &tally);
+        })?;
+        if earlier.is_empty() && later.is_empty() {
+            return Ok(());
+        }
+        tallies = Tallies::new(&scope.scratch);
+        if !later.is_empty() {
+            let margin = covered.end..LedgerTime(covered.end.0.saturating_add(width_ms));
+            (covered.end, has_later) = (margin.end, false);
+            for shard in shards_of(cluster, Module::Stock) {
+                let end = read_margin(cluster, scope, shard, &margin, &later, &mut tallies).await?;
+                has_later |= end < scope.settled.ends[&shard];
+            }
+        }
+        if !earlier.is_empty() {
+            let margin = earliest.max(LedgerTime(covered.start.0.saturating_sub(width_ms)))..covered.start;
+            covered.start = margin.start;
+            // Read stock too. It may have carried out the decision before the period, and again in the period.
+            for shard in all_shards(cluster) {
+                read_margin(cluster, scope, shard, &margin, &earlier, &mut tallies).await?;
+            }
+        }
+        for tally in incomplete.finish()? {
+            tallies.add(&tally?);
+        }
+        width_ms = width_ms.saturating_mul(GROWTH);
+    }
+}
+
+/// Counts the shard's entries in `margin` that may have a `wanted` cause. Returns the position where the margin ends.
+async fn read_margin(
+    cluster: &impl Cluster,
+    scope: &Scope,
+    shard: Shard,
+    margin: &Range<LedgerTime>,
+    wanted: &CauseFilter,
+    tallies: &mut Tallies,
+) -> Result<Position> {
+    let mut count = |tally| tallies.add_outside(tally);
+    // The moves of these decisions depend on the lines of their orders.
+    let mut decisions: Sorter<(OrderName, LedgerTime, Box<Decision>)> = Sorter::new(&scope.scratch);
+    let note = |_, entry: Entry| {
+        let cause = entry.decides().or_else(|| entry.carries_out().map(|(_, cause)| cause));
+        match (cause.filter(|cause| wanted.may_contain(hash(cause))), entry.posting().map(|it| &it.change)) {
+            (None, _) => {}
+            (Some(Cause::Order(name, _)), Some(Change::Decided(decision))) => {
+                decisions.push((), &(name, entry.time, decision.clone()));
+            }
+            (_, Some(Change::Placed(order))) => {
+                Tally::of_decision(entry.time, &Move::of_placed(order)).for_each(&mut count)
+            }
+            (_, Some(Change::Cart(..))) => {
+                Tally::of_checkout(&entry).into_iter().flatten().for_each(&mut count)
+            }
+            _ => Tally::of_stock(&entry).into_iter().for_each(&mut count),
+        }
+        true
+    };
+    let positions = scope.positions(cluster, shard, margin).await?;
+    read(cluster, shard, positions.clone(), note).await?;
+    lookups::each(
+        decisions.finish()?,
+        async |(name, ..)| lookups::order(cluster, shard, name).await,
+        |(_, time, decision), order| {
+            let moves = order.map(|mut order| decision.apply(&mut order)).unwrap_or_default();
+            Tally::of_decision(time, &moves).for_each(&mut count);
+        },
+    )
+    .await?;
+    Ok(positions.end)
+}
+
+/// A set of the hashes of causes, in bounded memory. A false positive only costs some work.
+#[derive(Default)]
+struct CauseFilter(HashSet<u64>);
+
+impl CauseFilter {
+    fn insert(&mut self, cause: u64) {
+        self.0.insert(cause % FILTER_SIZE);
+    }
+
+    fn may_contain(&self, cause: u64) -> bool {
+        self.0.contains(&(cause % FILTER_SIZE))
+    }
+
+    fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+}

@@ -1,7 +1,8 @@
-//! `kassa backup --keep`. `books/src/tests/backups.rs` follows a whole year.
+//! `kassa backup --keep`, and the scans of `--follow`. `books/src/tests/backups.rs` follows a whole year.
 
 use super::{Shop, last_time};
-use kassa_testkit::{KILLED, eventually, expect, files, run};
+use kassa::backup::format::Manifest;
+use kassa_testkit::{KILLED, eventually, expect, files, good, run};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -81,4 +82,23 @@ fn keep_can_be_killed_at_any_step_and_the_next_run_finishes() {
             assert_eq!(shop.backup_files(""), kept, "{site}:{passes}");
         }
     }
+}
+
+#[test]
+fn after_a_day_a_follower_scans_only_the_carts() {
+    let mut shop = Shop::start(1);
+    expect(0, &mut shop.backup(&[]));
+    let path = shop.path("backup/kassa-backup.json");
+    let read = || Manifest::decode(&fs::read(&path).unwrap()).unwrap();
+    let mut aged = read();
+    aged.histories[0].scans[0].from.0 -= 24 * 60 * 60 * 1_000;
+    fs::write(&path, aged.encode()).unwrap();
+
+    let (cart, follower) = (shop.cart(), shop.follow());
+    eventually("the carts are scanned", || !read().histories[0].cart_scans.is_empty());
+    assert_eq!(follower.terminate().0, Some(0));
+    assert_eq!(read().histories[0].scans, aged.histories[0].scans);
+    expect(0, &mut shop.restore("new", &[]));
+    shop.switch("new", 1, 2);
+    assert!(good(shop.plan.http(0), "GET", &format!("/orders/find/{cart}")).contains("MUG"));
 }

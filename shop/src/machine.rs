@@ -22,7 +22,7 @@ use std::fmt::Debug;
 /// ([`Machine::deferred`]) that has not been saved.
 pub trait Machine: Default {
     /// A write. Commands are logged, and every replica applies them.
-    type Command: Clone + Debug + Serialize + DeserializeOwned;
+    type Command: Clone + Debug + PartialEq + Serialize + DeserializeOwned;
     /// A read. One replica answers a query, and logs nothing.
     type Query;
     /// The result of a command or a query. The default value is a bare acknowledgement.

@@ -40,6 +40,9 @@ use tail::Tail;
 /// A log counts as stalled if its leader cannot propose for this long. By then, senders have repeated their commands.
 const STALLED_AFTER: Span = Span::from_millis(1_000);
 
+/// The buffer for Paxos events keeps room for this many. Only a replay or a catch-up needs more.
+const EVENTS_KEPT: usize = 64;
+
 /// The key of a shard's [`Meta`] record.
 pub const META: &[u8] = b"!";
 
@@ -90,8 +93,8 @@ pub struct Group<M: Machine, T> {
     queued: Vec<(M::Command, T)>,
     /// Since when the leader has been unable to propose the queued commands. Each `Output::Stalled` restarts this timer.
     blocked_since: Option<Time>,
-    /// For each proposed command, in order: the index of its entry, and who waits for it.
-    proposed: VecDeque<(u64, T)>,
+    /// The commands that this leader has proposed, in order, each with the index of its entry and its waiter.
+    proposed: VecDeque<(u64, M::Command, T)>,
     /// The reads that wait for the next read-index round, in which a majority confirms that this pod still leads. Once that round
     /// begins, they move to `reading`, under the round's number.
     reads: Vec<Reading<M, T>>,
@@ -244,19 +247,35 @@ impl<M: Machine, T> Group<M, T> {
         let paxos::Body::Commands(commands) = &entry.body else { return };
         self.state.time = entry.time;
         let mut emitted = Vec::new();
-        for command in decode_each(commands) {
-            let outcome = self.machine.apply(&mut Context::new(&mut self.state, &mut emitted), &command);
-            self.outputs.extend(emitted.drain(..).map(Output::Emitted));
-            if let Some((_, waiter)) = self.proposed.pop_front_if(|(at, _)| *at == index) {
+        let mut execute = |command: &M::Command, waiter: Option<T>| {
+            let outcome = self.machine.apply(&mut Context::new(&mut self.state, &mut emitted), command);
+            if !emitted.is_empty() {
+                self.outputs.extend(emitted.drain(..).map(Output::Emitted));
+            }
+            if let Some(waiter) = waiter {
                 self.outputs.push_back(Output::Outcome(waiter, outcome));
             }
+        };
+        // A leader still has the commands of its own entries, and need not decode them. A deposed leader has none left.
+        let own = self.proposed.iter().take_while(|(at, ..)| *at == index).count();
+        if own == 0 {
+            decode_each(commands).for_each(|command| execute(&command, None));
+        } else {
+            debug_assert!(
+                self.proposed
+                    .range(..own)
+                    .map(|(_, command, _)| command)
+                    .eq(&decode::<Vec<M::Command>>(commands)),
+                "followers decode the same commands that the leader applies"
+            );
+            self.proposed.drain(..own).for_each(|(_, command, waiter)| execute(&command, Some(waiter)));
         }
     }
 
     fn abandon_waiters(&mut self) {
         let queued = self.queued.drain(..).map(|(_, waiter)| waiter);
         let reads = self.reads.drain(..).map(|(_, waiter)| waiter);
-        let proposed = self.proposed.drain(..).map(|(_, waiter)| waiter);
+        let proposed = self.proposed.drain(..).map(|(.., waiter)| waiter);
         let reading = std::mem::take(&mut self.reading).into_values().flatten().map(|(_, waiter)| waiter);
         self.outputs.extend(queued.chain(reads).chain(proposed).chain(reading).map(Output::Abandoned));
         self.outputs.push_back(Output::Deposed);
@@ -320,12 +339,22 @@ impl<M: Machine, T> Replicated for Group<M, T> {
         for (to, message) in fx.send.drain(..) {
             self.out.send_after_sync(to, Message::Paxos { shard, replica, message });
         }
-        for event in std::mem::take(&mut fx.events) {
-            self.handle_event(event);
+        if !fx.events.is_empty() {
+            let mut events = std::mem::take(&mut fx.events);
+            events.drain(..).for_each(|event| self.handle_event(event));
+            events.shrink_to(EVENTS_KEPT);
+            self.replica.out.events = events;
         }
     }
 
-    fn handle(&mut self, now: Time, from: PodId, message: paxos::Message) {
+    fn handle(&mut self, now: Time, from: PodId, message: paxos::Message) -> bool {
+        let is_routine = matches!(
+            message,
+            paxos::Message::Accepted { .. }
+                | paxos::Message::Accept { entry: paxos::Entry { body: paxos::Body::Commands(_), .. }, .. }
+        );
+        let standing = |it: &Replica| (it.ballot(), it.newest().0, it.leader(), it.applied());
+        let before = standing(&self.replica);
         if let paxos::Message::CatchUp { ballot, .. } = message
             && self.holding.wanted.contains(&from)
         {
@@ -337,6 +366,7 @@ impl<M: Machine, T> Replicated for Group<M, T> {
             self.replica.handle(now, from, message);
             self.drain();
         }
+        !is_routine || self.has_output() || standing(&self.replica) != before
     }
 
     fn next_wakeup(&self) -> Time {
@@ -353,7 +383,8 @@ impl<M: Machine, T> Replicated for Group<M, T> {
         while !self.queued.is_empty() && self.replica.may_propose() {
             let (count, commands) = one_entry(&self.queued);
             let index = self.replica.propose(now, commands).expect("the replica may propose");
-            self.proposed.extend(self.queued.drain(..count).map(|(_, waiter)| (index, waiter)));
+            self.proposed
+                .extend(self.queued.drain(..count).map(|(command, waiter)| (index, command, waiter)));
             self.blocked_since = None;
         }
         if self.queued.is_empty() {

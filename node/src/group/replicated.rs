@@ -34,7 +34,9 @@ pub trait Replicated: Snapshots {
     fn hold(&mut self, now: Time, holding: Holding);
     /// Takes the replica's effects, and applies what is chosen.
     fn drain(&mut self);
-    fn handle(&mut self, now: Time, from: PodId, message: paxos::Message);
+    /// Takes a message, and returns whether the shard must be polled. Most messages only add commands to the log or acknowledge
+    /// them, which concerns nothing outside Paxos until the commands are applied.
+    fn handle(&mut self, now: Time, from: PodId, message: paxos::Message) -> bool;
     /// When [`Self::tick`] has something to do.
     fn next_wakeup(&self) -> Time;
     fn tick(&mut self, now: Time);

@@ -196,7 +196,9 @@ impl Node {
         self.refills.count(&message, &self.shards);
         let (me, shards, router, out) = (self.config.me, &mut self.shards, &mut self.router, &mut self.out);
         match message {
-            Paxos { shard, replica, message } => self.handle_paxos(now, from, shard, replica, message),
+            Paxos { shard, replica, message } => {
+                return self.handle_paxos(now, from, shard, replica, message);
+            }
             Reserve { .. }
             | ReserveFor { .. }
             | Resolve { .. }
@@ -275,7 +277,11 @@ impl Node {
         if let Some(group) =
             self.shards.group_mut(shard).filter(|it| it.replica().member_of(from).disk == replica)
         {
-            group.handle(now, from, message);
+            if group.handle(now, from, message) {
+                self.shards.touch(shard, &mut self.out);
+            } else {
+                self.out.take(group.out());
+            }
         }
     }
 

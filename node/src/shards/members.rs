@@ -45,7 +45,8 @@ impl Shards {
             payment: ShardMap::new(),
             expiry: ExpiryPacer::new(setup.config.limits.expiry_backlog_bytes),
             backfill: BackfillPacer::new(setup.config.limits.backfill_step_orders),
-            touched: BTreeSet::new(),
+            touched: super::ShardSet::default(),
+            visit_all_at: setup.now,
         }
     }
 

@@ -13,6 +13,7 @@ mod members;
 mod messages;
 mod payment;
 mod shard_map;
+mod shard_set;
 mod stock;
 
 use crate::Round;
@@ -25,7 +26,6 @@ use cluster::ClusterShard;
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::level::Level;
 use kassa_protocols::breaks;
-use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, PodId, Shard, ShardNo};
 use kassa_protocols::tables::{Disk, State};
 use kassa_protocols::time::Time;
@@ -35,7 +35,7 @@ use kassa_shop::machine::Sharded;
 use kassa_shop::plan::Plan;
 use payment::{BackfillPacer, ExpiryPacer, PaymentShard};
 use shard_map::ShardMap;
-use std::collections::BTreeSet;
+use shard_set::ShardSet;
 use std::sync::Arc;
 use stock::StockShard;
 
@@ -51,7 +51,10 @@ pub struct Shards {
     expiry: ExpiryPacer,
     backfill: BackfillPacer,
     /// The shards that have handled an input or a timer, and whose outputs [`Self::poll`] has yet to process.
-    touched: BTreeSet<Shard>,
+    touched: ShardSet,
+    /// Once in each heartbeat interval, a round visits the parked shards too. They then notice what has changed outside them, such
+    /// as the cluster clock.
+    visit_all_at: Time,
 }
 
 impl Shards {
@@ -233,7 +236,7 @@ impl Shards {
 
     /// Marks all shards to be polled.
     pub fn touch_all(&mut self) {
-        self.touched = self.list().into_iter().collect_tree();
+        self.touched.extend(self.list());
     }
 
     pub fn is_touched(&self) -> bool {
@@ -274,32 +277,39 @@ impl Shards {
         Some(shard)
     }
 
+    /// Runs the timers that are due.
     pub fn tick(&mut self, now: Time, routes: &Routes, out: &mut RoundBuffer) {
-        let mut woken = Vec::new();
-        for group in self.groups_mut().filter(|group| group.next_wakeup() <= now) {
-            group.tick(now);
-            woken.push(group.shard());
+        if now >= self.visit_all_at {
+            self.visit_all_at = now.next_beat(self.config.timing.heartbeat);
+            self.stock.activate_all();
+            self.payment.activate_all();
         }
-        self.touched.extend(woken);
         self.tick_clock(now);
         let (cluster_time, level) = (self.clock.cluster_time(), self.level());
         let reached = cluster_time.map(|time| time.earliest(now));
+        self.touched.extend(tick_group(self.cluster.service.group_mut(), now));
         self.cluster.service.tick(now, reached, true);
-        self.stock.values_mut().for_each(|stock| stock.tick(now, reached, routes));
+        out.take(self.cluster.service.out());
+        for stock in self.stock.active(now) {
+            self.touched.extend(tick_group(stock.service.group_mut(), now));
+            stock.tick(now, reached, routes);
+            out.take(stock.service.out());
+        }
+        self.payment.inform_all(|payment| (payment.cluster_time, payment.level) = (cluster_time, level));
         self.expiry.tick(now, reached, &mut self.payment);
-        for (no, payment) in self.payment.iter_mut() {
-            (payment.cluster_time, payment.level) = (cluster_time, level);
+        for payment in self.payment.active(now) {
+            self.touched.extend(tick_group(payment.service.group_mut(), now));
             let are_carts_due = payment.carts.replica.next_wakeup() <= now;
             if are_carts_due {
                 payment.carts.step(|replica, store| replica.tick(now, store));
             }
             if are_carts_due || payment.next_checkout_wakeup() <= now {
-                self.touched.insert(Shard { module: Module::Payment, no });
+                self.touched.insert(payment.service.group().shard());
             }
             payment.tick_checkouts(now);
+            payment.pass_on(out);
         }
         self.backfill.tick(now, &mut self.payment);
-        self.take_effects(out);
         for batch in self.cluster.service.machine().loading() {
             if matches!(batch.load, Load::Items { .. }) {
                 self.stock.values_mut().for_each(|stock| stock.follow_batch(batch));
@@ -310,18 +320,15 @@ impl Shards {
     }
 
     pub fn next_wakeup(&self) -> Time {
-        let stock = self.stock.values().map(StockShard::next_wakeup);
-        let payment =
-            self.payment.values().map(|it| it.carts.replica.next_wakeup().min(it.next_checkout_wakeup()));
-        let groups = self.groups().map(Replicated::next_wakeup);
-        let others = self.cluster.service.next_wakeup().min(self.backfill.next_wakeup());
-        groups.chain(stock).chain(payment).fold(others, Time::min)
+        let cluster = self.cluster.service.next_wakeup().min(self.cluster.service.group().next_wakeup());
+        let shards = self.stock.next_wakeup(stock_wakeup).min(self.payment.next_wakeup(payment_wakeup));
+        cluster.min(shards).min(self.backfill.next_wakeup())
     }
 
     /// Ends a round: each leader proposes what was submitted.
     pub fn flush(&mut self, now: Time, out: &mut RoundBuffer) {
         let time = if self.keeps_ledger() { self.clock.stamp(now) } else { LedgerTime(0) };
-        for stock in self.stock.values_mut() {
+        self.stock.park(now, |stock| {
             stock.serve_queue();
             stock.serve_counts(now);
             let machine = stock.service.machine();
@@ -331,14 +338,33 @@ impl Shards {
             let group = stock.service.group_mut();
             out.take(group.out());
             self.touched.extend(group.has_output().then(|| group.shard()));
-        }
-        for payment in self.payment.values_mut() {
+            stock_wakeup(stock)
+        });
+        self.payment.park(now, |payment| {
             payment.service.flush(now, time);
             let group = payment.service.group();
             self.touched.extend(group.has_output().then(|| group.shard()));
             payment.pass_on(out);
-        }
+            payment_wakeup(payment)
+        });
         self.cluster.service.group_mut().flush(now);
         self.touch(Shard::CLUSTER, out);
     }
+}
+
+/// Runs the group's timers, and returns its shard if any timer was due.
+fn tick_group(group: &mut impl Replicated, now: Time) -> Option<Shard> {
+    (group.next_wakeup() <= now).then(|| {
+        group.tick(now);
+        group.shard()
+    })
+}
+
+fn stock_wakeup(stock: &StockShard) -> Time {
+    stock.service.group().next_wakeup().min(stock.next_wakeup())
+}
+
+fn payment_wakeup(payment: &PaymentShard) -> Time {
+    let replicas = payment.service.group().next_wakeup().min(payment.carts.replica.next_wakeup());
+    replicas.min(payment.next_checkout_wakeup())
 }

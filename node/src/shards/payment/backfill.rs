@@ -24,10 +24,12 @@ impl BackfillPacer {
 
     pub fn tick(&mut self, now: Time, shards: &mut ShardMap<PaymentShard>) {
         self.paused_until.take_if(|until| *until <= now);
-        if self.paused_until.is_none()
-            && let Some(shard) =
-                shards.values_mut().find(|it| !it.service.machine().is_indexed() && it.may_index())
-        {
+        if self.paused_until.is_some() {
+            return;
+        }
+        let next =
+            shards.values().find(|it| !it.service.machine().is_indexed() && it.may_index()).map(|it| it.no);
+        if let Some(shard) = next.and_then(|no| shards.get_mut(no)) {
             shard.propose_indexing(Command::Backfill(self.step_orders));
             self.paused_until = Some(now + STEP_EVERY);
         }

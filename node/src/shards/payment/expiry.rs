@@ -43,9 +43,10 @@ impl ExpiryPacer {
             next = due.min().map(|(_, shard)| shard);
             self.turn = next.map(|shard| Turn { shard, least_bytes: usize::MAX, progress_at: now });
         }
-        for (no, shard) in shards.iter_mut() {
-            shard.service.tick(now, time, next == Some(no) || breaks::is("expiry-unpaced"));
+        if let Some(shard) = next.and_then(|no| shards.get_mut(no)) {
+            shard.service.tick(now, time, true);
         }
+        shards.active(now).for_each(|shard| shard.service.tick(now, time, breaks::is("expiry-unpaced")));
     }
 }
 

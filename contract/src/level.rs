@@ -27,6 +27,8 @@ impl Level {
     pub const FORKS: Self = Self(3);
     /// The first level with currencies, tax, shipping, holds that change, limits and locations.
     pub const COMMERCE: Self = Self(3);
+    /// The first level at which one message acknowledges the log entries of several shards.
+    pub const SHARED_ACKS: Self = Self(3);
     /// The highest level that this build supports.
     pub const HIGHEST: Self = Self(3);
 

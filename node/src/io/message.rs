@@ -94,6 +94,8 @@ pub enum Message {
     /// Any pod → any pod: the named pod does not answer pings. Until it does, the receiver's idle shards keep up their
     /// heartbeats, so that they notice a dead leader.
     Silent(PodId),
+    /// Follower → leader: the Paxos `Accepted` messages of several shards. Sent only from cluster level 3 on.
+    Acks(Vec<Ack>),
 }
 
 impl Message {
@@ -118,6 +120,7 @@ impl Message {
             Self::Response { .. } | Self::NotCoordinator { .. } | Self::Relay { .. } => return None,
             Self::Read { .. } | Self::ReadAnswer { .. } | Self::Leads(_) | Self::Refilling(_) => return None,
             Self::Ping { .. } | Self::Pong(_) | Self::Timelines(_) | Self::Synced { .. } => return None,
+            Self::Acks(_) => return None,
             Self::Operator(_) | Self::Failed(_) | Self::Clock { .. } | Self::Silent(_) => return None,
         };
         Some(Shard { module, no })
@@ -128,6 +131,39 @@ impl Message {
     pub fn report(command: cluster::Command) -> Self {
         let (id, stamp, kind) = (CallId(0), Stamp::default(), CallKind::Cluster(command));
         Self::Call(Box::new(Call { id, shard: Shard::CLUSTER, stamp, remaining_ms: 0, trace: 0, kind }))
+    }
+}
+
+/// One shard's part of [`Message::Acks`]. It stands for a [`Message::Paxos`] with a [`paxos::Message::Accepted`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ack {
+    pub shard: Shard,
+    pub replica: u32,
+    pub ballot: Ballot,
+    pub accepted: u64,
+    /// How many of the accepted entries are not applied yet. This encodes shorter than the applied index.
+    pub unapplied: u64,
+}
+
+impl Ack {
+    /// The acknowledgement in `message`, if the message is one.
+    #[must_use]
+    pub fn of(message: &Message) -> Option<Self> {
+        let &Message::Paxos {
+            shard,
+            replica,
+            message: paxos::Message::Accepted { ballot, accepted, applied },
+        } = message
+        else {
+            return None;
+        };
+        Some(Self { shard, replica, ballot, accepted, unapplied: accepted.checked_sub(applied)? })
+    }
+
+    #[must_use]
+    pub const fn to_paxos(self) -> paxos::Message {
+        let Self { ballot, accepted, unapplied, .. } = self;
+        paxos::Message::Accepted { ballot, accepted, applied: accepted.saturating_sub(unapplied) }
     }
 }
 

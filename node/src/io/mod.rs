@@ -3,6 +3,7 @@
 pub mod counts;
 mod disk_read;
 mod effects;
+mod frames;
 pub mod message;
 mod round_buffer;
 mod routes;

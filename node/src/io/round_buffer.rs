@@ -2,13 +2,15 @@
 
 use super::disk_read::DiskRead;
 use super::effects::{Effect, Effects};
-use super::message::{Message, Record};
+use super::frames::Frames;
+use super::message::{Ack, Message, Record};
 use super::trace::{Stage, Trace};
 use crate::{ClientId, Reply, Round};
+use kassa_contract::level::Level;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{PodId, Shard};
 use kassa_protocols::time::Time;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::mem::take;
 
 type Records = Vec<(Shard, Record)>;
@@ -22,8 +24,10 @@ pub struct RoundBuffer {
     up: BTreeSet<PodId>,
     /// Messages to this pod itself that need no sync. They are handled in the same round.
     local: VecDeque<Message>,
-    early: BTreeMap<PodId, Vec<Message>>,
-    late: BTreeMap<PodId, Vec<Message>>,
+    early: Frames<32>,
+    late: Frames<6>,
+    /// Whether all pods understand [`Message::Acks`].
+    shares_acks: bool,
     replies: Vec<(ClientId, Reply)>,
     reads: Vec<DiskRead>,
     /// The new log records of this round. `retained` has copies of older records, such as Paxos promises, which must survive when
@@ -33,11 +37,6 @@ pub struct RoundBuffer {
     /// Whether this round's log records must be synced, because a message may depend on them.
     needs_sync: bool,
     trace: Trace,
-}
-
-/// An empty list of messages for one peer. It has room for a busy round's messages, so that it rarely has to grow.
-fn new_frame() -> Vec<Message> {
-    Vec::with_capacity(32)
 }
 
 impl RoundBuffer {
@@ -50,6 +49,10 @@ impl RoundBuffer {
     /// Sets the timestamp for the stages that [`Self::mark`] records from now on, for `kassa trace`.
     pub const fn set_time(&mut self, now: Time) {
         self.trace.now = now;
+    }
+    /// Sets the cluster level, which says what messages the peers understand.
+    pub fn set_level(&mut self, level: Level) {
+        self.shares_acks = level >= Level::SHARED_ACKS || breaks::is("acks-at-any-level");
     }
     pub fn link(&mut self, peer: PodId, up: bool) {
         if up {
@@ -95,14 +98,17 @@ impl RoundBuffer {
     }
     /// Sends a message that may leave before this round is durable.
     pub fn send_before_sync(&mut self, to: PodId, message: Message) {
-        self.early.entry(to).or_insert_with(new_frame).push(message);
+        self.early.to(to).push(message);
     }
     /// Sends a message once this round is durable. A message to this pod itself arrives in the next round.
     pub fn send_after_sync(&mut self, to: PodId, message: Message) {
         if to != self.me && breaks::is("sent-before-persist") {
             return self.send_before_sync(to, message);
         }
-        self.late.entry(to).or_insert_with(new_frame).push(message);
+        match Ack::of(&message).filter(|_| self.shares_acks) {
+            Some(ack) => self.late.push_ack(to, ack),
+            None => self.late.to(to).push(message),
+        }
     }
     pub fn reply(&mut self, client: ClientId, reply: impl Into<Reply>) {
         self.replies.push((client, reply.into()));
@@ -121,7 +127,7 @@ impl RoundBuffer {
     /// Retained records are copies of older ones, such as Paxos promises and unapplied entries. They are written again because a
     /// checkpoint does not replace them, but lets the old part of the log be deleted.
     pub fn take_logged(&mut self) -> (Records, Records, bool) {
-        (take(&mut self.records), take(&mut self.retained), take(&mut self.needs_sync))
+        (take_with_room(&mut self.records), take(&mut self.retained), take(&mut self.needs_sync))
     }
     /// Moves a shard's messages, log records and reads into this round. This runs several times a round for each shard, so the
     /// test for an empty list is inlined.
@@ -152,11 +158,19 @@ impl RoundBuffer {
     /// disk.
     pub fn drain(&mut self) -> Round {
         Round {
-            early: take(&mut self.early).into_iter().collect(),
+            early: self.early.take(),
             commit: None,
-            late: take(&mut self.late).into_iter().collect(),
-            replies: take(&mut self.replies),
+            late: self.late.take(),
+            replies: take_with_room(&mut self.replies),
             reads: take(&mut self.reads),
         }
     }
+}
+
+/// Takes a list's items, and leaves room for as many in the next round.
+fn take_with_room<T>(list: &mut Vec<T>) -> Vec<T> {
+    if list.is_empty() {
+        return Vec::new();
+    }
+    std::mem::replace(list, Vec::with_capacity(list.len().next_power_of_two()))
 }

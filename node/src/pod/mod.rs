@@ -199,6 +199,9 @@ impl Node {
             Paxos { shard, replica, message } => {
                 return self.handle_paxos(now, from, shard, replica, message);
             }
+            Acks(acks) => acks
+                .iter()
+                .for_each(|ack| self.handle_paxos(now, from, ack.shard, ack.replica, ack.to_paxos())),
             Reserve { .. }
             | ReserveFor { .. }
             | Resolve { .. }
@@ -307,6 +310,7 @@ impl Node {
                 self.sending.enqueue(now, shard, peer, &mut self.shards, &mut self.out);
             }
             if shard == Shard::CLUSTER {
+                self.out.set_level(self.shards.level());
                 self.follow_disks(now);
                 self.follow_plan(now);
             }

@@ -33,13 +33,17 @@ const HUNG_US: u64 = 350_000;
 
 /// A cluster that has users, and has been idle for some seconds.
 fn idle(pods: usize, seed: u64, founding_level: Level) -> World {
+    idle_with_shards(pods, SHARDS, seed, founding_level)
+}
+
+fn idle_with_shards(pods: usize, shards: u16, seed: u64, founding_level: Level) -> World {
     let scenario = Scenario {
         pods,
         formed: pods,
         payment_pods: pods,
         stock_pods: pods,
         founding_level,
-        shards: SHARDS,
+        shards,
         clients: 0,
         operations: 0,
         log_bytes_max: LONG_LOG,
@@ -56,16 +60,21 @@ fn run(world: &mut World, for_us: u64) {
     until(world, world.now_us + for_us, |_| false).expect("nothing spins");
 }
 
-/// Sends all `ops` to `pod` at once. Returns the microseconds until the last answer, on the cluster's slowest
-/// clock.
-fn ask(world: &mut World, pod: usize, ops: Vec<Op>) -> u64 {
-    let (began_us, count) = (world.now_us, ops.len());
+fn send(world: &mut World, pod: usize, ops: Vec<Op>) {
+    let began_us = world.now_us;
     for (number, op) in (0..).zip(ops) {
         let client = ClientId(BUYER + began_us * USERS + number);
         let deadline = world.pods[pod].clock.read(began_us) + Span::from_millis(30_000);
         let request = Request::new(op, OpId(u128::from(client.0)));
         world.input(pod, Input::Request { client, request, deadline });
     }
+}
+
+/// Sends all `ops` to `pod` at once. Returns the microseconds until the last answer, on the cluster's slowest
+/// clock.
+fn ask(world: &mut World, pod: usize, ops: Vec<Op>) -> u64 {
+    let (began_us, count) = (world.now_us, ops.len());
+    send(world, pod, ops);
     until(world, began_us + 60 * SECOND_US, |world| world.answers.len() == count).expect("nothing spins");
     let answers = std::mem::take(&mut world.answers);
     assert!(
@@ -104,14 +113,39 @@ fn idle_shards_have_no_heartbeats_before_and_after_work() {
     }
 }
 
+/// Each pod sells about 12 carts a second, which keeps nearly all shards awake.
+#[test]
+fn twelve_pods_send_few_frames_under_a_light_load() {
+    const FRAMES_MAX: u64 = 650;
+    let (mut world, n, price) = (idle_with_shards(12, 24, 1, Level::HIGHEST), 288, Money::whole(1));
+    ask(&mut world, 0, vec![Op::LoadItems { n, stock: 1_000, price }]);
+    ask(&mut world, 0, vec![Op::LoadUsers { n, credit: Money::whole(1_000) }]);
+    ask(&mut world, 0, vec![Op::LoadOrders { n, n_items: n, n_users: n, item_price: price }]);
+    run(&mut world, 2 * SECOND_US);
+    for (cart, pod) in (0..n).zip((0..12).cycle()) {
+        if cart == n / 2 {
+            world.traffic = Some(Traffic::default());
+        }
+        send(&mut world, pod, vec![Op::Checkout(cart.to_string().into())]);
+        let until_us = world.now_us + 2 * SECOND_US / n;
+        while world.step(until_us) {}
+    }
+    let Traffic { frames, kinds, .. } = world.traffic.take().expect("it was measured");
+    run(&mut world, SECOND_US);
+    assert_eq!(world.answers.iter().filter(|it| matches!(it.1, Outcome::Done(_))).count() as u64, n);
+    println!("a pod sends {} frames a second", frames / 12);
+    assert!(frames / 12 <= FRAMES_MAX, "{kinds:?}");
+}
+
 /// For each pod, lets `end` kill or hang that pod in an idle cluster. Writes to all payment shards through
 /// the next pod must then finish within `limit_us`.
 fn assert_replaced_within(limit_us: u64, end: impl Fn(&mut World, usize)) {
-    for pods in [3, 7] {
+    for pods in [3, 7, 12] {
         for gone in 0..pods {
             let mut world = idle(pods, gone as u64, Level::HIGHEST);
             end(&mut world, gone);
             let took_us = ask(&mut world, (gone + 1) % pods, top_ups());
+            println!("without pod {gone} of {pods}: {took_us} µs");
             assert!(took_us < limit_us, "without pod {gone} of {pods}, a request took {took_us} µs");
         }
     }

@@ -20,6 +20,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The most peers pinged on one beat. Without this limit, the pods of a large cluster would do little else.
 const PINGED_MAX: usize = 8;
+/// While no client waits, a pod takes this many beats to ping all its peers. That is well within [`FRESH`].
+const ROUTINE_BEATS: usize = 6;
 /// The interval of an idle pod's heartbeat timer. It must stay below `GAP_MIN` in `router::pauses`, or the pod would mistake its
 /// own sleep for a freeze of the process.
 const REST_BEAT: Span = Span::from_millis(80);
@@ -54,6 +56,18 @@ const LAGS_AFTER: Span = Span::from_millis(500);
 const LAGS_AFTER_IN_MOVES: Span = Span::from_millis(3_000);
 /// How long a lagging pod must keep up before it recovers, so that leaders do not move back and forth.
 const WELL_AFTER: Span = Span::from_millis(2_000);
+
+/// How closely a pod watches its peers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Watch {
+    /// The pod is idle, and pings each peer about once a second.
+    Resting,
+    /// All is well, and no client waits here. Each beat pings the pod with the next number, and a few others in turn. So the pods
+    /// form a ring, in which a pod that hangs is noticed by its predecessor.
+    Routine,
+    /// Each beat pings as many peers as it may.
+    Close,
+}
 
 /// One pod's view of how fast all pods are.
 #[derive(Debug, Default)]
@@ -295,12 +309,12 @@ impl Pace {
         }
     }
 
-    /// On each heartbeat, pings peers and decides which pods lag. `rests` says that this pod is idle, and so pings less often.
-    /// Returns whether any pod has become more or less fit to lead.
-    pub fn tick(&mut self, now: Time, rests: bool, out: &mut RoundBuffer) -> bool {
+    /// On each heartbeat, pings peers and decides which pods lag. Returns whether any pod has become more or less fit to lead.
+    pub fn tick(&mut self, now: Time, watch: Watch, out: &mut RoundBuffer) -> bool {
         if now < self.next_at {
             return false;
         }
+        let rests = watch == Watch::Resting;
         self.next_at = now.next_beat(if rests { REST_BEAT } else { self.beat });
         let is_due = |peer: &Peer| !rests || now >= peer.asked_at.next_beat(REST_PING_EVERY);
         if rests && !self.peers.iter().any(|(pod, peer)| is_due(peer) && out.is_up(*pod)) {
@@ -308,7 +322,7 @@ impl Pace {
         }
         let waits: Vec<(PodId, Span)> =
             self.peers.iter().filter_map(|(&pod, peer)| Some((pod, peer.wait(now)?))).collect();
-        self.ask(now, &waits, is_due, out);
+        self.ask(now, watch, &waits, is_due, out);
         let changed = self.judge(now, waits);
         std::mem::take(&mut self.new_duty) || changed
     }
@@ -317,6 +331,7 @@ impl Pace {
     fn ask(
         &mut self,
         now: Time,
+        watch: Watch,
         waits: &[(PodId, Span)],
         is_due: impl Fn(&Peer) -> bool,
         out: &mut RoundBuffer,
@@ -324,15 +339,21 @@ impl Pace {
         let mut newest: Vec<(PodId, Span)> = waits.to_vec();
         newest.sort_by_key(|(pod, _)| std::cmp::Reverse(self.peers[pod].asked_at));
         newest.truncate(SAMPLES_MAX);
-        let (duty, stopping) = (self.duty(self.me), self.is_stopping());
+        let duty = self.duty(self.me);
+        let pinged_max = match watch {
+            _ if self.is_stopping() => usize::MAX,
+            Watch::Routine => PINGED_MAX.min(1 + self.peers.len().saturating_sub(1).div_ceil(ROUTINE_BEATS)),
+            Watch::Resting | Watch::Close => PINGED_MAX,
+        };
+        let next_in_ring = self.peers.keys().copied().min_by_key(|&pod| (pod < self.me, pod));
         let owes = |peer: &Peer| peer.asked.is_some() && peer.again_at > now;
         let mut due: Vec<(&PodId, &mut Peer)> = self
             .peers
             .iter_mut()
             .filter(|(pod, peer)| is_due(peer) && !owes(peer) && out.is_up(**pod))
             .collect();
-        due.sort_by_key(|(_, peer)| peer.asked_at);
-        for (&pod, peer) in due.into_iter().take(if stopping { usize::MAX } else { PINGED_MAX }) {
+        due.sort_by_key(|(pod, peer)| (Some(**pod) != next_in_ring, peer.asked_at));
+        for (&pod, peer) in due.into_iter().take(pinged_max) {
             let sent = *peer.asked.get_or_insert(now);
             (peer.asked_at, peer.again_at) = (now, now + FRESH);
             out.send_before_sync(pod, Message::Ping { sent, waits: newest.clone(), duty });
@@ -542,7 +563,7 @@ mod tests {
         let mut out = RoundBuffer::new(PodId(0));
         out.link(PodId(1), true);
         let mut asks = |pace: &mut Pace, now: Time| {
-            pace.tick(now, false, &mut out);
+            pace.tick(now, Watch::Close, &mut out);
             let messages = out.drain().early.into_iter().flat_map(|(_, messages)| messages);
             let sent = messages.map(|message| {
                 let Message::Ping { sent, .. } = message else { panic!("{message:?}") };
@@ -560,6 +581,21 @@ mod tests {
         assert_eq!(again, [first], "once, and as the same question: how long it has waited counts");
         pace.handle_pong(now, PodId(1), first);
         assert_eq!(asks(&mut pace, now + BEAT).len(), 1);
+    }
+
+    #[test]
+    fn routine_pings_reach_the_next_pod_on_each_beat_and_the_others_in_turn() {
+        let (mut pace, mut now) = of(12);
+        let mut out = RoundBuffer::new(PodId(0));
+        (1..12).for_each(|pod| out.link(PodId(pod), true));
+        let pinged = [(); 6].map(|()| {
+            now = now + BEAT;
+            pace.tick(now, Watch::Routine, &mut out);
+            let pinged: Vec<u8> = out.drain().early.iter().map(|(pod, _)| pod.0).collect();
+            pinged.iter().for_each(|&pod| pace.handle_pong(now, PodId(pod), now));
+            pinged
+        });
+        assert_eq!(pinged, [[1, 2, 3], [1, 4, 5], [1, 6, 7], [1, 8, 9], [1, 10, 11], [1, 2, 3]]);
     }
 
     #[test]

@@ -7,7 +7,7 @@
 //! A request ends the rest of the pod that takes it. That pod pings all others at once, and tells them of any pod that does not
 //! answer. So a leader that has hung unnoticed costs the first request one election time-out, as it does in a busy cluster.
 
-use super::pace::Pace;
+use super::pace::{Pace, Watch};
 use crate::Input;
 use crate::io::RoundBuffer;
 use crate::io::message::Message;
@@ -25,6 +25,8 @@ pub struct Rest {
     quiet_after: Span,
     /// When a client last waited here.
     asked_at: Time,
+    /// Whether the cluster was calm on the last beat, and the pods' health was stable.
+    is_calm: bool,
     is_resting: bool,
     /// Rounds skip the shards until this time. It is set only while the pod rests, and any input that may concern a shard clears
     /// it.
@@ -33,11 +35,24 @@ pub struct Rest {
 
 impl Rest {
     pub const fn new(quiet_after: Span, now: Time) -> Self {
-        Self { quiet_after, asked_at: now, is_resting: false, asleep_until: None }
+        Self { quiet_after, asked_at: now, is_calm: false, is_resting: false, asleep_until: None }
     }
 
     pub const fn is_resting(&self) -> bool {
         self.is_resting
+    }
+
+    /// How closely the pod must watch its peers. A client that waits may be waiting for the hung leader of a quiet shard, and all
+    /// other pods may be resting.
+    pub fn watch(&self, has_clients: bool) -> Watch {
+        let is_awaited = has_clients && !breaks::is("waiting-client-ignored");
+        if self.is_resting {
+            Watch::Resting
+        } else if self.is_calm && !is_awaited && !breaks::is("beats-not-shared") {
+            Watch::Routine
+        } else {
+            Watch::Close
+        }
     }
 
     pub const fn asleep_until(&self) -> Option<Time> {
@@ -113,9 +128,7 @@ impl Rest {
         let is_calm = peers.iter().all(answers) && !shards.plan().is_moving(|pod| out.is_up(pod));
         shards.allow_quiet(now, is_calm, out);
         self.asleep_until = None;
-        self.is_resting = is_calm
-            && pace.is_settled()
-            && now.since(self.asked_at) >= self.quiet_after
-            && shards.are_quiet();
+        self.is_calm = is_calm && pace.is_settled();
+        self.is_resting = self.is_calm && now.since(self.asked_at) >= self.quiet_after && shards.are_quiet();
     }
 }

@@ -78,14 +78,15 @@ impl Node {
         if !self.wake(now) {
             return;
         }
-        if self.router.waiting().0 > 0 {
+        let has_clients = self.router.waiting().0 > 0;
+        if has_clients {
             self.rest.note_client(now, &mut self.pace);
         }
         if now >= self.pace.next_wakeup() {
             let peers = |shards: &Shards, out: &RoundBuffer| self.disks.peers(shards.plan(), out);
             self.rest.judge(now, &mut self.pace, &mut self.shards, &mut self.out, peers);
         }
-        if self.pace.tick(now, self.rest.is_resting(), &mut self.out) {
+        if self.pace.tick(now, self.rest.watch(has_clients), &mut self.out) {
             prefer_leaders(&self.pace, &mut self.shards);
         }
         if self.rest.is_asleep(now) {

@@ -306,12 +306,13 @@ impl Replica {
 
     pub(super) fn tick_leader(&mut self, now: Time) {
         self.begin_reads(now);
+        let (next_heartbeat_at, heartbeat_after) = self.heartbeat_schedule(now);
         let Role::Leader(leader) = &mut self.role else { return };
         if now < leader.heartbeat_at {
             return;
         }
         let timing = self.config.timing;
-        leader.heartbeat_at = now + timing.heartbeat;
+        leader.heartbeat_at = next_heartbeat_at;
         // Followers hear at once that this leader serves, and of all that is chosen before it hands over.
         let told_min = if leader.handover.is_under_way() { leader.last } else { leader.lead_at };
         let timeout = self.election_timeout(now);
@@ -340,7 +341,7 @@ impl Replica {
             let peer = &mut self.peers[i];
             let is_busy = now.since(peer.sent_at) < Span(timing.heartbeat.0 / 4);
             let may_wait = is_busy && peer.told >= told_min && self.committed < peer.told + timing.untold_max;
-            if peer.told < self.committed && !may_wait || now.since(peer.sent_at) >= timing.heartbeat {
+            if peer.told < self.committed && !may_wait || now.since(peer.sent_at) >= heartbeat_after {
                 peer.told = self.committed;
                 peer.sent_at = now;
                 self.out.send_early.push((peer.id, heartbeat.clone()));
@@ -348,6 +349,19 @@ impl Replica {
         }
         self.hand_over(now);
         self.go_quiet(now);
+    }
+
+    /// When the next heartbeats are due, and how long after its last message a peer needs one.
+    ///
+    /// While all pods answer, a pod's leaders beat together with its pings, so that one frame carries all of them. A round may run
+    /// late, and is then less than a whole interval before the next beat. That beat must not be skipped.
+    fn heartbeat_schedule(&self, now: Time) -> (Time, Span) {
+        let interval = self.config.timing.heartbeat;
+        if self.quiet.is_allowed && !breaks::is("beats-not-shared") {
+            (now.next_beat(interval), Span(interval.0 / 2))
+        } else {
+            (now + interval, interval)
+        }
     }
 
     /// Sets how far members may catch up until the next heartbeat. There is no limit if nothing was chosen since the

@@ -27,7 +27,7 @@ const BEATS_TO_SUSPECT: u64 = 2;
 
 #[derive(Clone, Copy, Debug, Default, Hash)]
 pub(super) struct Quiet {
-    is_allowed: bool,
+    pub is_allowed: bool,
     /// When the leader last had work.
     busy_at: Time,
     /// While the replica is quiet: when it wakes by itself.

@@ -23,6 +23,9 @@ const WAITING_MAX: usize = 256;
 /// time.
 const SAMPLE: usize = 32;
 const SAMPLE_EVERY: Duration = Duration::from_secs(2);
+/// Every pod takes part in gathering each trace. So a cluster with more pods than this shares the quota for slow requests that
+/// this many pods would have.
+const FULL_QUOTA_PODS: usize = 3;
 /// The most characters of a request's path that its trace keeps. The path of a bulk checkout, which lists many order ids, can be
 /// longer.
 const PATH_CHARS_MAX: usize = 400;
@@ -110,18 +113,23 @@ impl RequestStart {
 struct RateLimit {
     used: usize,
     period_began: Option<Instant>,
+    /// The size of the cluster, if its pods share the quota. Each pod then has a smaller burst and a longer period.
+    pods: usize,
 }
 
 impl RateLimit {
     fn admits(&mut self, now: Instant) -> bool {
         let began = self.period_began.get_or_insert(now);
-        let periods = now.saturating_duration_since(*began).as_secs() / SAMPLE_EVERY.as_secs();
+        let divisor = (self.pods / FULL_QUOTA_PODS).max(1);
+        let burst = (WAITING_MAX / divisor).max(SAMPLE);
+        let periods =
+            now.saturating_duration_since(*began).as_secs() / SAMPLE_EVERY.as_secs() / divisor as u64;
         if periods > 0 {
             *began = now;
             let freed = usize::try_from(periods).unwrap_or(usize::MAX).saturating_mul(SAMPLE);
-            self.used = self.used.saturating_sub(freed);
+            self.used = self.used.min(burst).saturating_sub(freed);
         }
-        let has_place = self.used < WAITING_MAX;
+        let has_place = self.used < burst;
         self.used += usize::from(has_place);
         has_place
     }
@@ -166,6 +174,11 @@ impl TraceSampler {
             });
             self.added.notify_one();
         }
+    }
+
+    /// Sets the number of pods in the cluster, which share the quota for slow requests.
+    pub fn set_pods(&self, pods: usize) {
+        self.slow.lock().pods = pods;
     }
 
     /// Waits until a request has been sampled since the last call.
@@ -228,6 +241,15 @@ mod tests {
             (0..1_000).filter(|_| rate_limit.admits(now)).count()
         };
         assert_eq!([0, 1, 2, 3, 4, 60].map(&mut admitted), [WAITING_MAX, 0, SAMPLE, 0, SAMPLE, WAITING_MAX]);
+    }
+
+    #[test]
+    fn twelve_pods_sample_as_many_requests_as_three() {
+        let (mut rate_limit, start) = (RateLimit { pods: 12, ..RateLimit::default() }, Instant::now());
+        let admitted = [0, 2, 7, 8, 60].map(|seconds| {
+            (0..1_000).filter(|_| rate_limit.admits(start + Duration::from_secs(seconds))).count()
+        });
+        assert_eq!(admitted, [WAITING_MAX / 4, 0, 0, SAMPLE, WAITING_MAX / 4]);
     }
 
     #[test]

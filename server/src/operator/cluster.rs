@@ -28,6 +28,11 @@ use std::time::Duration;
 
 /// How long to wait for an answer from this pod's own event loop.
 const OWN_WAIT: Duration = Duration::from_millis(1_200);
+/// How long to wait for an answer on the direct link, before the question is also sent through two other pods.
+const DIRECT_WAIT: Duration = Duration::from_millis(200);
+/// Replaces [`DIRECT_WAIT`] for trace events. They are mostly gathered while pods are overloaded and answer late, and such a pod
+/// should not have to search for them three times.
+const MARKS_DIRECT_WAIT: Duration = Duration::from_millis(900);
 const INSPECT_PAUSE: Duration = Duration::from_millis(10);
 const GATHER_EVERY: Duration = Duration::from_millis(250);
 /// The search for a request's trace events starts this long before the request reached this pod, because nginx may have tried
@@ -133,7 +138,9 @@ impl Cluster {
         let answer = if pod == self.peers.me {
             tokio::time::timeout(OWN_WAIT, self.answer(question.clone())).await.ok()??
         } else {
-            self.peers.ask(pod, json(question)).await?
+            let wait =
+                if matches!(question, Question::Marks { .. }) { MARKS_DIRECT_WAIT } else { DIRECT_WAIT };
+            self.peers.ask(pod, json(question), wait).await?
         };
         serde_json::from_str(answer.get()).ok()?
     }
@@ -227,6 +234,7 @@ impl Cluster {
         let subject = |sampled: &SampledRequest| hash_id(sampled.id.as_bytes()).0;
         loop {
             self.sources.shop.notes.wait().await;
+            self.sources.shop.notes.set_pods(self.pods(true).len());
             tokio::time::sleep(GATHER_EVERY).await;
             let sampled = self.sources.shop.notes.take();
             let Some(oldest) = sampled.iter().map(|sampled| sampled.began_us).min() else { continue };

@@ -14,10 +14,8 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-/// How long to wait for an answer on the direct link, before the question is also sent through other pods.
-const DIRECT_WAIT: Duration = Duration::from_millis(200);
-/// How much longer to wait for an answer once the question was sent through other pods.
-const DETOUR_WAIT: Duration = Duration::from_millis(1_000);
+/// How long to wait for an answer, whichever way it comes.
+const ANSWER_WAIT: Duration = Duration::from_millis(1_200);
 
 pub type Json = Box<RawValue>;
 
@@ -61,9 +59,9 @@ impl Peers {
         figures.iter().flat_map(|(_, it)| &it.status.peers).map(|peer| (PodId(peer.pod), peer.up)).collect()
     }
 
-    /// Sends a question to pod `to`: first directly, and after a while also through up to two other pods. Returns `None` if no
+    /// Sends a question to pod `to`: first directly, and after `direct_wait` also through up to two other pods. Returns `None` if no
     /// answer comes in time.
-    pub async fn ask(&self, to: PodId, body: Json) -> Option<Json> {
+    pub async fn ask(&self, to: PodId, body: Json, direct_wait: Duration) -> Option<Json> {
         let letter = Letter { id: rand::random(), from: self.me, to, is_answer: false, body };
         let (reply, mut answer) = oneshot::channel();
         {
@@ -72,13 +70,13 @@ impl Peers {
             waiting.insert(letter.id, reply);
         }
         self.send(to, &letter);
-        if let Ok(answer) = timeout(DIRECT_WAIT, &mut answer).await {
+        if let Ok(answer) = timeout(direct_wait, &mut answer).await {
             return answer.ok();
         }
         for (by, _) in self.others().into_iter().filter(|&(pod, up)| up && pod != to).take(2) {
             self.send(by, &letter);
         }
-        timeout(DETOUR_WAIT, answer).await.ok()?.ok()
+        timeout(ANSWER_WAIT.saturating_sub(direct_wait), answer).await.ok()?.ok()
     }
 
     /// Handles a message from the link to pod `by`: forwards it, delivers an answer, or returns a question for this pod.

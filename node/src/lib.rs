@@ -6,10 +6,14 @@
 //! The same code runs under the real event loop and in the simulator. Both drive a node in *rounds*:
 //!
 //! 1. wait for input until `next_wakeup`, drain what is there, *then* read the clock;
-//! 2. `step` each input (frames to oneself first), `tick`, then `flush` into one [`Round`];
-//! 3. hand `early` to the links and `replies` to the clients: they depend only on what was durable before this
-//!    round; make the `commit` durable; abort the process if that fails;
-//! 4. hand `late` to the links; a frame to oneself is the first input of the next round.
+//! 2. `step` each input (frames to oneself first), `tick`, then [`Node::end_round`], which gives one [`Round`];
+//! 3. hand `early` to the links and `replies` to the clients: they depend on nothing that this pod has yet to sync;
+//! 4. begin to write the `commit`, after all earlier ones; if [`Node::must_wait_for_disk`], wait until all are written;
+//!    abort the process if a write fails;
+//! 5. hand the frames of [`Node::release`] to the links, now and whenever a write ends; a frame to oneself is the first
+//!    input of the next round.
+//!
+//! A loop that waits for every commit can use [`Node::flush`] instead.
 //!
 //! After each step, the loop calls [`Node::take_replaced`], and drops all further frames of the replaced disks.
 //!
@@ -23,7 +27,7 @@
 //! | `group` | `Group`, `Service` | one replicated shard of any module, and the calls that its leader serves |
 //! | `shards` | `Shards` | this pod's replicas of stock, payment, carts and the cluster group |
 //! | `router` | `Router` | takes clients' requests to the leaders, and repeats calls until they are answered |
-//! | `wal` | `Wal`, `RollbackCheck` | the pod's log and checkpoints; notices a disk that was rolled back |
+//! | `wal` | `Wal`, `SyncGate`, `RollbackCheck` | the pod's log and checkpoints; holds messages back until the log is synced; notices a disk that was rolled back |
 //! | `health` | `Pace`, `Rest`, `Readiness` | which pods are slow, silent or stopping, and whether this one is idle or has caught up |
 //! | `disks` | `DiskRegistry`, `Refills` | which disk each pod has, and how a lost one is replaced |
 //! | `placement` | `Reconciler`, `Sending`, `Receiving` | moves replicas where the plan wants them, and sends snapshots |
@@ -135,12 +139,16 @@ impl From<Outcome> for Reply {
     }
 }
 
+/// Messages, grouped by the pod that gets them.
+pub type Frames = Vec<(PodId, Vec<Message>)>;
+
 /// The effects of one round. The crate's documentation says in which sequence the loop carries them out.
 #[derive(Debug, Default)]
 pub struct Round {
-    pub early: Vec<(PodId, Vec<Message>)>,
+    pub early: Frames,
     pub commit: Option<Commit>,
-    pub late: Vec<(PodId, Vec<Message>)>,
+    /// The frames that may leave once `commit` is written. Only [`Node::flush`] returns any.
+    pub late: Frames,
     pub replies: Vec<(ClientId, Reply)>,
     /// Disk reads, which may run at any time on another thread.
     pub reads: Vec<DiskRead>,

@@ -1,7 +1,8 @@
 //! The event loop. Each round waits for inputs, reads the clock, steps the node, and then persists, sends and replies.
 //!
 //! The loop has its own thread. It waits for its inbox, for timers and for the disk, but never for the network. Everything that
-//! arrives during one round's fsync forms the next round, so more load makes rounds larger instead of queues longer.
+//! arrives during one round forms the next round, so more load makes rounds larger instead of queues longer. If the disk takes
+//! milliseconds to sync, the loop goes on with further rounds meanwhile.
 
 mod effects;
 mod inputs;
@@ -11,11 +12,11 @@ use super::clock::{Clock, span, wall};
 use super::event_log::{EventLog, RoundTimes};
 use super::faults::SlowDisk;
 use super::handle::{Event, Handle};
-use super::persist::Writer;
+use super::persist::{Woken, Writer};
 use super::reader::Reader;
 use super::recovered::Recovered;
 use crate::failpoint::hit;
-use crossbeam_channel::{Receiver, Select};
+use crossbeam_channel::Receiver;
 use effects::{Replies, deliver_replies};
 use kassa_contract::exit;
 use kassa_contract::level::Level;
@@ -42,6 +43,9 @@ const INPUTS_MAX: usize = 4_096;
 /// After a round without inputs, the loop sleeps at least this long, even if the node's next timer is due. Otherwise the loop
 /// could spin.
 const SLEEP_MIN: Span = Span(200);
+/// While the log is being synced, input collects for this long between two rounds, as it does during the sync of a fast disk.
+/// Otherwise nearly every request would get a round, log entries and frames of its own.
+const COLLECT_FOR: Duration = Duration::from_micros(500);
 
 /// Says how often this process has allocated memory. The program sets it if its allocator counts.
 pub static ALLOCATIONS: OnceLock<fn() -> u64> = OnceLock::new();
@@ -114,7 +118,7 @@ struct EventLoop {
     clients: FxHashMap<ClientId, oneshot::Sender<Reply>>,
     /// Carries replies to `deliver_replies`. The channel can be unbounded, since the node limits the number of open requests.
     replies: mpsc::UnboundedSender<(Instant, Replies)>,
-    /// The frames that the node sent to itself in the last round.
+    /// The frames that the node has sent to itself, for the next round.
     own_frames: VecDeque<Vec<Message>>,
     event_log: EventLog,
     published_at: Option<Time>,
@@ -157,10 +161,10 @@ impl EventLoop {
                 Err(error) => self.fail(&error.to_string()),
             }
             self.node.tick(now);
-            let round = self.node.flush(now);
+            let round = self.node.end_round(now);
             self.follow_disks();
             let stepped = began.elapsed();
-            self.carry_out(round);
+            self.carry_out(now, round);
             if let Some(done) = self.leaving.take_if(|_| self.node.has_handed_over()) {
                 // An error means that the caller has stopped waiting.
                 let _ = done.send(());
@@ -178,28 +182,49 @@ impl EventLoop {
         self.handle.readiness().close("this pod is stopping");
         // Dropping the queued requests tells their clients that the outcome is unknown.
         self.inbox.try_iter().for_each(drop);
+        self.write(None, true);
+        self.send_released();
         self.reader.close();
         self.writer.close();
     }
 
-    /// Waits for an event or a timer, and then takes up to [`INPUTS_MAX`] events from the inbox.
-    fn wait(&self, events: &mut Vec<Event>, idle: bool) {
+    /// Waits for an event, a timer or a frame to this pod itself, and then takes up to [`INPUTS_MAX`] events from the inbox.
+    fn wait(&mut self, events: &mut Vec<Event>, idle: bool) {
         if self.own_frames.is_empty() {
             let publish_at = if self.node.is_resting() { Time::NEVER } else { self.publish_at() };
             let mut until = self.node.next_wakeup().min(publish_at);
             if idle {
                 until = until.max(self.clock.now() + SLEEP_MIN);
             }
-            // Use `Select`, because `recv_deadline` yields the processor before it sleeps. On a busy machine, a thread that
-            // yields loses its time slice, and a new event cannot wake it early.
-            let mut select = Select::new();
-            select.recv(&self.inbox);
-            if let Ok(ready) = select.select_deadline(self.clock.instant(until)) {
-                // An error means that all senders are gone.
-                events.push(ready.recv(&self.inbox).unwrap_or(Event::Stop));
-            }
+            events.extend(self.sleep(self.clock.instant(until)));
         }
         events.extend(self.inbox.try_iter().take(INPUTS_MAX - events.len()));
+    }
+
+    /// Sleeps until the node has something to do, and returns the event that ended the sleep, if any. Whenever a sync ends
+    /// meanwhile, sends the messages that waited for it.
+    fn sleep(&mut self, timer: Instant) -> Option<Event> {
+        if self.writer.is_logging() {
+            self.sleep_once(false, timer.min(Instant::now() + COLLECT_FOR));
+        }
+        while self.own_frames.is_empty() {
+            match self.sleep_once(true, timer) {
+                Woken::Log => {}
+                Woken::Deadline => break,
+                Woken::Inbox(event) => return Some(event.unwrap_or(Event::Stop)),
+            }
+        }
+        None
+    }
+
+    fn sleep_once(&mut self, watches_inbox: bool, deadline: Instant) -> Woken<Event> {
+        let was_logging = self.writer.is_logging();
+        let woken = self.writer.sleep(watches_inbox.then_some(&self.inbox), deadline);
+        let woken = woken.unwrap_or_else(|error| self.fail(&error.to_string()));
+        if was_logging {
+            self.send_released();
+        }
+        woken
     }
 
     fn step(&mut self, now: Time, input: Input) {

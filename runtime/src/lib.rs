@@ -2,7 +2,7 @@
 //!
 //! The node does no IO. One thread, the event loop, gives the node its inputs and carries out the effects. Each pass of the loop
 //! is a *round*: it takes all waiting inputs, writes at most one log record, and sends the resulting messages. A message that
-//! depends on the log record leaves only after the record is synced.
+//! depends on the log record leaves only after the record is synced. Further rounds may run during that sync.
 //!
 //! # Layout
 //! - [`handle`]: how HTTP handlers and links send events to the loop.

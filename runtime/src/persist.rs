@@ -1,17 +1,21 @@
 //! Makes a round's commit durable. A running pod writes its stores only here.
 //!
-//! The event loop writes the log record. A thread of its own writes the tables, one store after the other.
+//! On a fast disk the event loop writes the log record itself. On a slower one, the log's thread does that while the loop goes on.
+//! Another thread writes the tables, one store after the other.
+
+mod log;
 
 use super::clock::span;
 use super::faults::SlowDisk;
 use super::stores::{JOURNAL, Stores, Tables, number};
-use crate::failpoint::{hit, hit_in};
-use crossbeam_channel::{Receiver, Sender, bounded};
+use crate::failpoint::hit_in;
+use crossbeam_channel::{Receiver, Select, Sender, bounded};
 use kassa_contract::status::Cost;
 use kassa_node::counts::Histogram;
 use kassa_node::log::STORES;
 use kassa_node::{CLEAR, Commit};
-use kassa_storage::{CommitError, Log};
+use kassa_storage::CommitError;
+use log::{Append, Appended, LogWriter, RecentSyncs};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -21,10 +25,21 @@ use std::time::{Duration, Instant};
 /// How long the write to each store took.
 type Written = Result<Vec<(&'static str, Duration)>, CommitError>;
 
+/// What has ended [`Writer::sleep`].
+pub(crate) enum Woken<T> {
+    Deadline,
+    Log,
+    /// `None` if all senders are gone.
+    Inbox(Option<T>),
+}
+
 pub struct Writer {
-    log: Log,
+    log: LogWriter,
+    /// The positions of the newest record that was handed to the log's thread, and of the newest that is known to be written.
+    queued: u64,
+    logged: u64,
+    recent_syncs: RecentSyncs,
     tables: Arc<Tables>,
-    disk: SlowDisk,
     /// The position of the commit whose tables are being written.
     writing: Option<u64>,
     begin: Sender<()>,
@@ -37,18 +52,31 @@ pub struct Writer {
 
 impl Writer {
     /// # Errors
-    /// If the thread that writes the tables cannot be started.
+    /// If a thread cannot be started.
     pub fn start(Stores { log, tables, .. }: Stores, disk: SlowDisk) -> std::io::Result<Self> {
         let ((begin, begun), (end, ended)) = (bounded(1), bounded(1));
         let thread = std::thread::Builder::new().name("kassa-tables".to_owned()).spawn({
             let (tables, disk) = (Arc::clone(&tables), disk.clone());
             move || while begun.recv().is_ok() && end.send(write_pending(&tables, &disk)).is_ok() {}
         })?;
-        let (written, syncs) = Default::default();
-        Ok(Self { log, tables, disk, writing: None, begin, ended, thread, written, syncs })
+        let log = LogWriter::start(log, disk)?;
+        let (queued, logged, recent_syncs, written, syncs) = Default::default();
+        Ok(Self {
+            log,
+            queued,
+            logged,
+            recent_syncs,
+            tables,
+            writing: None,
+            begin,
+            ended,
+            thread,
+            written,
+            syncs,
+        })
     }
 
-    /// Writes the commit. Waits for the log record if `sync` is set, and for the tables unless `in_background` is set.
+    /// Writes the commit after all earlier ones. Waits for their log records, and for the tables unless `in_background` is set.
     ///
     /// # Errors
     /// If the disk fails. The caller stops the process at once.
@@ -58,16 +86,13 @@ impl Writer {
         if !tables.is_empty() {
             self.wait()?;
         }
-        hit("log.before");
-        let began = Instant::now();
-        if sync {
-            self.disk.delay();
+        let record = Append { position, record, cut_below, sync };
+        if self.is_logging() {
+            self.enqueue(record);
+            self.wait_for_log()?;
+        } else {
+            self.note(self.log.append(record)?);
         }
-        self.log.append(position, &record, cut_below, sync)?;
-        if sync {
-            self.syncs.entry(JOURNAL).or_default().record(span(began.elapsed()));
-        }
-        hit("log.after");
         if !tables.is_empty() {
             for (_, changes) in &mut tables {
                 changes.sort();
@@ -83,6 +108,78 @@ impl Writer {
             }
         }
         Ok(())
+    }
+
+    /// Whether the disk's speed makes [`Self::begin`] a gain over [`Self::persist`].
+    pub(crate) fn is_worth_overlapping(&self) -> bool {
+        self.recent_syncs.are_worth_overlapping()
+    }
+
+    /// Hands a commit without tables to the log's thread. [`Self::poll_log`] says when the commit is written.
+    pub(crate) fn begin(&mut self, commit: Commit) {
+        self.count(&commit);
+        let Commit { position, record, sync, tables, cut_below, .. } = commit;
+        assert!(tables.is_empty(), "the loop waits for the log record of a checkpoint");
+        self.enqueue(Append { position, record, cut_below, sync });
+    }
+
+    fn enqueue(&mut self, record: Append) {
+        self.queued = record.position;
+        self.log.enqueue(record);
+    }
+
+    /// Whether the log's thread has records whose results were not collected yet.
+    pub(crate) const fn is_logging(&self) -> bool {
+        self.queued > self.logged
+    }
+
+    /// Returns the position up to which all commits are written, without waiting.
+    pub(crate) fn poll_log(&mut self) -> Result<u64, CommitError> {
+        while self.is_logging()
+            && let Ok(result) = self.log.results.try_recv()
+        {
+            self.note(result?);
+        }
+        Ok(self.logged)
+    }
+
+    /// Waits until the log's thread has written all its records.
+    pub(crate) fn wait_for_log(&mut self) -> Result<(), CommitError> {
+        while self.is_logging() {
+            self.note(self.log.next_result()?);
+        }
+        Ok(())
+    }
+
+    /// Sleeps until the log's thread ends a write, `inbox` has an event, or the `deadline` comes.
+    pub(crate) fn sleep<T>(
+        &mut self,
+        inbox: Option<&Receiver<T>>,
+        deadline: Instant,
+    ) -> Result<Woken<T>, CommitError> {
+        // Use `Select`, because `recv_deadline` yields the processor before it sleeps. On a busy machine, a thread that yields
+        // loses its time slice, and a new event cannot wake it early.
+        let mut select = Select::new();
+        let inbox = inbox.map(|inbox| (select.recv(inbox), inbox));
+        if self.is_logging() {
+            select.recv(&self.log.results);
+        }
+        let Ok(ready) = select.select_deadline(deadline) else { return Ok(Woken::Deadline) };
+        if let Some((_, inbox)) = inbox.filter(|(index, _)| *index == ready.index()) {
+            return Ok(Woken::Inbox(ready.recv(inbox).ok()));
+        }
+        let appended = ready.recv(&self.log.results).expect("a panic has ended the process")?;
+        self.note(appended);
+        Ok(Woken::Log)
+    }
+
+    fn note(&mut self, Appended { position, synced_in }: Appended) {
+        self.logged = position;
+        if let Some(took) = synced_in {
+            self.written.fsyncs += 1;
+            self.syncs.entry(JOURNAL).or_default().record(span(took));
+            self.recent_syncs.record(took);
+        }
     }
 
     /// The position of a commit whose tables have reached the disk in the background.
@@ -103,17 +200,18 @@ impl Writer {
         Ok(self.writing.take())
     }
 
-    /// Waits for the tables that are being written.
+    /// Waits for the log records and the tables that are being written.
     pub fn close(mut self) {
-        if let Err(error) = self.wait() {
+        if let Err(error) = self.wait_for_log().and_then(|()| self.wait()) {
             kassa_contract::exit::fail_stop(&error.to_string());
         }
+        self.log.close();
         drop(self.begin);
         self.thread.join().expect("a panic has ended the process");
     }
 
     fn count(&mut self, commit: &Commit) {
-        self.written.fsyncs += u64::from(commit.sync) + commit.tables.len() as u64;
+        self.written.fsyncs += commit.tables.len() as u64;
         self.written.written_bytes += commit.record.len() as u64;
         for (_, (key, value)) in commit.tables.iter().flat_map(|(_, changes)| changes) {
             self.written.table_writes += 1;
@@ -202,6 +300,34 @@ mod tests {
         for shard in shards {
             assert_eq!(tables.get(shard, b"key").unwrap(), shard.module.name());
         }
+    }
+
+    #[test]
+    fn commits_of_both_threads_reach_the_log_in_order() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut writer = Writer::start(open(directory.path()), SlowDisk::default()).unwrap();
+        for position in 1..=29 {
+            let commit =
+                Commit { cut_below: None, sync: position % 3 > 0, ..commit(position, Vec::new(), true) };
+            if position % 10 < 2 {
+                writer.persist(commit).unwrap();
+                assert_eq!(writer.poll_log().unwrap(), position);
+            } else {
+                writer.begin(commit);
+            }
+        }
+        writer.close();
+        assert!(open(directory.path()).records.iter().map(|(position, _)| *position).eq(1..=29));
+    }
+
+    #[test]
+    fn a_failure_on_the_thread_of_the_log_keeps_the_tables_unwritten() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut writer = Writer::start(open(directory.path()), SlowDisk::default()).unwrap();
+        writer.begin(commit(7, Vec::new(), true));
+        let failed = writer.persist(commit(8, changes(USERS, &[("key", Some(""))]), false));
+        assert!(matches!(failed, Err(CommitError::Position { got: 7, .. })), "{failed:?}");
+        assert_eq!((writer.logged, writer.tables.get(USERS, b"key")), (0, None));
     }
 
     #[test]

@@ -7,6 +7,8 @@ pub struct Counts {
     pub frames: u64,
     pub faults: u64,
     pub starts: u64,
+    /// Crashes of a pod that had two or more rounds waiting for a sync.
+    pub unsynced_crashes: u64,
     /// Snapshots whose last part was sent. `overflows` counts the links that were reset because their queue
     /// was full.
     pub copies: u64,

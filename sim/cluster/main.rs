@@ -14,7 +14,7 @@
 //! - [`run`] takes one seed through the three phases, and is the place to start reading. [`seeds`] runs many.
 //! - A [`scenario`] has the parameters that a seed draws. A [`setting`] can fix some of them.
 //! - The [`world`] is the event queue. It drives the [`pod`]s, the [`net`] and the [`clients`].
-//! - A pod has a node that [`adapter`] builds, a [`disk`], and a [`wall`] clock.
+//! - A pod has a node that [`adapter`] builds, a [`disk`] with its [`writer`], and a [`wall`] clock.
 //! - [`faults`] schedules the failures. An operator replaces [`lost`] disks, changes [`sizes`], and runs an
 //!   [`upgrade`].
 //! - [`replicas`] compares the copies of each shard during the run.
@@ -76,10 +76,12 @@ mod sluggish;
 mod steps;
 mod stopped;
 mod torn;
+mod unsynced;
 mod upgrade;
 mod wall;
 mod wide;
 mod world;
+mod writer;
 
 // The product's allocator.
 use kassa_allocator as _;

@@ -3,12 +3,16 @@
 //! A round has three stages. First the node handles its inbox. A little later the replies and the *early*
 //! frames leave, which need not wait for the disk. Once the round's commit is written, the *late* frames
 //! leave. A pod can be paused or killed at each stage.
+//!
+//! If the scenario overlaps syncs and the node allows it, a round ends without waiting for its commit. The commit is
+//! then written in the background, and the node releases the late frames afterwards.
 
 use crate::adapter::{self, ClientId, Commit, Held, Input, Message, Node, Outcome, Replace, Status};
 use crate::disk::Disk;
 use crate::formats::Formats;
 use crate::scenario::Scenario;
 use crate::wall::WallClock;
+use crate::writer::Writer;
 use kassa_contract::level::Level;
 use kassa_contract::request::NotReplaced;
 use kassa_node::DiskRead;
@@ -71,7 +75,7 @@ pub enum State {
 pub enum CrashPoint {
     /// Nothing is written yet. Only the frames and replies that do not wait for the disk have left.
     Before,
-    /// A random prefix of the commit is written.
+    /// A random prefix of the unwritten commits is written. A background write first hangs until the pod waits for it.
     Amid,
     /// The commit is written, but the frames that waited for it have not left.
     After,
@@ -86,7 +90,6 @@ struct Round {
     stage: Stage,
     early: Vec<(PodId, Vec<Message>)>,
     commit: Option<Commit>,
-    late: Vec<(PodId, Vec<Message>)>,
     replies: Vec<(ClientId, Outcome)>,
 }
 
@@ -94,6 +97,7 @@ pub struct Pod {
     pub id: PodId,
     pub state: State,
     pub disk: Disk,
+    pub writer: Writer,
     pub disk_id: DiskId,
     /// The highest cluster level that the pod's binary supports. `mark` is the level recorded on its disk.
     pub build: Level,
@@ -153,6 +157,7 @@ impl Pod {
             id,
             state: State::Down,
             disk: Disk::default(),
+            writer: Writer::default(),
             disk_id: adapter::first_disks(usize::from(id.0) + 1, founding_level)[&id],
             build: Level::HIGHEST,
             mark: Level::FIRST,
@@ -274,9 +279,8 @@ impl Pod {
         self.crash_at = None;
         self.fail_persist = false;
         self.is_closed = false;
-        if let Some(Round { stage: Stage::Persisting, commit: Some(commit), .. }) = self.round.take() {
-            self.disk.apply_partly(&commit, rng.random_range(0..=Disk::steps(&commit)));
-        }
+        self.round = None;
+        std::mem::take(&mut self.writer).crash(&self.disk, rng);
         self.disk.interrupt_tables(rng);
         if power {
             self.disk.crash(rng);
@@ -341,7 +345,7 @@ impl Pod {
             node.step(now, Input::Written(position));
         }
         node.tick(now);
-        let round = node.flush(now);
+        let round = node.end_round(now);
         let is_allowed = Formats::of(self.mark)
             .zip(round.commit.as_ref())
             .is_none_or(|(formats, commit)| formats.has_commit(commit));
@@ -356,7 +360,6 @@ impl Pod {
             stage: Stage::Computed,
             early: round.early,
             commit: round.commit,
-            late: round.late,
             replies: round.replies.into_iter().map(|(client, reply)| (client, reply.outcome)).collect(),
         });
         now_us + busy_us
@@ -368,30 +371,60 @@ impl Pod {
         match round.stage {
             Stage::Computed => {
                 round.stage = Stage::Persisting;
-                let frames = std::mem::take(&mut round.early);
+                let mut frames = std::mem::take(&mut round.early);
                 let replies = std::mem::take(&mut round.replies);
-                let takes_us = self.slow * persist_us(round.commit.as_ref(), scenario, rng);
-                let crashes = round.commit.is_some() && self.crash_at == Some(CrashPoint::Before);
-                if crashes {
-                    round.commit = None;
+                if round.commit.is_some() && self.crash_at == Some(CrashPoint::Before) {
+                    return Leaves { frames, replies, next_stage_us: None, crashes: true };
                 }
-                Leaves { frames, replies, next_stage_us: Some(now_us + takes_us), crashes }
+                self.writer.push(round.commit.take());
+                let node = self.node.as_ref().expect("only a running pod has rounds");
+                if scenario.overlaps_syncs && !node.must_wait_for_disk(self.clock.read(now_us)) {
+                    self.round = None;
+                    frames.extend(self.release(now_us));
+                    return Leaves { frames, replies, ..Leaves::default() };
+                }
+                let begins_us = self.writer.ends_at_us.take().unwrap_or(now_us);
+                let ends_us = begins_us + self.slow * self.writer.cover_all(scenario, rng);
+                Leaves { frames, replies, next_stage_us: Some(ends_us), crashes: false }
             }
             Stage::Persisting => {
-                let writes = round.commit.is_some();
-                if writes && (self.fail_persist || self.crash_at == Some(CrashPoint::Amid)) {
-                    return Leaves { crashes: true, ..Leaves::default() };
-                }
-                let round = self.round.take().expect("it was there above");
-                if let Some(commit) = &round.commit {
-                    self.disk.apply(commit);
-                }
-                if writes && self.crash_at == Some(CrashPoint::After) {
-                    return Leaves { crashes: true, ..Leaves::default() };
-                }
-                Leaves { frames: round.late, ..Leaves::default() }
+                self.round = None;
+                self.end_write(now_us)
             }
         }
+    }
+
+    /// Begins a background write if commits wait for one, and returns when it ends.
+    pub fn begin_write(&mut self, now_us: u64, scenario: &Scenario, rng: &mut ChaCha8Rng) -> Option<u64> {
+        if self.is_busy() || self.writer.is_idle() || self.writer.ends_at_us.is_some() {
+            return None;
+        }
+        self.writer.ends_at_us = Some(now_us + self.slow * self.writer.cover_all(scenario, rng));
+        self.writer.ends_at_us
+    }
+
+    /// Whether the pod is to die in the middle of a write.
+    pub fn fails_to_write(&self) -> bool {
+        self.fail_persist || self.crash_at == Some(CrashPoint::Amid)
+    }
+
+    /// Ends the current write, and returns the frames that waited for it.
+    pub fn end_write(&mut self, now_us: u64) -> Leaves {
+        let writes = !self.writer.is_idle();
+        if writes && self.fails_to_write() {
+            return Leaves { crashes: true, ..Leaves::default() };
+        }
+        self.writer.finish(&self.disk);
+        if writes && self.crash_at == Some(CrashPoint::After) {
+            return Leaves { crashes: true, ..Leaves::default() };
+        }
+        // In the middle of a round, the loop sends nothing. The end of the round releases the frames.
+        Leaves { frames: if self.is_busy() { Vec::new() } else { self.release(now_us) }, ..Leaves::default() }
+    }
+
+    fn release(&mut self, now_us: u64) -> Vec<(PodId, Vec<Message>)> {
+        let node = self.node.as_mut().expect("only a running pod writes");
+        node.release(self.clock.read(now_us), self.writer.written)
     }
 
     /// The position and digest of each of the pod's replicas. Empty if the pod is down or in the middle of a
@@ -415,12 +448,4 @@ fn cpu_time() -> std::time::Duration {
         u64::try_from(time.tv_sec).expect("not negative"),
         u32::try_from(time.tv_nsec).expect("below a second"),
     )
-}
-
-fn persist_us(commit: Option<&Commit>, scenario: &Scenario, rng: &mut ChaCha8Rng) -> u64 {
-    match commit {
-        None => 0,
-        Some(commit) if commit.sync => scenario.fsync_us + rng.random_range(0..=scenario.fsync_us),
-        Some(_) => scenario.write_us,
-    }
 }

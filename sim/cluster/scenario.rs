@@ -95,6 +95,8 @@ pub struct Scenario {
     /// A synced commit takes between this time and twice as long. An unsynced one takes `write_us`.
     pub fsync_us: u64,
     pub write_us: u64,
+    /// Whether pods go on with further rounds while their logs are being synced.
+    pub overlaps_syncs: bool,
     /// When nginx gives up on a pod and asks another, in microseconds.
     pub proxy_timeout_us: u64,
     pub think_us: u64,
@@ -175,6 +177,7 @@ impl Scenario {
             delay: Delay { base_us: 500, jitter_us: 500 },
             fsync_us: 500,
             write_us: 20,
+            overlaps_syncs: false,
             proxy_timeout_us: NGINX_TIMEOUT_US,
             think_us: 5_000,
             quiet_after_us: QUIET_AFTER_US,
@@ -240,6 +243,7 @@ impl Scenario {
             delay,
             fsync_us: rng.random_range(50..2_000),
             write_us: rng.random_range(5..50),
+            overlaps_syncs: false,
             proxy_timeout_us: rng.random_range(1_000_000..3_000_000),
             think_us: rng.random_range(0..150_000),
             quiet_after_us: QUIET_AFTER_US,
@@ -265,7 +269,16 @@ impl Scenario {
         if apart.random_bool(0.5) {
             drawn.quiet_after_us = apart.random_range(0..50_000);
         }
-        drawn.maybe_at_level_2(&mut apart).maybe_with_commerce(&mut apart)
+        drawn.maybe_at_level_2(&mut apart).maybe_with_commerce(&mut apart).maybe_overlapping(&mut apart)
+    }
+
+    /// In half of the seeds, rounds overlap syncs. Those disks are slower, as the real ones are on which a pod overlaps.
+    fn maybe_overlapping(self, rng: &mut ChaCha8Rng) -> Self {
+        if rng.random_bool(0.5) {
+            Self { overlaps_syncs: true, fsync_us: self.fsync_us + 750, ..self }
+        } else {
+            self
+        }
     }
 
     fn maybe_with_commerce(self, rng: &mut ChaCha8Rng) -> Self {

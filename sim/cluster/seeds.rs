@@ -92,6 +92,7 @@ struct Totals {
     seeds: u64,
     checked: Report,
     faults: u64,
+    unsynced_crashes: u64,
     frames: u64,
     copies: u64,
     quieted: u64,
@@ -115,6 +116,7 @@ impl Totals {
         self.seeds += 1;
         self.checked.add(&ran.report);
         self.faults += ran.counts.faults;
+        self.unsynced_crashes += ran.counts.unsynced_crashes;
         self.frames += ran.counts.frames;
         self.copies += ran.counts.copies;
         self.quieted += ran.counts.quieted;
@@ -134,7 +136,7 @@ impl Totals {
     fn print(&self) {
         println!(
             "{} seeds, {} s of virtual time: {} operations, {} checkouts answered, {} effects of /v1 ({} expiries), {} refusals, {} repeats, \
-             {} faults, {} frames, {} copies of shards, {} followers gone quiet, {} reads settled by a quorum, \
+             {} faults, {} crashes with several rounds unsynced, {} frames, {} copies of shards, {} followers gone quiet, {} reads settled by a quorum, \
              {} disks replaced, {} levels raised, {} events of the feed, {} audits, {} restores, {} trims, {} events with trace {:016x}; {} histories checked \
              ({} undecided), {} sums; slowest seed {} took {} ms",
             self.seeds,
@@ -146,6 +148,7 @@ impl Totals {
             self.checked.refused,
             self.checked.repeats,
             self.faults,
+            self.unsynced_crashes,
             self.frames,
             self.copies,
             self.quieted,
@@ -176,6 +179,7 @@ impl Totals {
         assert!(self.checked.refused > self.seeds, "hardly a refusal");
         assert!(self.checked.repeats > self.seeds, "hardly a repeat");
         assert!(self.faults > self.seeds, "hardly a fault");
+        assert!(self.unsynced_crashes * 20 > self.seeds, "hardly a crash with several rounds unsynced");
         if setting.has_copies() {
             assert!(self.copies * 4 > self.seeds, "hardly a copy of a shard");
             assert!(self.quieted > self.seeds * 10, "hardly a quiet shard");

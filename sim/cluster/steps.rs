@@ -1,7 +1,7 @@
 //! Runs pods in lockstep: in each step every pod does one round, and its messages arrive in the next step.
 //! Tests use this to set up situations that random runs rarely reach.
 
-use crate::adapter::{self, ClientId, Input, Message, Node, Outcome, Reply, Request};
+use crate::adapter::{self, ClientId, Commit, Input, Message, Node, Outcome, Reply, Request};
 use crate::disk::{Disk, LOGGED};
 use crate::scenario::{Replication, Scenario};
 use crate::wall;
@@ -59,6 +59,10 @@ pub struct Steps {
     /// Pods whose disks finish no write. Their messages that must wait for the disk are held back.
     pub stalled: Vec<usize>,
     held_back: Vec<Frame>,
+    /// The unwritten commits of the pods in [`Self::hold_syncs`]. A restart loses them.
+    pub unsynced: BTreeMap<usize, Vec<Commit>>,
+    /// For each pod, the position of the newest commit that it has written.
+    written: Vec<u64>,
     /// If set, each pod crashes during every other checkpoint of payment. The array counts the checkpoints
     /// that each pod has begun.
     pub crashes: Option<[u32; PODS]>,
@@ -116,6 +120,8 @@ impl Steps {
             loses: Box::new(nothing),
             stalled: Vec::new(),
             held_back: Vec::new(),
+            unsynced: BTreeMap::new(),
+            written: vec![0; pods],
             crashes: None,
             tables_are_slow: false,
             largest_message: None,
@@ -177,13 +183,23 @@ impl Steps {
     /// Runs one round of pod `n`, and adds its frames to `said`. Returns whether the pod crashed.
     fn step_pod(&mut self, n: usize, said: &mut Vec<Frame>) -> bool {
         let (node, disk) = (&mut self.nodes[n], &mut self.disks[n]);
+        let from_it = |(to, messages)| (n, to, messages);
+        if self.unsynced.contains_key(&n) {
+            said.extend(node.release(self.now, self.written[n]).into_iter().map(from_it));
+            if node.must_wait_for_disk(self.now) {
+                return false;
+            }
+        }
         let wall = wall::time_at(self.now.0).0.saturating_add_signed(self.clocks_ahead_ms[n]);
         node.step(self.now, Input::WallClock(LedgerTime(wall)));
         for input in std::mem::take(&mut self.arriving[n]) {
             node.step(self.now, input);
         }
         node.tick(self.now);
-        let round = node.flush(self.now);
+        let mut round = node.end_round(self.now);
+        if let Some(unsynced) = self.unsynced.get_mut(&n) {
+            unsynced.extend(round.commit.take());
+        }
         if let Some(commit) = &round.commit {
             let mut written = commit.tables.iter().flat_map(|(_, changes)| changes);
             if written.clone().any(|(_, change)| *change == kassa_node::CLEAR) {
@@ -206,6 +222,7 @@ impl Steps {
                 }
             }
             disk.apply(commit);
+            self.written[n] = commit.position;
             if !self.tables_are_slow {
                 self.arriving[n].extend(disk.finish_tables().map(Input::Written));
             }
@@ -215,11 +232,24 @@ impl Steps {
             self.replies.insert(client, outcome);
             self.stale.extend(is_stale.then_some(client));
         }
-        let from_it = |(to, messages)| (n, to, messages);
         said.extend(round.early.into_iter().map(from_it));
         let late = if self.stalled.contains(&n) { &mut self.held_back } else { said };
-        late.extend(round.late.into_iter().map(from_it));
+        late.extend(node.release(self.now, self.written[n]).into_iter().map(from_it));
         false
+    }
+
+    /// From now on, these pods write their commits only in [`Self::sync`]. Their rounds go on for as long as their nodes allow.
+    pub fn hold_syncs(&mut self, pods: &[usize]) {
+        self.unsynced.extend(pods.iter().map(|&pod| (pod, Vec::new())));
+    }
+
+    /// Writes up to `count` of the pod's unwritten commits.
+    pub fn sync(&mut self, n: usize, count: usize) {
+        let unsynced = self.unsynced.get_mut(&n).expect("the pod's syncs are held");
+        for commit in unsynced.drain(..count.min(unsynced.len())) {
+            self.disks[n].apply(&commit);
+            self.written[n] = commit.position;
+        }
     }
 
     pub fn run(&mut self, ms: u64) {
@@ -243,6 +273,8 @@ impl Steps {
         let it = pod_id(n);
         self.nodes[n] = adapter::start(it, BTreeMap::new(), &self.scenario, &self.disks[n], self.now);
         self.dead.remove(&n);
+        self.unsynced.remove(&n);
+        self.written[n] = 0;
         self.arriving[n].clear();
         self.on_the_way.retain(|(from, to, _)| *from != n && *to != it);
         for other in (0..self.nodes.len()).filter(|other| *other != n && !self.dead.contains(other)) {

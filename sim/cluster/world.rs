@@ -31,6 +31,8 @@ const RECONNECT_US: u64 = 50_000;
 const BROKEN_LINK_US: u64 = 1_000;
 /// The time until a pod notices a peer that vanished without closing its connections.
 const SILENT_LINK_US: u64 = 1_500_000;
+/// How often the simulator checks whether a background write that hangs can end.
+const HANGING_WRITE_US: u64 = 5_000;
 
 pub enum Event {
     /// The pod begins a round of its event loop.
@@ -40,6 +42,11 @@ pub enum Event {
     },
     /// The pod's current round advances to its next stage.
     Stage {
+        pod: usize,
+        life: u32,
+    },
+    /// The pod's background write to its log ends.
+    Written {
         pod: usize,
         life: u32,
     },
@@ -203,6 +210,7 @@ impl World {
         match event {
             Event::Wake { pod, life } => self.wake(pod, life),
             Event::Stage { pod, life } => self.stage(pod, life),
+            Event::Written { pod, life } => self.written(pod, life),
             Event::Arrive { pair, ticket } => {
                 if let Some(messages) = self.net.arrive(pair, ticket) {
                     self.assert_level(pair.to, &messages);
@@ -314,9 +322,26 @@ impl World {
             return;
         }
         it.stage_at_us = None;
-        let Leaves { frames, replies, next_stage_us, crashes } =
-            it.next_stage(self.now_us, &self.scenario, &mut self.rng);
-        let more = next_stage_us.is_some();
+        let leaves = it.next_stage(self.now_us, &self.scenario, &mut self.rng);
+        self.carry_out(pod, leaves);
+    }
+
+    fn written(&mut self, pod: usize, life: u32) {
+        let it = &mut self.pods[pod];
+        if it.state != State::Up || it.life != life || it.writer.ends_at_us != Some(self.now_us) {
+            return;
+        }
+        // A write that is to fail hangs first, so that the pod dies with as many unsynced rounds as its node allows.
+        if it.paused_until_us > self.now_us || it.fails_to_write() {
+            let at = self.now_us + HANGING_WRITE_US;
+            it.writer.ends_at_us = Some(at);
+            return self.at(at, Event::Written { pod, life });
+        }
+        let leaves = it.end_write(self.now_us);
+        self.carry_out(pod, leaves);
+    }
+
+    fn carry_out(&mut self, pod: usize, Leaves { frames, replies, next_stage_us, crashes }: Leaves) {
         for (to, messages) in frames {
             self.send(pod, usize::from(to.0), messages);
         }
@@ -333,7 +358,10 @@ impl World {
         } else if let Some(at) = next_stage_us {
             self.stage_at(pod, at);
         }
-        if !more && self.is_up(pod) {
+        if !self.pods[pod].is_busy() && self.is_up(pod) {
+            if let Some(at) = self.pods[pod].begin_write(self.now_us, &self.scenario, &mut self.rng) {
+                self.at(at, Event::Written { pod, life: self.pods[pod].life });
+            }
             let at = if self.pods[pod].has_input() {
                 self.now_us
             } else {
@@ -411,6 +439,7 @@ impl World {
             return;
         }
         self.say(|| format!("p{pod} dies (power {power})"));
+        self.counts.unsynced_crashes += u64::from(self.pods[pod].writer.unsynced_rounds() > 1);
         self.pods[pod].crash(power, &mut self.rng);
         // A machine that loses power may not close its connections, so its peers notice only after a
         // time-out.

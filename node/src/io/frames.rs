@@ -8,9 +8,9 @@ const ACKS_EXPECTED: usize = 16;
 
 /// The frames, in the order of their receivers. A new frame has room for `MESSAGES_EXPECTED`, so that it rarely has to grow.
 #[derive(Debug, Default)]
-pub struct Frames<const MESSAGES_EXPECTED: usize>(Vec<(PodId, Vec<Message>)>);
+pub struct FrameBuffer<const MESSAGES_EXPECTED: usize>(Vec<(PodId, Vec<Message>)>);
 
-impl<const MESSAGES_EXPECTED: usize> Frames<MESSAGES_EXPECTED> {
+impl<const MESSAGES_EXPECTED: usize> FrameBuffer<MESSAGES_EXPECTED> {
     /// The messages for the pod `to`.
     pub fn to(&mut self, to: PodId) -> &mut Vec<Message> {
         let at = self.0.binary_search_by_key(&to, |(pod, _)| *pod).unwrap_or_else(|at| {
@@ -53,7 +53,7 @@ mod tests {
         let shard = |no| Shard::new(Module::Stock, no);
         let ack = |no| Ack { shard: shard(no), replica: 4, ballot: Ballot::ZERO, accepted: 9, unapplied: 2 };
         let alone = |no| Message::Paxos { shard: shard(no), replica: 4, message: ack(no).to_paxos() };
-        let mut frames = Frames::<1>::default();
+        let mut frames = FrameBuffer::<1>::default();
         for (to, no) in [(2, 0), (1, 1), (2, 2), (2, 3)] {
             frames.push_ack(PodId(to), ack(no));
         }

@@ -1,8 +1,8 @@
-//! Collects the log records, messages and replies of the current round, until `Node::flush` turns them into a [`Round`].
+//! Collects the log records, messages and replies of the current round, until `Node::end_round` turns them into a [`Round`].
 
 use super::disk_read::DiskRead;
 use super::effects::{Effect, Effects};
-use super::frames::Frames;
+use super::frames::FrameBuffer;
 use super::message::{Ack, Message, Record};
 use super::trace::{Stage, Trace};
 use crate::{ClientId, Reply, Round};
@@ -24,8 +24,8 @@ pub struct RoundBuffer {
     up: BTreeSet<PodId>,
     /// Messages to this pod itself that need no sync. They are handled in the same round.
     local: VecDeque<Message>,
-    early: Frames<32>,
-    late: Frames<6>,
+    early: FrameBuffer<32>,
+    late: FrameBuffer<6>,
     /// Whether all pods understand [`Message::Acks`].
     shares_acks: bool,
     replies: Vec<(ClientId, Reply)>,
@@ -100,7 +100,7 @@ impl RoundBuffer {
     pub fn send_before_sync(&mut self, to: PodId, message: Message) {
         self.early.to(to).push(message);
     }
-    /// Sends a message once this round is durable. A message to this pod itself arrives in the next round.
+    /// Sends a message once this round is durable. A message to this pod itself arrives in the first round after that.
     pub fn send_after_sync(&mut self, to: PodId, message: Message) {
         if to != self.me && breaks::is("sent-before-persist") {
             return self.send_before_sync(to, message);

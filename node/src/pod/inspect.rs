@@ -5,7 +5,7 @@ use crate::Held;
 use crate::config::Commit;
 use crate::disks::Replace;
 use crate::health::handover;
-use crate::io::message::Duty;
+use crate::io::message::{Duty, Message};
 use crate::io::{Counts, Trace};
 use crate::shards::lookup::{Entity, Located};
 use kassa_contract::level::Level;
@@ -100,6 +100,11 @@ impl Node {
     #[must_use]
     pub const fn is_of_one_moment(&self) -> bool {
         self.rollback.is_of_one_moment()
+    }
+
+    /// The messages that wait for the disk.
+    pub fn held_messages(&self) -> impl Iterator<Item = &Message> {
+        self.wal.gate.messages()
     }
 
     /// Whether this pod, which is to stop, has given away all shards that another pod can lead.

@@ -13,7 +13,7 @@ use crate::placement::{Receiving, Reconciler, Replicas, Sending};
 use crate::router::{Router, RouterEnv};
 use crate::shards::Shards;
 use crate::wal::{RollbackCheck, Wal};
-use crate::{Input, Round};
+use crate::{Frames, Input, Round};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::level::Level;
 use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard, ShardNo};
@@ -109,12 +109,41 @@ impl Node {
         shards.min(self.pace.next_wakeup()).min(self.router.next_wakeup())
     }
 
-    /// Ends the round, and returns its effects.
-    pub fn flush(&mut self, now: Time) -> Round {
+    /// Ends the round, and returns its effects. The node keeps the messages that depend on the disk until [`Self::release`].
+    pub fn end_round(&mut self, now: Time) -> Round {
         let mut round = if self.rest.is_asleep(now) { self.out.drain() } else { self.flush_shards(now) };
-        self.rollback.tell(&mut round);
-        self.shards.tell_clock(now, &mut round);
+        self.wal.gate.hold(now, round.commit.as_ref(), std::mem::take(&mut round.late));
+        self.complete_frames(now, &mut round.early);
         round
+    }
+
+    /// Whether all commits must be written before the node gets another input.
+    #[must_use]
+    pub fn must_wait_for_disk(&self, now: Time) -> bool {
+        self.wal.gate.must_wait(now)
+    }
+
+    /// Returns the frames that may leave, given that all commits up to the position `written` are written. A commit is written
+    /// once its record is in the log, that record is synced if `sync` is set, and its tables are durable unless `in_background` is.
+    pub fn release(&mut self, now: Time, written: u64) -> Frames {
+        let mut frames = self.wal.gate.release(written);
+        if self.is_replaced() {
+            frames.clear();
+        }
+        self.complete_frames(now, &mut frames);
+        frames
+    }
+
+    /// Ends the round for a caller that writes the commit before it sends `late`, and before it gives the node another input.
+    pub fn flush(&mut self, now: Time) -> Round {
+        let round = self.end_round(now);
+        Round { late: self.release(now, u64::MAX), ..round }
+    }
+
+    /// Adds this pod's synced log position and its clock to frames that are about to leave.
+    fn complete_frames(&mut self, now: Time, frames: &mut Frames) {
+        self.rollback.tell(self.wal.gate.synced(), frames);
+        self.shards.tell_clock(now, frames);
     }
 
     fn flush_shards(&mut self, now: Time) -> Round {

@@ -11,7 +11,7 @@ mod cluster;
 
 pub use cluster::ClusterTime;
 
-use crate::Round;
+use crate::Frames;
 use crate::io::message::Message;
 use cluster::ClusterClock;
 use kassa_contract::ledger::LedgerTime;
@@ -69,10 +69,10 @@ impl Clock {
     }
 
     /// Puts a `Clock` message at the start of each frame for another pod.
-    pub fn tell(&self, now: Time, round: &mut Round) {
+    pub fn tell(&self, now: Time, frames: &mut Frames) {
         let (wall, latest) = (self.cluster.own_wall(now), self.latest);
-        let frames = round.early.iter_mut().chain(&mut round.late);
-        for (_, messages) in frames.filter(|(to, _)| *to != self.me && (wall.is_some() || self.has_ledger()))
+        for (_, messages) in
+            frames.iter_mut().filter(|(to, _)| *to != self.me && (wall.is_some() || self.has_ledger()))
         {
             messages.insert(0, Message::Clock { wall, latest });
         }

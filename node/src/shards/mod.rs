@@ -16,7 +16,7 @@ mod shard_map;
 mod shard_set;
 mod stock;
 
-use crate::Round;
+use crate::Frames;
 use crate::config::{Commit, Config};
 use crate::group::{Lag, Replicated, Waiter};
 use crate::io::message::Message;
@@ -77,9 +77,9 @@ impl Shards {
         self.clock.observe(latest);
     }
     /// Adds this pod's clock to the frames of a round.
-    pub fn tell_clock(&self, now: Time, round: &mut Round) {
+    pub fn tell_clock(&self, now: Time, frames: &mut Frames) {
         if self.keeps_ledger() {
-            self.clock.tell(now, round);
+            self.clock.tell(now, frames);
         }
     }
     fn tick_clock(&mut self, now: Time) {

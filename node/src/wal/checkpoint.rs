@@ -5,6 +5,7 @@
 //! in the background. Taking one shard at a time spreads the work.
 
 use super::Wal;
+use super::gate::may_overlap;
 use super::log::{Logged, POSITION, STORES, Writing, beside, store_of};
 use super::timelines::{self, RollbackCheck};
 use crate::config::Limits;
@@ -63,6 +64,12 @@ impl Wal {
         }
         for (shard, _) in records.iter().chain(&retained) {
             shards.coverage_mut(*shard).into_iter().for_each(|coverage| coverage.need(position));
+        }
+        // The next round reads checkpointed records from the tables, which get them only after this record is synced.
+        if !tables.is_empty() && !breaks::is("checkpoint-overlaps")
+            || !records.iter().all(|(shard, record)| may_overlap(*shard, record, shards))
+        {
+            self.gate.wait_for(position);
         }
         if !tables.is_empty() {
             self.log.tables_written(position - 1);

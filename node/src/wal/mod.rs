@@ -1,8 +1,9 @@
 //! The pod's write-ahead log, which all of its shards share, and the checkpoints that let it be cut.
 //!
-//! This file replays the log at a start. `checkpoint` decides what each round writes.
+//! This file replays the log at a start. `checkpoint` decides what each round writes, and `gate` what waits for a sync.
 
 mod checkpoint;
+mod gate;
 pub mod log;
 pub mod timelines;
 
@@ -12,6 +13,7 @@ use crate::config::Limits;
 use crate::group::Coverage;
 use crate::io::RoundBuffer;
 use crate::shards::Shards;
+use gate::SyncGate;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Module, Shard};
 use kassa_protocols::tables::Disk;
@@ -23,6 +25,7 @@ pub struct Wal {
     limits: Limits,
     tables: Arc<dyn Disk>,
     log: Log,
+    pub gate: SyncGate,
     /// Shards that this round checkpoints in any case, and waits for.
     due: Vec<Shard>,
     /// Shards that have no replica on this pod, but may still have records in the tables.
@@ -40,7 +43,8 @@ pub fn with_carts(shard: Shard) -> impl Iterator<Item = Shard> {
 impl Wal {
     pub fn new(limits: Limits, tables: &Arc<dyn Disk>) -> Self {
         let (tables, log) = (Arc::clone(tables), Log::new(log::written(tables.as_ref())));
-        Self { limits, tables, log, due: Vec::new(), clearing: BTreeSet::new(), newest: Logged::default() }
+        let (gate, due, clearing, newest) = Default::default();
+        Self { limits, tables, log, gate, due, clearing, newest }
     }
 
     /// The length of the log that no checkpoint covers yet.

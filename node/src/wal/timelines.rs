@@ -6,7 +6,7 @@
 //! rarely, and is kept in a table.
 
 use super::log::{LogError, Logged, Written, beside};
-use crate::Round;
+use crate::Frames;
 use crate::io::RoundBuffer;
 use crate::io::message::Message;
 use bytes::Bytes;
@@ -146,21 +146,14 @@ impl RollbackCheck {
         out.send_after_sync(peer, Message::Timelines(Box::new(self.known.clone())));
     }
 
-    /// Adds this pod's synced log position to the round's frames. Frames sent after the sync get the position of this round's
-    /// commit. Frames sent before the sync get that of the previous commit, since a leader's answers in them depend on that
-    /// commit.
-    pub fn tell(&mut self, round: &mut Round) {
-        let (run, position) = (self.own().last(), self.own().end());
-        self.add(&mut round.early, run, position);
-        // A record that only saves the peers' positions is not synced, and not announced. Otherwise two idle pods would announce
-        // and log each other's positions for ever.
-        let synced = round.commit.as_ref().filter(|commit| commit.sync);
-        let position = synced.map_or(0, |commit| commit.position).max(self.own().end());
-        self.own().reached(run, position);
-        self.add(&mut round.late, run, position);
-    }
-
-    fn add(&mut self, frames: &mut [(PodId, Vec<Message>)], run: u32, position: u64) {
+    /// Records that this pod has synced its log up to `synced`, and adds that position to the frames of peers that do not know it.
+    ///
+    /// A record that only saves the peers' positions is not synced, and so not announced. Otherwise two idle pods would announce
+    /// and log each other's positions for ever.
+    pub fn tell(&mut self, synced: u64, frames: &mut Frames) {
+        let own = self.own();
+        let (run, position) = (own.last(), own.end().max(synced));
+        own.reached(run, position);
         for (peer, messages) in frames.iter_mut().filter(|(peer, _)| *peer != self.me) {
             if self.told.insert(*peer, position) != Some(position) {
                 messages.push(Message::Synced { run, position });

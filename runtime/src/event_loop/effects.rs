@@ -5,21 +5,19 @@ use crate::clock::span;
 use crate::failpoint;
 use crate::metrics::Board;
 use kassa_contract::request::{Answer, Outcome};
-use kassa_node::{ClientId, Message, Reply, Round};
-use kassa_protocols::ids::PodId;
+use kassa_node::{ClientId, Commit, Frames, Message, Reply, Round};
+use kassa_protocols::time::Time;
 use std::sync::Arc;
 use std::time::Instant;
 use tokio::sync::{mpsc, oneshot};
 
 impl EventLoop {
-    /// **Persist before send**: the only place where a round's messages and replies leave the pod.
-    ///
-    /// The `early` messages and the replies leave before the round's disk write, since they do not depend on it. The `late`
-    /// messages leave only once that write is durable.
-    pub(super) fn carry_out(&mut self, round: Round) {
-        let Round { early, commit, late, replies, reads } = round;
+    /// Sends the round's `early` messages and its replies, which do not depend on this pod's disk, and then writes its commit.
+    /// The node holds all other messages back until [`Self::send_released`].
+    pub(super) fn carry_out(&mut self, now: Time, round: Round) {
+        let Round { early, commit, replies, reads, .. } = round;
         reads.into_iter().for_each(|read| self.reader.read(read));
-        let (leaves_early, leaves_late) = (self.leaves(&early), self.leaves(&late));
+        let leaves_early = self.leaves(&early);
         hit_if(leaves_early, "early.before");
         self.send(early, "early.between");
         hit_if(leaves_early, "early.after");
@@ -27,15 +25,33 @@ impl EventLoop {
         hit_if(answers, "replies.before");
         self.reply(replies);
         hit_if(answers, "replies.after");
-        let copied =
-            failpoint::ENABLED && late.iter().flat_map(|(_, messages)| messages).any(acknowledges_chunk);
-        hit_if(copied, "copy.before-switch");
-        if let Some(commit) = commit
-            && let Err(error) = self.writer.persist(commit)
-        {
-            self.fail(&error.to_string());
+        if self.writer.is_logging() {
+            // A sync may have ended during the round. Its messages need not wait for this round's write.
+            self.send_released();
         }
+        let copied = failpoint::ENABLED && self.node.held_messages().any(acknowledges_chunk);
+        hit_if(copied, "copy.before-switch");
+        self.write(commit, !self.writer.is_worth_overlapping() || self.node.must_wait_for_disk(now));
         hit_if(copied, "copy.after-switch");
+        self.send_released();
+    }
+
+    /// Begins to write the commit. With `waits`, returns only when this commit and all earlier ones are written.
+    pub(super) fn write(&mut self, commit: Option<Commit>, waits: bool) {
+        let written = match (commit, waits) {
+            (Some(commit), true) => self.writer.persist(commit),
+            (None, true) => self.writer.wait_for_log(),
+            (Some(commit), false) => return self.writer.begin(commit),
+            (None, false) => return,
+        };
+        written.unwrap_or_else(|error| self.fail(&error.to_string()));
+    }
+
+    /// Tells the node how far the log is written, and sends the messages that the node has held back for that.
+    pub(super) fn send_released(&mut self) {
+        let written = self.writer.poll_log().unwrap_or_else(|error| self.fail(&error.to_string()));
+        let late = self.node.release(self.clock.now(), written);
+        let leaves_late = self.leaves(&late);
         hit_if(leaves_late, "late.before");
         self.send(late, "late.between");
         hit_if(leaves_late, "late.after");
@@ -43,11 +59,11 @@ impl EventLoop {
 
     /// Whether sending these frames passes a failpoint, at which a test can crash the process. That needs a build with
     /// failpoints, and a frame for another pod.
-    fn leaves(&self, frames: &[(PodId, Vec<Message>)]) -> bool {
+    fn leaves(&self, frames: &Frames) -> bool {
         failpoint::ENABLED && frames.iter().any(|(to, _)| *to != self.me)
     }
 
-    fn send(&mut self, frames: Vec<(PodId, Vec<Message>)>, between: &str) {
+    fn send(&mut self, frames: Frames, between: &str) {
         let mut sent = false;
         for (to, messages) in frames {
             if to == self.me {

@@ -1,0 +1,160 @@
+//! **Sync before you send.** Every message that depends on the pod's log waits here, both under the real event loop and in the
+//! simulator.
+//!
+//! A message depends on all that the pod has logged up to the end of its round, even if that round writes nothing. Later rounds
+//! may *overlap* a sync, that is, run before the sync has ended. The gate also decides when they may not.
+//! docs/internals/storage.md lists the executions that these rules forbid.
+
+use crate::io::message::{Message, Record};
+use crate::shards::Shards;
+use crate::{Commit, Frames};
+use kassa_protocols::ids::{Module, Shard};
+use kassa_protocols::time::{Span, Time};
+use kassa_protocols::{breaks, eventual, paxos};
+use std::collections::VecDeque;
+
+/// Once a round has been held for this long, the pod waits for its disk. So a pod whose disk hangs falls silent, and its peers
+/// elect other leaders.
+const HELD_FOR_MAX: Span = Span::from_millis(50);
+/// The pod also waits once it holds this many rounds, or this many bytes of their log records. Both limit its memory.
+const HELD_ROUNDS_MAX: usize = 64;
+const HELD_BYTES_MAX: usize = 4 << 20;
+
+#[derive(Default)]
+pub struct SyncGate {
+    /// The rounds that wait for the disk, oldest first.
+    held: VecDeque<HeldRound>,
+    /// The position of the newest commit that needs a sync.
+    needed: u64,
+    /// The position of the newest commit that is known to be synced.
+    synced: u64,
+    /// No further round may begin before the commit at this position is synced.
+    awaited: u64,
+}
+
+struct HeldRound {
+    /// The position of the commit that must be synced before `frames` leave.
+    position: u64,
+    since: Time,
+    record_bytes: usize,
+    frames: Frames,
+}
+
+impl SyncGate {
+    /// Holds a round's `frames` back until its `commit` and all earlier commits are written.
+    pub fn hold(&mut self, now: Time, commit: Option<&Commit>, frames: Frames) {
+        let commit = commit.filter(|commit| commit.sync);
+        if commit.is_none() && frames.is_empty() {
+            return;
+        }
+        self.needed = commit.map_or(self.needed, |commit| commit.position);
+        let record_bytes = commit.map_or(0, |commit| commit.record.len());
+        let round = HeldRound { position: self.needed, since: now, record_bytes, frames };
+        if commit.is_none() && breaks::is("idle-round-not-held") {
+            return self.held.push_front(HeldRound { position: self.synced, ..round });
+        }
+        self.held.push_back(round);
+    }
+
+    /// Lets no round overlap the sync of the commit at `position`.
+    pub(super) const fn wait_for(&mut self, position: u64) {
+        self.awaited = position;
+    }
+
+    /// Whether all commits must be written before the next round begins.
+    pub fn must_wait(&self, now: Time) -> bool {
+        let is_far_ahead = self.held.front().is_some_and(|oldest| now.since(oldest.since) >= HELD_FOR_MAX)
+            || self.held.len() >= HELD_ROUNDS_MAX
+            || self.held.iter().map(|round| round.record_bytes).sum::<usize>() >= HELD_BYTES_MAX;
+        self.awaited > self.synced || is_far_ahead && !breaks::is("overlap-unbounded")
+    }
+
+    /// Returns the messages that may leave now that all commits up to `written` are written. Each pod gets one frame, which has
+    /// its messages in the order of their rounds.
+    pub fn release(&mut self, written: u64) -> Frames {
+        let covers_all = written > self.synced && breaks::is("sync-covers-later-rounds");
+        let mut released = Frames::new();
+        while let Some(round) = self.held.pop_front_if(|round| round.position <= written || covers_all) {
+            self.synced = round.position;
+            if released.is_empty() {
+                released = round.frames;
+                continue;
+            }
+            for (to, messages) in round.frames {
+                match released.iter_mut().find(|(pod, _)| *pod == to) {
+                    Some((_, frame)) => frame.extend(messages),
+                    None => released.push((to, messages)),
+                }
+            }
+        }
+        released
+    }
+
+    pub fn messages(&self) -> impl Iterator<Item = &Message> {
+        self.held.iter().flat_map(|round| &round.frames).flat_map(|(_, messages)| messages)
+    }
+
+    /// The log position that the pod may report to its peers as synced. Zero before the first sync of this process.
+    pub fn synced(&self) -> u64 {
+        if breaks::is("unsynced-position-told") { self.needed } else { self.synced }
+    }
+}
+
+/// Whether later rounds may run while this record is not synced. That holds only for the records of ordinary sales and edits.
+/// Elections, changes of members and repairs are rare, so the pod waits for their records.
+pub(super) fn may_overlap(shard: Shard, record: &Record, shards: &Shards) -> bool {
+    match record {
+        Record::Paxos(paxos::Record::Accepted { entry, .. }) => {
+            matches!(entry.body, paxos::Body::Commands(_))
+        }
+        Record::Order(eventual::Record::Edited { .. }) | Record::Decided(_) => true,
+        // The owner may charge a cart that it has got from a peer, and must still have the cart after a restart.
+        Record::Order(eventual::Record::Taken { .. }) => {
+            let payment = shards.group(Shard { module: Module::Payment, ..shard });
+            !payment.is_some_and(|group| group.is_leading()) || breaks::is("received-sold-before-disk")
+        }
+        Record::Paxos(_) | Record::Order(_) => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Message::Pong;
+    use kassa_protocols::ids::PodId;
+
+    fn commit(position: u64, bytes: usize) -> Commit {
+        let record = vec![0; bytes].into();
+        Commit { position, record, sync: true, tables: Vec::new(), in_background: true, cut_below: None }
+    }
+
+    fn frame(pongs: &[u64]) -> Frames {
+        vec![(PodId(1), pongs.iter().map(|&n| Pong(Time(n))).collect())]
+    }
+
+    #[test]
+    fn a_message_waits_for_all_syncs_up_to_its_round() {
+        let mut gate = SyncGate::default();
+        gate.hold(Time(0), Some(&commit(7, 1)), frame(&[1]));
+        gate.hold(Time(0), None, frame(&[2]));
+        gate.hold(Time(0), Some(&commit(8, 1)), frame(&[3]));
+        gate.hold(Time(0), Some(&Commit { sync: false, ..commit(9, 1) }), frame(&[4]));
+        assert_eq!((gate.release(6), gate.synced()), (Vec::new(), 0));
+        assert_eq!((gate.release(7), gate.synced()), (frame(&[1, 2]), 7));
+        assert_eq!((gate.release(9), gate.synced()), (frame(&[3, 4]), 8));
+    }
+
+    #[test]
+    fn the_rounds_and_bytes_that_wait_are_bounded() {
+        for (bytes, rounds) in [(1, HELD_ROUNDS_MAX as u64), (HELD_BYTES_MAX / 2, 2)] {
+            let mut gate = SyncGate::default();
+            for position in 1..=rounds {
+                assert!(!gate.must_wait(Time(0)));
+                gate.hold(Time(0), Some(&commit(position, bytes)), Vec::new());
+            }
+            assert!(gate.must_wait(Time(0)));
+            gate.release(1);
+            assert!(!gate.must_wait(Time(0)));
+        }
+    }
+}

@@ -190,7 +190,8 @@ impl EventLoop {
 
     /// Waits for an event, a timer or a frame to this pod itself, and then takes up to [`INPUTS_MAX`] events from the inbox.
     fn wait(&mut self, events: &mut Vec<Event>, idle: bool) {
-        if self.own_frames.is_empty() {
+        let is_ready = !self.inbox.is_empty() && !self.writer.is_logging();
+        if self.own_frames.is_empty() && !is_ready {
             let publish_at = if self.node.is_resting() { Time::NEVER } else { self.publish_at() };
             let mut until = self.node.next_wakeup().min(publish_at);
             if idle {

@@ -238,14 +238,15 @@ fn write_pending(tables: &Tables, disk: &SlowDisk) -> Written {
         hit_in(module, "before-checkpoint");
         let began = Instant::now();
         disk.delay();
-        let (cleared, changes): (Vec<_>, Vec<_>) = changes.iter().partition(|(_, change)| *change == CLEAR);
-        let changes =
-            changes.iter().map(|(shard, (key, value))| (number(*shard), &key[..], value.as_deref()));
+        let cleared = changes.iter().filter(|(_, change)| *change == CLEAR);
+        let cleared: Vec<u16> = cleared.map(|(shard, _)| number(*shard)).collect();
+        let changes = changes.iter().filter(|(_, change)| *change != CLEAR);
+        let changes = changes.map(|(shard, (key, value))| (number(*shard), &key[..], value.as_deref()));
         tables.of(*module).commit(changes, true)?;
         // Delete shards only after the write above has advanced the store's log position. If a copy of this store is later
         // combined with an older log that still needs those shards, the start then detects the mismatch.
         if !cleared.is_empty() {
-            tables.of(*module).clear(&cleared.iter().map(|(shard, _)| number(*shard)).collect::<Vec<_>>())?;
+            tables.of(*module).clear(&cleared)?;
         }
         times.push((module.name(), began.elapsed()));
         hit_in(module, "after-checkpoint");

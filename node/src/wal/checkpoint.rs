@@ -172,16 +172,19 @@ fn worth_a_checkpoint(
 ) -> Vec<Shard> {
     let mut due = Vec::new();
     let (mut bytes, mut largest, mut oldest) = (0, None, None);
-    for (shard, needed, held) in shards {
+    // This runs in every round. `for_each` is faster than a loop over these chained iterators.
+    shards.for_each(|(shard, needed, held)| {
         if held.records > limits.dirty_max {
             due.push(shard);
         }
         bytes += held.bytes;
-        largest = largest.max(Some((held.bytes, shard)));
+        if largest.is_none_or(|largest| (held.bytes, shard) > largest) {
+            largest = Some((held.bytes, shard));
+        }
         if is_log_long {
             oldest = oldest.into_iter().chain(needed.zip(Some(shard))).min();
         }
-    }
+    });
     due.extend(largest.filter(|_| bytes > limits.records_bytes_max).map(|(_, shard)| shard));
     due.extend(oldest.map(|(_, shard)| shard));
     due

@@ -5,12 +5,14 @@ pub use crate::io::message::Record;
 use bytes::Bytes;
 use kassa_protocols::ids::{Module, PodId, Shard};
 use kassa_protocols::tables::Disk;
-use kassa_shop::machine::encode_as;
+use kassa_protocols::{encoding, paxos};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 
 /// The format version of a log record. A record of another version is refused without being decoded.
 const LOG_VERSION: u8 = 10;
+/// A generous estimate of the encoded size of a shard's record without its commands, and of the positions in a round's record.
+const OVERHEAD_BYTES: usize = 64;
 
 /// The modules with a store of their own, in the order in which a round writes them. Carts come before payment. A restart marks
 /// carts as paid by replaying payment's log records, and skips the records that a payment checkpoint covers.
@@ -79,7 +81,12 @@ impl Logged {
     /// Never: log records serialize.
     #[must_use]
     pub fn pack(&self) -> Bytes {
-        encode_as(LOG_VERSION, self)
+        // Encode into a buffer of about the right size, so that the commands are copied only once.
+        let expected = self.records.iter().map(|(_, record)| OVERHEAD_BYTES + command_bytes(record));
+        let mut packed = Vec::with_capacity(OVERHEAD_BYTES + expected.sum::<usize>());
+        packed.push(LOG_VERSION);
+        encoding::append(self, &mut packed);
+        packed.into()
     }
 
     /// Checks a record's format version, without decoding the record.
@@ -108,6 +115,17 @@ impl Logged {
     #[must_use]
     pub fn goes_with(&self, written: Written, last: u64) -> bool {
         self.written.iter().zip(written).all(|(known, found)| (*known..=last).contains(&found))
+    }
+}
+
+/// The size of the commands in a newly accepted entry. Zero for any other record.
+const fn command_bytes(record: &Record) -> usize {
+    if let Record::Paxos(paxos::Record::Accepted { entry, .. }) = record
+        && let paxos::Body::Commands(commands) = &entry.body
+    {
+        commands.len()
+    } else {
+        0
     }
 }
 
@@ -193,6 +211,7 @@ impl Log {
 mod tests {
     use super::*;
     use kassa_protocols::ids::{Ballot, ShardNo, TxnId};
+    use kassa_shop::machine::encode_as;
 
     #[test]
     fn what_another_kassa_logged_is_refused() {

@@ -23,6 +23,8 @@ impl Level {
     pub const LEDGER: Self = Self(2);
     /// The first level at which idle shards go quiet.
     pub const QUIET: Self = Self(2);
+    /// The first level at which the checkouts of many shards share messages, and their confirmations share commands.
+    pub const CHECKOUT_BATCHES: Self = Self(3);
     /// The first level at which a restore or a forced recovery leaves an entry in each ledger.
     pub const FORKS: Self = Self(3);
     /// The first level with currencies, tax, shipping, holds that change, limits and locations.

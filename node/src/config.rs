@@ -87,7 +87,8 @@ pub struct Timing {
     pub stamp_within: Span,
     /// The age of a request at which the proxy may have timed out and asked another pod.
     pub given_up_after: Span,
-    /// How long a payment shard collects the confirmations of reservations, before it sends them to stock together.
+    /// How long a payment shard collects the confirmations of reservations, before it sends them to stock together. Stock then
+    /// waits at most as long for a log entry that they can share.
     pub confirm_after: Span,
     /// How often a payment shard logs which charges are finished, that is, acknowledged by all of their stock shards.
     pub finish_after: Span,

@@ -241,6 +241,33 @@ impl Stock {
         Outcome::Acknowledged
     }
 
+    /// Why a reservation of these lines would be refused now, if it would be. A repeat of a granted reservation is never refused.
+    pub fn refusal(
+        &self,
+        view: &mut State,
+        txn: TxnId,
+        lines: &[(ItemId, u64)],
+        purpose: Option<&Purpose>,
+    ) -> Option<Refusal> {
+        let is_order = purpose.is_some_and(Purpose::is_order);
+        let refusal = lines.iter().find_map(|(id, units)| self.check_line(view, id, *units, is_order).err());
+        refusal.filter(|_| self.open.get(txn).is_none())
+    }
+
+    /// Finds the account of a line, and checks that it could supply the units if all other reservations were released.
+    fn check_line(&self, view: &mut State, id: &ItemId, units: u64, is_order: bool) -> Result<Item, Refusal> {
+        let item = self.existing_account(view, id)?;
+        // A line without units only asks for the price. Its purchase takes all units over from a hold, and holds go on.
+        if units > 0 {
+            self.check_for_sale(view, id, &item)?;
+        }
+        if item.available + item.reserved < units {
+            let with_held = || Declined::OutOfStock { item: id.clone(), held: item.held }.into();
+            return Err(if is_order { with_held() } else { Refusal::OutOfStock(id.clone()) });
+        }
+        Ok(item)
+    }
+
     fn reserve(
         &mut self,
         view: &mut State,
@@ -249,7 +276,7 @@ impl Stock {
         exclusive: bool,
         purpose: Option<&Purpose>,
     ) -> Result<Outcome, Refusal> {
-        let is_order = matches!(purpose, Some(Purpose::Order(_) | Purpose::OrderIn(..)));
+        let is_order = purpose.is_some_and(Purpose::is_order);
         if let Some(reservation) = self.open.get(txn) {
             return Ok(self.grant(view, reservation.lines.clone(), purpose));
         }
@@ -259,15 +286,7 @@ impl Stock {
         let mut items = SmallVec::<[Item; 2]>::new();
         let mut busy = false;
         for (id, units) in lines {
-            let item = self.existing_account(view, id)?;
-            // A line without units only asks for the price. Its purchase takes all units over from a hold, and holds go on.
-            if *units > 0 {
-                self.check_for_sale(view, id, &item)?;
-            }
-            if item.available + item.reserved < *units {
-                let with_held = || Declined::OutOfStock { item: id.clone(), held: item.held }.into();
-                return Err(if is_order { with_held() } else { Refusal::OutOfStock(id.clone()) });
-            }
+            let item = self.check_line(view, id, *units, is_order)?;
             busy |= !item.covers(*units, exclusive);
             items.push(item);
         }
@@ -422,6 +441,13 @@ impl Machine for Stock {
             Command::Confirm { txns, watermark } => {
                 self.confirm(cx.records, txns);
                 self.raise_watermark(cx.records, *watermark)
+            }
+            Command::ConfirmAll { txns, watermarks } => {
+                self.confirm(cx.records, txns);
+                for watermark in watermarks {
+                    self.raise_watermark(cx.records, *watermark);
+                }
+                Outcome::Acknowledged
             }
             Command::Release { txns, watermark } => {
                 txns.iter().for_each(|txn| self.release(cx.records, *txn));

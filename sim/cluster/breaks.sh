@@ -10,7 +10,7 @@ trap 'rm -rf "$logs"' EXIT
 # These failures are wanted, so proptest neither keeps nor shrinks them.
 export PROPTEST_DISABLE_FAILURE_PERSISTENCE=1 PROPTEST_MAX_SHRINK_ITERS=0 RUST_BACKTRACE=0
 
-row='^| `\([a-z-]*\)` |.*| \(sim [0-9]*\|commerce [0-9]*\|blocking [0-9]*\|sluggish\|stopped\|torn\|unsynced\|held\|joined\|leaving\|rerouted\|quiet\|copied\|late\|promised\|restored\|recovered\|forks\|finding\|folds\|growth\|upgrade\|outage\|clocks\|races\|expiries\|ownerless\|frame\|store\|filter\|compaction\|books\|http\|import\|backup\|decisions\|level\|modules\|orders\|outbox\|paxos\|eventual\|checkout\) |$'
+row='^| `\([a-z-]*\)` |.*| \(sim [0-9]*\|commerce [0-9]*\|blocking [0-9]*\|sluggish\|stopped\|torn\|unsynced\|held\|joined\|leaving\|rerouted\|quiet\|copied\|late\|promised\|restored\|recovered\|forks\|finding\|folds\|growth\|upgrade\|outage\|clocks\|races\|sold_out\|expiries\|ownerless\|frame\|store\|filter\|compaction\|books\|http\|import\|backup\|decisions\|level\|modules\|orders\|outbox\|paxos\|eventual\|checkout\) |$'
 sed -n "s/$row/\1 \2/p" "$readme" >"$logs/table"
 grep -rhoE 'breaks::is\("[a-z-]+"\)' src ./*/src | sed 's/.*"\(.*\)".*/\1/' | sort -u >"$logs/placed"
 if ! diff <(cut -d' ' -f1 "$logs/table" | sort -u) "$logs/placed"; then
@@ -41,7 +41,7 @@ tests_of() {
     *) "$sim" "$1::" ;;
   esac
 }
-for which in modules orders outbox books http import backup decisions level checkout sluggish stopped torn unsynced held joined leaving rerouted quiet copied late promised restored recovered forks finding folds growth upgrade outage clocks races expiries ownerless frame store filter compaction eventual paxos; do
+for which in modules orders outbox books http import backup decisions level checkout sluggish stopped torn unsynced held joined leaving rerouted quiet copied late promised restored recovered forks finding folds growth upgrade outage clocks races sold_out expiries ownerless frame store filter compaction eventual paxos; do
   if ! tests_of "$which" >"$logs/out" 2>&1; then
     cat "$logs/out"
     echo "$which fails though nothing is broken"

@@ -30,6 +30,7 @@
 mod absent;
 mod adapter;
 mod backup;
+mod batched;
 mod bursts;
 mod clients;
 mod clocks;
@@ -73,6 +74,7 @@ mod seeds;
 mod setting;
 mod sizes;
 mod sluggish;
+mod sold_out;
 mod steps;
 mod stopped;
 mod torn;

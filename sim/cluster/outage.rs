@@ -1,7 +1,7 @@
 //! Some pods are dead for a long time, and clients go on asking all shards. The healthy shards sell, nothing that a pod holds
 //! grows, and the books agree when the pods are back. `OUTAGE_MINUTES=180` makes it hours of shard time.
 
-use crate::adapter::{Message, Outcome};
+use crate::adapter::Outcome;
 use crate::scenario::{Replication, Scenario};
 use crate::steps::{self, Steps};
 use kassa_contract::money::Money;
@@ -62,7 +62,7 @@ impl Shop {
 
     /// Kills the `dead` pods while many checkouts are charged but not yet confirmed to stock.
     fn kill_amid_sales(&mut self, dead: &[usize]) {
-        self.steps.loses = Box::new(|_, _, message| matches!(message, Message::Resolve { .. }));
+        self.steps.loses = Box::new(|_, _, message| steps::has_resolve(message));
         for pod in (0..5).cycle().take(30) {
             self.client_comes(pod);
         }

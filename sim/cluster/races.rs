@@ -51,7 +51,7 @@ fn shop() -> Steps {
 fn a_hold_that_ends_while_its_replacement_reserves_is_not_replaced() {
     let mut steps = shop();
     steps.done(0, hold(&name("old"), &[coat()], HOLD_SECONDS));
-    steps.loses = Box::new(|_, _, message| matches!(message, Message::Vote { .. }));
+    steps.loses = Box::new(|_, _, message| steps::has_vote(message));
     let buyer = steps.ask(0, replacement());
     steps.run(20);
     steps.done(0, release("old"));
@@ -63,7 +63,8 @@ fn a_hold_that_ends_while_its_replacement_reserves_is_not_replaced() {
 #[test]
 fn a_late_confirmation_of_a_replaced_hold_keeps_no_units() {
     let mut steps = shop();
-    steps.loses = Box::new(|_, _, message| matches!(message, Message::Resolve { .. } | Message::Fate { .. }));
+    steps.loses =
+        Box::new(|_, _, message| steps::has_resolve(message) || matches!(message, Message::Fate { .. }));
     steps.done(0, hold(&name("old"), &[coat()], HOLD_SECONDS));
     steps.done(0, replacement());
     steps.done(0, release("new"));

@@ -81,6 +81,9 @@ impl Script {
             }
             stock::Command::Lock { txn, lines, .. } => ("lock", txn, lines),
             stock::Command::Confirm { txns, .. } => return Some(format!("confirm {}", self.txns(&txns))),
+            stock::Command::ConfirmAll { txns, .. } if !txns.is_empty() => {
+                return Some(format!("confirm {}", self.txns(&txns)));
+            }
             stock::Command::Release { txns, .. } => return Some(format!("release {}", self.txns(&txns))),
             _ => return None,
         };

@@ -9,6 +9,7 @@ use crate::world::pod_id;
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, ItemId, Op, OrderId, UserId};
+use kassa_node::message::{StockAnswer, StockRequest};
 use kassa_protocols::ids::{Module, OpId, PodId, Replacement, Shard, ShardNo};
 use kassa_protocols::paxos::{self, Body};
 use kassa_protocols::time::{Span, Time};
@@ -32,6 +33,20 @@ pub const fn nothing(_from: usize, _to: usize, _message: &Message) -> bool {
 }
 pub const fn orders(from: usize, to: usize, message: &Message) -> bool {
     from != to && matches!(message, Message::Order { .. })
+}
+
+pub fn has_vote(message: &Message) -> bool {
+    match message {
+        Message::StockAnswers(all) => all.iter().any(|(_, it)| matches!(it, StockAnswer::Vote { .. })),
+        message => matches!(message, Message::Vote { .. }),
+    }
+}
+
+pub fn has_resolve(message: &Message) -> bool {
+    match message {
+        Message::StockRequests(all) => all.iter().any(|(_, it)| matches!(it, StockRequest::Resolve { .. })),
+        message => matches!(message, Message::Resolve { .. }),
+    }
 }
 
 pub struct Steps {
@@ -72,6 +87,8 @@ pub struct Steps {
     pub largest_message: Option<usize>,
     /// The log entries that leaders have proposed, each once. Recorded only after a test sets `Some`.
     pub accepted: Option<Vec<(Shard, Body)>>,
+    /// The bytes that all pods have written to their logs and tables.
+    pub bytes_written: usize,
     seen: HashSet<(Shard, u64, Body)>,
 }
 
@@ -126,6 +143,7 @@ impl Steps {
             tables_are_slow: false,
             largest_message: None,
             accepted: None,
+            bytes_written: 0,
             seen: HashSet::new(),
         };
         steps.run(2_000);
@@ -202,6 +220,9 @@ impl Steps {
         }
         if let Some(commit) = &round.commit {
             let mut written = commit.tables.iter().flat_map(|(_, changes)| changes);
+            let sizes =
+                written.clone().map(|(_, (key, value))| key.len() + value.as_ref().map_or(0, |it| it.len()));
+            self.bytes_written += commit.record.len() + sizes.sum::<usize>();
             if written.clone().any(|(_, change)| *change == kassa_node::CLEAR) {
                 // This commit clears a shard. Check that the pod could start after a crash before any of its
                 // table writes.

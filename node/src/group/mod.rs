@@ -215,6 +215,11 @@ impl<M: Machine, T> Group<M, T> {
         look(&self.machine, &mut self.state)
     }
 
+    /// Whether commands wait for the next entry.
+    pub const fn has_queued(&self) -> bool {
+        !self.queued.is_empty()
+    }
+
     /// Whether a command that was submitted here is not applied yet.
     pub fn has_unapplied(&self) -> bool {
         !self.queued.is_empty() || !self.proposed.is_empty()

@@ -94,12 +94,17 @@ pub enum Message {
     /// Any pod → any pod: the named pod does not answer pings. Until it does, the receiver's idle shards keep up their
     /// heartbeats, so that they notice a dead leader.
     Silent(PodId),
-    /// Follower → leader: the Paxos `Accepted` messages of several shards. Sent only from cluster level 3 on.
+    /// Follower → leader: the Paxos `Accepted` messages of several shards. This variant and all later ones are sent only from
+    /// cluster level 3 on.
     Acks(Vec<Ack>),
+    /// A pod's coordinators → another pod's stock leaders: the requests of one round, each with its stock shard.
+    StockRequests(Vec<(ShardNo, StockRequest)>),
+    /// A pod's stock leaders → another pod's coordinators: the answers of one round, each with its stock shard.
+    StockAnswers(Vec<(ShardNo, StockAnswer)>),
 }
 
 impl Message {
-    /// The shard that the message may change at its receiver.
+    /// The shard that the message may change at its receiver. `None` also for a message to several shards.
     #[must_use]
     pub const fn shard(&self) -> Option<Shard> {
         let (module, no) = match self {
@@ -117,6 +122,7 @@ impl Message {
             }
             Self::Order { shard: payment, .. } | Self::Doubt { payment, .. } => (Module::Payment, *payment),
             Self::Inquire { payment, .. } | Self::Outcomes { payment, .. } => (Module::Payment, *payment),
+            Self::StockRequests(_) | Self::StockAnswers(_) => return None,
             Self::Response { .. } | Self::NotCoordinator { .. } | Self::Relay { .. } => return None,
             Self::Read { .. } | Self::ReadAnswer { .. } | Self::Leads(_) | Self::Refilling(_) => return None,
             Self::Ping { .. } | Self::Pong(_) | Self::Timelines(_) | Self::Synced { .. } => return None,
@@ -165,6 +171,32 @@ impl Ack {
         let Self { ballot, accepted, unapplied, .. } = self;
         paxos::Message::Accepted { ballot, accepted, applied: accepted.saturating_sub(unapplied) }
     }
+}
+
+/// What a coordinator asks of a stock shard's leader.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StockRequest {
+    Reserve(ReserveRequest),
+    Resolve { confirm: Txns, release: Txns, watermark: TxnId },
+}
+
+/// A checkout's request for units.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReserveRequest {
+    pub txn: TxnId,
+    pub lines: Units,
+    /// Whether the checkout queues if the units are not free.
+    pub wait: bool,
+    pub watermark: TxnId,
+    /// `None` if the payment shard has no ledger.
+    pub purpose: Option<Purpose>,
+}
+
+/// The answer to a [`StockRequest`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StockAnswer {
+    Vote { txn: TxnId, vote: Vote },
+    Resolved { txns: Txns, watermark: TxnId },
 }
 
 /// Whether a pod is willing to lead shards.

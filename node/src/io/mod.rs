@@ -3,6 +3,7 @@
 pub mod counts;
 mod disk_read;
 mod effects;
+pub mod exchange;
 mod frames;
 pub mod message;
 mod round_buffer;

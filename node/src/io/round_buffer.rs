@@ -2,8 +2,9 @@
 
 use super::disk_read::DiskRead;
 use super::effects::{Effect, Effects};
+use super::exchange::Batches;
 use super::frames::FrameBuffer;
-use super::message::{Ack, Message, Record};
+use super::message::{Ack, Message, Record, StockAnswer, StockRequest};
 use super::trace::{Stage, Trace};
 use crate::{ClientId, Reply, Round};
 use kassa_contract::level::Level;
@@ -37,11 +38,13 @@ pub struct RoundBuffer {
     /// Whether this round's log records must be synced, because a message may depend on them.
     needs_sync: bool,
     trace: Trace,
+    pub stock_requests: Batches<StockRequest>,
+    pub stock_answers: Batches<StockAnswer>,
 }
 
 impl RoundBuffer {
     pub fn new(me: PodId) -> Self {
-        Self { me, ..Self::default() }
+        Self { me, stock_requests: Batches::new(me), stock_answers: Batches::new(me), ..Self::default() }
     }
     pub const fn trace(&self) -> &Trace {
         &self.trace
@@ -88,6 +91,13 @@ impl RoundBuffer {
             self.relay(to, message.clone());
         }
         self.send_or_relay(to, message);
+    }
+    /// Sends this round's requests to stock, and stock's answers. `may_batch` says whether they may share messages.
+    pub fn send_batches(&mut self, may_batch: bool) {
+        let (mut requests, mut answers) = (take(&mut self.stock_requests), take(&mut self.stock_answers));
+        requests.send(may_batch, |to, message| self.send_or_relay(to, message));
+        answers.send(may_batch, |to, message| self.send_or_relay(to, message));
+        (self.stock_requests, self.stock_answers) = (requests, answers);
     }
     /// Whether a message can be sent to the pod, either directly or by way of another connected pod.
     pub fn can_reach(&self, to: PodId) -> bool {

@@ -153,6 +153,7 @@ impl Node {
             // This disk was replaced, so peers would mistake its messages for those of the new disk.
             return Round::default();
         }
+        self.out.send_batches(self.level() >= Level::CHECKOUT_BATCHES);
         let commit = self.wal.commit(now, &mut self.shards, &mut self.rollback, &mut self.out);
         self.rest.fall_asleep(now, &self.shards, || shards_wakeup(&self.shards, &self.refills));
         Round { commit, ..self.out.drain() }
@@ -235,6 +236,8 @@ impl Node {
             Reserve { .. }
             | ReserveFor { .. }
             | Resolve { .. }
+            | StockRequests(_)
+            | StockAnswers(_)
             | Deliver { .. }
             | Delivered { .. }
             | Fate { .. }
@@ -325,6 +328,7 @@ impl Node {
             while let Some(message) = self.out.take_local() {
                 self.handle_message(now, self.config.me, message);
             }
+            self.shards.exchange_locally(now, self.router.routes(), &mut self.out);
             if !self.shards.is_touched() {
                 return;
             }

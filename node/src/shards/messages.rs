@@ -1,12 +1,14 @@
 //! Hands calls and messages to the shards that they are for.
 
 use super::Shards;
+use super::stock::Resolution;
 use crate::group::Requester;
-use crate::io::message::{Call, CallId, Message, Response, Stamp};
-use crate::io::{RoundBuffer, Routes, Stage};
+use crate::io::message::{Call, CallId, Message, ReserveRequest, Response, Stamp, StockAnswer, StockRequest};
+use crate::io::{Attempt, RoundBuffer, Routes, Stage};
 use kassa_contract::request::Op;
-use kassa_protocols::ids::{Module, OpId, PodId, Shard, TxnId};
+use kassa_protocols::ids::{Module, OpId, PodId, Shard, ShardNo};
 use kassa_protocols::time::Time;
+use kassa_shop::checkout::Vote;
 use kassa_shop::operations::Typed;
 
 impl Shards {
@@ -60,6 +62,7 @@ impl Shards {
     }
 
     /// Takes a message about checkouts or carts.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the shards tell the other messages apart")]
     pub fn handle_message(
         &mut self,
         now: Time,
@@ -68,27 +71,111 @@ impl Shards {
         routes: &mut Routes,
         out: &mut RoundBuffer,
     ) {
-        if let Message::NotCoordinator { shard, payment, leader } = message {
-            routes.redirect(now, Shard { module: Module::Stock, no: shard }, from, leader);
-            // Schedule a retry only if no other leader is named. A new leader makes the coordinator resend at once anyway.
-            if let Some(payment) =
-                self.payment.get_mut(payment).filter(|_| leader.is_none_or(|it| it == from))
-            {
-                payment.stock_not_serving(now, shard);
+        let mut ask = |shard, request| self.handle_stock_request(now, from, (shard, request), routes, out);
+        match message {
+            Message::StockRequests(requests) => requests.into_iter().for_each(|(shard, it)| ask(shard, it)),
+            Message::Reserve { shard, txn, lines, wait, watermark } => ask(
+                shard,
+                StockRequest::Reserve(ReserveRequest { txn, lines, wait, watermark, purpose: None }),
+            ),
+            Message::ReserveFor { shard, txn, lines, wait, watermark, purpose } => {
+                let purpose = Some(purpose);
+                ask(shard, StockRequest::Reserve(ReserveRequest { txn, lines, wait, watermark, purpose }));
+            }
+            Message::Resolve { shard, confirm, release, watermark } => {
+                ask(shard, StockRequest::Resolve { confirm, release, watermark })
+            }
+            Message::StockAnswers(answers) => {
+                answers.into_iter().for_each(|(shard, it)| self.handle_stock_answer(now, shard, it, out))
+            }
+            Message::Vote { shard, txn, vote } => {
+                self.handle_stock_answer(now, shard, StockAnswer::Vote { txn, vote }, out)
+            }
+            Message::Resolved { shard, txns, watermark } => {
+                self.handle_stock_answer(now, shard, StockAnswer::Resolved { txns, watermark }, out)
+            }
+            Message::NotCoordinator { shard, payment, leader } => {
+                routes.redirect(now, Shard { module: Module::Stock, no: shard }, from, leader);
+                // Schedule a retry only if no other leader is named. A new leader makes the coordinator resend at once anyway.
+                if let Some(coordinating) =
+                    self.payment.get_mut(payment).filter(|_| leader.is_none_or(|it| it == from))
+                {
+                    coordinating.stock_not_serving(now, shard);
+                    self.touch(Shard { module: Module::Payment, no: payment }, out);
+                }
+            }
+            Message::Deliver { shard, payment, deliveries } => match self.stock.get_mut(shard) {
+                Some(stock) => stock.handle_deliver(from, payment, deliveries),
+                None => redirect(from, shard, payment, routes, out),
+            },
+            Message::Fate { stock, fates } => {
+                if let Some(stock) = self.stock.get_mut(stock) {
+                    stock.handle_fates(fates);
+                }
+            }
+            _ => {
+                if let Some(payment) = message.shard().and_then(|shard| self.payment_of(shard)) {
+                    payment.handle_message(now, from, message);
+                }
             }
         }
-        let Some(shard) = message.shard() else { return };
-        if let Some(payment) = self.payment_of(shard) {
-            payment.handle_message(now, from, message);
-        } else if let Some(stock) = self.stock_of(shard) {
-            stock.handle_message(from, message);
-        } else if let Message::Reserve { txn: TxnId { shard: payment, .. }, .. }
-        | Message::ReserveFor { txn: TxnId { shard: payment, .. }, .. }
-        | Message::Resolve { watermark: TxnId { shard: payment, .. }, .. }
-        | Message::Deliver { payment, .. } = message
-        {
-            let leader = routes.leader(shard);
-            out.send_or_relay(from, Message::NotCoordinator { shard: shard.no, payment, leader });
+    }
+
+    /// Hands over what this pod's own coordinators and stock leaders have to say to each other.
+    pub fn exchange_locally(&mut self, now: Time, routes: &Routes, out: &mut RoundBuffer) {
+        while let Some(request) = out.stock_requests.take_local() {
+            self.handle_stock_request(now, self.config.me, request, routes, out);
+        }
+        while let Some((shard, answer)) = out.stock_answers.take_local() {
+            self.handle_stock_answer(now, shard, answer, out);
         }
     }
+
+    fn handle_stock_request(
+        &mut self,
+        now: Time,
+        from: PodId,
+        (no, request): (ShardNo, StockRequest),
+        routes: &Routes,
+        out: &mut RoundBuffer,
+    ) {
+        let level = self.level();
+        match (self.stock.get_mut(no), request) {
+            (Some(stock), StockRequest::Reserve(request)) => {
+                out.mark(Attempt::of(request.txn).subject(), Stage::Reserving(no));
+                stock.handle_reserve(from, request, &mut out.stock_answers);
+            }
+            (Some(stock), StockRequest::Resolve { confirm, release, watermark }) => {
+                let confirm = Resolution { from, txns: confirm, watermark };
+                stock.handle_resolve(now, level, confirm, release, &mut out.stock_answers);
+            }
+            (None, StockRequest::Reserve(request)) => redirect(from, no, request.txn.shard, routes, out),
+            (None, StockRequest::Resolve { watermark, .. }) => {
+                redirect(from, no, watermark.shard, routes, out)
+            }
+        }
+        self.touch(Shard { module: Module::Stock, no }, out);
+    }
+
+    fn handle_stock_answer(&mut self, now: Time, stock: ShardNo, answer: StockAnswer, out: &mut RoundBuffer) {
+        let (StockAnswer::Vote { txn, .. } | StockAnswer::Resolved { watermark: txn, .. }) = answer;
+        let Some(payment) = self.payment.get_mut(txn.shard) else { return };
+        match answer {
+            StockAnswer::Vote { txn, vote } => {
+                let granted = matches!(vote, Vote::Granted(_) | Vote::Priced(_) | Vote::Quoted(_));
+                out.mark(Attempt::of(txn).subject(), Stage::Voted { shard: stock, granted });
+                payment.handle_vote(now, stock, txn, vote);
+            }
+            StockAnswer::Resolved { txns, watermark } => {
+                payment.handle_resolved(now, stock, &txns, watermark)
+            }
+        }
+        self.touch(Shard { module: Module::Payment, no: txn.shard }, out);
+    }
+}
+
+/// Tells the coordinator of `payment`, on pod `to`, that this pod does not hold the stock shard.
+fn redirect(to: PodId, stock: ShardNo, payment: ShardNo, routes: &Routes, out: &mut RoundBuffer) {
+    let leader = routes.leader(Shard { module: Module::Stock, no: stock });
+    out.send_or_relay(to, Message::NotCoordinator { shard: stock, payment, leader });
 }

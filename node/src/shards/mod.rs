@@ -265,11 +265,11 @@ impl Shards {
             self.cluster.poll();
         } else if let Some(payment) = self.payment_of(shard) {
             payment.share_members(now, out);
-            payment.poll(now, routes);
+            payment.poll(now, routes, &mut out.stock_requests);
             let time = payment.service.machine().ledger().head().time;
             self.clock.observe(time);
         } else if let Some(stock) = self.stock_of(shard) {
-            stock.poll();
+            stock.poll(&mut out.stock_answers);
             let time = stock.service.machine().ledger().head().time;
             self.clock.observe(time);
         }
@@ -331,6 +331,7 @@ impl Shards {
         self.stock.park(now, |stock| {
             stock.serve_queue();
             stock.serve_counts(now);
+            stock.serve_confirmations(now);
             let machine = stock.service.machine();
             let is_late =
                 breaks::is("stock-ledger-begins-late") && !machine.ledger().has_begun() && machine.open() > 0;

@@ -1,24 +1,28 @@
-//! A stock shard on this pod. Its leader takes part in checkouts: it reserves units, queues checkouts that have to wait for units,
-//! and asks about reservations that are held for long.
+//! A stock shard on this pod. This file takes calls and deliveries, passes outcomes on, and asks payment about reservations that
+//! are held for long. `reserving` has the first phase of a checkout, and `resolving` the second.
 
+mod reserving;
+mod resolving;
 mod under_way;
+
+pub use resolving::Resolution;
 
 use crate::config::{Commit, Config};
 use crate::group::{Group, Output, Requester, Service, Waiter};
-use crate::io::message::{Call, CallKind, Fate, Message, Operation};
-use crate::io::{Attempt, Routes, Stage};
+use crate::io::Routes;
+use crate::io::exchange::Batches;
+use crate::io::message::{Call, CallKind, Message, Operation, ReserveRequest, StockAnswer};
 use kassa_contract::ledger::LedgerTime;
-use kassa_contract::request::{ItemId, Refusal};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, Module, PodId, Shard, ShardNo, TxnId};
-use kassa_protocols::tables::State;
 use kassa_protocols::time::{Span, Time};
 use kassa_shop::batch::BatchRecord;
-use kassa_shop::checkout::Vote;
-use kassa_shop::checkout::participant::{Cover, Participant, Waiting};
+use kassa_shop::checkout::participant::Participant;
 use kassa_shop::delivery::Delivery;
 use kassa_shop::operations::Typed;
-use kassa_shop::stock::{Command, Outcome, Purpose, Stock, Txns, Units};
+use kassa_shop::stock::{Command, Outcome, Stock};
+use reserving::Reserving;
+use resolving::Gathered;
 use std::collections::BTreeMap;
 use under_way::{UnderWay, Work};
 
@@ -36,24 +40,15 @@ pub struct Count {
     until: Time,
 }
 
-/// A checkout's request for units. `from` is the pod of its coordinator.
-pub struct Wanted {
-    from: PodId,
-    txn: TxnId,
-    lines: Units,
-    purpose: Option<Purpose>,
-    /// Whether the checkout queues if the units are not free.
-    wait: bool,
-}
+type Answers = Batches<StockAnswer>;
 
-/// What waits for the outcome of a command.
+/// What waits for the outcome of a command, or for a read-index round.
 pub enum StockWait {
-    Reserve(Wanted),
-    Resolve {
-        from: PodId,
-        txns: Txns,
-        watermark: TxnId,
-    },
+    Reserve(Reserving),
+    /// A request that will be refused after a read-index round, with the pod of its coordinator.
+    Refuse(PodId, Box<ReserveRequest>),
+    Resolve(Resolution),
+    ConfirmAll(Vec<Resolution>),
     /// Deliveries from a payment shard. The fields are the pod that sent them, and that shard's number.
     Deliver(PodId, ShardNo),
     Count(Box<Count>),
@@ -71,6 +66,9 @@ pub struct StockShard {
     /// The checkouts that wait for units, and those that have reserved some.
     participant: Participant,
     under_way: UnderWay,
+    gathered: Option<Gathered>,
+    /// The longest time for which confirmations are gathered.
+    confirm_after: Span,
     /// Stocktaking requests that wait until their items have no reservations.
     counts: Vec<Count>,
     doubts_at: Time,
@@ -87,6 +85,8 @@ impl StockShard {
             service,
             participant: Participant::default(),
             under_way: UnderWay::default(),
+            gathered: None,
+            confirm_after: config.timing.confirm_after,
             counts: Vec::new(),
             doubts_at: Time(0),
             exclusive,
@@ -135,6 +135,9 @@ impl StockShard {
     /// Resubmits the waiting stocktaking requests whose items no longer have reservations. A request whose wait has run out is
     /// submitted one last time, and its client gets whatever outcome results.
     pub fn serve_counts(&mut self, now: Time) {
+        if self.counts.is_empty() {
+            return;
+        }
         for count in std::mem::take(&mut self.counts) {
             let item = count
                 .command
@@ -147,24 +150,6 @@ impl StockShard {
             } else {
                 self.counts.push(count);
             }
-        }
-    }
-
-    #[expect(clippy::wildcard_enum_match_arm, reason = "the other messages are for other parts of the pod")]
-    pub fn handle_message(&mut self, from: PodId, message: Message) {
-        match message {
-            Message::Reserve { txn, lines, wait, watermark, .. } => {
-                self.handle_reserve(Wanted { from, txn, lines, purpose: None, wait }, watermark);
-            }
-            Message::ReserveFor { txn, lines, wait, watermark, purpose, .. } => {
-                self.handle_reserve(Wanted { from, txn, lines, purpose: Some(purpose), wait }, watermark);
-            }
-            Message::Resolve { confirm, release, watermark, .. } => {
-                self.handle_resolve(from, confirm, release, watermark)
-            }
-            Message::Deliver { payment, deliveries, .. } => self.handle_deliver(from, payment, deliveries),
-            Message::Fate { fates, .. } => self.handle_fates(fates),
-            _ => {}
         }
     }
 
@@ -182,82 +167,9 @@ impl StockShard {
         self.service.out().send_or_relay(to, message);
     }
 
-    fn vote(&mut self, to: PodId, txn: TxnId, vote: Vote) {
-        self.service.out().send_or_relay(to, Message::Vote { shard: self.no, txn, vote });
-    }
-
-    fn handle_reserve(&mut self, wanted: Wanted, watermark: TxnId) {
-        let Wanted { from, txn, .. } = wanted;
-        self.service.out().mark(Attempt::of(txn).subject(), Stage::Reserving(self.no));
-        if !self.service.is_leading() {
-            return self.redirect(from, txn.shard);
-        }
-        self.participant.raise(watermark);
-        if self.under_way.has(Work::Reserve(from, txn)) {
-            return;
-        }
-        // Do not overtake checkouts that already wait for one of these items. The exception is a checkout that wants more units
-        // than exist, which goes ahead to be refused.
-        if self.participant.is_wanted(&wanted.lines) && !self.service.machine().is_held(txn) {
-            let is_hopeless = self.service.look(|stock, view| {
-                let mut covers =
-                    wanted.lines.iter().map(|(item, units)| cover(stock, view, item, *units, self.exclusive));
-                covers.any(|cover| cover == Cover::Never)
-            });
-            if !is_hopeless {
-                if !self.enqueue(wanted) {
-                    self.vote(from, txn, Vote::Busy);
-                }
-                return;
-            }
-        }
-        self.reserve(wanted, watermark);
-    }
-
-    /// Queues a checkout until its units are free. `false` if it does not want to wait, or the queue is full.
-    fn enqueue(&mut self, Wanted { from, txn, lines, purpose, wait }: Wanted) -> bool {
-        wait && self.participant.enqueue(txn, lines, purpose, from)
-    }
-
-    fn reserve(&mut self, wanted: Wanted, watermark: TxnId) {
-        let (txn, lines) = (wanted.txn, wanted.lines.clone());
-        let command = match wanted.purpose.clone() {
-            _ if self.exclusive => Command::Lock { txn, lines, watermark },
-            Some(purpose) => Command::ReserveFor { txn, lines, watermark, purpose },
-            None => Command::Reserve { txn, lines, watermark },
-        };
-        self.submit(command, StockWait::Reserve(wanted));
-    }
-
-    fn handle_resolve(&mut self, from: PodId, mut confirm: Txns, mut release: Txns, watermark: TxnId) {
-        if !self.service.is_leading() && breaks::is("confirm-by-anyone") {
-            return self.finish(StockWait::Resolve { from, txns: confirm, watermark }, Outcome::Acknowledged);
-        }
-        if !self.service.is_leading() {
-            return self.redirect(from, watermark.shard);
-        }
-        self.participant.raise(watermark);
-        for txn in &release {
-            self.participant.remove(*txn);
-        }
-        let pending = |txns: &Txns| StockWait::Resolve { from, txns: txns.clone(), watermark };
-        if confirm.is_empty() && release.is_empty() && !self.under_way.has(Work::Watermark(from, watermark)) {
-            self.submit(Command::Watermark(watermark), pending(&confirm));
-        }
-        for txns in [&mut confirm, &mut release] {
-            txns.retain(|txn| !self.under_way.has(Work::Resolve(from, *txn)));
-        }
-        if !confirm.is_empty() {
-            self.submit(Command::Confirm { txns: confirm.clone(), watermark }, pending(&confirm));
-        }
-        if !release.is_empty() {
-            self.submit(Command::Release { txns: release.clone(), watermark }, pending(&release));
-        }
-    }
-
     /// Logs the deliveries that are not applied yet. If earlier deliveries from that payment shard are still in progress, the
     /// message is dropped. Payment sends the rest again once the earlier ones are acknowledged.
-    fn handle_deliver(&mut self, from: PodId, payment: ShardNo, mut deliveries: Vec<Delivery>) {
+    pub fn handle_deliver(&mut self, from: PodId, payment: ShardNo, mut deliveries: Vec<Delivery>) {
         if !self.service.is_leading() {
             return self.redirect(from, payment);
         }
@@ -265,55 +177,14 @@ impl StockShard {
         deliveries
             .retain(|it| it.number > mark || breaks::is("copies-logged") || breaks::is("delivery-repeated"));
         if deliveries.is_empty() {
-            self.finish(StockWait::Deliver(from, payment), Outcome::Delivered(mark));
+            self.service.out().send_or_relay(from, Message::Delivered { shard: self.no, payment, mark });
         } else if !self.under_way.has(Work::Deliver(from, payment)) {
             self.submit(Command::Deliver { payment, deliveries }, StockWait::Deliver(from, payment));
         }
     }
 
-    /// Confirms or releases the reservations that this shard has asked payment about. If this pod no longer leads, the next
-    /// leader asks again.
-    fn handle_fates(&mut self, fates: Vec<(TxnId, Fate)>) {
-        for (txn, fate) in fates {
-            let (txns, watermark) = ([txn].into(), no_watermark(txn));
-            match fate {
-                Fate::Charged | Fate::Aborted if self.under_way.has(Work::Fate(txn)) => {}
-                Fate::Charged => self.submit(Command::Confirm { txns, watermark }, StockWait::Fate(txn)),
-                Fate::Aborted => {
-                    self.participant.remove(txn);
-                    self.submit(Command::Release { txns, watermark }, StockWait::Fate(txn));
-                }
-                Fate::InFlight => {}
-            }
-        }
-    }
-
     pub fn follow_batch(&mut self, batch: &BatchRecord) {
         self.service.follow_batch(batch, StockWait::Unattended);
-    }
-
-    /// Reserves for the queued checkouts whose turn has come. Called once a round, after the commands that may free units.
-    pub fn serve_queue(&mut self) {
-        if self.participant.waiting() == 0 || !self.service.is_leading() {
-            return;
-        }
-        let mut taken: BTreeMap<ItemId, u64> = BTreeMap::new();
-        let turns = self.service.look(|stock, view| {
-            self.participant.turns(|item, units| {
-                let cover = cover(stock, view, item, units, self.exclusive);
-                // The reservations of this round are not applied yet. So add up the units that they ask for, and let a checkout
-                // keep waiting if the earlier ones leave too few.
-                let total = taken.entry(item.clone()).or_default();
-                *total = total.saturating_add(units);
-                let is_short =
-                    *total > units && stock.item(view, item).is_none_or(|item| item.available < *total);
-                if cover == Cover::Now && is_short { Cover::Later } else { cover }
-            })
-        });
-        for waiting in turns {
-            let Waiting { answer_to: from, txn, lines, purpose, .. } = waiting;
-            self.reserve(Wanted { from, txn, lines, purpose, wait: true }, no_watermark(txn));
-        }
     }
 
     /// Asks the payment shards about reservations that have been held for long. `time` is the cluster clock's time.
@@ -349,10 +220,11 @@ impl StockShard {
     pub fn next_wakeup(&self) -> Time {
         let has_reservations = self.service.is_leading() && self.service.machine().open() > 0;
         let counts = self.counts.iter().map(|count| count.until).fold(self.service.next_wakeup(), Time::min);
-        counts.min(if has_reservations { self.doubts_at } else { Time::NEVER })
+        let gathered = self.gathered.as_ref().map_or(Time::NEVER, |gathered| gathered.until);
+        counts.min(gathered).min(if has_reservations { self.doubts_at } else { Time::NEVER })
     }
 
-    pub fn poll(&mut self) {
+    pub fn poll(&mut self, answers: &mut Answers) {
         while let Some(output) = self.service.poll() {
             if let Output::Outcome(pending, _) | Output::Abandoned(pending) | Output::Withdrawn(pending) =
                 &output
@@ -360,67 +232,54 @@ impl StockShard {
                 self.under_way.end(pending);
             }
             match output {
-                Output::Outcome(pending, outcome) => self.finish(pending, outcome),
-                Output::Abandoned(StockWait::Reserve(Wanted { from, txn, .. })) => {
-                    self.redirect(from, txn.shard)
-                }
-                Output::Abandoned(StockWait::Resolve { from, watermark, .. }) => {
-                    self.redirect(from, watermark.shard)
-                }
-                Output::Abandoned(StockWait::Deliver(from, payment)) => self.redirect(from, payment),
-                Output::Abandoned(StockWait::Count(count)) | Output::Withdrawn(StockWait::Count(count)) => {
-                    self.service.ask_again(count.requester)
+                Output::Outcome(pending, outcome) => self.finish(pending, outcome, answers),
+                Output::Abandoned(pending) | Output::Withdrawn(pending @ StockWait::Count(_)) => {
+                    self.abandon(pending)
                 }
                 Output::Leading(_) => self.participant = Participant::default(),
                 Output::Deposed => {
                     for waiting in self.participant.drain() {
                         self.redirect(waiting.answer_to, waiting.txn.shard);
                     }
+                    if let Some(gathered) = self.gathered.take() {
+                        let pending = StockWait::ConfirmAll(gathered.resolutions);
+                        self.under_way.end(&pending);
+                        self.abandon(pending);
+                    }
                     self.counts.drain(..).for_each(|count| self.service.ask_again(count.requester));
                 }
                 // The leader has been unable to propose for a while. Drop all queued commands, since coordinators repeat their
                 // messages after a time-out. They are not notified, or they would all retry at once.
                 Output::Stalled => self.service.withdraw(|_| true),
-                Output::Withdrawn(StockWait::Reserve(Wanted { txn, .. })) => self.participant.still_busy(txn),
+                Output::Withdrawn(StockWait::Reserve(it)) => self.participant.still_busy(it.txn),
                 Output::Withdrawn(StockWait::Unattended) => self.service.forget_followed_batch(),
-                Output::Withdrawn(
-                    StockWait::Resolve { .. } | StockWait::Deliver(..) | StockWait::Fate(_),
-                )
-                | Output::Abandoned(StockWait::Fate(_) | StockWait::Unattended) => {}
+                Output::Withdrawn(StockWait::Resolve(_) | StockWait::ConfirmAll(_) | StockWait::Fate(_))
+                | Output::Withdrawn(StockWait::Deliver(..) | StockWait::Refuse(..)) => {}
             }
         }
     }
 
-    fn finish(&mut self, pending: StockWait, outcome: Outcome) {
+    /// Gives up on a command or read whose outcome this pod will not learn. Whoever waits is told to ask again.
+    fn abandon(&mut self, pending: StockWait) {
         match pending {
-            StockWait::Reserve(wanted) => {
-                let Wanted { from, txn, .. } = wanted;
-                let vote = match outcome {
-                    Outcome::Granted(granted) => Vote::Granted(granted),
-                    Outcome::Priced(prices) => Vote::Priced(prices),
-                    Outcome::Quoted(quotes) => Vote::Quoted(quotes),
-                    Outcome::Refused(refusal) => Vote::Refused(refusal),
-                    Outcome::Fenced => Vote::Fenced,
-                    Outcome::Busy if breaks::is("busy-is-out-of-stock") => {
-                        Vote::Refused(Refusal::OutOfStock(wanted.lines[0].0.clone()))
-                    }
-                    Outcome::Busy => {
-                        self.participant.still_busy(txn);
-                        if self.enqueue(wanted) {
-                            return;
-                        }
-                        Vote::Busy
-                    }
-                    Outcome::Done(_) | Outcome::Delivered(_) | Outcome::Acknowledged | Outcome::Cold(_) => {
-                        unreachable!("a reserve is granted or not")
-                    }
-                };
-                self.participant.remove(txn);
-                self.vote(from, txn, vote);
+            StockWait::Reserve(it) => self.redirect(it.from, it.txn.shard),
+            StockWait::Refuse(from, request) => self.redirect(from, request.txn.shard),
+            StockWait::Resolve(it) => self.redirect(it.from, it.watermark.shard),
+            StockWait::ConfirmAll(all) => {
+                all.iter().for_each(|it| self.redirect(it.from, it.watermark.shard))
             }
-            StockWait::Resolve { from, txns, watermark } => {
-                self.service.out().send_or_relay(from, Message::Resolved { shard: self.no, txns, watermark });
-            }
+            StockWait::Deliver(from, payment) => self.redirect(from, payment),
+            StockWait::Count(count) => self.service.ask_again(count.requester),
+            StockWait::Fate(_) | StockWait::Unattended => {}
+        }
+    }
+
+    fn finish(&mut self, pending: StockWait, outcome: Outcome, answers: &mut Answers) {
+        match pending {
+            StockWait::Reserve(reserving) => self.reserve_applied(reserving, outcome, answers),
+            StockWait::Refuse(from, request) => self.refuse(from, &request, answers),
+            StockWait::Resolve(resolution) => self.acknowledge(resolution, answers),
+            StockWait::ConfirmAll(all) => all.into_iter().for_each(|it| self.acknowledge(it, answers)),
             StockWait::Deliver(from, payment) => {
                 let Outcome::Delivered(mark) = outcome else {
                     unreachable!("stock never refuses a delivery")
@@ -438,12 +297,4 @@ impl StockShard {
 /// shard of `txn`, for commands that must not change the watermark.
 const fn no_watermark(txn: TxnId) -> TxnId {
     TxnId { ballot: Ballot::ZERO, n: 0, ..txn }
-}
-
-fn cover(stock: &Stock, view: &mut State, item: &ItemId, units: u64, exclusive: bool) -> Cover {
-    match stock.item(view, item) {
-        Some(item) if item.covers(units, exclusive) => Cover::Now,
-        Some(item) if item.available + item.reserved >= units => Cover::Later,
-        Some(_) | None => Cover::Never,
-    }
 }

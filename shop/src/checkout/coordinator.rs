@@ -13,7 +13,7 @@
 //! | | one is busy | releasing; a new attempt reserves in shard order and waits in each shard's queue |
 //! | | one refuses | releasing, then the refusal |
 //! | charging | the charge is applied | confirming, or releasing if payment refuses |
-//! | releasing | all stock shards have acknowledged | the client is told, or a new attempt begins |
+//! | releasing | all stock shards that may have reserved units have acknowledged | the client is told, or a new attempt begins |
 //! | | the client's deadline has passed | the transaction is forgotten, and the watermark releases its units |
 //! | confirming | all have acknowledged and `Finished` is applied | the transaction is over |
 //!
@@ -21,6 +21,7 @@
 
 use super::legs::{Leg, Legs, Open};
 use super::step::{Checkout, Step, Subject, Then};
+use super::txn_map::TxnMap;
 use super::{Units, Vote};
 use crate::order::{CheckoutLines, Line};
 use crate::payment::{Charge, ReservedPurchase};
@@ -36,11 +37,14 @@ use kassa_protocols::breaks;
 use kassa_protocols::ids::{Ballot, ShardNo, TxnId};
 use kassa_protocols::time::{Span, Time};
 use std::collections::BTreeMap;
+use std::mem::take;
 use std::sync::Arc;
 
 /// The time after which an unanswered message to a stock shard is sent again. A broken link or a new leader causes a
 /// resend at once, so this timer only covers a leader that fails silently.
 pub const RESEND_AFTER: Span = Span::from_millis(300);
+/// A longer list of steps is freed instead of reused. Such lists are rare, and a resend can make a very long one.
+const SPARE_STEPS_MAX: usize = 32;
 
 #[derive(Clone, Debug, Hash)]
 enum Phase {
@@ -80,11 +84,13 @@ pub struct Coordinator<R> {
     ballot: Ballot,
     stock_shards: u16,
     next: u64,
-    txns: BTreeMap<TxnId, Box<Txn<R>>>,
+    txns: TxnMap<Box<Txn<R>>>,
     /// The current attempt of each cart that is being checked out. A cart has one checkout at a time. Purchases are not
     /// tracked here: if two have the same id, the first in the log wins.
     carts: BTreeMap<OrderId, TxnId>,
     open: Open,
+    /// An empty list, whose memory the next steps reuse.
+    spare: Vec<Step<R>>,
 }
 
 impl<R> Coordinator<R> {
@@ -98,8 +104,8 @@ impl<R> Coordinator<R> {
         stock_shards: u16,
         unfinished: &BTreeMap<TxnId, Vec<ShardNo>>,
     ) -> (Self, Vec<Step<R>>) {
-        let (txns, carts, open) = (BTreeMap::new(), BTreeMap::new(), Open::new(stock_shards));
-        let mut this = Self { shard, ballot, stock_shards, next: 1, txns, carts, open };
+        let (txns, carts, open) = (TxnMap::new(shard, ballot), BTreeMap::new(), Open::new(stock_shards));
+        let mut this = Self { shard, ballot, stock_shards, next: 1, txns, carts, open, spare: Vec::new() };
         let mut steps = Vec::new();
         for (&txn, shards) in unfinished {
             this.adopt(txn, shards, Phase::Confirming, Some(now));
@@ -140,7 +146,7 @@ impl<R> Coordinator<R> {
     }
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.txns.is_empty()
+        self.txns.len() == 0
     }
     /// The number of checkouts whose clients still wait.
     #[must_use]
@@ -207,6 +213,19 @@ impl<R> Coordinator<R> {
         txn
     }
 
+    /// Takes back a list of steps that were carried out, which saves the next list an allocation.
+    pub fn recycle(&mut self, mut steps: Vec<Step<R>>) {
+        if (1..=SPARE_STEPS_MAX).contains(&steps.capacity()) {
+            steps.clear();
+            self.spare = steps;
+        }
+    }
+
+    fn one_step(&mut self, step: Step<R>) -> Vec<Step<R>> {
+        self.spare.push(step);
+        take(&mut self.spare)
+    }
+
     /// Begins an attempt to check out a cart with its current lines.
     pub fn begin(
         &mut self,
@@ -248,20 +267,21 @@ impl<R> Coordinator<R> {
         phase: Phase,
     ) -> Vec<Step<R>> {
         let (id, in_turn) = (self.next_txn(), matches!(phase, Phase::Reserving { in_turn: true, .. }));
-        let mut legs = Legs::default();
+        self.carts.extend(checkout.subject.cart().map(|cart| (cart.order.clone(), id)));
+        let deadline = Some(checkout.deadline);
+        let mut txn = Box::new(Txn { phase, legs: Legs::default(), checkout: Some(checkout), deadline });
         for (item, units) in units {
-            legs.add(stock_shard(&item.0, self.stock_shards)).units.push((item, units));
+            txn.legs.add(stock_shard(&item.0, self.stock_shards)).units.push((item, units));
         }
-        let mut steps = Vec::with_capacity(legs.len());
-        for (i, leg) in legs.iter_mut().enumerate() {
+        let mut steps = take(&mut self.spare);
+        for (i, leg) in txn.legs.iter_mut().enumerate() {
             self.open.insert(leg.shard, id);
             if !in_turn || i == 0 {
                 steps.push(reserve(now, id, leg, in_turn));
             }
         }
-        self.carts.extend(checkout.subject.cart().map(|cart| (cart.order.clone(), id)));
-        let (deadline, needs_no_stock) = (Some(checkout.deadline), legs.is_empty());
-        self.txns.insert(id, Box::new(Txn { phase, legs, checkout: Some(checkout), deadline }));
+        let needs_no_stock = txn.legs.is_empty();
+        self.txns.insert(id, txn);
         if needs_no_stock {
             steps.extend(self.all_granted(now, id));
         }
@@ -274,7 +294,10 @@ impl<R> Coordinator<R> {
         let Some(txn) = self.txns.get_mut(&id) else { return Vec::new() };
         let Some(checkout) = &mut txn.checkout else { return Vec::new() };
         let purchase = match &checkout.subject {
-            Subject::Cart(cart) => return vec![Step::Granted { txn: id, order: cart.order.clone() }],
+            Subject::Cart(cart) => {
+                let order = cart.order.clone();
+                return self.one_step(Step::Granted { txn: id, order });
+            }
             Subject::Purchase(purchase) => Arc::clone(purchase),
         };
         let reserved_in = now.since(std::mem::replace(&mut checkout.since, now));
@@ -293,7 +316,7 @@ impl<R> Coordinator<R> {
         let shards = txn.legs.iter().map(|leg| leg.shard).collect();
         txn.phase = Phase::Charging;
         let place = ReservedPurchase { purchase, txn: id, shards, stock_shards, prices, now: LedgerTime(0) };
-        vec![Step::Place { place, reserved_in }]
+        self.one_step(Step::Place { place, reserved_in })
     }
 
     /// Handles a stock shard's answer to a `Reserve`. The answer is ignored if the transaction is no longer reserving.
@@ -302,6 +325,10 @@ impl<R> Coordinator<R> {
         let Phase::Reserving { in_turn, .. } = txn.phase else { return Vec::new() };
         let Some(leg) = txn.legs.at(shard) else { return Vec::new() };
         leg.sent = None;
+        // A link delivers a message at most once. So if stock has turned down the only `Reserve`, there is nothing to release.
+        if matches!(vote, Vote::Busy | Vote::Refused(_)) {
+            leg.touched = leg.is_resent && !breaks::is("resent-reserve-not-released");
+        }
         let (granted, prices) = match vote {
             Vote::Granted(granted) => (granted, Quotes::new()),
             Vote::Priced(prices) => (Reserved::new(), prices.into_iter().map(Some).collect()),
@@ -359,7 +386,7 @@ impl<R> Coordinator<R> {
         });
         let order = checkout.subject.cart().expect("only a cart is read again").clone();
         let (key, total) = (checkout.key, lines.total);
-        vec![Step::Charge { charge: Charge { key, order, receipt, total }, reserved_in }]
+        self.one_step(Step::Charge { charge: Charge { key, order, receipt, total }, reserved_in })
     }
 
     /// Aborts a transaction and releases its reservations. Call this only if no charge was proposed, or if the charge
@@ -372,7 +399,7 @@ impl<R> Coordinator<R> {
             Phase::Confirming => unreachable!("a charged transaction is never given back"),
         }
         txn.phase = Phase::Releasing(then);
-        let mut steps = Vec::new();
+        let mut steps = take(&mut self.spare);
         for leg in txn.legs.iter_mut() {
             if leg.touched {
                 leg.sent = Some(now);
@@ -449,7 +476,8 @@ impl<R> Coordinator<R> {
             (leg.units, leg.granted, leg.prices, leg.sent) = (Units::new(), None, Quotes::new(), Some(now));
             Step::Confirm { shard: leg.shard, txn: id }
         };
-        txn.legs.iter_mut().map(confirm).collect()
+        self.spare.extend(txn.legs.iter_mut().map(confirm));
+        take(&mut self.spare)
     }
 
     /// Takes the request of a charged transaction, so that its client can be answered.
@@ -498,7 +526,7 @@ impl<R> Coordinator<R> {
     /// older than [`RESEND_AFTER`] are resent, unless `all` is set, as after a change of leader or a reconnect.
     pub fn resend(&mut self, now: Time, to: Option<ShardNo>, all: bool) -> Vec<Step<R>> {
         let mut steps = Vec::new();
-        for (&id, txn) in &mut self.txns {
+        for (id, txn) in self.txns.iter_mut() {
             for leg in txn.legs.iter_mut() {
                 let shard = leg.shard;
                 let due = leg.sent.is_some_and(|sent| all || now.since(sent) >= RESEND_AFTER);
@@ -526,7 +554,7 @@ impl<R> Coordinator<R> {
         let early = breaks::is("release-under-charge");
         let late = |txn: &Txn<R>| txn.is_overdue(now) || early && matches!(txn.phase, Phase::Charging);
         let (mut expired, mut abandoned) = (Vec::new(), Vec::new());
-        for (&id, txn) in self.txns.iter().filter(|(_, txn)| late(txn)) {
+        for (id, txn) in self.txns.iter_mut().filter(|(_, txn)| late(txn)) {
             match txn.phase {
                 Phase::Reserving { .. } => expired.push(id),
                 Phase::Charging if withdraw(id) || early => expired.push(id),
@@ -549,6 +577,7 @@ impl<R> Coordinator<R> {
 }
 
 fn reserve<R>(now: Time, txn: TxnId, leg: &mut Leg, wait: bool) -> Step<R> {
+    leg.is_resent = leg.touched;
     (leg.sent, leg.touched) = (Some(now), true);
     Step::Reserve { shard: leg.shard, txn, units: leg.units.clone(), wait }
 }

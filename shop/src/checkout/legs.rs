@@ -22,13 +22,23 @@ pub struct Leg {
     pub prices: Quotes,
     /// When the last request to this stock shard was sent, if that request is still unanswered.
     pub sent: Option<Time>,
-    /// Whether a `Reserve` was ever sent to this stock shard. If so, an abort has to send the shard a release.
+    /// Whether the stock shard may have reserved units, or may yet do so. If so, an abort has to send the shard a release.
     pub touched: bool,
+    /// Whether the `Reserve` was sent more than once. Stock may then refuse one copy and grant another.
+    pub is_resent: bool,
 }
 
 impl Leg {
     fn new(shard: ShardNo) -> Self {
-        Self { shard, units: Units::new(), granted: None, prices: Quotes::new(), sent: None, touched: false }
+        Self {
+            shard,
+            units: Units::new(),
+            granted: None,
+            prices: Quotes::new(),
+            sent: None,
+            touched: false,
+            is_resent: false,
+        }
     }
 
     pub fn price(&self, item: &ItemId) -> Option<Money> {
@@ -101,7 +111,11 @@ impl Open {
     }
 
     pub fn remove(&mut self, shard: ShardNo, txn: TxnId) {
-        if let Some(open) = self.0.get_mut(usize::from(shard.0))
+        let Some(open) = self.0.get_mut(usize::from(shard.0)) else { return };
+        // Transactions mostly end in the order of their ids.
+        if open.front() == Some(&txn) {
+            open.pop_front();
+        } else if open.front() < Some(&txn)
             && let Ok(at) = open.binary_search(&txn)
         {
             open.remove(at);

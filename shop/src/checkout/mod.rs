@@ -13,7 +13,7 @@
 //!
 //! # Layout
 //! - [`coordinator`] runs the checkouts and purchases of one payment shard, and returns [`step`]s.
-//! - `legs` tracks each transaction's part in each stock shard.
+//! - `txn_map` holds the coordinator's transactions, and `legs` tracks each transaction's part in each stock shard.
 //! - [`outgoing`] batches the messages to stock shards.
 //! - [`participant`] has a stock shard's waiting requests, and its reservations that are in doubt.
 //! - [`courier`] sends later decisions about an order to stock.
@@ -28,6 +28,7 @@ pub mod participant;
 pub mod step;
 #[cfg(test)]
 mod tests;
+mod txn_map;
 
 pub use crate::stock::Units;
 

@@ -46,19 +46,27 @@ pub enum ToStock {
     },
 }
 
+/// A stock shard that needs a newer watermark, the id below which all transactions have ended.
+#[derive(Debug, Default)]
+struct Behind {
+    /// The watermark that the shard has last acknowledged.
+    acknowledged: Option<TxnId>,
+    /// A watermark above all transactions that the shard has to forget. The shard's next acknowledgement sets it.
+    goal: Option<TxnId>,
+}
+
 #[derive(Debug, Default)]
 pub struct Outgoing {
     timing: Timing,
     reserves: Vec<(ShardNo, ToStock)>,
+    /// The `Resolve` messages that [`Self::take`] is about to return.
+    resolves: Vec<(ShardNo, ToStock)>,
     releases: Vec<(ShardNo, TxnId)>,
     confirms: Vec<(ShardNo, TxnId)>,
     confirm_at: Option<Time>,
     finished: Vec<TxnId>,
     finish_at: Option<Time>,
-    /// The stock shards that may need to be sent a newer watermark, the id below which all transactions have ended.
-    moved: BTreeSet<ShardNo>,
-    /// The watermark that each stock shard has acknowledged.
-    acknowledged: BTreeMap<ShardNo, TxnId>,
+    behind: BTreeMap<ShardNo, Behind>,
     watermark_at: Time,
     resend_at: Time,
     /// Stock shards whose new leader has replied that it is not ready for requests yet.
@@ -76,7 +84,7 @@ impl Outgoing {
     /// charged.
     pub fn lead(&mut self, now: Time, stock_shards: u16) {
         *self = Self::new(self.timing);
-        self.moved = (0..stock_shards).map(ShardNo).collect_tree();
+        self.behind = (0..stock_shards).map(|no| (ShardNo(no), Behind::default())).collect_tree();
         (self.watermark_at, self.confirm_at) = (now, Some(now));
     }
 
@@ -98,17 +106,16 @@ impl Outgoing {
 
     /// Notes that the stock shard's watermark may have advanced, so that the shard is sent the new one.
     pub fn moved(&mut self, shard: ShardNo) {
-        self.moved.insert(shard);
+        self.behind.entry(shard).or_default().goal = None;
     }
 
-    /// Notes that a stock shard has logged `watermark`. The shard needs no further update if that watermark is current
-    /// and the shard has no open transactions.
+    /// Notes that a stock shard has logged `watermark`. The shard needs no further update once it has reached its goal.
+    /// The goal does not rise with later transactions, or a stream of refused checkouts would keep stock logging watermarks.
     pub fn heard<R>(&mut self, coordinator: &Coordinator<R>, shard: ShardNo, watermark: TxnId) {
-        self.acknowledged.insert(shard, watermark);
-        if coordinator.has_open(shard) || coordinator.watermark(shard) != watermark {
-            self.moved.insert(shard);
-        } else {
-            self.moved.remove(&shard);
+        let Some(behind) = self.behind.get_mut(&shard) else { return };
+        behind.acknowledged = Some(watermark);
+        if watermark >= *behind.goal.get_or_insert(coordinator.upcoming()) {
+            self.behind.remove(&shard);
         }
     }
 
@@ -141,46 +148,55 @@ impl Outgoing {
         self.reserves.len()
     }
 
+    /// Whether [`Self::take`] or [`Self::take_finished`] may return something.
+    #[must_use]
+    pub fn is_due(&self, now: Time) -> bool {
+        let is_full =
+            self.confirms.len() >= self.timing.confirm_batch_max || self.finished.len() >= FINISH_BATCH_MAX;
+        !self.reserves.is_empty() || !self.releases.is_empty() || is_full || self.next_batch() <= now
+    }
+
+    /// When confirmations, watermarks or a `Finished` command are due next.
+    fn next_batch(&self) -> Time {
+        let gathered = self.confirm_at.unwrap_or(Time::NEVER).min(self.finish_at.unwrap_or(Time::NEVER));
+        gathered.min(if self.behind.is_empty() { Time::NEVER } else { self.watermark_at })
+    }
+
     /// Takes the messages that are due, each with its stock shard and that shard's watermark.
     pub fn take<R>(
         &mut self,
         now: Time,
         coordinator: &Coordinator<R>,
     ) -> impl Iterator<Item = (ShardNo, TxnId, ToStock)> {
-        let resolve = |(shard, (confirm, release))| (shard, ToStock::Resolve { confirm, release });
-        let all =
-            self.take_resolves(now, coordinator).into_iter().map(resolve).chain(self.reserves.drain(..));
+        self.queue_resolves(now, coordinator);
+        let all = self.resolves.drain(..).chain(self.reserves.drain(..));
         all.map(|(shard, message)| (shard, coordinator.watermark(shard), message))
     }
 
-    /// Takes the transactions that each stock shard is now to confirm and to release. A shard gets two empty lists if
-    /// it only needs a newer watermark (the id below which all transactions have ended), since every message carries
-    /// the watermark.
-    fn take_resolves<R>(
-        &mut self,
-        now: Time,
-        coordinator: &Coordinator<R>,
-    ) -> BTreeMap<ShardNo, (Txns, Txns)> {
-        let mut due: BTreeMap<ShardNo, (Txns, Txns)> = BTreeMap::new();
-        for (shard, txn) in self.releases.drain(..) {
-            due.entry(shard).or_default().1.push(txn);
+    /// Queues the releases and confirmations that are due. A shard that only needs a newer watermark gets an empty
+    /// message, since every message carries the watermark.
+    fn queue_resolves<R>(&mut self, now: Time, coordinator: &Coordinator<R>) {
+        let mut queue =
+            |shard, confirm, release| self.resolves.push((shard, ToStock::Resolve { confirm, release }));
+        if !self.releases.is_empty() {
+            drain_by_shard(&mut self.releases, |shard, txns| queue(shard, Txns::new(), txns));
         }
         if self.confirms.len() >= self.timing.confirm_batch_max || self.confirm_at.is_some_and(|at| at <= now)
         {
             self.confirm_at = None;
-            for (shard, txn) in self.confirms.drain(..) {
-                due.entry(shard).or_default().0.push(txn);
+            drain_by_shard(&mut self.confirms, |shard, txns| queue(shard, txns, Txns::new()));
+        }
+        if self.watermark_at <= now && !self.behind.is_empty() {
+            // All shards of a pod send at the same moments, so that their watermarks share messages and commands.
+            self.watermark_at = now.next_beat(self.timing.watermark_every);
+            for (&shard, behind) in &self.behind {
+                let is_told = self.resolves.iter().any(|(to, _)| *to == shard);
+                if !is_told && behind.acknowledged != Some(coordinator.watermark(shard)) {
+                    self.resolves
+                        .push((shard, ToStock::Resolve { confirm: Txns::new(), release: Txns::new() }));
+                }
             }
         }
-        if self.watermark_at <= now && !self.moved.is_empty() {
-            self.watermark_at = now + self.timing.watermark_every;
-            let is_behind =
-                |shard: &&ShardNo| self.acknowledged.get(shard) != Some(&coordinator.watermark(**shard));
-            for &shard in self.moved.iter().filter(is_behind) {
-                due.entry(shard).or_default();
-            }
-        }
-        due
     }
 
     /// Takes the charges that all their stock shards have acknowledged, if it is time to log them in a `Finished`
@@ -195,9 +211,16 @@ impl Outgoing {
 
     #[must_use]
     pub fn next_wakeup<R>(&self, coordinator: &Coordinator<R>) -> Time {
-        let gathered = self.confirm_at.unwrap_or(Time::NEVER).min(self.finish_at.unwrap_or(Time::NEVER));
-        let watermark = if self.moved.is_empty() { Time::NEVER } else { self.watermark_at };
         let resend = if coordinator.is_empty() { Time::NEVER } else { self.resend_at };
-        gathered.min(watermark).min(resend)
+        self.next_batch().min(resend)
     }
+}
+
+/// Empties `txns`, and calls `visit` once for each stock shard with its transactions.
+fn drain_by_shard(txns: &mut Vec<(ShardNo, TxnId)>, mut visit: impl FnMut(ShardNo, Txns)) {
+    txns.sort_by_key(|(shard, _)| *shard);
+    for of_shard in txns.chunk_by(|a, b| a.0 == b.0) {
+        visit(of_shard[0].0, of_shard.iter().map(|(_, txn)| *txn).collect());
+    }
+    txns.clear();
 }

@@ -55,7 +55,7 @@ pub struct Checkout<R> {
 }
 
 /// An action that the coordinator asks of the node. Steps must be carried out in order.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Step<R> {
     /// Ask the stock shard's leader to reserve units. With `wait`, the request queues if the units are not available
     /// yet.

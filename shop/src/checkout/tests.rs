@@ -201,6 +201,12 @@ impl World {
                     known.asked.remove(&shard);
                     known.granted.insert(shard);
                 }
+                if matches!(vote, Vote::Busy | Vote::Refused(_)) {
+                    let known = self.known(txn);
+                    known.stage = Stage::GivingBack;
+                    known.owed = &known.asked | &known.granted;
+                    known.owed.remove(&shard);
+                }
                 self.machine.voted(Time(0), shard, txn, vote)
             }
             Stage::Deciding if vote < 7 => {

@@ -34,6 +34,12 @@ pub enum Purpose {
     OrderIn(Box<Move>, Currency),
 }
 
+impl Purpose {
+    pub(super) const fn is_order(&self) -> bool {
+        matches!(self, Self::Order(_) | Self::OrderIn(..))
+    }
+}
+
 /// A command to one stock shard. A `watermark` is the transaction id below which the sending payment shard's
 /// reservations can be dropped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -103,6 +109,11 @@ pub enum Command {
     },
     /// Deletes some of the ledger's pages from before this time.
     Trim(LedgerTime),
+    /// The confirmations and watermarks of any number of payment shards. Logged from cluster level 3 on.
+    ConfirmAll {
+        txns: Vec<TxnId>,
+        watermarks: Vec<TxnId>,
+    },
 }
 
 /// The result of a command or query within the pod. The node turns it into a client's [`kassa_contract::request::Outcome`],
@@ -144,9 +155,8 @@ impl From<Result<Answer, Refusal>> for Outcome {
 }
 
 impl Command {
-    /// The command's watermark, if it has one: the id below which all transactions of the sending payment shard have
-    /// ended.
-    pub(super) const fn watermark(&self) -> Option<TxnId> {
+    /// The command's watermarks. Each is the id below which all transactions of its payment shard have ended.
+    pub(super) fn watermarks(&self) -> &[TxnId] {
         if let Self::Reserve { watermark, .. }
         | Self::Confirm { watermark, .. }
         | Self::Release { watermark, .. }
@@ -154,9 +164,9 @@ impl Command {
         | Self::ReserveFor { watermark, .. }
         | Self::Lock { watermark, .. } = self
         {
-            return Some(*watermark);
+            return std::slice::from_ref(watermark);
         }
-        None
+        if let Self::ConfirmAll { watermarks, .. } = self { watermarks } else { &[] }
     }
 
     /// The item that a client's write changes. A read of that item that a majority of replicas answers, in place of the
@@ -168,6 +178,7 @@ impl Command {
             Self::Put { row, .. } => Some(&row.sku),
             Self::Reserve { .. } | Self::Lock { .. } | Self::Confirm { .. } | Self::Release { .. } => None,
             Self::Watermark(_) | Self::Load(_) | Self::Find(_) | Self::Nothing => None,
+            Self::ConfirmAll { .. } => None,
             Self::Clock(_) | Self::ReserveFor { .. } | Self::Deliver { .. } | Self::Trim(_) => None,
         }
     }
@@ -213,6 +224,7 @@ impl Command {
                 format!("move the units of order {}", orders?)
             }
             Self::Confirm { txns, .. } => format!("sell {} reserved", end(&txns)?),
+            Self::ConfirmAll { txns, .. } => format!("sell {} reserved", end(&txns)?),
             Self::Release { txns, .. } => format!("release {} reserved", end(&txns)?),
             Self::Reserve { txn, lines, .. }
             | Self::ReserveFor { txn, lines, .. }

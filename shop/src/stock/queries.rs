@@ -50,7 +50,7 @@ impl Sharded for Stock {
             || matches!(command, Command::Deliver { deliveries, .. } if deliveries.iter().flat_map(|it| &it.lines).any(|(item, _)| item == id))
             || matches!(command, Command::Load(batch) if id.index().is_some_and(|index| batch.covers(index)))
             || matches!(command, Command::Release { txns, .. } if txns.iter().any(|txn| self.open.get(*txn).is_some_and(holds)))
-            || command.watermark().is_some_and(|watermark| self.open.below(watermark).any(holds));
+            || command.watermarks().iter().any(|&watermark| self.open.below(watermark).any(holds));
         if changes { Effect::Changes } else { Effect::Nothing }
     }
 

@@ -12,7 +12,7 @@ use kassa_protocols::ids::{Ballot, Module, OpId, ShardNo, TxnId};
 use kassa_protocols::placement::shard_of;
 use kassa_shop::checkout::Vote;
 use kassa_shop::machine::Machine;
-use kassa_shop::stock::{Command, Outcome, Stock};
+use kassa_shop::stock::{Command, Outcome, Stock, Units};
 use smallvec::smallvec;
 
 #[derive(Clone, Hash)]
@@ -61,13 +61,18 @@ impl Shelf {
         let (shard, lowest) = (self.no, |txn: TxnId| TxnId { ballot: Ballot::ZERO, n: 0, ..txn });
         match message {
             Message::Reserve { txn, units, watermark } => {
-                let lines = smallvec![(item(shard), *units)];
+                let lines: Units = smallvec![(item(shard), *units)];
+                // A leader refuses without a log entry, so the watermark of a refused request has no effect.
+                let refusal = |stock: &mut Stock, view: &mut _| stock.refusal(view, *txn, &lines, None);
+                if let Some(refusal) = on(Module::Stock, shard, &mut self.records, refusal) {
+                    return vec![Message::Vote { shard, txn: *txn, vote: Vote::Refused(refusal) }];
+                }
                 let outcome = self.run(&Command::Reserve { txn: *txn, lines, watermark: *watermark });
                 let vote = match outcome {
                     Outcome::Granted(lines) => Vote::Granted(lines),
                     Outcome::Busy => Vote::Busy,
                     Outcome::Fenced => Vote::Fenced,
-                    Outcome::Refused(refusal) => Vote::Refused(refusal),
+                    Outcome::Refused(refusal) => panic!("only the log refuses with {refusal:?}"),
                     Outcome::Done(_)
                     | Outcome::Acknowledged
                     | Outcome::Cold(_)

@@ -122,6 +122,8 @@ fn of_level_2() -> Vec<Type> {
 fn of_level_3() -> Vec<Type> {
     vec![
         postcard::<ledger::ForkReason>("ForkReason"),
+        postcard::<message::StockRequest>("StockRequest"),
+        postcard::<message::StockAnswer>("StockAnswer"),
         // The indexes of orders.
         postcard::<kassa_contract::search::Awaited>("Awaited"),
         postcard::<kassa_contract::search::OrderIndex>("OrderIndex"),

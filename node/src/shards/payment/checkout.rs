@@ -5,7 +5,8 @@
 
 use super::{PaymentShard, PaymentWait};
 use crate::group::{Replicated, Requester};
-use crate::io::message::{Fate, Message, Response};
+use crate::io::exchange::{Batched, Batches};
+use crate::io::message::{Fate, Message, ReserveRequest, Response, StockRequest};
 use crate::io::{Attempt, Routes, Stage};
 use crate::shards::carts::HeldReply;
 use kassa_contract::money::Money;
@@ -90,18 +91,21 @@ impl PaymentShard {
         }
     }
 
-    pub(super) fn coordinate<S: IntoIterator<Item = Step<Requester>>>(
+    pub(super) fn coordinate(
         &mut self,
         now: Time,
-        act: impl FnOnce(&mut Coordinator<Requester>) -> S,
+        act: impl FnOnce(&mut Coordinator<Requester>) -> Vec<Step<Requester>>,
     ) {
         if let Some(steps) = self.coordinator.as_mut().map(act) {
             self.run(now, steps);
         }
     }
 
-    fn run(&mut self, now: Time, steps: impl IntoIterator<Item = Step<Requester>>) {
-        steps.into_iter().for_each(|step| self.carry_out(now, step));
+    fn run(&mut self, now: Time, mut steps: Vec<Step<Requester>>) {
+        steps.drain(..).for_each(|step| self.carry_out(now, step));
+        if let Some(coordinator) = &mut self.coordinator {
+            coordinator.recycle(steps);
+        }
     }
 
     /// Carries out one step of the coordinator.
@@ -233,24 +237,21 @@ impl PaymentShard {
         self.checkout(now, checkout.requester, cart, checkout.deadline);
     }
 
-    pub(super) fn handle_vote(&mut self, now: Time, shard: ShardNo, txn: TxnId, vote: Vote) {
-        self.mark(
-            txn,
-            Stage::Voted {
-                shard,
-                granted: matches!(vote, Vote::Granted(_) | Vote::Priced(_) | Vote::Quoted(_)),
-            },
-        );
+    pub fn handle_vote(&mut self, now: Time, shard: ShardNo, txn: TxnId, vote: Vote) {
         self.coordinate(now, |c| c.voted(now, shard, txn, vote));
     }
 
-    pub(super) fn handle_resolved(&mut self, now: Time, shard: ShardNo, txns: &[TxnId], watermark: TxnId) {
+    pub fn handle_resolved(&mut self, now: Time, shard: ShardNo, txns: &[TxnId], watermark: TxnId) {
         let Some(coordinator) = &self.coordinator else { return };
-        // Record which watermark stock has received: the transaction id below which nothing can be charged any more. This must
-        // come first, since the acknowledgements below may raise the watermark, which must then be sent again.
+        // Stock remembers these transactions until a later watermark passes them.
+        if !txns.is_empty() {
+            self.outgoing.moved(shard);
+        }
         self.outgoing.heard(coordinator, shard, watermark);
         for &txn in txns {
-            self.coordinate(now, |c| c.acknowledged(now, shard, txn));
+            if let Some(step) = self.coordinator.as_mut().and_then(|c| c.acknowledged(now, shard, txn)) {
+                self.carry_out(now, step);
+            }
         }
     }
 
@@ -322,7 +323,7 @@ impl PaymentShard {
     }
 
     /// Sends the collected messages of checkouts to the stock shards, and logs which charges are fully confirmed.
-    pub(super) fn send_to_stock(&mut self, now: Time, routes: &Routes) {
+    pub(super) fn send_to_stock(&mut self, now: Time, routes: &Routes, requests: &mut Batches<StockRequest>) {
         if breaks::is("watermark-before-lead")
             && self.coordinator.is_none()
             && !self.service.is_leading()
@@ -330,7 +331,9 @@ impl PaymentShard {
         {
             self.lead_checkouts(now, self.ballot());
         }
-        let Some(coordinator) = &self.coordinator else { return };
+        let Some(coordinator) = self.coordinator.as_ref().filter(|_| self.outgoing.is_due(now)) else {
+            return;
+        };
         // Once there is a ledger, each reservation names its cart or order, which stock needs for the sale's ledger entry.
         let names_cart = self.service.machine().ledger().has_begun();
         let out = self.service.out();
@@ -339,15 +342,17 @@ impl PaymentShard {
             let Some(leader) = routes.leader_or_guess(stock, now) else { continue };
             match message {
                 ToStock::Resolve { confirm, release } => {
-                    out.send_or_relay(leader, Message::Resolve { shard, confirm, release, watermark });
+                    requests.push(leader, shard, StockRequest::Resolve { confirm, release, watermark });
                 }
                 ToStock::Reserve { txn, units: lines, wait, again } => {
                     let purpose = coordinator.subject_of(txn).filter(|_| names_cart).map(Subject::purpose);
-                    let message = match purpose {
-                        Some(purpose) => Message::ReserveFor { shard, txn, lines, wait, watermark, purpose },
-                        None => Message::Reserve { shard, txn, lines, wait, watermark },
-                    };
-                    if again { out.resend(leader, message) } else { out.send_or_relay(leader, message) }
+                    let request =
+                        StockRequest::Reserve(ReserveRequest { txn, lines, wait, watermark, purpose });
+                    if again {
+                        out.resend(leader, request.alone(shard))
+                    } else {
+                        requests.push(leader, shard, request)
+                    }
                 }
             }
         }

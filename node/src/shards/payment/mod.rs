@@ -21,7 +21,8 @@ use super::carts::{CartShard, HeldReply};
 use super::clock::ClusterTime;
 use crate::config::{Commit, Config};
 use crate::group::{Group, Output, Replicated, Requester, Service, Waiter};
-use crate::io::message::{Call, CallKind, Message, Operation, Response};
+use crate::io::exchange::Batches;
+use crate::io::message::{Call, CallKind, Message, Operation, Response, StockRequest};
 use crate::io::{RoundBuffer, Routes};
 use blocking::{Blocking, Decision};
 use bytes::Bytes;
@@ -190,10 +191,6 @@ impl PaymentShard {
                 }
                 self.carts_under_ballot().step(|it, store| it.handle(now, from, message, store));
             }
-            Message::Vote { shard, txn, vote } => self.handle_vote(now, shard, txn, vote),
-            Message::Resolved { shard, txns, watermark } => {
-                self.handle_resolved(now, shard, &txns, watermark)
-            }
             Message::Delivered { shard, mark, .. } => self.handle_delivered(shard, mark),
             Message::Doubt { stock, txns, asked_by, .. } => self.handle_doubt(from, asked_by, stock, txns),
             Message::Decided(txn) => self.handle_decided(now, txn),
@@ -307,7 +304,7 @@ impl PaymentShard {
 
     /// Handles the payment shard's applied commands and changes of leadership. Then sends the answers whose cart edits have
     /// become durable, and the messages for stock.
-    pub fn poll(&mut self, now: Time, routes: &Routes) {
+    pub fn poll(&mut self, now: Time, routes: &Routes, requests: &mut Batches<StockRequest>) {
         self.carts_under_ballot();
         self.forget_settled_decisions();
         self.derive_receipts();
@@ -348,7 +345,7 @@ impl PaymentShard {
         for requester in self.carts.take_void() {
             self.service.ask_again(requester);
         }
-        self.send_to_stock(now, routes);
+        self.send_to_stock(now, routes, requests);
         self.send_deliveries(now, routes);
     }
 

@@ -1,15 +1,15 @@
-//! What a stock shard's leader has submitted for payment shards, and has not applied yet.
+//! What a stock shard's leader has begun for payment shards, and has not finished yet.
 //!
 //! Payment repeats each message until it is answered. A repeat of work in progress is dropped, since the first outcome answers
 //! both. Otherwise a slow stock shard would log every repeat, become slower still, and get even more repeats.
 
-use super::{StockWait, Wanted};
+use super::{Resolution, StockWait};
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{PodId, ShardNo, TxnId};
-use std::collections::BTreeSet;
+use rustc_hash::FxHashSet;
 
 /// A request of a payment shard. It includes the pod that gets the answer, since a new payment leader needs its own answer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Work {
     Reserve(PodId, TxnId),
     /// A confirmation or a release.
@@ -22,7 +22,7 @@ pub enum Work {
 }
 
 #[derive(Default)]
-pub struct UnderWay(BTreeSet<Work>);
+pub struct UnderWay(FxHashSet<Work>);
 
 impl UnderWay {
     pub fn has(&self, work: Work) -> bool {
@@ -32,6 +32,11 @@ impl UnderWay {
     /// Records the work of a command that has just been submitted.
     pub fn begin(&mut self, pending: &StockWait) {
         for_each_work(pending, |work| _ = self.0.insert(work));
+    }
+
+    /// Records the work of a resolution whose command will be submitted later.
+    pub fn begin_resolution(&mut self, resolution: &Resolution) {
+        for_each_resolved(resolution, |work| _ = self.0.insert(work));
     }
 
     /// Forgets the work of a command that was applied, withdrawn or abandoned.
@@ -46,15 +51,19 @@ impl UnderWay {
 
 fn for_each_work(pending: &StockWait, mut visit: impl FnMut(Work)) {
     match pending {
-        StockWait::Reserve(Wanted { from, txn, .. }) => visit(Work::Reserve(*from, *txn)),
-        StockWait::Resolve { from, txns, watermark } if txns.is_empty() => {
-            visit(Work::Watermark(*from, *watermark));
-        }
-        StockWait::Resolve { from, txns, .. } => {
-            txns.iter().for_each(|txn| visit(Work::Resolve(*from, *txn)))
-        }
+        StockWait::Reserve(reserving) => visit(Work::Reserve(reserving.from, reserving.txn)),
+        StockWait::Refuse(from, request) => visit(Work::Reserve(*from, request.txn)),
+        StockWait::Resolve(resolution) => for_each_resolved(resolution, visit),
+        StockWait::ConfirmAll(all) => all.iter().for_each(|it| for_each_resolved(it, &mut visit)),
         StockWait::Deliver(from, payment) => visit(Work::Deliver(*from, *payment)),
         StockWait::Fate(txn) => visit(Work::Fate(*txn)),
         StockWait::Count(_) | StockWait::Unattended => {}
     }
+}
+
+fn for_each_resolved(Resolution { from, txns, watermark }: &Resolution, mut visit: impl FnMut(Work)) {
+    if txns.is_empty() {
+        visit(Work::Watermark(*from, *watermark));
+    }
+    txns.iter().for_each(|txn| visit(Work::Resolve(*from, *txn)));
 }

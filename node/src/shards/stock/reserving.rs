@@ -1,0 +1,155 @@
+//! The first phase of a checkout at a stock shard's leader: reserves the units, queues the checkout, or refuses it.
+//!
+//! A refusal changes nothing, so it is served like a read: after a read-index round, and without a log entry.
+
+use super::under_way::Work;
+use super::{Answers, StockShard, StockWait, no_watermark};
+use crate::group::Waiter;
+use crate::io::message::{ReserveRequest, StockAnswer};
+use kassa_contract::request::{ItemId, Refusal};
+use kassa_protocols::breaks;
+use kassa_protocols::ids::{PodId, TxnId};
+use kassa_protocols::tables::State;
+use kassa_shop::checkout::Vote;
+use kassa_shop::checkout::participant::{Cover, Waiting};
+use kassa_shop::stock::{Command, Outcome, Stock};
+use std::collections::BTreeMap;
+
+/// A reservation that is submitted to the log.
+pub struct Reserving {
+    /// The coordinator's pod.
+    pub from: PodId,
+    pub txn: TxnId,
+    /// A copy of the request, if the checkout is to queue in case its units are not free.
+    to_queue: Option<Box<ReserveRequest>>,
+}
+
+impl StockShard {
+    pub fn handle_reserve(&mut self, from: PodId, request: ReserveRequest, answers: &mut Answers) {
+        let txn = request.txn;
+        if !self.service.is_leading() {
+            return self.redirect(from, txn.shard);
+        }
+        self.participant.raise(request.watermark);
+        if self.under_way.has(Work::Reserve(from, txn)) {
+            return;
+        }
+        if self.refusal(&request).is_some() {
+            if breaks::is("refusal-without-read-index") {
+                return self.refuse(from, &request, answers);
+            }
+            return self.refuse_after_read_index(from, request);
+        }
+        // Do not overtake checkouts that already wait for one of these items.
+        if !self.participant.is_wanted(&request.lines) || self.service.machine().is_held(txn) {
+            self.reserve(from, request);
+        } else if !self.enqueue(from, request) {
+            self.vote(from, txn, Vote::Busy, answers);
+        }
+    }
+
+    fn refusal(&mut self, request: &ReserveRequest) -> Option<Refusal> {
+        self.service
+            .look(|stock, view| stock.refusal(view, request.txn, &request.lines, request.purpose.as_ref()))
+    }
+
+    fn refuse_after_read_index(&mut self, from: PodId, request: ReserveRequest) {
+        let pending = StockWait::Refuse(from, Box::new(request));
+        self.under_way.begin(&pending);
+        self.service.read(None, Waiter::Module(pending));
+    }
+
+    /// Refuses a request, now that a majority has confirmed that this pod still leads.
+    ///
+    /// If units have arrived meanwhile, the vote `Busy` makes the coordinator begin a new attempt. Reserving them now would be
+    /// wrong, since the transaction's release may already be in the log.
+    pub(super) fn refuse(&mut self, from: PodId, request: &ReserveRequest, answers: &mut Answers) {
+        let vote = self.refusal(request).map_or(Vote::Busy, Vote::Refused);
+        self.vote(from, request.txn, vote, answers);
+    }
+
+    /// Queues a checkout until its units are free. `false` if it does not want to wait, or the queue is full.
+    fn enqueue(&mut self, from: PodId, request: ReserveRequest) -> bool {
+        request.wait && self.participant.enqueue(request.txn, request.lines, request.purpose, from)
+    }
+
+    fn reserve(&mut self, from: PodId, request: ReserveRequest) {
+        let to_queue =
+            (request.wait || breaks::is("busy-is-out-of-stock")).then(|| Box::new(request.clone()));
+        let ReserveRequest { txn, lines, watermark, purpose, .. } = request;
+        let command = match purpose {
+            _ if self.exclusive => Command::Lock { txn, lines, watermark },
+            Some(purpose) => Command::ReserveFor { txn, lines, watermark, purpose },
+            None => Command::Reserve { txn, lines, watermark },
+        };
+        self.submit(command, StockWait::Reserve(Reserving { from, txn, to_queue }));
+    }
+
+    pub(super) fn reserve_applied(&mut self, reserving: Reserving, outcome: Outcome, answers: &mut Answers) {
+        let Reserving { from, txn, to_queue } = reserving;
+        let vote = match outcome {
+            Outcome::Granted(granted) => Vote::Granted(granted),
+            Outcome::Priced(prices) => Vote::Priced(prices),
+            Outcome::Quoted(quotes) => Vote::Quoted(quotes),
+            Outcome::Refused(refusal) => Vote::Refused(refusal),
+            Outcome::Fenced => Vote::Fenced,
+            Outcome::Busy if breaks::is("busy-is-out-of-stock") => {
+                to_queue.map_or(Vote::Busy, |it| Vote::Refused(Refusal::OutOfStock(it.lines[0].0.clone())))
+            }
+            Outcome::Busy => {
+                self.participant.still_busy(txn);
+                if to_queue.is_some_and(|request| self.enqueue(from, *request)) {
+                    return;
+                }
+                Vote::Busy
+            }
+            Outcome::Done(_) | Outcome::Delivered(_) | Outcome::Acknowledged | Outcome::Cold(_) => {
+                unreachable!("a reserve is granted or not")
+            }
+        };
+        self.vote(from, txn, vote, answers);
+    }
+
+    /// Answers a request, and takes it out of the queue. The coordinator relies on an answered request never being tried again.
+    fn vote(&mut self, to: PodId, txn: TxnId, vote: Vote, answers: &mut Answers) {
+        self.participant.remove(txn);
+        answers.push(to, self.no, StockAnswer::Vote { txn, vote });
+    }
+
+    /// Serves the queued checkouts whose turn has come. Called once a round, after the commands that may free units.
+    pub fn serve_queue(&mut self) {
+        if self.participant.waiting() == 0 || !self.service.is_leading() {
+            return;
+        }
+        let mut taken: BTreeMap<ItemId, u64> = BTreeMap::new();
+        let turns = self.service.look(|stock, view| {
+            self.participant.turns(|item, units| {
+                let cover = cover(stock, view, item, units, self.exclusive);
+                // The reservations of this round are not applied yet. So add up the units that they ask for, and let a checkout
+                // keep waiting if the earlier ones leave too few.
+                let total = taken.entry(item.clone()).or_default();
+                *total = total.saturating_add(units);
+                let is_short =
+                    *total > units && stock.item(view, item).is_none_or(|item| item.available < *total);
+                if cover == Cover::Now && is_short { Cover::Later } else { cover }
+            })
+        });
+        for waiting in turns {
+            let Waiting { answer_to: from, txn, lines, purpose, .. } = waiting;
+            let request = ReserveRequest { txn, lines, wait: true, watermark: no_watermark(txn), purpose };
+            if self.refusal(&request).is_some() {
+                self.refuse_after_read_index(from, request);
+            } else {
+                self.reserve(from, request);
+            }
+        }
+    }
+}
+
+fn cover(stock: &Stock, view: &mut State, item: &ItemId, units: u64, exclusive: bool) -> Cover {
+    match stock.item(view, item) {
+        Some(item) if item.covers(units, exclusive) => Cover::Now,
+        Some(item) if item.available + item.reserved >= units => Cover::Later,
+        Some(_) | None => Cover::Never,
+    }
+}

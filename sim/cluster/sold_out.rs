@@ -1,0 +1,130 @@
+//! Purchases of a sold-out item are refused without a write, and each such refusal is true.
+
+use crate::adapter::{Input, Message, Outcome};
+use crate::holds::{UNITS, hold, scenario};
+use crate::scenario::Scenario;
+use crate::steps::{self, PODS, Steps};
+use crate::world::pod_id;
+use kassa_contract::orders::OrderName;
+use kassa_contract::request::{ItemId, Op, Refusal};
+use kassa_contract::v1::Declined;
+use kassa_protocols::paxos;
+use std::cell::RefCell;
+use std::rc::Rc;
+
+fn coat() -> ItemId {
+    "coat".into()
+}
+
+fn buy(customer: usize) -> Op {
+    hold(&OrderName { customer: format!("customer-{customer}").into(), id: "order".into() }, &[coat()], 600)
+}
+
+fn restock(units: u64) -> Op {
+    Op::AddStock { item: coat(), units }
+}
+
+fn out_of_stock(held: u64) -> Outcome {
+    Outcome::Refused(Declined::OutOfStock { item: coat(), held }.into())
+}
+
+fn sold_out(scenario: &Scenario) -> Steps {
+    let mut steps = Steps::of(scenario);
+    steps.put_item(&coat());
+    steps.done(0, Op::SubtractStock { item: coat(), units: UNITS });
+    steps
+}
+
+/// A sold-out shop with payment on pods 0 to 2 and stock on pods 3 to 5. Also returns the leaders of payment and of stock.
+fn apart() -> (Steps, usize, usize) {
+    let mut steps = sold_out(&Scenario { shards: 1, payment_pods: 3, stock_pods: 3, ..scenario(6) });
+    let buyer = steps.ask(0, buy(0));
+    assert_eq!(steps.outcome(buyer), out_of_stock(0));
+    let stock = steps.nodes[3].status().shards.into_iter().find(|shard| shard.module == "stock");
+    let (payment, stock) =
+        (steps.payment_leader(), stock.and_then(|it| it.leader).expect("stock has a leader"));
+    (steps, payment, stock.into())
+}
+
+#[test]
+fn a_flash_sale_writes_nothing_once_it_is_sold_out() {
+    const SOLD: u64 = 20;
+    let mut steps = sold_out(&Scenario { shards: 3, ..scenario(PODS) });
+    let user = steps.user(5);
+    let cart = steps.order(&user);
+    steps.done(0, Op::AddItem { order: cart.clone(), item: coat(), units: 1 });
+    steps.done(0, restock(SOLD));
+    // The buyers never pause, so the watermarks of the last sales have to come to rest among refusals.
+    let mut customers = 0..;
+    let mut rush = |steps: &mut Steps| {
+        for customer in customers.by_ref().take(500) {
+            steps.ask(customer % PODS, buy(customer));
+            steps.run(4);
+        }
+        std::mem::take(&mut steps.replies).into_values().collect::<Vec<_>>()
+    };
+    assert_eq!(rush(&mut steps).iter().filter(|it| matches!(it, Outcome::Done(_))).count() as u64, SOLD);
+
+    assert!(std::mem::take(&mut steps.bytes_written) > 0);
+    let outcomes = rush(&mut steps);
+    assert!(outcomes.len() > 490 && outcomes.iter().all(|it| *it == out_of_stock(SOLD)), "{outcomes:?}");
+    let buyer = steps.ask(0, Op::Checkout(cart));
+    assert_eq!(steps.outcome(buyer), Outcome::Refused(Refusal::OutOfStock(coat())));
+    steps.run(1_000);
+    assert_eq!(steps.bytes_written, 0);
+}
+
+#[test]
+fn a_deposed_leader_does_not_refuse_what_its_successor_has_restocked() {
+    let (mut steps, payment, stock) = apart();
+    // Stock's leader hangs. Neither that pod nor the coordinator hears of the election.
+    steps.paused[stock] = u32::MAX;
+    steps.loses = Box::new(move |_, to, message| match message {
+        Message::ReserveFor { .. } => false,
+        Message::Leads(_) => true,
+        _ => to == stock,
+    });
+    steps.done(if stock == 3 { 4 } else { 3 }, restock(1));
+    let buyer = steps.ask(payment, buy(1));
+    steps.run(10);
+    steps.paused[stock] = 0;
+    steps.loses = Box::new(steps::nothing);
+    let outcome = steps.outcome(buyer);
+    assert!(matches!(outcome, Outcome::Done(_)), "{outcome:?}");
+}
+
+#[test]
+fn a_reservation_that_was_sent_again_is_released_before_the_refusal() {
+    let (mut steps, payment, stock) = apart();
+    let votes = Rc::new(RefCell::new(Vec::new()));
+    let delayed = Rc::clone(&votes);
+    steps.loses = Box::new(move |_, _, message| {
+        delayed.borrow_mut().extend(steps::has_vote(message).then(|| message.clone()));
+        steps::has_vote(message)
+    });
+    let buyer = steps.ask(payment, buy(1));
+    steps.run(20);
+    steps.done(0, restock(1));
+    steps.run(500);
+    assert_eq!(steps.available(&coat()), 0, "the second copy has reserved the coat");
+
+    steps.nodes[payment].step(steps.now, Input::Frame { from: pod_id(stock), messages: votes.take() });
+    assert_eq!(steps.outcome(buyer), out_of_stock(0));
+    assert_eq!(steps.available(&coat()), 1);
+}
+
+#[test]
+fn units_that_arrive_during_the_read_index_round_are_sold() {
+    let (mut steps, payment, stock) = apart();
+    // Stock's leader can commit entries, and cannot finish a read-index round.
+    steps.loses = Box::new(move |_, to, message| {
+        let Message::Paxos { message, .. } = message else { return false };
+        to == stock && !matches!(message, paxos::Message::Accepted { .. })
+    });
+    let buyer = steps.ask(payment, buy(1));
+    steps.run(10);
+    steps.done(0, restock(1));
+    steps.loses = Box::new(steps::nothing);
+    let outcome = steps.outcome(buyer);
+    assert!(matches!(outcome, Outcome::Done(_)), "{outcome:?}");
+}

@@ -33,6 +33,7 @@ enum Stored {
 }
 
 impl From<Money> for Stored {
+    #[inline]
     fn from(Money(amount): Money) -> Self {
         // A cent is 2^16 · 5^16. This is the quotient if there is no remainder, without a slow division of 128 bits.
         #[expect(clippy::cast_possible_truncation, reason = "arithmetic modulo 2^64")]
@@ -153,7 +154,7 @@ impl Money {
             return Err(MoneyError::NotANumber);
         }
         // The value is `digits` · 10^(exponent − fraction digits), with no leading or trailing zeros.
-        let digits = format!("{whole}{fraction}");
+        let digits = [whole, fraction].concat();
         let mut scale = exponent - i64::try_from(fraction.len()).map_err(|_| MoneyError::TooLong)?;
         let digits = digits.trim_start_matches('0');
         let trimmed = digits.trim_end_matches('0');
@@ -205,12 +206,16 @@ fn parse_exponent(text: &str) -> Result<i64, MoneyError> {
 impl fmt::Display for Money {
     /// Plain notation: no exponent, no trailing zeros, a whole amount without a fraction.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (whole, fraction) = (self.0 / ONE, self.0 % ONE);
-        if fraction == 0 {
-            return write!(f, "{whole}");
+        let (mut whole, mut fraction) = (itoa::Buffer::new(), itoa::Buffer::new());
+        // The fraction gets a leading 1, which preserves its leading zeros. Cents need no slow division of 128 bits.
+        let (whole, fraction) = match Stored::from(*self) {
+            Stored::Cents(cents) => (whole.format(cents / 100), fraction.format(100 + cents % 100)),
+            Stored::Fine(_) => (whole.format(self.0 / ONE), fraction.format(ONE + self.0 % ONE)),
+        };
+        match fraction[1..].trim_end_matches('0') {
+            "" => f.write_str(whole),
+            fraction => [whole, ".", fraction].iter().try_for_each(|part| f.write_str(part)),
         }
-        let digits = format!("{fraction:018}");
-        write!(f, "{whole}.{}", digits.trim_end_matches('0'))
     }
 }
 
@@ -234,6 +239,7 @@ mod tests {
             ("1e-3", "0.001"),
             ("7.289374982374123", "7.289374982374123"),
             ("0", "0"),
+            ("10.05", "10.05"),
             ("0.0", "0"),
             ("000.500", "0.5"),
             ("1.", "1"),

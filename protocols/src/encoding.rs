@@ -2,6 +2,14 @@
 
 use postcard::ser_flavors::Flavor;
 use serde::Serialize;
+use std::cell::Cell;
+
+/// The largest scratch buffer that is kept for reuse. Larger values are rare.
+const SCRATCH_BYTES_MAX: usize = 1 << 20;
+
+thread_local! {
+    static SCRATCH: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
+}
 
 /// Appends what `postcard::to_extend` would. That calls `memcpy` for each integer, though most take a byte or two.
 ///
@@ -9,6 +17,17 @@ use serde::Serialize;
 /// If the value has a sequence of unknown length.
 pub fn append<T: Serialize + ?Sized>(value: &T, buffer: &mut Vec<u8>) {
     postcard::serialize_with_flavor(value, Append(buffer)).expect("plain data serializes");
+}
+
+/// Lends `work` an empty buffer, for bytes that are only copied or hashed. The thread reuses the buffer's memory.
+pub fn with_scratch<R>(work: impl FnOnce(&mut Vec<u8>) -> R) -> R {
+    let mut buffer = SCRATCH.take();
+    buffer.clear();
+    let result = work(&mut buffer);
+    if buffer.capacity() <= SCRATCH_BYTES_MAX {
+        SCRATCH.set(buffer);
+    }
+    result
 }
 
 struct Append<'a>(&'a mut Vec<u8>);
@@ -24,16 +43,26 @@ impl Flavor for Append<'_> {
 
     #[inline]
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
-        if bytes.len() > 4 {
-            self.0.extend_from_slice(bytes);
-            return Ok(());
+        // With a known length and enough room, a copy compiles to a few stores and calls nothing.
+        let has_room = self.0.capacity() - self.0.len() >= 3;
+        match *bytes {
+            [a] if has_room => self.0.extend_from_slice(&[a]),
+            [a, b] if has_room => self.0.extend_from_slice(&[a, b]),
+            [a, b, c] if has_room => self.0.extend_from_slice(&[a, b, c]),
+            _ => extend(self.0, bytes),
         }
-        bytes.iter().try_for_each(|byte| self.try_push(*byte))
+        Ok(())
     }
 
     fn finalize(self) -> postcard::Result<()> {
         Ok(())
     }
+}
+
+/// If this were inlined, the short copies would have to save and restore its registers too.
+#[inline(never)]
+fn extend(buffer: &mut Vec<u8>, bytes: &[u8]) {
+    buffer.extend_from_slice(bytes);
 }
 
 #[cfg(test)]

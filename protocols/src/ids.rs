@@ -1,6 +1,7 @@
 //! Names of things, as types that cannot be mixed up.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use std::cmp::Ordering;
 use std::fmt;
 
 /// One process of the cluster.
@@ -56,7 +57,7 @@ pub struct Replacement {
 }
 
 /// A checkout attempt: unique, and ordered within its payment shard.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct TxnId {
     pub shard: ShardNo,
     pub ballot: Ballot,
@@ -110,6 +111,26 @@ impl Ballot {
     #[must_use]
     pub const fn next(self, member: Member) -> Self {
         Self { round: self.round + 1, by: member }
+    }
+}
+
+/// Orders by shard, ballot and number. Nearly all ids that are compared differ only in the number, and a test for equality
+/// is cheaper than one for order.
+impl Ord for TxnId {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        if self.shard == other.shard && self.ballot == other.ballot {
+            self.n.cmp(&other.n)
+        } else {
+            (self.shard, &self.ballot).cmp(&(other.shard, &other.ballot))
+        }
+    }
+}
+
+impl PartialOrd for TxnId {
+    #[inline]
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }
 

@@ -138,9 +138,14 @@ impl State {
         self.change(key.as_ref(), None, CHANGED);
     }
 
+    /// Sets a record that is rarely read again. The record leaves memory at the next checkpoint.
+    pub fn set_cold(&mut self, key: &[u8], value: &[u8]) {
+        self.change(key, Some(value), COLD);
+    }
+
     /// Sets or deletes a record that need not stay in memory, such as one from another replica.
     pub fn install(&mut self, key: Bytes, stored: Option<Bytes>) {
-        self.change(&key, stored.as_deref(), Flags { touched: false, ..CHANGED });
+        self.change(&key, stored.as_deref(), COLD);
     }
 
     fn change(&mut self, key: &[u8], value: Option<&[u8]>, flags: Flags) {
@@ -212,6 +217,7 @@ pub fn overlay(stored: Vec<(Bytes, Bytes)>, changes: impl Iterator<Item = Change
 }
 
 const CHANGED: Flags = Flags { dirty: true, touched: true, fresh: false };
+const COLD: Flags = Flags { touched: false, ..CHANGED };
 
 #[cfg(test)]
 mod tests {

@@ -6,28 +6,28 @@ use kassa_protocols::ids::{Ballot, Member, PodId, ShardNo, TxnId};
 use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use smallvec::SmallVec;
-use std::cell::RefCell;
 
 /// The first byte of an encoded record. Released builds expect this value.
 pub(super) const RECORD_VERSION: u8 = 1;
 
-/// The largest encoding buffer that is kept for reuse. Larger records are rare.
-const SCRATCH_BYTES_MAX: usize = 1 << 20;
-
-thread_local! {
-    static SCRATCH: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
-}
+const KEY_INLINE_BYTES: usize = 72;
 
 /// The key of a record. Keys with ids of the usual length need no allocation.
-pub type Key = SmallVec<[u8; 72]>;
+pub type Key = SmallVec<[u8; KEY_INLINE_BYTES]>;
 
 /// The key in `table` that consists of these parts.
 #[must_use]
 #[inline]
 pub fn key_in(table: u8, parts: &[&[u8]]) -> Key {
-    let mut key = Key::new();
-    key.push(table);
-    parts.iter().for_each(|part| key.extend_from_slice(part));
+    let length = 1 + parts.iter().map(|part| part.len()).sum::<usize>();
+    // Filling a key of the right length is cheaper than growing one.
+    let mut key = if length <= KEY_INLINE_BYTES {
+        Key::from_buf_and_len([table; KEY_INLINE_BYTES], length)
+    } else {
+        Key::from_vec(vec![table; length])
+    };
+    let mut rest = &mut key[1..];
+    parts.iter().for_each(|part| rest.put_slice(part));
     key
 }
 
@@ -82,16 +82,10 @@ pub fn encode_as<T: Serialize + ?Sized>(version: u8, record: &T) -> Bytes {
 }
 
 fn with_encoded<T: Serialize + ?Sized, R>(version: u8, record: &T, take: impl FnOnce(&[u8]) -> R) -> R {
-    SCRATCH.with_borrow_mut(|scratch| {
-        let mut buffer = std::mem::take(scratch);
-        buffer.clear();
+    encoding::with_scratch(|buffer| {
         buffer.push(version);
-        encoding::append(record, &mut buffer);
-        let taken = take(&buffer);
-        if buffer.capacity() <= SCRATCH_BYTES_MAX {
-            *scratch = buffer;
-        }
-        taken
+        encoding::append(record, buffer);
+        take(buffer)
     })
 }
 

@@ -39,7 +39,7 @@ pub use crate::batch::{BATCHES, batch_key};
 use super::batch::{BatchRecord, Load, newest_covering, store_batch};
 use super::context::{Context, View};
 use super::delivery;
-use super::ledger::{self, Accounts, Body, Change, ColdRead, Ledger, Sale, decode_account};
+use super::ledger::{self, Accounts, Before, Body, Change, ColdRead, Ledger, Move, Sale, decode_account};
 use super::machine::{Key, Machine, Records, decode, from_pages, key_in, to_pages};
 use super::record::txn_key;
 use kassa_contract::items::{LocationId, LocationUnits, split_account};
@@ -88,6 +88,9 @@ impl Accounts for Items {
     const TABLE: u8 = ITEMS;
 
     fn current(&self, id: &AccountId, own: Option<Item>) -> Option<Item> {
+        if own.as_ref().is_some_and(|item| item.kept) {
+            return own;
+        }
         load(own, batch_index(id).and_then(|index| newest_covering(&self.0, index)))
     }
 
@@ -153,21 +156,19 @@ impl Stock {
         self.item(view, id).filter(|_| id.parent().is_none()).ok_or_else(|| Refusal::ItemNotFound(id.clone()))
     }
 
-    /// Finds the account of an item, or of one of its named locations.
-    fn existing_account(&self, view: &mut impl View, id: &ItemId) -> Result<Item, Refusal> {
-        self.item(view, id).ok_or_else(|| {
-            let (sku, location) = split_account(&id.0);
-            let unknown_item = self.existing(view, &sku.into()).err();
-            unknown_item.unwrap_or_else(|| Declined::LocationNotFound(sku.into(), location.into()).into())
-        })
+    /// The refusal for an account that does not exist, which is an item or one of its named locations.
+    fn unknown_account(&self, view: &mut impl View, id: &ItemId) -> Refusal {
+        let (sku, location) = split_account(&id.0);
+        let unknown_item = self.existing(view, &sku.into()).err();
+        unknown_item.unwrap_or_else(|| Declined::LocationNotFound(sku.into(), location.into()).into())
     }
 
-    fn check_for_sale(&self, view: &mut State, id: &ItemId, account: &Item) -> Result<(), Refusal> {
-        let (sku, is_for_sale) = match &id.parent() {
-            Some(sku) => (sku.clone(), self.existing(view, sku)?.is_for_sale()),
-            None => (id.clone(), account.is_for_sale()),
-        };
-        if is_for_sale { Ok(()) } else { Err(Declined::NotForSale(sku).into()) }
+    fn check_for_sale(&self, view: &mut impl View, id: &ItemId, account: &Item) -> Result<(), Refusal> {
+        match id.parent() {
+            Some(sku) if !self.existing(view, &sku)?.is_for_sale() => Err(Declined::NotForSale(sku).into()),
+            None if !account.is_for_sale() => Err(Declined::NotForSale(id.clone()).into()),
+            Some(_) | None => Ok(()),
+        }
     }
 
     /// Whether this shard has logged the batch of test data, or a newer one that overwrites all of it.
@@ -202,8 +203,20 @@ impl Stock {
     }
 
     fn save(&mut self, view: &mut State, id: &ItemId, item: &Item, change: Option<Change>) {
+        let (_, before) = self.items.read(view, &id.0);
+        self.save_after(view, id, &before, item, change);
+    }
+
+    fn save_after(
+        &mut self,
+        view: &mut State,
+        id: &ItemId,
+        before: &Before,
+        item: &Item,
+        change: Option<Change>,
+    ) {
         assert!(item.on_hand() <= UNITS_MAX, "the bound of stock holds");
-        self.ledger.post(view, &self.items, &id.0, item, change);
+        self.ledger.post_after::<Items>(view, &id.0, before, item, change);
     }
 
     fn create(&mut self, view: &mut State, item: &ItemId, price: Money) -> Outcome {
@@ -255,8 +268,16 @@ impl Stock {
     }
 
     /// Finds the account of a line, and checks that it could supply the units if all other reservations were released.
-    fn check_line(&self, view: &mut State, id: &ItemId, units: u64, is_order: bool) -> Result<Item, Refusal> {
-        let item = self.existing_account(view, id)?;
+    fn check_line(
+        &self,
+        view: &mut State,
+        id: &ItemId,
+        units: u64,
+        is_order: bool,
+    ) -> Result<(Item, Before), Refusal> {
+        let (Some(item), before) = self.items.read(view, &id.0) else {
+            return Err(self.unknown_account(view, id));
+        };
         // A line without units only asks for the price. Its purchase takes all units over from a hold, and holds go on.
         if units > 0 {
             self.check_for_sale(view, id, &item)?;
@@ -265,7 +286,7 @@ impl Stock {
             let with_held = || Declined::OutOfStock { item: id.clone(), held: item.held }.into();
             return Err(if is_order { with_held() } else { Refusal::OutOfStock(id.clone()) });
         }
-        Ok(item)
+        Ok((item, before))
     }
 
     fn reserve(
@@ -278,59 +299,64 @@ impl Stock {
     ) -> Result<Outcome, Refusal> {
         let is_order = purpose.is_some_and(Purpose::is_order);
         if let Some(reservation) = self.open.get(txn) {
-            return Ok(self.grant(view, reservation.lines.clone(), purpose));
+            return Ok(self.grant(view, &reservation.lines, &[], purpose));
         }
         if self.open.is_fenced(txn) && !breaks::is("reserve-below-watermark") {
             return Ok(Outcome::Fenced);
         }
-        let mut items = SmallVec::<[Item; 2]>::new();
+        let mut items = SmallVec::<[(Item, Before); 2]>::new();
         let mut busy = false;
         for (id, units) in lines {
-            let item = self.check_line(view, id, *units, is_order)?;
+            let (item, before) = self.check_line(view, id, *units, is_order)?;
             busy |= !item.covers(*units, exclusive);
-            items.push(item);
+            items.push((item, before));
         }
         if busy {
             return Ok(Outcome::Busy);
         }
-        let reserved: Reserved = lines
-            .iter()
-            .zip(items)
-            .map(|((id, units), mut item)| {
-                item.available -= units;
-                item.reserved += units;
-                item.kept |= is_order;
-                // Tests can switch on this deliberate bug. It loses a unit in one transaction of a thousand, chosen by
-                // hash so that all replicas agree.
-                let hits = || xxh3_64(&txn_key(RESERVATIONS, txn)).is_multiple_of(1_000);
-                if breaks::is("lost-unit") && item.available > 0 && hits() {
-                    item.available -= 1;
-                }
-                self.save(view, id, &item, None);
-                ReservedLine { item: id.clone(), incarnation: item.incarnation, units: *units }
-            })
-            .collect();
-        let reservation = Reservation { sold: false, lines: reserved.clone(), purpose: purpose.cloned() };
-        self.open.insert(txn, reservation);
-        Ok(self.grant(view, reserved, purpose))
+        let mut reserved = Reserved::with_capacity(lines.len());
+        for ((id, units), (item, before)) in lines.iter().zip(&mut items) {
+            item.available -= units;
+            item.reserved += units;
+            item.kept |= is_order;
+            // Tests can switch on this deliberate bug. It loses a unit in one transaction of a thousand, chosen by
+            // hash so that all replicas agree.
+            let hits = || xxh3_64(&txn_key(RESERVATIONS, txn)).is_multiple_of(1_000);
+            if breaks::is("lost-unit") && item.available > 0 && hits() {
+                item.available -= 1;
+            }
+            self.save_after(view, id, before, item, None);
+            reserved.push(ReservedLine { item: id.clone(), incarnation: item.incarnation, units: *units });
+        }
+        let granted = self.grant(view, &reserved, &items, purpose);
+        self.open.insert(txn, Reservation { sold: false, lines: reserved, purpose: purpose.cloned() });
+        Ok(granted)
     }
 
     /// Builds the answer to a successful reservation. A purchase of `/v1` gets the items' prices. A cart's
     /// checkout gets the items' incarnations, because a batch of test data may overwrite an item before the sale is
     /// confirmed. That cannot happen to an item that `/v1` has used.
-    fn grant(&self, view: &mut State, lines: Reserved, purpose: Option<&Purpose>) -> Outcome {
+    ///
+    /// `read` has the lines' accounts if the caller has read them, and is empty otherwise.
+    fn grant(
+        &self,
+        view: &mut State,
+        lines: &[ReservedLine],
+        read: &[(Item, Before)],
+        purpose: Option<&Purpose>,
+    ) -> Outcome {
         let currency = match purpose {
-            Some(Purpose::Cart(_)) | None => return Outcome::Granted(lines),
+            Some(Purpose::Cart(_)) | None => return Outcome::Granted(lines.into()),
             Some(Purpose::Order(_)) => None,
             Some(Purpose::OrderIn(_, currency)) => Some(*currency),
         };
-        let price = |line: &ReservedLine| {
-            self.item(view, line.item.parent().as_ref().unwrap_or(&line.item))?.price_in(currency)
+        let mut price = |index: usize| match (lines[index].item.parent(), read.get(index)) {
+            (None, Some((item, _))) => item.price_in(currency),
+            (sku, _) => self.item(view, sku.as_ref().unwrap_or(&lines[index].item))?.price_in(currency),
         };
-        let quotes: Quotes = lines.iter().map(price).collect();
-        match quotes.iter().copied().collect() {
+        match (0..lines.len()).map(&mut price).collect() {
             Some(prices) => Outcome::Priced(prices),
-            None => Outcome::Quoted(quotes),
+            None => Outcome::Quoted((0..lines.len()).map(price).collect()),
         }
     }
 
@@ -340,19 +366,20 @@ impl Stock {
         &mut self,
         view: &mut State,
         lines: &[ReservedLine],
-        confirmed: Option<(TxnId, Option<Purpose>)>,
+        confirmed: Option<(TxnId, Option<&Purpose>)>,
     ) {
         for &ReservedLine { item: ref id, incarnation, units } in lines {
-            let change = confirmed.clone().map(|(txn, purpose)| match purpose {
+            let change = confirmed.map(|(txn, purpose)| match purpose {
                 Some(Purpose::Order(cause) | Purpose::OrderIn(cause, _)) => {
-                    Change::Moved { cause: *cause, units, left: 0 }
+                    Change::Moved { cause: Move::clone(cause), units, left: 0 }
                 }
-                Some(Purpose::Cart(cart)) => Change::Sold(Sale { txn, units, cart: Some(cart) }),
+                Some(Purpose::Cart(cart)) => Change::Sold(Sale { txn, units, cart: Some(cart.clone()) }),
                 None => Change::Sold(Sale { txn, units, cart: None }),
             });
             let is_same_incarnation =
                 |item: &Item| item.incarnation == incarnation || breaks::is("older-incarnation-counts");
-            let Some(mut item) = self.item(view, id).filter(is_same_incarnation) else {
+            let (item, before) = self.items.read(view, &id.0);
+            let Some(mut item) = item.filter(is_same_incarnation) else {
                 if let Some(Change::Sold(sale)) = change {
                     self.ledger.append(view, Body::VoidedSale(id.clone(), sale));
                 }
@@ -369,7 +396,7 @@ impl Stock {
                 }
                 Some(_) => {}
             }
-            self.save(view, id, &item, change);
+            self.save_after(view, id, &before, &item, change);
         }
     }
 
@@ -379,7 +406,7 @@ impl Stock {
             if !reservation.sold || breaks::is("confirmed-twice") {
                 reservation.sold = true;
                 let (lines, purpose) = (reservation.lines.clone(), reservation.purpose.take());
-                self.resolve(view, &lines, Some((*txn, purpose)));
+                self.resolve(view, &lines, Some((*txn, purpose.as_ref())));
             }
         }
     }

@@ -2,11 +2,24 @@
 
 use crate::outcome;
 use crate::problem::{Problem, ProblemDetails};
+use axum::body::Body;
+use axum::response::{IntoResponse, Response};
+use hyper::header::{CONTENT_TYPE, HeaderValue};
 use kassa_books::shapes::{Customer, Entry, Item, ItemOrCustomer, Order};
 use kassa_contract::request::{Answer, Refusal};
 use kassa_contract::v1::{Declined, V1Answer, V1Op};
 use serde::Serialize;
 use utoipa::ToSchema;
+
+/// Room for the JSON of an order with a few lines.
+const ROW_BYTES: usize = 1_024;
+
+/// A JSON response with so many rows. Unlike axum's `Json`, this begins with a buffer that rarely has to grow.
+pub fn respond(answer: &impl Serialize, rows: usize) -> Response {
+    let mut body = Vec::with_capacity(rows * ROW_BYTES);
+    serde_json::to_writer(&mut body, answer).expect("text and numbers have a JSON form");
+    ([(CONTENT_TYPE, HeaderValue::from_static("application/json"))], Body::from(body)).into_response()
+}
 
 #[derive(Serialize)]
 #[serde(untagged)]

@@ -95,7 +95,7 @@ fn check_unique<T: Eq + Hash>(
     list: &str,
     field: &str,
 ) -> Result<(), Problem> {
-    let mut seen = HashSet::new();
+    let mut seen = HashSet::with_capacity(names.size_hint().0);
     let twice = names.position(|name| !seen.insert(name));
     twice.map_or(Ok(()), |index| {
         Err(bad_body(format!("/{list}/{index}/{field}"), "an earlier row has it too: send it once"))

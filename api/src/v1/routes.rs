@@ -20,10 +20,10 @@ use crate::problem::Code::{self, *};
 use crate::problem::Problem;
 use crate::shop::Shop;
 use crate::{REQUEST_WAIT, outcome};
+use axum::Router;
 use axum::extract::{RawQuery, Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, on};
-use axum::{Json, Router};
 use kassa_books::pages;
 use kassa_books::shapes::{Customer, Entry, Item, Order};
 use kassa_contract::level::Level;
@@ -219,11 +219,11 @@ async fn serve(
             .map_err(|problem| if ops[0].is_read() { problem } else { outcome::unknown() })?;
     }
     if !is_bulk {
-        return Ok(Json(answers::show(results.pop().expect("a request has a result"))?).into_response());
+        return Ok(answers::respond(&answers::show(results.pop().expect("a request has a result"))?, 1));
     }
     let mut rows = Rows::default();
     ops.iter().zip(results).for_each(|(op, result)| rows.add(op, result));
-    Ok(Json(rows).into_response())
+    Ok(answers::respond(&rows, ops.len()))
 }
 
 /// For a large order, a shard's answer holds only the ids of the customer and the order. This function replaces such an answer by

@@ -5,7 +5,7 @@ use crate::ids::{OrderId, UserId};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use kassa_protocols::encoding;
-use ring::digest::{Context, SHA256};
+use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 use std::fmt;
@@ -18,9 +18,10 @@ pub struct Fingerprint(pub [u8; 16]);
 impl Fingerprint {
     #[must_use]
     pub fn of(request: &impl Serialize) -> Self {
-        let mut bytes = Vec::with_capacity(256);
-        encoding::append(request, &mut bytes);
-        Self(xxh3_128(&bytes).to_be_bytes())
+        encoding::with_scratch(|bytes| {
+            encoding::append(request, bytes);
+            Self(xxh3_128(bytes).to_be_bytes())
+        })
     }
 }
 
@@ -43,14 +44,16 @@ pub struct Ref(pub [u8; 24]);
 impl Ref {
     #[must_use]
     pub fn of(OrderName { customer, id }: &OrderName) -> Self {
-        let mut both = Context::new(&SHA256);
-        for part in [customer.as_str(), id.as_str()] {
-            both.update(&(part.len() as u64).to_be_bytes());
-            both.update(part.as_bytes());
-        }
+        let sum = encoding::with_scratch(|both| {
+            for part in [customer.as_str(), id.as_str()] {
+                both.extend_from_slice(&(part.len() as u64).to_be_bytes());
+                both.extend_from_slice(part.as_bytes());
+            }
+            digest(&SHA256, both)
+        });
         let mut bytes = [0; 24];
         bytes[..8].copy_from_slice(&xxh3_64(customer.0.as_bytes()).to_be_bytes());
-        bytes[8..].copy_from_slice(&both.finish().as_ref()[..16]);
+        bytes[8..].copy_from_slice(&sum.as_ref()[..16]);
         Self(bytes)
     }
 
@@ -63,7 +66,9 @@ impl Ref {
 
 impl fmt::Display for Ref {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&URL_SAFE_NO_PAD.encode(self.0))
+        let mut text = [0; 32];
+        URL_SAFE_NO_PAD.encode_slice(self.0, &mut text).expect("24 bytes make 32 characters");
+        f.write_str(str::from_utf8(&text).expect("base64 is ASCII"))
     }
 }
 

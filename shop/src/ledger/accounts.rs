@@ -1,6 +1,6 @@
-//! The records of items and users, which the ledger calls accounts. Each change of such a record goes through [`Ledger::post`].
+//! The records of items and users, which the ledger calls accounts. Each change of such a record is posted to the [`Ledger`].
 
-use super::{Body, Change, Ledger, Opening, Posting};
+use super::{Body, Change, Entry, Ledger, Opening, Posting};
 use crate::context::View;
 use crate::record::{DECODES, decode, key_in, save, save_as};
 use kassa_contract::currency::Currency;
@@ -45,6 +45,17 @@ pub trait AccountRecord: Serialize + DeserializeOwned {
     }
 }
 
+/// What the ledger needs to know of an account before a change. A rule gets this with the account's record from
+/// [`Accounts::read`], and passes it on when it saves the record, so that the record is read and decoded only once.
+#[derive(Debug)]
+pub struct Before {
+    chain: Chain,
+    /// The balance in the stored record.
+    stored: Option<Balance>,
+    /// The balance as clients see it. This differs from `stored` after a batch of test data has overwritten the account.
+    current: Option<Balance>,
+}
+
 /// The accounts of one module.
 pub trait Accounts {
     type Record: AccountRecord;
@@ -63,6 +74,16 @@ pub trait Accounts {
 
     /// Reads the units at an item's named locations into the item's account.
     fn add_locations(&self, _view: &mut impl View, _account: &mut Account) {}
+
+    /// Reads the account's [current](Self::current) record in order to change it.
+    fn read(&self, view: &mut impl View, id: &AccountId) -> (Option<Self::Record>, Before) {
+        let balance = |record: &Option<Self::Record>| record.as_ref().map(|record| Self::balance(record).0);
+        let (own, chain) = view.read(&key_in(Self::TABLE, &[id.as_bytes()]), decode_account).unzip();
+        let stored = balance(&own);
+        let record = self.current(id, own);
+        let current = balance(&record);
+        (record, Before { chain: chain.unwrap_or_default(), stored, current })
+    }
 
     fn find(&self, view: &mut impl View, id: &AccountId) -> Option<Account> {
         let stored = view.read(&key_in(Self::TABLE, &[id.as_bytes()]), decode_account);
@@ -131,50 +152,110 @@ impl Ledger {
         after: &A::Record,
         change: Option<Change>,
     ) -> Chain {
-        let key = key_in(A::TABLE, &[id.as_bytes()]);
-        if !self.has_begun() {
-            save(state, &key, after);
-            return Chain::default();
+        let (_, before) = accounts.read(state, id);
+        self.post_after::<A>(state, id, &before, after, change)
+    }
+
+    /// Like [`Self::post`], for a rule that has read the account, and has not saved it since.
+    #[inline]
+    pub(crate) fn post_after<A: Accounts>(
+        &mut self,
+        state: &mut State,
+        id: &AccountId,
+        before: &Before,
+        after: &A::Record,
+        change: Option<Change>,
+    ) -> Chain {
+        if let Some(change) = change {
+            let entry = self.next_entry::<A>(state, id, before, after, change);
+            self.post_entry::<A>(state, &entry, after)
+        } else {
+            let chain = self.open_account::<A>(state, id, before, &A::balance(after).0);
+            self.save_record::<A>(state, id, after, chain)
         }
-        let (own, chain) = state.read(&key, decode_account::<A::Record>).unzip();
-        let (stored, mut chain) = (own.as_ref().map(|own| A::balance(own).0), chain.unwrap_or_default());
+    }
+
+    /// The first half of [`Self::post_after`]: opens the account if necessary, and makes the entry for `change`.
+    #[inline]
+    pub(crate) fn next_entry<A: Accounts>(
+        &mut self,
+        state: &mut State,
+        id: &AccountId,
+        before: &Before,
+        after: &A::Record,
+        change: Change,
+    ) -> Entry {
         let balance = A::balance(after).0;
-        let is_same_incarnation = stored.is_some_and(|stored| stored.incarnation() == balance.incarnation());
+        let Chain { version, last: previous } = self.open_account::<A>(state, id, before, &balance);
+        let (committed, currency_balance) = (after.committed(), after.currency_balance(change.currency()));
+        let (account, version) = (id.clone(), version + 1);
+        let posting = Posting { account, version, previous, balance, change, committed, currency_balance };
+        Entry { time: self.head.time, body: Body::Posting(posting) }
+    }
+
+    /// The second half of [`Self::post_after`]: appends the entry, and saves the record of its account.
+    pub(crate) fn post_entry<A: Accounts>(
+        &mut self,
+        state: &mut State,
+        entry: &Entry,
+        after: &A::Record,
+    ) -> Chain {
+        let Posting { account, version, .. } = entry.posting().expect("the entry of an account is a posting");
+        let chain = Chain { version: *version, last: self.append_entry(state, entry) };
+        self.save_record::<A>(state, account, after, chain)
+    }
+
+    /// Appends an `Opened` entry, unless the ledger explains the account's previous balance. Returns the account's chain.
+    fn open_account<A: Accounts>(
+        &mut self,
+        state: &mut State,
+        id: &AccountId,
+        before: &Before,
+        after: &Balance,
+    ) -> Chain {
+        let Before { mut chain, stored, current } = *before;
+        debug_assert!(
+            state
+                .in_memory(&key_in(A::TABLE, &[id.as_bytes()]))
+                .is_none_or(|it| decode_account::<A::Record>(&it).1 == chain),
+            "the account has got no entry since it was read"
+        );
+        let is_same_incarnation = stored.is_some_and(|stored| stored.incarnation() == after.incarnation());
+        let is_explained =
+            chain.version > 0 && is_same_incarnation && stored.map(Balance::is_kept) == Some(after.is_kept());
+        if is_explained || !self.has_begun() {
+            return chain;
+        }
         if !is_same_incarnation && breaks::is("batch-resets-version") {
             chain = Chain::default();
         }
-        if chain.version == 0
-            || !is_same_incarnation
-            || stored.map(Balance::is_kept) != Some(balance.is_kept())
-        {
-            let (reason, opening) = match accounts.current(id, own) {
-                None => (Opening::Created, balance.emptied()),
-                Some(before) => {
-                    let reason = match (is_same_incarnation, chain.version) {
-                        (false, _) => Opening::Batch,
-                        (true, 0) => Opening::Upgrade,
-                        (true, _) => Opening::Kept,
-                    };
-                    (reason, A::balance(&before).0.with_kept(balance.is_kept()))
-                }
-            };
-            let explained = stored.filter(|_| chain.version > 0).map_or(0, Balance::value);
-            let change = Change::Opened { reason, delta: opening.value() - explained };
-            chain = self.chain(state, Posting::after(id, chain, opening, change));
-        }
-        if let Some(change) = change {
-            let (committed, currency_balance) =
-                (after.committed(), after.currency_balance(change.currency()));
-            chain = self.chain(
-                state,
-                Posting { committed, currency_balance, ..Posting::after(id, chain, balance, change) },
-            );
-        }
-        save_account(state, &key, after, chain);
-        chain
+        let reason = match (current, is_same_incarnation, chain.version) {
+            (None, ..) => Opening::Created,
+            (Some(_), false, _) => Opening::Batch,
+            (Some(_), true, 0) => Opening::Upgrade,
+            (Some(_), true, _) => Opening::Kept,
+        };
+        let opening = current.map_or(after.emptied(), |current| current.with_kept(after.is_kept()));
+        let explained = stored.filter(|_| chain.version > 0).map_or(0, Balance::value);
+        let posting =
+            Posting::after(id, chain, opening, Change::Opened { reason, delta: opening.value() - explained });
+        Chain { version: posting.version, last: self.append(state, Body::Posting(posting)) }
     }
 
-    fn chain(&mut self, state: &mut State, posting: Posting) -> Chain {
-        Chain { version: posting.version, last: self.append(state, Body::Posting(posting)) }
+    /// Returns the chain that is saved with the record. Until the ledger begins, records have none.
+    fn save_record<A: Accounts>(
+        &self,
+        state: &mut State,
+        id: &AccountId,
+        record: &A::Record,
+        chain: Chain,
+    ) -> Chain {
+        let key = key_in(A::TABLE, &[id.as_bytes()]);
+        if !self.has_begun() {
+            save(state, &key, record);
+            return Chain::default();
+        }
+        save_account(state, &key, record, chain);
+        chain
     }
 }

@@ -18,7 +18,7 @@ mod restore;
 #[cfg(test)]
 mod tests;
 
-pub use accounts::{AccountRecord, Accounts, decode_account};
+pub use accounts::{AccountRecord, Accounts, Before, decode_account};
 pub use adjustments::{ADJUSTMENTS, account_of_adjustment, adjusted_before, find_adjustment};
 pub use entry::{
     Body, Cart, CartEvent, Cause, Change, Entry, Fork, ForkReason, Opening, Posting, PostingAdded, Sale,
@@ -113,20 +113,24 @@ impl Ledger {
     /// Appends an entry, and returns its position. Does nothing and returns `None` if the shard keeps no ledger yet,
     /// which is so until its first `Clock` command.
     pub fn append(&mut self, state: &mut State, body: Body) -> Option<Position> {
+        self.append_entry(state, &Entry { time: self.head.time, body })
+    }
+
+    fn append_entry(&mut self, state: &mut State, entry: &Entry) -> Option<Position> {
         if !self.has_begun() {
             return None;
         }
-        if let Body::Posting(posting) = &body {
+        if let Body::Posting(posting) = &entry.body {
             self.head.today.add(posting.change.sales());
         }
-        encoding::append(&Entry { time: self.head.time, body }, &mut self.scratch);
+        encoding::append(entry, &mut self.scratch);
         let (position, before) = (self.head.end, self.open.len());
         encoding::append(&self.scratch.len(), &mut self.open);
         self.open.append(&mut self.scratch);
         self.head.bytes += (self.open.len() - before) as u64;
         self.head.end.0 += 1;
         if self.open.len() >= PAGE_BYTES || self.head.end.slot() == 0 {
-            state.install(Bytes::copy_from_slice(&page_key(position.page())), Some(self.open_page()));
+            state.set_cold(&page_key(position.page()), &self.open_page());
             self.head.end = Position::of_page(position.page() + 1);
             self.open.clear();
             self.open.shrink_to(2 * PAGE_BYTES);

@@ -5,7 +5,7 @@
 
 use super::records::{CartPayments, CartRef, KeyAnswer, User};
 use super::{Outcome, Payments, RuleResult};
-use crate::ledger::CartEvent;
+use crate::ledger::{Before, CartEvent};
 use crate::receipt::{CartPayment, Receipt};
 use kassa_contract::money::Money;
 use kassa_contract::request::Refusal;
@@ -40,8 +40,8 @@ pub struct Promise {
 
 impl Payments {
     pub(super) fn charge(&mut self, view: &mut State, charge: &Charge) -> RuleResult {
-        let (promise, user, payments) = self.check_charge(view, charge)?;
-        Ok(self.carry_out(view, promise, Some(user), Some(payments)))
+        let (promise, user, before, payments) = self.check_charge(view, charge)?;
+        Ok(self.carry_out(view, promise, &before, Some(user), Some(payments)))
     }
 
     /// Checks whether the charge can be made now.
@@ -52,7 +52,7 @@ impl Payments {
         &self,
         view: &mut State,
         Charge { key, order, receipt, total }: &Charge,
-    ) -> RuleResult<(Promise, User, CartPayments)> {
+    ) -> RuleResult<(Promise, User, Before, CartPayments)> {
         let Ok(mut payments) = self.order(view, order) else { return Err(Outcome::Aborted) };
         if let Some(total) = Self::stored_checkout(view, &payments, order, *key) {
             return Err(Outcome::AlreadyPaid(total));
@@ -66,7 +66,7 @@ impl Payments {
         if receipt.generation != payments.generation() && !breaks::is("generation-ignored") {
             return Err(Outcome::Aborted);
         }
-        let user = self.existing(view, &order.user)?;
+        let (user, before) = self.read_existing(view, &order.user)?;
         let total = total.ok_or(Refusal::InsufficientCredit)?;
         let user_incarnation = user.incarnation;
         let debits = match payments.standing(user_incarnation) {
@@ -75,7 +75,7 @@ impl Payments {
             standing => standing.is_none(),
         };
         let (key, order, receipt) = (*key, order.clone(), receipt.clone());
-        Ok((Promise { key, order, receipt, total, user_incarnation, debits }, user, payments))
+        Ok((Promise { key, order, receipt, total, user_incarnation, debits }, user, before, payments))
     }
 
     /// Makes a charge that [`Self::check_charge`] has allowed: stores the receipt, and debits the user unless the cart
@@ -88,6 +88,7 @@ impl Payments {
         &mut self,
         view: &mut State,
         Promise { key, order, receipt, total, user_incarnation, .. }: Promise,
+        before: &Before,
         user: Option<User>,
         payments: Option<CartPayments>,
     ) -> Outcome {
@@ -113,7 +114,7 @@ impl Payments {
             payments.remember(view, &order, key, user_incarnation, KeyAnswer::CheckedOut(total));
             if let Some(user) = user {
                 let credit = user.credit.checked_sub(debit).expect("judged, and locked since");
-                self.save_cart(view, &order, &User { credit, ..user }, &payments, (event, total));
+                self.save_cart(view, &order, (before, &User { credit, ..user }), &payments, (event, total));
             } else {
                 Self::save_payments(view, &order, &payments);
             }

@@ -35,13 +35,15 @@ impl AccountRecord for User {
     }
 }
 
-impl Payments {
-    /// Loads the customer's record for a write of `/v1`, and sets its `kept` flag, which stops batches of test data
-    /// from overwriting the customer. An unknown customer gets a new record without credit.
-    pub(super) fn kept_user(&self, view: &mut State, id: &UserId) -> User {
-        User { kept: true, ..self.user(view, id).unwrap_or(User::new(Incarnation(0), Money::ZERO)) }
+impl User {
+    /// The customer's record for a write of `/v1`. Its `kept` flag stops batches of test data from overwriting the
+    /// customer. An unknown customer gets a new record without credit.
+    pub(super) fn kept(known: Option<Self>) -> Self {
+        Self { kept: true, ..known.unwrap_or_else(|| Self::new(Incarnation(0), Money::ZERO)) }
     }
+}
 
+impl Payments {
     /// Opens the account, and makes the adjustment if there is one. A refusal opens nothing.
     pub(super) fn put(
         &mut self,
@@ -50,7 +52,7 @@ impl Payments {
         adjustment: Option<&WalletAdjustment>,
     ) -> Result<Answer, Refusal> {
         let before = self.user(view, id);
-        let user = self.kept_user(view, id);
+        let user = User::kept(before.clone());
         if let Some(adjustment) = adjustment {
             self.adjust_wallet(view, id, user, adjustment)?;
         } else if before.as_ref() != Some(&user) {

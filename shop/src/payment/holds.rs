@@ -2,9 +2,9 @@
 //! replaced, or when it expires. All of these are commands in one log, and the first one wins.
 
 use super::orders::{self, OrderRecord};
-use super::{Outcome, Payments};
+use super::{Outcome, Payments, User};
 use crate::context::View;
-use crate::ledger::OrderEvent;
+use crate::ledger::{Accounts, OrderEvent};
 use crate::machine::{Key, decode, encode, key_in};
 use bytes::Bytes;
 use kassa_contract::ledger::LedgerTime;
@@ -129,9 +129,15 @@ impl Payments {
                 return Ok(Outcome::Done(self.tombstone(name).into()));
             }
             (Err(_), Locator::Name(name)) => {
-                let user = self.kept_user(view, &name.customer);
-                let (tombstone, _) = self.add_order(view, user, order.to_ref(), self.tombstone(name), None);
-                return Ok(Outcome::Decided(Box::new(tombstone)));
+                let (user, before) = self.users.read(view, &name.customer.0);
+                let (tombstone, _) = self.add_order(
+                    view,
+                    (&before, User::kept(user)),
+                    order.to_ref(),
+                    self.tombstone(name),
+                    None,
+                );
+                return Ok(Outcome::Decided(tombstone));
             }
             (found, _) => found?,
         };

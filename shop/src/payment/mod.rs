@@ -60,7 +60,9 @@ pub use {
 use super::batch::{BatchRecord, Load, newest_covering, store_batch};
 use super::context::{Context, View};
 use super::delivery::{self, Queues};
-use super::ledger::{self, Accounts, Body, Cart, CartEvent, Change, ColdRead, Ledger, Read, decode_account};
+use super::ledger::{
+    self, Accounts, Before, Body, Cart, CartEvent, Change, ColdRead, Ledger, Read, decode_account,
+};
 use super::machine::{Machine, Records, decode, from_pages, save, to_pages};
 use super::receipt::{CartPayment, Receipt};
 use kassa_contract::currency::Currency;
@@ -186,8 +188,11 @@ impl Accounts for Users {
     const TABLE: u8 = USERS;
 
     fn current(&self, id: &AccountId, own: Option<User>) -> Option<User> {
+        if own.as_ref().is_some_and(|user| user.kept) {
+            return own;
+        }
         match (own, batch_index(id).and_then(|index| newest_covering(&self.0, index))) {
-            (Some(own), Some(batch)) if own.kept || own.incarnation >= batch.incarnation => Some(own),
+            (Some(own), Some(batch)) if own.incarnation >= batch.incarnation => Some(own),
             (_, Some(batch)) => match batch.load {
                 Load::Users { credit, .. } => Some(User::new(batch.incarnation, credit)),
                 Load::Items { .. } | Load::Orders { .. } => unreachable!("kept apart when logged"),
@@ -214,6 +219,12 @@ impl Payments {
 
     fn existing(&self, view: &mut impl View, id: &UserId) -> Result<User, Refusal> {
         self.user(view, id).ok_or_else(|| Refusal::UserNotFound(id.clone()))
+    }
+
+    /// Reads an existing user in order to change the record.
+    fn read_existing(&self, view: &mut State, id: &UserId) -> Result<(User, Before), Refusal> {
+        let (user, before) = self.users.read(view, &id.0);
+        Ok((user.ok_or_else(|| Refusal::UserNotFound(id.clone()))?, before))
     }
 
     /// The batches of test carts that this shard has logged.
@@ -274,15 +285,15 @@ impl Payments {
         &mut self,
         view: &mut State,
         order: &CartRef,
-        user: &User,
+        (before, user): (&Before, &User),
         payments: &CartPayments,
         (event, amount): (CartEvent, Money),
     ) {
         if self.ledger.has_begun() {
             let change = Change::Cart(event, amount, Cart::of(order, payments));
-            self.save_user(view, &order.user, user, Some(change));
+            self.ledger.post_after::<Users>(view, &order.user.0, before, user, Some(change));
         } else if event != CartEvent::PaidBefore {
-            self.save_user(view, &order.user, user, None);
+            self.ledger.post_after::<Users>(view, &order.user.0, before, user, None);
         }
         Self::save_payments(view, order, payments);
     }
@@ -334,8 +345,13 @@ impl Payments {
     ///
     /// # Errors
     /// The outcome to report instead: the stored answer if the request is a repeat, or else why it cannot proceed.
-    fn open_cart(&self, view: &mut State, key: OpId, order: &CartRef) -> RuleResult<(User, CartPayments)> {
-        let user = self.existing(view, &order.user)?;
+    fn open_cart(
+        &self,
+        view: &mut State,
+        key: OpId,
+        order: &CartRef,
+    ) -> RuleResult<(User, Before, CartPayments)> {
+        let (user, before) = self.read_existing(view, &order.user)?;
         let payments = self.order(view, order)?;
         if let Some(answer) = Self::stored_credit(view, &payments, order, key, user.incarnation) {
             return Err(Outcome::Done(answer));
@@ -343,11 +359,11 @@ impl Payments {
         if payments.closed {
             return Err(Refusal::OrderNotFound(order.order.clone()).into());
         }
-        Ok((user, payments))
+        Ok((user, before, payments))
     }
 
     fn pay_order(&mut self, view: &mut State, key: OpId, order: &CartRef, amount: Money) -> RuleResult {
-        let (mut user, mut payments) = self.open_cart(view, key, order)?;
+        let (mut user, before, mut payments) = self.open_cart(view, key, order)?;
         match payments.standing(user.incarnation) {
             Some(standing) if standing.amount != amount => return Err(Refusal::PaymentMismatch.into()),
             Some(_) => {}
@@ -361,7 +377,7 @@ impl Payments {
                     refunded: false,
                     receipt: None,
                 });
-                self.save_cart(view, order, &user, &payments, (CartEvent::Prepaid, amount));
+                self.save_cart(view, order, (&before, &user), &payments, (CartEvent::Prepaid, amount));
             }
         }
         payments.remember(view, order, key, user.incarnation, KeyAnswer::Credit(user.credit));
@@ -370,7 +386,7 @@ impl Payments {
     }
 
     fn cancel(&mut self, view: &mut State, key: OpId, order: &CartRef) -> RuleResult {
-        let (mut user, mut payments) = self.open_cart(view, key, order)?;
+        let (mut user, before, mut payments) = self.open_cart(view, key, order)?;
         let standing = payments.standing(user.incarnation).filter(|p| p.user_incarnation == user.incarnation);
         let payment = standing.ok_or(Refusal::PaymentNotFound)?;
         user.check_room(view, &order.user, (None, payment.amount), Income::Refund)?;
@@ -380,7 +396,7 @@ impl Payments {
         payments.drop_unused();
         user.credit = credit;
         payments.remember(view, order, key, user.incarnation, KeyAnswer::Credit(credit));
-        self.save_cart(view, order, &user, &payments, (event, amount));
+        self.save_cart(view, order, (&before, &user), &payments, (event, amount));
         Ok(Outcome::Done(Answer::Credit { user: order.user.clone(), credit }))
     }
 

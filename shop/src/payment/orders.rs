@@ -3,12 +3,12 @@
 //! [`super::purchases`] makes an order. [`super::holds`], [`super::shipments`] and [`super::refunds`] make the later
 //! decisions, which reach stock through the outbox. This file saves their results.
 
-use super::{Outcome, Payments, User, claims};
+use super::{Outcome, Payments, User, Users, claims};
 use crate::context::{PAGE_BYTES_MAX, View};
 use crate::delivery::{Delivery, by_shard};
-use crate::ledger::{Change, Decision, Move, OrderEvent};
+use crate::ledger::{Accounts, Before, Body, Change, Decision, Move, OrderEvent, Posting};
 use crate::machine::{Key, decode, key_in, save};
-use kassa_contract::ledger::{DeliveryNo, LedgerAnswer};
+use kassa_contract::ledger::{Chain, DeliveryNo, LedgerAnswer};
 use kassa_contract::orders::{Locator, Order, OrderName, OrderState, Ref};
 use kassa_contract::request::{ItemId, Refusal, UserId};
 use kassa_contract::v1::Declined;
@@ -70,16 +70,27 @@ impl Payments {
     pub(super) fn add_order(
         &mut self,
         view: &mut State,
-        mut user: User,
+        (before, mut user): (&Before, User),
         at: Ref,
         order: Order,
         reserved: Option<(TxnId, u16)>,
-    ) -> (Order, DeliveryNo) {
-        let previous = user.newest_order.replace(at);
-        let number = self.post(view, &order.name.customer, &user, Change::Placed(Box::new(order.clone())));
-        let record = OrderRecord { order, reserved, previous };
+    ) -> (Box<Order>, DeliveryNo) {
+        let customer = order.name.customer.0.clone();
+        let record = OrderRecord { order, reserved, previous: user.newest_order.replace(at) };
         self.save_order(view, at, None, &record);
-        (record.order, number)
+        // The entry has the order only until it is encoded, which saves a clone.
+        let entry = self.ledger.next_entry::<Users>(
+            view,
+            &customer,
+            before,
+            &user,
+            Change::Placed(Box::new(record.order)),
+        );
+        let chain = self.ledger.post_entry::<Users>(view, &entry, &user);
+        let Body::Posting(Posting { change: Change::Placed(order), .. }) = entry.body else {
+            unreachable!("the entry was made of the order")
+        };
+        (order, self.delivery_number(chain))
     }
 
     /// Lets `event` happen to an order: saves the order and its customer, and queues the deliveries to stock. Nothing changes
@@ -117,15 +128,18 @@ impl Payments {
         after: &OrderRecord,
         decision: Decision,
     ) -> DeliveryNo {
-        let mut user = self.kept_user(view, &before.name.customer);
+        let customer = &before.name.customer.0;
+        let (user, wallet_before) = self.users.read(view, customer);
+        let mut user = User::kept(user);
         user.give(decision.currency, decision.credit());
-        let number = self.post(view, &before.name.customer, &user, Change::Decided(Box::new(decision)));
+        let change = Change::Decided(Box::new(decision));
+        let chain = self.ledger.post_after::<Users>(view, customer, &wallet_before, &user, Some(change));
         self.save_order(view, Ref::of(&before.name), Some(before), after);
-        number
+        self.delivery_number(chain)
     }
 
-    fn post(&mut self, view: &mut State, id: &UserId, user: &User, change: Change) -> DeliveryNo {
-        let chain = self.ledger.post(view, &self.users, &id.0, user, Some(change));
+    /// The number for the deliveries of an account's newest entry.
+    fn delivery_number(&self, chain: Chain) -> DeliveryNo {
         DeliveryNo { epoch: self.ledger.head().epoch, position: chain.last.unwrap_or_default() }
     }
 

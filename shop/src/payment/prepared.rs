@@ -9,6 +9,7 @@
 
 use super::charge::{Charge, Promise, stock_shards};
 use super::{Command, Outcome, PREPARED, Payments, RuleResult};
+use crate::ledger::Accounts;
 use crate::machine::{decode, encode};
 use crate::record::{txn_from_key, txn_key};
 use kassa_contract::request::{OrderId, UserId};
@@ -91,7 +92,8 @@ impl Payments {
         let Some(promise) = self.take_promise(view, txn) else { return Outcome::Acknowledged };
         let Promise { order, total, user_incarnation, debits, .. } = &promise;
         let payments = self.order(view, order).ok();
-        let mut user = self.user(view, &order.user).filter(|user| user.incarnation == *user_incarnation);
+        let (user, before) = self.users.read(view, &order.user.0);
+        let mut user = user.filter(|user| user.incarnation == *user_incarnation);
         // If `payments` is `None`, a batch of test data has overwritten the cart since the vote. The charge counts as
         // made before that batch: it leaves no payment record, but the user is still debited.
         if payments.is_none()
@@ -101,7 +103,7 @@ impl Payments {
             user.credit = user.credit.checked_sub(*total).expect("judged, and locked since");
             self.save_user(view, &order.user, user, None);
         }
-        self.carry_out(view, promise, user, payments)
+        self.carry_out(view, promise, &before, user, payments)
     }
 
     pub(super) fn abort(&mut self, view: &mut State, txn: TxnId) -> Outcome {

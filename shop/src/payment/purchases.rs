@@ -9,7 +9,7 @@ use super::orders::{self, OrderRecord};
 use super::{Outcome, Payments, RuleResult, User, claims};
 use crate::context::View;
 use crate::delivery::by_shard;
-use crate::ledger::{Decision, Move, OrderEvent};
+use crate::ledger::{Accounts, Decision, Move, OrderEvent};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
@@ -59,11 +59,11 @@ fn repeat_of(order: Order, purchase: &Purchase) -> Result<Answer, Refusal> {
 /// # Errors
 /// If the purchase is above a limit, or replaces something other than an open hold. Such a purchase should reserve nothing.
 pub fn units_to_reserve(view: &mut impl View, purchase: &Purchase) -> Result<UnitsByAccount, Refusal> {
-    let hold = replaced_hold(view, purchase, true)?.map(|record| record.order);
-    claims::check_limits(view, purchase, hold.as_ref())?;
+    let hold = replaced_hold(view, purchase, true)?;
+    claims::check_limits(view, purchase, hold.as_ref().map(|hold| &hold.order))?;
     let mut units = purchase.units();
     if let Some(hold) = hold.filter(|_| !breaks::is("replacement-reserves-all")) {
-        for (account, held) in hold.units() {
+        for (account, held) in hold.order.units() {
             units.entry(account).and_modify(|units| *units = units.saturating_sub(held));
         }
     }
@@ -74,20 +74,22 @@ fn replaced_hold(
     view: &mut impl View,
     purchase: &Purchase,
     must_be_held: bool,
-) -> Result<Option<OrderRecord>, Refusal> {
+) -> Result<Option<Box<OrderRecord>>, Refusal> {
     let Some(name) = purchase.replaced() else { return Ok(None) };
     let hold = orders::existing(view, &Locator::Name(name))?;
     if must_be_held && hold.order.state != OrderState::Held {
         return Err(why_not_held(&hold.order).into());
     }
-    Ok(Some(hold))
+    Ok(Some(Box::new(hold)))
 }
 
 impl Payments {
     /// Decides a purchase: checks the id, the replaced hold, the limits, the total and the credit, and then stores the order.
     pub(super) fn place(&mut self, view: &mut State, place: &ReservedPurchase) -> RuleResult {
         let (purchase, at) = (&place.purchase, Ref::of(&place.purchase.name));
-        if let Some(before) = orders::find(view, at).filter(|_| !breaks::is("order-placed-twice")) {
+        if let Some(before) = orders::find(view, at)
+            && !breaks::is("order-placed-twice")
+        {
             return Ok(repeat_of(before.order, purchase).into());
         }
         // The leader made these two checks before it reserved. Since then, the hold may have expired and given its units
@@ -97,11 +99,11 @@ impl Payments {
             claims::check_limits(view, purchase, hold.as_ref().map(|hold| &hold.order))?;
         }
         let (order, customer) = (self.make_order(place)?, &purchase.name.customer);
-        let mut user = if purchase.terms == Terms::Wallet || order.wallet_part > Money::ZERO {
-            User { kept: true, ..self.existing(view, customer)? }
-        } else {
-            self.kept_user(view, customer)
-        };
+        let (user, before) = self.users.read(view, &customer.0);
+        if user.is_none() && (purchase.terms == Terms::Wallet || order.wallet_part > Money::ZERO) {
+            return Err(Refusal::UserNotFound(customer.clone()).into());
+        }
+        let mut user = User::kept(user);
         if let Some(hold) = &hold {
             user.give(hold.order.currency, hold.order.wallet_part);
         }
@@ -110,9 +112,9 @@ impl Payments {
             self.replace(view, hold, order, user, place)?
         } else {
             self.await_confirmation(place);
-            self.add_order(view, user, at, order, Some((place.txn, place.stock_shards))).0
+            self.add_order(view, (&before, user), at, order, Some((place.txn, place.stock_shards))).0
         };
-        Ok(Outcome::Decided(Box::new(order)))
+        Ok(Outcome::Decided(order))
     }
 
     fn await_confirmation(&mut self, ReservedPurchase { txn, shards, .. }: &ReservedPurchase) {
@@ -129,7 +131,7 @@ impl Payments {
         mut order: Order,
         user: User,
         place: &ReservedPurchase,
-    ) -> RuleResult<Order> {
+    ) -> RuleResult<Box<Order>> {
         let (old_txn, stock_shards) = hold.reserved.expect("a hold has reserved its units");
         let shards: Vec<ShardNo> = by_shard(hold.order.units(), stock_shards).into_keys().collect();
         if let Some(&shard) = shards.iter().find(|shard| self.outbox.is_full(**shard)) {
@@ -143,8 +145,15 @@ impl Payments {
         let [_, inherited] = Move::of_placed(&order);
         self.save_decision(view, &hold.order, &ended, decision);
         self.await_confirmation(place);
-        let (order, number) =
-            self.add_order(view, user, Ref::of(&order.name), order, Some((place.txn, stock_shards)));
+        // The end of the hold has given the customer another entry.
+        let (_, before) = self.users.read(view, &order.name.customer.0);
+        let (order, number) = self.add_order(
+            view,
+            (&before, user),
+            Ref::of(&order.name),
+            order,
+            Some((place.txn, stock_shards)),
+        );
 
         // Each stock shard of the hold gets both deliveries, even without lines, and so confirms both transactions. Otherwise
         // the hold's own `Confirm` could come after the new order's capture, and leave the units held for good.

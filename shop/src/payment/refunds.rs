@@ -4,7 +4,7 @@
 
 use super::lines::LineFinder;
 use super::wallet::Income;
-use super::{Outcome, Payments, RuleResult, orders};
+use super::{Outcome, Payments, RuleResult, User, orders};
 use crate::ledger::OrderEvent;
 use kassa_contract::money::Money;
 use kassa_contract::orders::{
@@ -59,7 +59,7 @@ impl Payments {
             unshipped: asked.unshipped,
         };
         let (customer, credit) = (&order.name.customer, (order.currency, order.refunded_to_wallet(&refund)));
-        self.kept_user(view, customer).check_room(view, customer, credit, Income::Refund)?;
+        User::kept(self.user(view, customer)).check_room(view, customer, credit, Income::Refund)?;
         Ok(self.decide(view, &record, OrderEvent::Refunded(refund)))
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{Outcome, Stock};
 use crate::delivery::Delivery;
-use crate::ledger::{Change, Move};
+use crate::ledger::{Accounts, Change, Move};
 use kassa_contract::ledger::DeliveryNo;
 use kassa_contract::request::ItemId;
 use kassa_protocols::breaks;
@@ -43,8 +43,9 @@ impl Stock {
     /// stock, or if the item has too few units, which happens only after `kassa recover` has rebuilt a cluster that
     /// lost data.
     pub(super) fn move_units(&mut self, view: &mut State, id: &ItemId, asked: u64, cause: &Move) {
-        let Some(mut item) = self.item(view, id) else { return };
+        let (Some(mut item), before) = self.items.read(view, &id.0) else { return };
         let units = item.shift(asked, cause.kind.route());
-        self.save(view, id, &item, Some(Change::Moved { cause: cause.clone(), units, left: asked - units }));
+        let change = Change::Moved { cause: cause.clone(), units, left: asked - units };
+        self.save_after(view, id, &before, &item, Some(change));
     }
 }

@@ -14,6 +14,7 @@ use kassa_contract::request::{ItemId, OrderId, UserId};
 use kassa_contract::v1::{BULK_LINES_MAX, ROWS_MAX, V1Op};
 use kassa_protocols::breaks;
 use serde::Deserialize;
+use std::fmt::Display;
 use std::sync::Arc;
 use utoipa::ToSchema;
 
@@ -100,7 +101,7 @@ impl Body for Purchase {
 
 impl Purchase {
     /// Validates the purchase. `at` is this object's JSON Pointer within the body, for error messages.
-    pub fn into_op(self, name: OrderName, at: &str) -> Result<V1Op, Problem> {
+    pub fn into_op(self, name: OrderName, at: impl Display) -> Result<V1Op, Problem> {
         let bad = |field: &str, what: &str| Err(bad_body(format!("{at}/{field}"), what));
         if self.payment.0 == Payment::Wallet && self.wallet_amount.is_some() {
             return bad("wallet_amount", "the wallet pays all: leave this out, or pay with \"external\"");
@@ -237,7 +238,7 @@ impl Bulk for Purchases {
         }
         let op = |(index, ((Id(customer), Id(id)), it)): (usize, (_, Purchase))| {
             let name = OrderName { customer: UserId(customer), id: OrderId(id) };
-            it.into_op(name, &format!("/orders/{index}")).map(Arc::new)
+            it.into_op(name, format_args!("/orders/{index}")).map(Arc::new)
         };
         rows.into_iter().map(PurchaseRow::split).enumerate().map(op).collect()
     }

@@ -3,7 +3,6 @@
 use super::{scan, sort_key_in};
 use crate::context::View;
 use crate::record::RECORD_VERSION;
-use bytes::Bytes;
 use kassa_contract::search::SortKey;
 use kassa_protocols::tables::State;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -20,11 +19,7 @@ pub enum Field {
 }
 
 pub fn add(state: &mut State, field: Field, text: &str, order: SortKey) {
-    // Unlike `set`, `install` lets the record leave memory at the next checkpoint.
-    state.install(
-        Bytes::copy_from_slice(&key(field, text, order)),
-        Some(Bytes::from_static(&[RECORD_VERSION])),
-    );
+    state.set_cold(&key(field, text, order), &[RECORD_VERSION]);
 }
 
 pub fn list(view: &impl View, field: Field, text: &str, after: SortKey, count: usize) -> Vec<SortKey> {

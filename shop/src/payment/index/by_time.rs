@@ -7,7 +7,6 @@
 use super::{pack, scan, sort_key_in, unpack};
 use crate::context::View;
 use crate::machine::key_in;
-use bytes::Bytes;
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::search::SortKey;
 use kassa_protocols::tables::State;
@@ -66,5 +65,5 @@ impl TimeIndex {
 
 fn store(state: &mut State, run: &[[u8; 32]]) {
     let (last, others) = run.split_last().expect("a run has a key");
-    state.install(Bytes::copy_from_slice(&key_in(TABLE, &[last])), Some(pack(others).into()));
+    state.set_cold(&key_in(TABLE, &[last]), &pack(others));
 }

@@ -2,9 +2,10 @@
 
 import math
 import statistics
+from collections.abc import Iterable
 
 
-def ratio(firsts, seconds):
+def ratio(firsts: Iterable[float], seconds: Iterable[float]) -> str:
     """The geometric mean of second / first, with its 95 % interval."""
     logs = [math.log(second / first) for first, second in zip(firsts, seconds)]
     # Student's t for 95 %, to within 2 % from five pairs on.

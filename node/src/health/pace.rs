@@ -18,7 +18,7 @@ use kassa_protocols::ids::{Module, PodId};
 use kassa_protocols::time::{Span, Time};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// The most peers pinged on one beat. Without this limit, the pods of a large cluster would do little else.
+/// The most peers pinged beat after beat. Without this limit, the pods of a large cluster would do little else.
 const PINGED_MAX: usize = 8;
 /// While no client waits, a pod takes this many beats to ping all its peers. That is well within [`FRESH`].
 const ROUTINE_BEATS: usize = 6;
@@ -65,7 +65,7 @@ pub enum Watch {
     /// All is well, and no client waits here. Each beat pings the pod with the next number, and a few others in turn. So the pods
     /// form a ring, in which a pod that hangs is noticed by its predecessor.
     Routine,
-    /// Each beat pings as many peers as it may.
+    /// Each beat pings [`PINGED_MAX`] peers. The first beat pings twice as many, to make up for the rare pings before it.
     Close,
 }
 
@@ -76,6 +76,8 @@ pub struct Pace {
     beat: Span,
     gathered: bool,
     next_at: Time,
+    /// Whether the last pings were those of [`Watch::Close`].
+    was_close: bool,
     peers: BTreeMap<PodId, Peer>,
     lagging: BTreeSet<PodId>,
     /// Whether each pod, including this one, has announced that it is in full service, drained or stopping.
@@ -340,9 +342,11 @@ impl Pace {
         newest.sort_by_key(|(pod, _)| std::cmp::Reverse(self.peers[pod].asked_at));
         newest.truncate(SAMPLES_MAX);
         let duty = self.duty(self.me);
+        let was_close = std::mem::replace(&mut self.was_close, watch == Watch::Close);
         let pinged_max = match watch {
             _ if self.is_stopping() => usize::MAX,
             Watch::Routine => PINGED_MAX.min(1 + self.peers.len().saturating_sub(1).div_ceil(ROUTINE_BEATS)),
+            Watch::Close if !was_close => 2 * PINGED_MAX,
             Watch::Resting | Watch::Close => PINGED_MAX,
         };
         let next_in_ring = self.peers.keys().copied().min_by_key(|&pod| (pod < self.me, pod));

@@ -211,6 +211,17 @@ fn stalls(scenario: &Scenario, faults: &[Fault], mut rng: ChaCha8Rng) -> Vec<Fau
             }));
         }
     }
+    // Where rounds overlap syncs, a disk also stalls before its pod is killed, so that several rounds are unsynced by then.
+    for fault in faults.iter().filter(|_| scenario.overlaps_syncs) {
+        if let Kind::Kill { pod, .. } = fault.kind {
+            let for_us = rng.random_range(20_000..400_000).min(fault.at_us);
+            stalls.push(Fault {
+                at_us: fault.at_us - for_us,
+                for_us,
+                kind: Kind::SlowDisk { pod, times: 400 },
+            });
+        }
+    }
     stalls
 }
 

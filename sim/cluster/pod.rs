@@ -389,7 +389,7 @@ impl Pod {
             }
             Stage::Persisting => {
                 self.round = None;
-                self.end_write(now_us)
+                self.end_write(now_us, scenario)
             }
         }
     }
@@ -409,9 +409,11 @@ impl Pod {
     }
 
     /// Ends the current write, and returns the frames that waited for it.
-    pub fn end_write(&mut self, now_us: u64) -> Leaves {
+    pub fn end_write(&mut self, now_us: u64, scenario: &Scenario) -> Leaves {
         let writes = !self.writer.is_idle();
-        if writes && self.fails_to_write() {
+        // Where rounds overlap syncs, the pod lives until several rounds are unsynced. The other seeds cover a single round.
+        let is_due = if scenario.overlaps_syncs { self.writer.unsynced_rounds() > 1 } else { writes };
+        if is_due && self.fails_to_write() {
             return Leaves { crashes: true, ..Leaves::default() };
         }
         self.writer.finish(&self.disk);

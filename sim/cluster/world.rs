@@ -337,7 +337,7 @@ impl World {
             it.writer.ends_at_us = Some(at);
             return self.at(at, Event::Written { pod, life });
         }
-        let leaves = it.end_write(self.now_us);
+        let leaves = it.end_write(self.now_us, &self.scenario);
         self.carry_out(pod, leaves);
     }
 

@@ -8,6 +8,7 @@ mod held;
 mod kubernetes;
 mod leaders;
 mod log;
+mod overlap;
 mod ownerless;
 mod peers;
 mod reads;

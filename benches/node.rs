@@ -3,7 +3,7 @@
 //! committing. No frame is encoded and no disk waits: what is
 //! left is the CPU time that the pure code takes on all pods together.
 //!
-//! `node/purchases` does the same for purchases of `/v1`, with a ledger and with encoded frames.
+//! `node/purchases` does the same for purchases of `/v1`, with a ledger and with encoded frames. `counts.py` counts its work.
 
 use bytes::Bytes;
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
@@ -37,6 +37,8 @@ const COMMITS: [(&str, config::Commit); 2] =
 /// The purchases of one iteration, and how many of them are under way together.
 const PURCHASES: u64 = 6_400;
 const PURCHASES_TOGETHER: u64 = 64;
+/// Long enough for stock to hear of the last purchases, and for all replicas to apply them.
+const SETTLING: Span = Span::from_millis(250);
 /// The wall clock at virtual time zero.
 const WALL_MS: u64 = 1_800_000_000_000;
 const PODS: [PodId; 3] = [PodId(0), PodId(1), PodId(2)];
@@ -100,6 +102,7 @@ struct Cluster {
     next_order: u64,
     answers: Vec<Outcome>,
     encodes_frames: bool,
+    frame: Vec<u8>,
 }
 
 impl Cluster {
@@ -113,6 +116,7 @@ impl Cluster {
             next_order: 0,
             answers: Vec::new(),
             encodes_frames: false,
+            frame: Vec::new(),
         };
         for me in PODS {
             for peer in PODS.into_iter().filter(|peer| *peer != me) {
@@ -163,7 +167,7 @@ impl Cluster {
         }
     }
 
-    /// Makes [`PURCHASES`] purchases of two lines each. The function keeps its name in the program, for callgrind.
+    /// Makes [`PURCHASES`] purchases of two lines each. The function keeps its name in the program, for `counts.py`.
     #[inline(never)]
     fn make_purchases(&mut self) {
         for _ in 0..PURCHASES / PURCHASES_TOGETHER {
@@ -175,6 +179,14 @@ impl Cluster {
                 assert!(matches!(answer, Outcome::Done(Answer::V1(_))), "{answer:?}");
             }
         }
+        self.settle();
+    }
+
+    /// Does the work that follows the answers, so that postponed work counts too.
+    #[inline(never)]
+    fn settle(&mut self) {
+        let end = self.now + SETTLING;
+        self.run_until(|cluster| cluster.now >= end);
     }
 
     fn run_until(&mut self, done: impl Fn(&Self) -> bool) {
@@ -214,9 +226,11 @@ impl Cluster {
 
     fn deliver(&mut self, from: PodId, to: PodId, mut messages: Vec<Message>) {
         if self.encodes_frames && from != to {
-            let mut frame = Vec::new();
-            kassa_protocols::encoding::append(&messages, &mut frame);
-            messages = postcard::from_bytes(&frame).expect("a frame decodes");
+            messages.iter().for_each(count_sent);
+            // A link reuses its buffer too.
+            self.frame.clear();
+            kassa_protocols::encoding::append(&messages, &mut self.frame);
+            messages = postcard::from_bytes(&self.frame).expect("a frame decodes");
         }
         let pod = self.pod(to);
         let queue = if from == to { &mut pod.own } else { &mut pod.inbox };
@@ -232,6 +246,12 @@ impl Pod {
         node.recovered(now);
         Self { node, disk, own: VecDeque::new(), inbox: VecDeque::new() }
     }
+}
+
+/// `counts.py` counts the calls of this function.
+#[inline(never)]
+fn count_sent(message: &Message) {
+    std::hint::black_box((message, "sent"));
 }
 
 fn config(me: PodId) -> Config {
@@ -270,9 +290,16 @@ fn purchase(number: u64) -> Op {
     .into()
 }
 
+/// With `LEADERS=gathered`, one pod leads all shards.
 fn cluster_with_ledger() -> Cluster {
     let disks = PODS.map(|pod| (pod, Level::HIGHEST.tag(u128::from(pod.0) << 64)));
-    Cluster { encodes_frames: true, ..Cluster::start(|me| Config { disks: disks.into(), ..config(me) }) }
+    let gathered = std::env::var("LEADERS").is_ok_and(|leaders| leaders == "gathered");
+    let cluster = Cluster::start(|me| Config { disks: disks.into(), gathered, ..config(me) });
+    assert!(
+        cluster.pods.iter().all(|pod| pod.node.level() == Level::HIGHEST),
+        "the newest formats are in use"
+    );
+    Cluster { encodes_frames: true, ..cluster }
 }
 
 fn purchases(criterion: &mut Criterion) {
@@ -292,9 +319,11 @@ fn ways(criterion: &mut Criterion, by: &str, commit: config::Commit) {
         let config = |me| Config { payment, stock, write_quorum, commit, ..config(me) };
         let mut group = criterion.benchmark_group(format!("node/{by}/{name}"));
         for together in TOGETHER {
-            let mut cluster = Cluster::start(config);
+            // A benchmark that is filtered out starts no cluster.
+            let mut cluster = None;
             group.throughput(Throughput::Elements(together));
             group.bench_function(BenchmarkId::from_parameter(together), |bencher| {
+                let cluster = cluster.get_or_insert_with(|| Cluster::start(config));
                 bencher.iter(|| cluster.check_out(together));
             });
         }

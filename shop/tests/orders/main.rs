@@ -16,6 +16,7 @@ mod show;
 
 use commands::play;
 use kassa_contract::ledger::LedgerTime;
+use kassa_contract::orders::{OrderName, Purchase, PurchaseLine};
 use kassa_shop::machine::{Effect, Sharded};
 use kassa_shop::payment::{Command, Query};
 use shop::{CUSTOMER, Shop};
@@ -52,6 +53,23 @@ fn an_order_with_4096_shipped_or_refunded_lines_still_gives_up_its_other_units()
         play(&mut shop, command);
         assert_eq!(shop.stock_accounts()[0].committed, 0);
     }
+}
+
+#[test]
+fn each_command_of_a_purchase_reads_its_records_once() {
+    let mut shop = Shop::new();
+    play(&mut shop, "(item mug price=1)\n(add mug 1)\n(item tea price=1)\n(add tea 1)\n(deposit 2)");
+    let line =
+        |sku: &str| PurchaseLine { sku: sku.into(), quantity: 1, stock: true, ..PurchaseLine::default() };
+    let name = OrderName { customer: CUSTOMER.into(), id: "a".into() };
+    let purchase = Purchase { name, lines: vec![line("mug"), line("tea")], ..Purchase::default() };
+    let stock_reads = shop.stock.reads();
+    let reserved = shop.reserve(purchase).unwrap().unwrap();
+    let payment_reads = shop.payment.reads();
+    shop.decide(reserved).unwrap();
+    shop.settle();
+    assert_eq!(shop.stock.reads() - stock_reads, 4, "both items, to reserve and to confirm");
+    assert_eq!(shop.payment.reads() - payment_reads, 2, "the order and the customer");
 }
 
 #[test]

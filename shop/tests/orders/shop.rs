@@ -193,6 +193,10 @@ impl<M: Sharded> Replica<M> {
         (outcome, self.state.scan(&[]) != before)
     }
 
+    pub fn reads(&self) -> u64 {
+        self.state.reads
+    }
+
     /// The ledger's entries about accounts, oldest first.
     pub fn postings(&self) -> Vec<Posting> {
         let mut entries: Vec<Bytes> = from_pages(PAGES, &self.state);

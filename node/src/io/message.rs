@@ -94,10 +94,17 @@ pub enum Message {
     /// Any pod → any pod: the named pod does not answer pings. Until it does, the receiver's idle shards keep up their
     /// heartbeats, so that they notice a dead leader.
     Silent(PodId),
+    /// Follower → leader: the Paxos `Accepted` messages of several shards. This variant and all later ones are sent only from
+    /// cluster level 3 on.
+    Acks(Vec<Ack>),
+    /// A pod's coordinators → another pod's stock leaders: the requests of one round, each with its stock shard.
+    StockRequests(Vec<(ShardNo, StockRequest)>),
+    /// A pod's stock leaders → another pod's coordinators: the answers of one round, each with its stock shard.
+    StockAnswers(Vec<(ShardNo, StockAnswer)>),
 }
 
 impl Message {
-    /// The shard that the message may change at its receiver.
+    /// The shard that the message may change at its receiver. `None` also for a message to several shards.
     #[must_use]
     pub const fn shard(&self) -> Option<Shard> {
         let (module, no) = match self {
@@ -115,9 +122,11 @@ impl Message {
             }
             Self::Order { shard: payment, .. } | Self::Doubt { payment, .. } => (Module::Payment, *payment),
             Self::Inquire { payment, .. } | Self::Outcomes { payment, .. } => (Module::Payment, *payment),
+            Self::StockRequests(_) | Self::StockAnswers(_) => return None,
             Self::Response { .. } | Self::NotCoordinator { .. } | Self::Relay { .. } => return None,
             Self::Read { .. } | Self::ReadAnswer { .. } | Self::Leads(_) | Self::Refilling(_) => return None,
             Self::Ping { .. } | Self::Pong(_) | Self::Timelines(_) | Self::Synced { .. } => return None,
+            Self::Acks(_) => return None,
             Self::Operator(_) | Self::Failed(_) | Self::Clock { .. } | Self::Silent(_) => return None,
         };
         Some(Shard { module, no })
@@ -129,6 +138,65 @@ impl Message {
         let (id, stamp, kind) = (CallId(0), Stamp::default(), CallKind::Cluster(command));
         Self::Call(Box::new(Call { id, shard: Shard::CLUSTER, stamp, remaining_ms: 0, trace: 0, kind }))
     }
+}
+
+/// One shard's part of [`Message::Acks`]. It stands for a [`Message::Paxos`] with a [`paxos::Message::Accepted`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ack {
+    pub shard: Shard,
+    pub replica: u32,
+    pub ballot: Ballot,
+    pub accepted: u64,
+    /// How many of the accepted entries are not applied yet. This encodes shorter than the applied index.
+    pub unapplied: u64,
+}
+
+impl Ack {
+    /// The acknowledgement in `message`, if the message is one.
+    #[must_use]
+    pub fn of(message: &Message) -> Option<Self> {
+        let &Message::Paxos {
+            shard,
+            replica,
+            message: paxos::Message::Accepted { ballot, accepted, applied },
+        } = message
+        else {
+            return None;
+        };
+        Some(Self { shard, replica, ballot, accepted, unapplied: accepted.checked_sub(applied)? })
+    }
+
+    #[must_use]
+    pub const fn to_paxos(self) -> paxos::Message {
+        let Self { ballot, accepted, unapplied, .. } = self;
+        paxos::Message::Accepted { ballot, accepted, applied: accepted.saturating_sub(unapplied) }
+    }
+}
+
+/// What a coordinator asks of a stock shard's leader.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StockRequest {
+    Reserve(ReserveRequest),
+    Resolve { confirm: Txns, release: Txns, watermark: TxnId },
+}
+
+/// A checkout's request for units.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReserveRequest {
+    pub txn: TxnId,
+    pub lines: Units,
+    /// Whether the checkout queues if the units are not free.
+    pub wait: bool,
+    pub watermark: TxnId,
+    /// `None` if the payment shard has no ledger.
+    pub purpose: Option<Purpose>,
+}
+
+/// The answer to a [`StockRequest`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum StockAnswer {
+    Vote { txn: TxnId, vote: Vote },
+    Resolved { txns: Txns, watermark: TxnId },
 }
 
 /// Whether a pod is willing to lead shards.

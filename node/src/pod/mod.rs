@@ -13,7 +13,7 @@ use crate::placement::{Receiving, Reconciler, Replicas, Sending};
 use crate::router::{Router, RouterEnv};
 use crate::shards::Shards;
 use crate::wal::{RollbackCheck, Wal};
-use crate::{Input, Round};
+use crate::{Frames, Input, Round};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::level::Level;
 use kassa_protocols::ids::{DiskId, Module, PodId, Replacement, Shard, ShardNo};
@@ -78,14 +78,15 @@ impl Node {
         if !self.wake(now) {
             return;
         }
-        if self.router.waiting().0 > 0 {
+        let has_clients = self.router.waiting().0 > 0;
+        if has_clients {
             self.rest.note_client(now, &mut self.pace);
         }
         if now >= self.pace.next_wakeup() {
             let peers = |shards: &Shards, out: &RoundBuffer| self.disks.peers(shards.plan(), out);
             self.rest.judge(now, &mut self.pace, &mut self.shards, &mut self.out, peers);
         }
-        if self.pace.tick(now, self.rest.is_resting(), &mut self.out) {
+        if self.pace.tick(now, self.rest.watch(has_clients), &mut self.out) {
             prefer_leaders(&self.pace, &mut self.shards);
         }
         if self.rest.is_asleep(now) {
@@ -108,12 +109,41 @@ impl Node {
         shards.min(self.pace.next_wakeup()).min(self.router.next_wakeup())
     }
 
-    /// Ends the round, and returns its effects.
-    pub fn flush(&mut self, now: Time) -> Round {
+    /// Ends the round, and returns its effects. The node keeps the messages that depend on the disk until [`Self::release`].
+    pub fn end_round(&mut self, now: Time) -> Round {
         let mut round = if self.rest.is_asleep(now) { self.out.drain() } else { self.flush_shards(now) };
-        self.rollback.tell(&mut round);
-        self.shards.tell_clock(now, &mut round);
+        self.wal.gate.hold(now, round.commit.as_ref(), std::mem::take(&mut round.late));
+        self.complete_frames(now, &mut round.early);
         round
+    }
+
+    /// Whether all commits must be written before the node gets another input.
+    #[must_use]
+    pub fn must_wait_for_disk(&self, now: Time) -> bool {
+        self.wal.gate.must_wait(now)
+    }
+
+    /// Returns the frames that may leave, given that all commits up to the position `written` are written. A commit is written
+    /// once its record is in the log, that record is synced if `sync` is set, and its tables are durable unless `in_background` is.
+    pub fn release(&mut self, now: Time, written: u64) -> Frames {
+        let mut frames = self.wal.gate.release(written);
+        if self.is_replaced() {
+            frames.clear();
+        }
+        self.complete_frames(now, &mut frames);
+        frames
+    }
+
+    /// Ends the round for a caller that writes the commit before it sends `late`, and before it gives the node another input.
+    pub fn flush(&mut self, now: Time) -> Round {
+        let round = self.end_round(now);
+        Round { late: self.release(now, u64::MAX), ..round }
+    }
+
+    /// Adds this pod's synced log position and its clock to frames that are about to leave.
+    fn complete_frames(&mut self, now: Time, frames: &mut Frames) {
+        self.rollback.tell(self.wal.gate.synced(), frames);
+        self.shards.tell_clock(now, frames);
     }
 
     fn flush_shards(&mut self, now: Time) -> Round {
@@ -123,6 +153,7 @@ impl Node {
             // This disk was replaced, so peers would mistake its messages for those of the new disk.
             return Round::default();
         }
+        self.out.send_batches(self.level() >= Level::CHECKOUT_BATCHES);
         let commit = self.wal.commit(now, &mut self.shards, &mut self.rollback, &mut self.out);
         self.rest.fall_asleep(now, &self.shards, || shards_wakeup(&self.shards, &self.refills));
         Round { commit, ..self.out.drain() }
@@ -196,10 +227,17 @@ impl Node {
         self.refills.count(&message, &self.shards);
         let (me, shards, router, out) = (self.config.me, &mut self.shards, &mut self.router, &mut self.out);
         match message {
-            Paxos { shard, replica, message } => self.handle_paxos(now, from, shard, replica, message),
+            Paxos { shard, replica, message } => {
+                return self.handle_paxos(now, from, shard, replica, message);
+            }
+            Acks(acks) => acks
+                .iter()
+                .for_each(|ack| self.handle_paxos(now, from, ack.shard, ack.replica, ack.to_paxos())),
             Reserve { .. }
             | ReserveFor { .. }
             | Resolve { .. }
+            | StockRequests(_)
+            | StockAnswers(_)
             | Deliver { .. }
             | Delivered { .. }
             | Fate { .. }
@@ -275,7 +313,11 @@ impl Node {
         if let Some(group) =
             self.shards.group_mut(shard).filter(|it| it.replica().member_of(from).disk == replica)
         {
-            group.handle(now, from, message);
+            if group.handle(now, from, message) {
+                self.shards.touch(shard, &mut self.out);
+            } else {
+                self.out.take(group.out());
+            }
         }
     }
 
@@ -286,6 +328,7 @@ impl Node {
             while let Some(message) = self.out.take_local() {
                 self.handle_message(now, self.config.me, message);
             }
+            self.shards.exchange_locally(now, self.router.routes(), &mut self.out);
             if !self.shards.is_touched() {
                 return;
             }
@@ -301,6 +344,7 @@ impl Node {
                 self.sending.enqueue(now, shard, peer, &mut self.shards, &mut self.out);
             }
             if shard == Shard::CLUSTER {
+                self.out.set_level(self.shards.level());
                 self.follow_disks(now);
                 self.follow_plan(now);
             }

@@ -5,6 +5,7 @@
 //! in the background. Taking one shard at a time spreads the work.
 
 use super::Wal;
+use super::gate::may_overlap;
 use super::log::{Logged, POSITION, STORES, Writing, beside, store_of};
 use super::timelines::{self, RollbackCheck};
 use crate::config::Limits;
@@ -63,6 +64,12 @@ impl Wal {
         }
         for (shard, _) in records.iter().chain(&retained) {
             shards.coverage_mut(*shard).into_iter().for_each(|coverage| coverage.need(position));
+        }
+        // The next round reads checkpointed records from the tables, which get them only after this record is synced.
+        if !tables.is_empty() && !breaks::is("checkpoint-overlaps")
+            || !records.iter().all(|(shard, record)| may_overlap(*shard, record, shards))
+        {
+            self.gate.wait_for(position);
         }
         if !tables.is_empty() {
             self.log.tables_written(position - 1);
@@ -165,16 +172,19 @@ fn worth_a_checkpoint(
 ) -> Vec<Shard> {
     let mut due = Vec::new();
     let (mut bytes, mut largest, mut oldest) = (0, None, None);
-    for (shard, needed, held) in shards {
+    // This runs in every round. `for_each` is faster than a loop over these chained iterators.
+    shards.for_each(|(shard, needed, held)| {
         if held.records > limits.dirty_max {
             due.push(shard);
         }
         bytes += held.bytes;
-        largest = largest.max(Some((held.bytes, shard)));
+        if largest.is_none_or(|largest| (held.bytes, shard) > largest) {
+            largest = Some((held.bytes, shard));
+        }
         if is_log_long {
             oldest = oldest.into_iter().chain(needed.zip(Some(shard))).min();
         }
-    }
+    });
     due.extend(largest.filter(|_| bytes > limits.records_bytes_max).map(|(_, shard)| shard));
     due.extend(oldest.map(|(_, shard)| shard));
     due

@@ -123,6 +123,8 @@ fn of_level_3() -> Vec<Type> {
     vec![
         postcard::<ledger::ForkReason>("ForkReason"),
         postcard::<kassa_books::backup::format::Node>("BackupNode"),
+        postcard::<message::StockRequest>("StockRequest"),
+        postcard::<message::StockAnswer>("StockAnswer"),
         // The indexes of orders.
         postcard::<kassa_contract::search::Awaited>("Awaited"),
         postcard::<kassa_contract::search::OrderIndex>("OrderIndex"),

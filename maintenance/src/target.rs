@@ -8,11 +8,12 @@ use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Failure};
 use kassa_runtime::failpoint;
 use object_store::local::LocalFileSystem;
-use object_store::{ObjectStore, ObjectStoreExt, PutMode, PutResult, UpdateVersion};
+use object_store::{GetResultPayload, ObjectStore, ObjectStoreExt, PutMode, PutResult, UpdateVersion};
 use percent_encoding::percent_decode_str;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::fs::{self, File, TryLockError};
+use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::{fmt, io};
 
@@ -258,6 +259,17 @@ fn toggle_quotes(version: UpdateVersion) -> UpdateVersion {
     UpdateVersion { e_tag: version.e_tag.map(toggle), ..version }
 }
 
+/// Reads a file on a blocking thread, into a buffer that the caller's thread allocates.
+///
+/// `object_store` would allocate on the blocking thread. mimalloc takes back the blocks that other threads have freed only at every
+/// hundredth large allocation, so a hundred files would stay in memory.
+async fn read_file(mut file: File, bytes: u64) -> io::Result<Bytes> {
+    let mut buffer = Vec::new();
+    buffer.try_reserve_exact(bytes.try_into().unwrap_or(usize::MAX))?;
+    let read = tokio::task::spawn_blocking(move || file.read_to_end(&mut buffer).map(|_| buffer));
+    Ok(read.await??.into())
+}
+
 impl Target for Store {
     async fn read(&self, name: &str) -> Result<Option<Bytes>> {
         let found = match self.objects().get(&name.into()).await {
@@ -271,6 +283,12 @@ impl Target for Store {
             self.version.replace(version);
         }
         let Some(found) = found else { return Ok(None) };
+        if let GetResultPayload::File(file, _) = found.payload {
+            let read = read_file(file, found.meta.size).await;
+            return read
+                .map(Some)
+                .map_err(|error| Error::Unavailable(format!("{name} cannot be read: {error}")));
+        }
         found.bytes().await.map(Some).map_err(|error| self.unavailable(&error))
     }
 

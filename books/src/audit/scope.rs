@@ -28,6 +28,11 @@ impl Scope {
                 "the period's entries are gone, because the ledger is trimmed up to {}: audit a backup that has them",
                 shapes::time(trimmed)
             )));
+        } else if end <= settled.cut.began() {
+            let began = shapes::time(settled.cut.began());
+            return Err(Error::Unavailable(format!(
+                "the period has no entries: the ledger began at {began}"
+            )));
         }
         let end = end.min(LedgerTime(now.0 + 1));
         let start = start.max(settled.horizon).max(settled.cut.began()).min(end);

@@ -139,14 +139,13 @@ impl<'a, T: Target> Moment<'a, T> {
         self.cart_scan.as_ref().unwrap_or(&self.scan).from
     }
 
-    /// Names the scans that a restore uses, and the entries that retention has dropped. Pods that restore themselves from different
+    /// Names the scans that a restore uses, and the time at which its ledger begins. Pods that restore themselves from different
     /// sources get different records, and must not form one cluster.
     #[must_use]
     pub fn sources(&self) -> String {
         let mut sources = vec![self.scan.index.sha256.clone()];
         sources.extend(self.cart_scan.iter().map(|scan| scan.index.sha256.clone()));
-        let is_shortened = !self.history.dropped_below.is_empty() && self.time < self.history.last_trim;
-        sources.extend(is_shortened.then(|| self.horizon().0.to_string()));
+        sources.extend((self.horizon().0 > 0).then(|| self.horizon().0.to_string()));
         sources.join(" ")
     }
 

@@ -5,7 +5,7 @@
 //!
 //! Retention changes only the manifest. The files that the manifest then no longer lists are deleted afterwards.
 
-use super::format::{History, Manifest, Scan, Tail, Trim, place};
+use super::format::{File, History, Manifest, Scan, Tail, Trim, place};
 use super::inventory::{Comparison, Damage, Inventory};
 use super::writer::check_origin;
 use super::{Error, Result, Target, files, ledgers, reader};
@@ -76,12 +76,20 @@ impl Keep {
         })
     }
 
-    /// The bases that take the place of older scans or histories, and so have to be whole.
-    pub(super) fn new_bases(self, manifest: &Manifest, cutoff: LedgerTime) -> Vec<(&History, &Scan)> {
+    /// The newest history, if an expired one may go only because the newest has its trimmed entries too.
+    fn heir(self, manifest: &Manifest, cutoff: LedgerTime) -> Option<&History> {
+        let has_expired = manifest.histories.iter().any(|it| self.is_expired(it, manifest, cutoff));
+        manifest.histories.last().filter(|_| has_expired && !self.drops_trimmed)
+    }
+
+    /// The indexes of the scans and ledgers that take the place of older ones, and so have to be whole.
+    pub(super) fn replacements(self, manifest: &Manifest, cutoff: LedgerTime) -> Vec<(&History, &File)> {
         let (expired, kept): (Vec<_>, Vec<_>) =
             manifest.histories.iter().partition(|it| self.is_expired(it, manifest, cutoff));
         let replacing = kept.into_iter().filter(|it| base(&it.scans, cutoff) > 0 || !expired.is_empty());
-        replacing.filter_map(|it| Some((it, it.scans.get(base(&it.scans, cutoff))?))).collect()
+        let bases = replacing.filter_map(|it| Some((it, &it.scans.get(base(&it.scans, cutoff))?.index)));
+        let heir = self.heir(manifest, cutoff).into_iter();
+        bases.chain(heir.flat_map(|it| it.sealed.iter().map(move |index| (it, index)))).collect()
     }
 
     /// Returns the manifest without what no restore from `cutoff` on needs. A damaged history goes as a whole or not at all.
@@ -92,6 +100,10 @@ impl Keep {
         damage: &[Damage],
         cutoff: LedgerTime,
     ) -> Result<Manifest> {
+        // Each run may replace these files, so they cannot be verified in advance with the other replacements.
+        for file in self.heir(manifest, cutoff).map_or(&[][..], |it| &it.tail) {
+            files::read_checked(target, file).await?;
+        }
         let mut histories = Vec::new();
         for (place, history) in manifest.histories.iter().enumerate() {
             if self.is_expired(history, manifest, cutoff) {

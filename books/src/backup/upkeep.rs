@@ -2,7 +2,7 @@
 //!
 //! Retention takes three steps, so that the slow ones do not hold up the copying of the ledgers:
 //!
-//! 1. [`Upkeep::prepare`] reads the scans that will replace older ones. Runs may go on meanwhile.
+//! 1. [`Upkeep::prepare`] reads the files that will replace older ones. Runs may go on meanwhile.
 //! 2. [`Upkeep::drop_expired`] writes a manifest that lists fewer files, between two runs.
 //! 3. [`Writer::delete_unlisted`] deletes those files. Runs may go on meanwhile.
 
@@ -29,7 +29,7 @@ pub struct Upkeep {
     cutoff: Cell<Option<LedgerTime>>,
     /// Whether [`Self::drop_expired`] has yet to act on `cutoff`.
     is_prepared: Cell<bool>,
-    /// The indexes of the scans whose checksums [`Self::prepare`] has compared.
+    /// The indexes whose files [`Self::prepare`] has found whole.
     verified: RefCell<Vec<File>>,
 }
 
@@ -113,16 +113,17 @@ impl Upkeep {
         }
         // On a target that refuses deletions, retention would give up restorable times and free no space.
         writer.target.delete(&format!("{FILES}/no-such-file")).await?;
-        let bases = keep.new_bases(manifest, cutoff);
-        for (history, scan) in &bases {
-            if !self.verified.borrow().contains(&scan.index) {
-                match verify(writer.target, history, scan).await {
-                    Err(Error::Damaged(name, _)) => writer.inventory.suspect(&name),
-                    verified => verified?,
-                }
+        let mut verified = Vec::new();
+        for (history, index) in keep.replacements(manifest, cutoff) {
+            let is_known = self.verified.borrow().contains(index);
+            let found = if is_known { Ok(()) } else { verify(writer.target, history, index).await };
+            match found {
+                Ok(()) => verified.push(index.clone()),
+                Err(Error::Damaged(name, _)) => writer.inventory.suspect(&name),
+                Err(error) => return Err(error),
             }
         }
-        self.verified.replace(bases.iter().map(|(_, scan)| scan.index.clone()).collect());
+        self.verified.replace(verified);
         self.cutoff.set(Some(cutoff));
         self.is_prepared.set(true);
         Ok(())
@@ -138,9 +139,14 @@ impl Upkeep {
         let Some((keep, cutoff)) = prepared else { return Ok(None) };
         let manifest = writer.current_manifest().await?;
         let before = writer.find_unlisted().await?;
-        // A run since the preparation may have changed the list of scans.
-        let is_verified = |(_, scan): &(_, &Scan)| self.verified.borrow().contains(&scan.index);
-        if writer.newest_damage().is_some() || !keep.new_bases(&manifest, cutoff).iter().all(is_verified) {
+        // A run since the preparation may have changed the list of scans. A damaged history keeps all its scans anyway.
+        let is_verified = |(history, index): (&History, &File)| {
+            self.verified.borrow().contains(index)
+                || before.damage.iter().any(|it| it.times == history.times())
+        };
+        if writer.newest_damage().is_some()
+            || !keep.replacements(&manifest, cutoff).into_iter().all(is_verified)
+        {
             return Ok(None);
         }
         let kept = match keep.apply(writer.target, &manifest, &before.damage, cutoff).await {
@@ -159,8 +165,8 @@ impl Upkeep {
     }
 }
 
-async fn verify(target: &impl Target, history: &History, scan: &Scan) -> Result<()> {
-    let mut walk = Walk::new(history, index::read(target, &scan.index).await?);
+async fn verify(target: &impl Target, history: &History, root: &File) -> Result<()> {
+    let mut walk = Walk::new(history, index::read(target, root).await?);
     while let Some(file) = walk.next_data(target).await? {
         files::read_checked(target, &file).await?;
     }

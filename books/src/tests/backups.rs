@@ -307,3 +307,36 @@ fn a_changed_scan_replaces_nothing_and_its_history_goes_only_when_it_has_expired
     assert!(files.manifest().histories.len() == 1 && follower.writer.damage().is_empty());
     assert_eq!(restored_days(&files.at(75 * DAY_MS)).unwrap().0, 75);
 }
+
+#[test]
+fn a_scan_whose_lost_file_is_back_is_verified_again() {
+    let files = Files::default();
+    let mut follower = Follower::start(&files, Level::COMMERCE, None);
+    follower.pass(5, 100);
+    follower.scan(Scope::All);
+    let name = files.names("files/scans/stock").pop().unwrap();
+    follower.shop.0.advance(8 * DAY_MS);
+    follower.run();
+    let upkeep = now(Upkeep::new(&follower.writer, &follower.shop, Some(keep(2, false)))).unwrap();
+    let stored = files.0.borrow_mut().remove(&name).unwrap();
+    now(upkeep.prepare(&follower.writer, &files.manifest(), LedgerTime(8 * DAY_MS))).unwrap();
+    files.0.borrow_mut().insert(name, stored);
+    assert!(now(upkeep.drop_expired(&follower.writer)).unwrap().is_none());
+    follower.shop.0.advance(9 * DAY_MS);
+    assert!(follower.clean_up(&upkeep, u64::MAX).unwrap().files > 0);
+}
+
+#[test]
+fn a_history_stays_if_the_newer_copy_of_its_entries_has_changed() {
+    let files = Files::default();
+    let mut follower = Follower::start(&files, Level::COMMERCE, None);
+    follower.pass(3, 100);
+    now(files.delete(&files.names("files/scans/stock")[0])).unwrap();
+    now(follower.writer.compare_files()).unwrap();
+    follower.scan(Scope::All);
+    follower.pass(5, 1);
+    let newest = files.names("files/ledgers/stock").pop().unwrap();
+    files.0.borrow_mut().entry(newest).and_modify(|stored| *stored = vec![0; stored.len()].into());
+    assert!(follower.keep_once(keep(1, false), u64::MAX).is_none());
+    assert_eq!(files.manifest().histories.len(), 2);
+}

@@ -32,6 +32,10 @@ impl<'a> Keeper<'a> {
     /// # Errors
     /// If the target fails, or its manifest is damaged or belongs to another cluster.
     pub async fn open(store: &'a Store, remote: &Remote, keep: Option<Keep>) -> Result<Self> {
+        // Opening the writer takes the backup over from a running `--follow`, so a refusal has to come first.
+        if let Some(keep) = keep {
+            keep.check_level(remote).await?;
+        }
         let writer = Writer::open(store, &remote.origin, Sizes::of(remote.origin.shards)).await?;
         let upkeep = Upkeep::new(&writer, remote, keep).await?;
         Ok(Self {

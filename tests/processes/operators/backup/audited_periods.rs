@@ -31,6 +31,7 @@ fn a_period_is_audited_in_the_cluster_and_after_a_trim_in_the_backup() {
     assert_eq!(verdict(&mut shop.operate(&["audit", "--to", &from]))["checkouts"], 1);
     assert!(expect(2, &mut shop.operate(&["audit", "--from", &to, "--to", &from])).contains("is not before"));
     assert!(expect(3, &mut shop.operate(&["audit", "--from", "2999-01-01"])).contains("has not begun"));
+    assert!(expect(3, &mut shop.operate(&["audit", "--to", "2001-01-01"])).contains("the ledger began"));
 
     expect(0, &mut shop.backup(&[]));
     expect(0, &mut shop.operate(&["trim", "--before", &to, "--backup", &shop.path("backup")]));

@@ -294,7 +294,12 @@ fn purchase(number: u64) -> Op {
 fn cluster_with_ledger() -> Cluster {
     let disks = PODS.map(|pod| (pod, Level::HIGHEST.tag(u128::from(pod.0) << 64)));
     let gathered = std::env::var("LEADERS").is_ok_and(|leaders| leaders == "gathered");
-    let cluster = Cluster::start(|me| Config { disks: disks.into(), gathered, ..config(me) });
+    let mut cluster = Cluster::start(|me| Config { disks: disks.into(), gathered, ..config(me) });
+    if gathered {
+        // A cluster forms with spread leaders, which hand over after a while.
+        cluster.settle();
+        cluster.run_until(|it| it.pods[0].node.status().shards.iter().all(|shard| shard.leader == Some(0)));
+    }
     assert!(
         cluster.pods.iter().all(|pod| pod.node.level() == Level::HIGHEST),
         "the newest formats are in use"

@@ -223,7 +223,9 @@ impl EventLoop {
         let woken = self.writer.sleep(watches_inbox.then_some(&self.inbox), deadline);
         let woken = woken.unwrap_or_else(|error| self.fail(&error.to_string()));
         if was_logging {
+            let began = Instant::now();
             self.send_released();
+            self.busy += began.elapsed();
         }
         woken
     }

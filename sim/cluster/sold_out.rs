@@ -2,9 +2,10 @@
 
 use crate::adapter::{Input, Message, Outcome};
 use crate::holds::{UNITS, hold, scenario};
-use crate::scenario::Scenario;
+use crate::scenario::{SHORT_LOG, Scenario};
 use crate::steps::{self, PODS, Steps};
 use crate::world::pod_id;
+use kassa_contract::items::stock_shard;
 use kassa_contract::orders::OrderName;
 use kassa_contract::request::{ItemId, Op, Refusal};
 use kassa_contract::v1::Declined;
@@ -49,7 +50,8 @@ fn apart() -> (Steps, usize, usize) {
 #[test]
 fn a_flash_sale_writes_nothing_once_it_is_sold_out() {
     const SOLD: u64 = 20;
-    let mut steps = sold_out(&Scenario { shards: 3, ..scenario(PODS) });
+    // With a short log, a few records in memory already cause a checkpoint.
+    let mut steps = sold_out(&Scenario { shards: 3, log_bytes_max: SHORT_LOG, ..scenario(PODS) });
     let user = steps.user(5);
     let cart = steps.order(&user);
     steps.done(0, Op::AddItem { order: cart.clone(), item: coat(), units: 1 });
@@ -127,4 +129,30 @@ fn units_that_arrive_during_the_read_index_round_are_sold() {
     steps.loses = Box::new(steps::nothing);
     let outcome = steps.outcome(buyer);
     assert!(matches!(outcome, Outcome::Done(_)), "{outcome:?}");
+}
+
+#[test]
+fn a_purchase_that_has_waited_for_one_item_is_refused_only_after_its_other_item_is_released() {
+    let mut steps = Steps::of(&Scenario { shards: 2, payment_pods: 3, stock_pods: 3, ..scenario(6) });
+    let in_shard = |no| (0..).map(|n| format!("item-{n}")).find(|sku| stock_shard(sku, 2).0 == no).unwrap();
+    let items: [ItemId; 2] = [0, 1].map(|no| in_shard(no).as_str().into());
+    items.iter().for_each(|item| steps.put_item(item));
+    steps.done(0, Op::SubtractStock { item: items[0].clone(), units: UNITS - 1 });
+    let name = |id: &str| OrderName { customer: "customer".into(), id: id.into() };
+
+    // The last unit stays reserved for the first purchase, so the second purchase gets a busy vote.
+    steps.loses = Box::new(|_, _, message| steps::has_resolve(message));
+    steps.done(0, hold(&name("first"), &items[..1], 600));
+    let buyer = steps.ask(0, hold(&name("second"), &items, 600));
+    steps.run(100);
+    steps.loses = Box::new(|_, _, message| match message {
+        Message::StockRequests(all) => all.iter().any(|(shard, _)| shard.0 == 1),
+        message => matches!(message, Message::Resolve { shard, .. } if shard.0 == 1),
+    });
+    steps.run(800);
+    assert_eq!((steps.available(&items[1]), steps.replies.get(&buyer)), (UNITS - 1, None));
+
+    steps.loses = Box::new(steps::nothing);
+    assert!(matches!(steps.outcome(buyer), Outcome::Refused(_)));
+    assert_eq!(steps.available(&items[1]), UNITS);
 }

@@ -265,6 +265,8 @@ impl Draw {
             }
             Kind::SlowDisk => {
                 let ms = self.rng.random_range(10..300_u64);
+                // Half of the delays are those of a cloud disk, at which rounds overlap the syncs.
+                let ms = if ms.is_multiple_of(2) { 1 + ms % 5 } else { ms };
                 told.push((pod, PodFault::SlowDisk(ms)));
                 format!("fsyncs {ms} ms slower")
             }

@@ -111,7 +111,10 @@ pub(super) fn may_overlap(shard: Shard, record: &Record, shards: &Shards) -> boo
         // The owner may charge a cart that it has got from a peer, and must still have the cart after a restart.
         Record::Order(eventual::Record::Taken { .. }) => {
             let payment = shards.group(Shard { module: Module::Payment, ..shard });
-            !payment.is_some_and(|group| group.is_leading()) || breaks::is("received-sold-before-disk")
+            // A pod that has just been elected does not serve yet, but may begin to serve before the sync ends.
+            let may_own =
+                payment.map(|group| group.replica()).is_some_and(|it| it.ballot().by == it.member());
+            !may_own || breaks::is("received-sold-before-disk")
         }
         Record::Paxos(_) | Record::Order(_) => false,
     }

@@ -10,7 +10,7 @@
 //! | phase | ends when | then |
 //! |---|---|---|
 //! | reserving | all stock shards have granted | charging, or releasing if a cart has changed meanwhile |
-//! | | one is busy | releasing; a new attempt reserves in shard order and waits in each shard's queue |
+//! | | one is busy | releasing, then a new attempt that reserves in shard order and waits in each shard's queue |
 //! | | one refuses | releasing, then the refusal |
 //! | charging | the charge is applied | confirming, or releasing if payment refuses |
 //! | releasing | all stock shards that may have reserved units have acknowledged | the client is told, or a new attempt begins |
@@ -333,12 +333,13 @@ impl<R> Coordinator<R> {
             Vote::Granted(granted) => (granted, Quotes::new()),
             Vote::Priced(prices) => (Reserved::new(), prices.into_iter().map(Some).collect()),
             Vote::Quoted(quotes) => (Reserved::new(), quotes),
-            Vote::Busy => {
+            Vote::Busy if breaks::is("retry-before-release") => {
                 let checkout = self.take_checkout(id);
                 let mut steps = self.release(now, id, Then::Again);
                 steps.extend(checkout.map(|checkout| Step::Begin { checkout, in_turn: true }));
                 return steps;
             }
+            Vote::Busy => return self.release(now, id, Then::AgainInTurn),
             Vote::Refused(refusal) => return self.release(now, id, Then::Refuse(refusal)),
             // The stock shard has heard from a newer leader. This pod will soon learn of that leader too, and then
             // drops all its transactions.
@@ -426,6 +427,7 @@ impl<R> Coordinator<R> {
                 checkout.since = now;
                 Step::Begin { checkout, in_turn: false }
             }
+            Then::AgainInTurn => Step::Begin { checkout, in_turn: true },
             Then::Refuse(refusal) => Step::Refuse { checkout, refusal },
             Then::Paid(total) => Step::Paid { checkout, total },
             Then::Respond(outcome) => Step::Respond { checkout, outcome },

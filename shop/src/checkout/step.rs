@@ -128,4 +128,6 @@ pub enum Then {
     Refuse(Refusal),
     Paid(Money),
     Respond(Outcome),
+    /// Like `Again`, but the new attempt asks one stock shard after the other, and waits in their queues.
+    AgainInTurn,
 }

@@ -137,8 +137,6 @@ impl World {
                 Step::Charge { .. } => unreachable!("taken above"),
                 Step::Place { .. } => unreachable!("only carts are checked out"),
                 Step::Watermark(_) => unreachable!("no deadline passes here"),
-                // After a `Busy` vote, the new attempt begins without waiting for the release of the old one.
-                Step::Begin { in_turn: true, .. } => {}
                 Step::Begin { checkout, .. }
                 | Step::Refuse { checkout, .. }
                 | Step::Paid { checkout, .. }

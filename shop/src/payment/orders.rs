@@ -43,6 +43,11 @@ pub(super) fn find(view: &mut impl View, order: Ref) -> Option<OrderRecord> {
     view.record(&key(order))
 }
 
+/// Like [`find`], but keeps nothing in memory. Otherwise the ids of many refused purchases would cause a checkpoint.
+pub(super) fn peek(view: &mut impl View, order: Ref) -> Option<OrderRecord> {
+    view.peek(&key(order)).map(|stored| decode(&stored))
+}
+
 pub(super) fn existing(view: &mut impl View, order: &Locator) -> Result<OrderRecord, Refusal> {
     Ok(find(view, order.to_ref()).ok_or(Declined::OrderNotFound)?)
 }

@@ -42,7 +42,7 @@ pub struct ReservedPurchase {
 
 /// The answer to a purchase whose order id is already in use. `None` if the id is new.
 pub fn placed_before(view: &mut impl View, purchase: &Purchase) -> Option<Result<Answer, Refusal>> {
-    orders::find(view, Ref::of(&purchase.name)).map(|record| repeat_of(record.order, purchase))
+    orders::peek(view, Ref::of(&purchase.name)).map(|record| repeat_of(record.order, purchase))
 }
 
 fn repeat_of(order: Order, purchase: &Purchase) -> Result<Answer, Refusal> {

@@ -98,7 +98,8 @@ impl StockShard {
             }
             Outcome::Busy => {
                 self.participant.still_busy(txn);
-                if to_queue.is_some_and(|request| self.enqueue(from, *request)) {
+                let is_released = self.under_way.has(Work::Resolve(from, txn));
+                if !is_released && to_queue.is_some_and(|request| self.enqueue(from, *request)) {
                     return;
                 }
                 Vote::Busy

@@ -38,13 +38,19 @@ pub struct RoundBuffer {
     /// Whether this round's log records must be synced, because a message may depend on them.
     needs_sync: bool,
     trace: Trace,
-    pub stock_requests: Batches<StockRequest>,
-    pub stock_answers: Batches<StockAnswer>,
+    stock_requests: Batches<StockRequest>,
+    stock_answers: Batches<StockAnswer>,
 }
 
 impl RoundBuffer {
     pub fn new(me: PodId) -> Self {
         Self { me, stock_requests: Batches::new(me), stock_answers: Batches::new(me), ..Self::default() }
+    }
+    pub const fn stock_requests(&mut self) -> &mut Batches<StockRequest> {
+        &mut self.stock_requests
+    }
+    pub const fn stock_answers(&mut self) -> &mut Batches<StockAnswer> {
+        &mut self.stock_answers
     }
     pub const fn trace(&self) -> &Trace {
         &self.trace

@@ -123,10 +123,10 @@ impl Shards {
 
     /// Hands over what this pod's own coordinators and stock leaders have to say to each other.
     pub fn exchange_locally(&mut self, now: Time, routes: &Routes, out: &mut RoundBuffer) {
-        while let Some(request) = out.stock_requests.take_local() {
+        while let Some(request) = out.stock_requests().take_local() {
             self.handle_stock_request(now, self.config.me, request, routes, out);
         }
-        while let Some((shard, answer)) = out.stock_answers.take_local() {
+        while let Some((shard, answer)) = out.stock_answers().take_local() {
             self.handle_stock_answer(now, shard, answer, out);
         }
     }
@@ -143,11 +143,11 @@ impl Shards {
         match (self.stock.get_mut(no), request) {
             (Some(stock), StockRequest::Reserve(request)) => {
                 out.mark(Attempt::of(request.txn).subject(), Stage::Reserving(no));
-                stock.handle_reserve(from, request, &mut out.stock_answers);
+                stock.handle_reserve(from, request, out.stock_answers());
             }
             (Some(stock), StockRequest::Resolve { confirm, release, watermark }) => {
                 let confirm = Resolution { from, txns: confirm, watermark };
-                stock.handle_resolve(now, level, confirm, release, &mut out.stock_answers);
+                stock.handle_resolve(now, level, confirm, release, out.stock_answers());
             }
             (None, StockRequest::Reserve(request)) => redirect(from, no, request.txn.shard, routes, out),
             (None, StockRequest::Resolve { watermark, .. }) => {

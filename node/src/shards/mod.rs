@@ -265,11 +265,11 @@ impl Shards {
             self.cluster.poll();
         } else if let Some(payment) = self.payment_of(shard) {
             payment.share_members(now, out);
-            payment.poll(now, routes, &mut out.stock_requests);
+            payment.poll(now, routes, out.stock_requests());
             let time = payment.service.machine().ledger().head().time;
             self.clock.observe(time);
         } else if let Some(stock) = self.stock_of(shard) {
-            stock.poll(&mut out.stock_answers);
+            stock.poll(out.stock_answers());
             let time = stock.service.machine().ledger().head().time;
             self.clock.observe(time);
         }

@@ -5,7 +5,7 @@ mod reserving;
 mod resolving;
 mod under_way;
 
-pub use resolving::Resolution;
+pub use under_way::Resolution;
 
 use crate::config::{Commit, Config};
 use crate::group::{Group, Output, Requester, Service, Waiter};

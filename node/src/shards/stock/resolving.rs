@@ -3,26 +3,18 @@
 //! A client waits for a release, so a release is logged at once. Usually nobody waits for a confirmation or a watermark. From
 //! cluster level 3 on, the leader gathers those of all payment shards, and logs them as one command in its next entry.
 
-use super::under_way::Work;
+use super::under_way::{Resolution, Work};
 use super::{Answers, StockShard, StockWait, no_watermark};
 use crate::group::Waiter;
 use crate::io::message::{Fate, StockAnswer};
 use kassa_contract::level::Level;
 use kassa_protocols::breaks;
-use kassa_protocols::ids::{PodId, TxnId};
+use kassa_protocols::ids::TxnId;
 use kassa_protocols::time::Time;
 use kassa_shop::stock::{Command, Txns};
 
 /// Gathered confirmations are submitted at once when they are this many, which bounds the size of their command.
 const GATHERED_TXNS_MAX: usize = 1_024;
-
-/// The transactions that one coordinator confirms, or those that it releases, with its watermark.
-pub struct Resolution {
-    /// The coordinator's pod, which gets the acknowledgement.
-    pub from: PodId,
-    pub txns: Txns,
-    pub watermark: TxnId,
-}
 
 /// The confirmations and watermarks that wait for the shard's next log entry.
 pub struct Gathered {

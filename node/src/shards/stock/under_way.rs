@@ -3,9 +3,10 @@
 //! Payment repeats each message until it is answered. A repeat of work in progress is dropped, since the first outcome answers
 //! both. Otherwise a slow stock shard would log every repeat, become slower still, and get even more repeats.
 
-use super::{Resolution, StockWait};
+use super::StockWait;
 use kassa_protocols::breaks;
 use kassa_protocols::ids::{PodId, ShardNo, TxnId};
+use kassa_shop::stock::Txns;
 use rustc_hash::FxHashSet;
 
 /// A request of a payment shard. It includes the pod that gets the answer, since a new payment leader needs its own answer.
@@ -19,6 +20,14 @@ pub enum Work {
     Deliver(PodId, ShardNo),
     /// A confirmation or release that follows from stock's own question about an old reservation. No pod waits for an answer.
     Fate(TxnId),
+}
+
+/// The transactions that one coordinator confirms, or those that it releases, with its watermark.
+pub struct Resolution {
+    /// The coordinator's pod, which gets the acknowledgement.
+    pub from: PodId,
+    pub txns: Txns,
+    pub watermark: TxnId,
 }
 
 #[derive(Default)]

@@ -117,6 +117,8 @@ fn an_accounts_only_entry_in_a_period_is_checked_against_the_past() {
 fn a_day_costs_the_same_however_long_the_ledger_is() {
     let requests = |last_day: u64| {
         let shop = Shop::new();
+        let amount = Money::whole(100);
+        shop.payment(&payment::Command::AddFunds { key: OpId(1_000), user: "ann".into(), amount });
         for day in 1..=last_day {
             // Each day's last checkout is confirmed on the next day.
             shop.advance(day * DAY_MS - 1);

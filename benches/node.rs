@@ -167,7 +167,7 @@ impl Cluster {
         }
     }
 
-    /// Makes [`PURCHASES`] purchases of two lines each. The function keeps its name in the program, for `counts.py`.
+    /// Makes [`PURCHASES`] purchases of two lines each. `counts.py` finds this function by its symbol, so it must not be inlined.
     #[inline(never)]
     fn make_purchases(&mut self) {
         for _ in 0..PURCHASES / PURCHASES_TOGETHER {

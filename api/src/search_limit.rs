@@ -14,7 +14,7 @@ const ROOM: usize = 64;
 /// The pause after a search is so many times as long as the search took, up to `PAUSE_MAX`.
 const PAUSE_TIMES: u32 = 30;
 const PAUSE_MAX: Duration = Duration::from_millis(200);
-/// Searches do not wait for this much of the debt, so the few searches of one web page are answered at once.
+/// A search waits only for the debt above this amount, so the few searches of one web page are answered at once.
 const FREE_DEBT: Duration = Duration::from_millis(600);
 
 #[derive(Debug)]

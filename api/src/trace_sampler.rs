@@ -23,8 +23,8 @@ const WAITING_MAX: usize = 256;
 /// time.
 const SAMPLE: usize = 32;
 const SAMPLE_EVERY: Duration = Duration::from_secs(2);
-/// Every pod takes part in gathering each trace. So a cluster with more pods than this shares the quota for slow requests that
-/// this many pods would have.
+/// Up to this many pods each get the full quota of traces of slow requests. A larger cluster divides the same total
+/// among its pods, because every pod takes part in gathering each trace.
 const FULL_QUOTA_PODS: usize = 3;
 /// The most characters of a request's path that its trace keeps. The path of a bulk checkout, which lists many order ids, can be
 /// longer.

@@ -139,7 +139,7 @@ async fn write_shard(
     each_account(books, settled, shard, period.to, |it| write_account(out, it)).await
 }
 
-/// The accounts of an earlier time follow from all entries since that time.
+/// Checks that balances as of `to` can be computed, which needs all entries since that time.
 fn check_closing_time(books: &Books, settled: &Settled, to: LedgerTime) -> Result<(), Failure> {
     let why = if to <= settled.cut.began() {
         format!("the ledger began at {}", time(settled.cut.began()))

@@ -39,7 +39,7 @@ impl Source<'_> {
         })
     }
 
-    /// The entries before `from` may count as trimmed in the result.
+    /// Opens the books. The caller needs no entries before `from`, so a backup may leave those out as if they were trimmed.
     pub(crate) async fn open(self, from: LedgerTime) -> anyhow::Result<Books> {
         Ok(match self {
             Self::Cluster(cluster) => Books::Live(Remote::connect(cluster).await?),

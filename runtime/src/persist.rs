@@ -110,7 +110,7 @@ impl Writer {
         Ok(())
     }
 
-    /// Whether the disk's speed makes [`Self::begin`] a gain over [`Self::persist`].
+    /// Whether recent syncs took long enough, but not too long, for [`Self::begin`] to be better than [`Self::persist`].
     pub(crate) fn is_worth_overlapping(&self) -> bool {
         self.recent_syncs.are_worth_overlapping()
     }

@@ -278,7 +278,8 @@ impl Stock {
         let (Some(item), before) = self.items.read(view, &id.0) else {
             return Err(self.unknown_account(view, id));
         };
-        // A line without units only asks for the price. Its purchase takes all units over from a hold, and holds go on.
+        // A line without units only asks for the price, because its purchase inherits the units from a hold. That is
+        // allowed even if the item is no longer for sale.
         if units > 0 {
             self.check_for_sale(view, id, &item)?;
         }

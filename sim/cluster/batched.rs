@@ -37,7 +37,7 @@ fn shop(scenario: Scenario) -> Steps {
     steps
 }
 
-/// How many requests or answers each message has, when so many purchases reach payment's only pod together.
+/// The number of requests or answers in each message, when `purchases` purchases reach payment's only pod together.
 fn message_sizes(founding_level: Level, purchases: u32) -> Vec<usize> {
     let mut steps =
         shop(Scenario { copies: 1, payment_pods: 1, stock_pods: 1, founding_level, ..scenario(2) });

@@ -14,7 +14,8 @@ use rand_chacha::ChaCha8Rng;
 /// So little memory makes the audit merge several runs, and postpone most accounts.
 const BUFFER_BYTES: usize = 2_000;
 
-/// Audits the period between two of the `entries`. Such edges often part a decision from its stock entries.
+/// Audits the period between two of the `entries`. Such a period often includes a decision without its stock entries,
+/// or the reverse.
 pub async fn audit_one(cluster: &impl Cluster, entries: &[(Shard, Entry)]) -> Result<(), String> {
     let mut rng = ChaCha8Rng::seed_from_u64(entries.len() as u64);
     let times: Vec<LedgerTime> = entries.sample(&mut rng, 2).map(|(_, entry)| entry.time).collect();

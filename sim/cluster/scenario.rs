@@ -272,7 +272,7 @@ impl Scenario {
         drawn.maybe_at_level_2(&mut apart).maybe_with_commerce(&mut apart).maybe_overlapping(&mut apart)
     }
 
-    /// In half of the seeds, rounds overlap syncs. Those disks are slower, as the real ones are on which a pod overlaps.
+    /// In half of the seeds, rounds overlap syncs. Those seeds get slower disks, because a real pod overlaps only on a slow disk.
     fn maybe_overlapping(self, rng: &mut ChaCha8Rng) -> Self {
         if rng.random_bool(0.5) {
             Self { overlaps_syncs: true, fsync_us: self.fsync_us + 750, ..self }

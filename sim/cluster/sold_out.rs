@@ -56,7 +56,7 @@ fn a_flash_sale_writes_nothing_once_it_is_sold_out() {
     let cart = steps.order(&user);
     steps.done(0, Op::AddItem { order: cart.clone(), item: coat(), units: 1 });
     steps.done(0, restock(SOLD));
-    // The buyers never pause, so the watermarks of the last sales have to come to rest among refusals.
+    // The buyers never pause, so stock has to stop logging watermarks even while refusals go on.
     let mut customers = 0..;
     let mut rush = |steps: &mut Steps| {
         for customer in customers.by_ref().take(500) {

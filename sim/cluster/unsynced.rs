@@ -11,7 +11,7 @@ use kassa_protocols::timeline::Speaker;
 /// Enough for a write to be answered. Several such waits together are too short for a pod to stop running ahead of its disk.
 const ANSWERED_IN_MS: u64 = 10;
 
-/// A cluster in which no checkpoint becomes due, a user without credit, and the pods, of which the first leads payment.
+/// Returns a cluster in which no checkpoint becomes due, a user without credit, and the pods with payment's leader first.
 fn cluster() -> (Steps, UserId, [usize; PODS]) {
     let steady = Scenario::steady(Replication::Paxos, Replication::Paxos);
     let mut steps = Steps::of(&Scenario { shards: 1, log_bytes_max: LONG_LOG, ..steady });

@@ -14,7 +14,7 @@ use utoipa::ToSchema;
 /// Room for the JSON of an order with a few lines.
 const ROW_BYTES: usize = 1_024;
 
-/// A JSON response with so many rows. Unlike axum's `Json`, this begins with a buffer that rarely has to grow.
+/// Makes a JSON response. Unlike axum's `Json`, this sizes the buffer for `rows` rows, so that the buffer rarely has to grow.
 pub fn respond(answer: &impl Serialize, rows: usize) -> Response {
     let mut body = Vec::with_capacity(rows * ROW_BYTES);
     serde_json::to_writer(&mut body, answer).expect("text and numbers have a JSON form");

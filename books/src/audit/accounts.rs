@@ -194,7 +194,8 @@ impl Checker<'_> {
         }
     }
 
-    /// Applies the postponed updates, and checks that each record has met its entry. Returns the number of items or customers.
+    /// Applies the postponed updates, and checks that each stored record was compared with an entry. Returns the number
+    /// of items or customers.
     fn finish_accounts(
         &mut self,
         accounts: ByAccount<Tracked, Update>,

@@ -9,8 +9,8 @@ use std::collections::HashMap;
 
 /// Applies each account's updates `U`, in their order, to the account's state `S`.
 ///
-/// The first accounts have their states in memory, which is often enough for all items of a shop. The updates of further
-/// accounts are sorted by account, and are applied in the end.
+/// States are kept in memory up to a limit, which is often enough for all items of a shop. Once the limit is reached,
+/// the updates of new accounts are postponed: they are sorted by account on disk, and applied at the end.
 pub struct ByAccount<S, U> {
     states: HashMap<AccountId, S>,
     states_max: usize,

@@ -1,4 +1,4 @@
-//! Follows one account from entry to entry.
+//! Rebuilds one account from its ledger entries, and checks that each entry continues the previous one.
 
 use super::digest::hash;
 use kassa_contract::currency::{Amounts, Currency};

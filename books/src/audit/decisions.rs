@@ -1,4 +1,4 @@
-//! Checks a purchase, and each later decision against the order as it was.
+//! Checks a new order's amounts, and that each later decision, such as a refund, fits the order's state at that time.
 
 use kassa_contract::money::Money;
 use kassa_contract::orders::{Line, Order, OrderState, Progress};

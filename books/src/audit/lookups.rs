@@ -1,4 +1,4 @@
-//! Reads the single entries and orders from before a period that the period's entries build on.
+//! Looks up single entries and orders. The audit of a period needs them where its entries continue an older account or order.
 
 use crate::{ATTEMPTS_MAX, Cluster, Entries, Error, Result, entries};
 use futures_util::future::try_join_all;

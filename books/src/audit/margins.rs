@@ -1,4 +1,6 @@
-//! Finds the other half of each move that has only one of its two entries in the audited period.
+//! A move of units has two ledger entries: payment's decision, and the stock entry that carries it out. If only one
+//! lies in the audited period, this module looks for the other in the *margins*, the times just before and after the
+//! period.
 //!
 //! Stock carries out a decision within milliseconds, or after an outage of any length. So no fixed margin around the period would
 //! do. The search widens its margins until each move is complete, or the ledger ends.

@@ -167,7 +167,7 @@ impl Record {
     }
 }
 
-/// The order whose facts are being read.
+/// The order that is being rebuilt from its entries.
 #[derive(Default)]
 struct Tracked {
     name: OrderName,
@@ -175,7 +175,7 @@ struct Tracked {
     record: Option<Record>,
     /// The order was placed before the entries that the audit reads.
     is_older: bool,
-    /// The whole record of such an order, until the first entry.
+    /// If `is_older` is set, the order's whole record. The replay of the first entry starts from this record.
     older: Option<Box<Order>>,
     rebuilt: Option<Box<Order>>,
 }

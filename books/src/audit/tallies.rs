@@ -41,7 +41,8 @@ enum Source {
 /// What stock has carried out, less what payment has decided. Both sums are zero if the two agree.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Difference {
-    /// Each move has a hash of its decision, its kind and its units.
+    /// The wrapping sum of a hash of each move's decision, kind and units. Stock's entry adds the hash, and payment's
+    /// subtracts it.
     hashes: u64,
     pub units_sold: i64,
 }

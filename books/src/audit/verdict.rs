@@ -12,7 +12,7 @@ use std::ops::Range;
 const NAMED_MAX: usize = 100_000;
 /// The list also ends once its names and problems have this size, because ids may be long.
 const NAMED_BYTES_MAX: usize = 12 << 20;
-/// The position of a problem that no single entry shows. Any problem with an entry is reported in preference.
+/// The position given to a problem that belongs to no single entry. It sorts last, so the audit prefers to name a faulty entry.
 pub const AT_END: Position = Position(u64::MAX);
 
 #[derive(Debug, Default)]

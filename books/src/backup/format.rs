@@ -53,7 +53,8 @@ pub struct History {
     /// For each ledger, a position before which all entries are older than `last_trim`. Empty if that is not known.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub trimmed_below: Vec<Position>,
-    /// Some of the trims before `last_trim`, oldest first: for each scan, the last trim up to a time before that scan.
+    /// The trims before `last_trim` that retention may need, oldest first. For each scan, this has the latest trim
+    /// whose time is at or before the scan's `from`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub earlier_trims: Vec<Trim>,
     /// For each ledger, the position before which retention has dropped the entries. A file with only such entries is no part

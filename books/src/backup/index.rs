@@ -81,7 +81,8 @@ impl Tree {
     }
 
     pub async fn push(&mut self, files: &NewFiles<'_, impl Target>, node: Node) -> Result<()> {
-        // Lower nodes before this one would get no more neighbours of their height, and so stay in the root for good.
+        // First move any trailing nodes of a lower height into an index. Once `node` follows them, their group could
+        // never fill up, and they would stay in the root for good.
         let lower = self.nodes.iter().rev().take_while(|it| it.height < node.height).count();
         if lower > 0 {
             self.gather(files, lower, node.height).await?;

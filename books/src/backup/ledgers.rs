@@ -36,7 +36,7 @@ pub async fn ends(cluster: &impl Cluster, cut: &Cut) -> Result<Vec<Copied>> {
 
 /// Whether the cluster's new entries can be appended to this history.
 pub async fn is_continued(cluster: &impl Cluster, cut: &Cut, history: &History) -> Result<bool> {
-    // Copies of the disks from before a trim bring back entries that retention has dropped since.
+    // If the cluster has gone back to copies of its disks from before a trim, it has entries that this history has dropped.
     let lacks_entries = !history.dropped_below.is_empty() && cut.trimmed() < history.trimmed;
     Ok(!lacks_entries && are_continued(cluster, cut, &history.ledgers).await?)
 }

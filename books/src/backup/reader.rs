@@ -215,7 +215,7 @@ impl<'a, T: Target> Moment<'a, T> {
         files::read_plain(self.target, part).await
     }
 
-    /// Tells damage from a file that a running backup has dropped since this moment was opened.
+    /// Checks whether `error` really means damage. A running backup may instead have dropped the file since this reader began.
     async fn explain(&self, error: Error) -> Error {
         let is_unchanged = |now: &History| {
             now.scans.contains(&self.scan)

@@ -68,7 +68,8 @@ impl Keep {
         LedgerTime(until.min(now).0.saturating_sub(self.period_ms))
     }
 
-    /// Whether a whole history can go. Without `drops_trimmed`, the newest history must have all its trimmed entries too.
+    /// Whether a whole history can be dropped. Without `drops_trimmed`, the history stays if it may have the only copy
+    /// of trimmed entries.
     fn is_expired(self, history: &History, manifest: &Manifest, cutoff: LedgerTime) -> bool {
         manifest.histories.last().is_some_and(|newest| {
             let is_covered = self.drops_trimmed || newest.trimmed.max(history.last_trim) <= history.trimmed;
@@ -76,13 +77,14 @@ impl Keep {
         })
     }
 
-    /// The newest history, if an expired one may go only because the newest has its trimmed entries too.
+    /// Returns the newest history if dropping an expired history relies on the newest one having the same entries.
     fn heir(self, manifest: &Manifest, cutoff: LedgerTime) -> Option<&History> {
         let has_expired = manifest.histories.iter().any(|it| self.is_expired(it, manifest, cutoff));
         manifest.histories.last().filter(|_| has_expired && !self.drops_trimmed)
     }
 
-    /// The indexes of the scans and ledgers that take the place of older ones, and so have to be whole.
+    /// The indexes of the scans and ledgers that take the place of dropped ones. Their files must be verified before
+    /// anything is dropped.
     pub(super) fn replacements(self, manifest: &Manifest, cutoff: LedgerTime) -> Vec<(&History, &File)> {
         let (expired, kept): (Vec<_>, Vec<_>) =
             manifest.histories.iter().partition(|it| self.is_expired(it, manifest, cutoff));
@@ -92,7 +94,8 @@ impl Keep {
         bases.chain(heir.flat_map(|it| it.sealed.iter().map(move |index| (it, index)))).collect()
     }
 
-    /// Returns the manifest without what no restore from `cutoff` on needs. A damaged history goes as a whole or not at all.
+    /// Returns a manifest with only the files that restores from `cutoff` on need. A damaged history is dropped whole
+    /// or not at all.
     pub(super) async fn apply(
         self,
         target: &impl Target,

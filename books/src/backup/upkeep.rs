@@ -59,9 +59,9 @@ impl Upkeep {
 
     /// Which scan the newest history needs now, if any.
     ///
-    /// All records are due once the entries since the last scan have half of that scan's size. So scans cost a fixed multiple
-    /// of the new entries, however old the shop is. If trimmed entries are dropped, all records are also due twice in each
-    /// period, because only the entries before a scan can go.
+    /// A full scan is due once the entries since the last one reach half of its size. So scans cost a fixed multiple of
+    /// the new entries, however old the shop is. If trimmed entries are dropped, a full scan is also due twice in each
+    /// retention period, because only entries older than a scan can be dropped.
     ///
     /// # Errors
     /// If the index of the last scan cannot be read.

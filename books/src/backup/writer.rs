@@ -307,7 +307,8 @@ impl<'a, T: Target> Writer<'a, T> {
     pub(super) async fn current_manifest(&self) -> Result<Manifest> {
         let manifest = self.read_manifest().await?;
         if manifest.histories.len() < self.histories.get() {
-            // Retention has dropped a history in a write that seemed to fail, so the damaged histories have new indexes.
+            // A write of the manifest seemed to fail, but has dropped a history. Damage is recorded by a history's
+            // place in the list, so it has to be found again.
             self.compare_files().await?;
         }
         let uncommitted = self.uncommitted.borrow().clone();

@@ -1,7 +1,8 @@
 //! Works out the state of a shard's accounts at a cut, from records that are read later, and from the ledger.
 //!
-//! An account without later entries is as its record says. Most later entries can be undone. Only the remaining accounts need
-//! their *history*, which is their entries in the cut. A sort on disk brings each account's record and entries together.
+//! An account's record may include changes from after the cut. The export undoes those changes with their entries.
+//! Where that is impossible, the export reads the account's *history*: its entries up to the cut. A sort on disk brings
+//! each account's record and entries together.
 
 use super::at_cut::{AtCut, needs_history};
 use super::position;
@@ -18,7 +19,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::HashSet;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Accounts are hashed into so many buckets, and history is read for whole buckets. That bounds the memory for any number of ids.
+/// Accounts are hashed into this many buckets. The export remembers which buckets need history, and not which accounts,
+/// so its memory is bounded.
 const BUCKETS: u64 = 1 << 18;
 
 /// Calls `each` with the accounts of one shard, in the order of their ids. A location appears only within its item.

@@ -1,4 +1,4 @@
-//! One account's state at a cut, as its record and its entries tell it.
+//! Computes one account's state at a cut from its stored record and its ledger entries.
 
 use kassa_contract::currency::{Amounts, Currency};
 use kassa_contract::items::Listing;
@@ -9,7 +9,7 @@ use kassa_shop::batch::{BatchRecord, Load, newest_covering};
 use kassa_shop::ledger::{Change, Opening, Posting};
 use std::collections::BTreeSet;
 
-/// What is known of an account's state at the cut. Each part keeps the record's value until an entry tells better.
+/// An account's state at the cut. The state starts from the stored record, and each entry that is read corrects it.
 #[derive(Default)]
 pub struct AtCut {
     /// `None` if the account did not exist at the cut, as far as the entries so far tell.
@@ -30,7 +30,8 @@ struct Numbers {
 }
 
 impl AtCut {
-    /// `has_no_entry` says that none of the entries that follow is included in the record.
+    /// Starts from the stored record. `has_no_entry` says that the record is older than all entries that the export
+    /// reads for this account, so its version and balance are those of the cut.
     pub fn of_record(record: Account, has_no_entry: bool) -> Self {
         let Account { chain, balance, committed, listing, balances, .. } = record;
         let numbers = has_no_entry.then_some(Numbers { version: chain.version, balance, committed });
@@ -50,8 +51,8 @@ impl AtCut {
         }
     }
 
-    /// Works out what no entry of the cut has shown, by undoing this later entry. Returns `false` if that is impossible, because
-    /// the entry lacks the old price or the old listing.
+    /// Undoes an entry from after the cut, to fill in the parts of the state that are still unknown. Returns `false` if
+    /// that needs the old price or the old listing, which the entry lacks.
     pub fn undo(&mut self, posting: &Posting, is_previous_unread: bool) -> bool {
         let Posting { version, balance, committed, currency_balance, ref change, .. } = *posting;
         self.note_version(version);
@@ -117,8 +118,8 @@ impl Numbers {
     }
 }
 
-/// Whether the entry cannot be undone exactly. An entry has neither the old price nor the old listing, and does not tell a
-/// currency's balance of zero from none.
+/// Whether the entry cannot be undone exactly. An entry has neither the old price nor the old listing. Nor does it say
+/// whether the wallet had a zero balance in its currency before, or no balance at all.
 pub fn needs_history(Posting { change, currency_balance, .. }: &Posting) -> bool {
     matches!(change, Change::Repriced | Change::Listed(_))
         || changed_currency(change).is_some() && currency_balance.to_units() == change.delta_in_currency()

@@ -179,7 +179,7 @@ impl Draft {
         if let Some((at, checkout)) = self.checkout {
             by_time.push((checkout.time.0, at.0 + 1), &Exported::Checkout(checkout));
         } else if let Some((at, replayed)) = self.replayed {
-            // At equal versions the entries know more, since a record that was rewound lacks the deadline of its hold.
+            // At equal versions, prefer the order that was rebuilt from entries. A rewound record lacks the deadline of its hold.
             let order = self.record.filter(|it| it.version > replayed.version).unwrap_or(replayed);
             by_time.push((order.created_at.0, at.0 + 1), &Exported::Order(order));
         } else if let Some(order) = self.record {

@@ -12,7 +12,7 @@ use kassa_protocols::ids::Shard;
 use kassa_shop::ledger::{Entry, OrderEvent};
 use std::ops::Range;
 
-/// Looking up the records of a period's orders costs about as much as reading so many times the period's entries.
+/// The cost of looking up the records of a period's orders, as a multiple of the cost of reading the period's entries.
 const LOOKUP_COST: u64 = 8;
 
 /// Calls `each` with one payment shard's orders that were created in the period, oldest first, in their state at the cut. That

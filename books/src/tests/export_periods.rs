@@ -30,7 +30,7 @@ fn steps() -> Vec<fn(&Shop)> {
 }
 
 impl Shop {
-    /// Plays a step every 10 ms, and then adds so many entries that concern no order.
+    /// Plays a step every 10 ms, and then adds `other_entries` entries that concern no order.
     fn over_time(steps: &[fn(&Self)], other_entries: u128) -> Self {
         let shop = Self::new();
         for (n, step) in (1..).zip(steps) {

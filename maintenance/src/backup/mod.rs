@@ -75,7 +75,8 @@ async fn run_once(
     Ok(if keeper.has_ended_a_range() { Exit::Wrong } else { Exit::Done })
 }
 
-/// Drops and deletes what has expired. Then makes a scan if one is due, without which later commands could drop nothing more.
+/// Drops and deletes the expired files, and then makes a scan if one is due. Old files expire only once a newer scan
+/// replaces them.
 async fn apply_retention(
     keeper: &Keeper<'_>,
     remote: &Remote,

@@ -18,7 +18,8 @@ use kassa_protocols::ids::{Module, PodId};
 use kassa_protocols::time::{Span, Time};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// The most peers pinged beat after beat. Without this limit, the pods of a large cluster would do little else.
+/// The most peers pinged on each beat, except on the first of [`Watch::Close`]. Without this limit, the pods of a large
+/// cluster would do little else.
 const PINGED_MAX: usize = 8;
 /// While no client waits, a pod takes this many beats to ping all its peers. That is well within [`FRESH`].
 const ROUTINE_BEATS: usize = 6;

@@ -42,8 +42,8 @@ impl Rest {
         self.is_resting
     }
 
-    /// How closely the pod must watch its peers. A client that waits may be waiting for the hung leader of a quiet shard, and all
-    /// other pods may be resting.
+    /// How closely the pod must watch its peers. A pod with waiting clients watches closely: the leader of a quiet
+    /// shard may hang, and the other pods would notice that late if they are resting.
     pub fn watch(&self, has_clients: bool) -> Watch {
         let is_awaited = has_clients && !breaks::is("waiting-client-ignored");
         if self.is_resting {

@@ -1,4 +1,4 @@
-//! Gathers what coordinators and stock leaders say to each other about checkouts.
+//! Batches the checkout messages between coordinators and stock leaders.
 //!
 //! There are hundreds of pairs of a payment shard and a stock shard, and each pair has little to say in a round. So the requests
 //! of all payment shards for one pod leave in one message, and so do the answers of all stock shards. Requests and answers for

@@ -121,7 +121,7 @@ impl Shards {
         }
     }
 
-    /// Hands over what this pod's own coordinators and stock leaders have to say to each other.
+    /// Delivers the requests and answers between this pod's own coordinators and stock leaders.
     pub fn exchange_locally(&mut self, now: Time, routes: &Routes, out: &mut RoundBuffer) {
         while let Some(request) = out.stock_requests().take_local() {
             self.handle_stock_request(now, self.config.me, request, routes, out);

@@ -4,8 +4,8 @@ use kassa_protocols::ids::{Shard, ShardNo};
 
 const WORD_BITS: u16 = 64;
 
-/// Each element has the bits of 64 consecutive shards, and the first of those shards. The elements are in descending order, and
-/// none is without a set bit.
+/// Each element is a shard, and a bitmap of the 64 shards that begin with it. The elements are in descending order, and
+/// no bitmap is zero.
 #[derive(Default)]
 pub struct ShardSet(Vec<(Shard, u64)>);
 

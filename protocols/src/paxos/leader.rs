@@ -353,8 +353,9 @@ impl Replica {
 
     /// When the next heartbeats are due, and how long after its last message a peer needs one.
     ///
-    /// While all pods answer, a pod's leaders beat together with its pings, so that one frame carries all of them. A round may run
-    /// late, and is then less than a whole interval before the next beat. That beat must not be skipped.
+    /// While all pods answer, a pod sends all its heartbeats and pings at the same moments, so that they share one
+    /// frame. A peer then needs a heartbeat after only half an interval. Otherwise a heartbeat that was sent late would
+    /// suppress the next one.
     fn heartbeat_schedule(&self, now: Time) -> (Time, Span) {
         let interval = self.config.timing.heartbeat;
         if self.quiet.is_allowed && !breaks::is("beats-not-shared") {

@@ -47,7 +47,7 @@ impl EventLoop {
         written.unwrap_or_else(|error| self.fail(&error.to_string()));
     }
 
-    /// Tells the node how far the log is written, and sends the messages that the node has held back for that.
+    /// Tells the node how far the log is written, and sends the messages that were waiting for those writes.
     pub(super) fn send_released(&mut self) {
         let written = self.writer.poll_log().unwrap_or_else(|error| self.fail(&error.to_string()));
         let late = self.node.release(self.clock.now(), written);

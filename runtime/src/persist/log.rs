@@ -16,8 +16,8 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// The durations of a sync for which the event loop gains by going on meanwhile. A faster sync is not worth waking two threads.
-/// During a slower sync the loop would soon be too far ahead of the disk, and have to wait for two syncs.
+/// The event loop runs further rounds during a sync only if syncs take this long. A faster sync is not worth waking two
+/// threads. During a slower sync the loop would soon be too far ahead of the disk, and have to wait for two syncs.
 const WORTH_OVERLAPPING: Range<Duration> = Duration::from_micros(750)..Duration::from_millis(20);
 /// The disk is judged by the fastest of this many syncs. On a busy machine, most syncs include a wait for a processor.
 const SYNCS_JUDGED: usize = 32;
@@ -68,7 +68,7 @@ impl LogWriter {
         Ok(Self { log, disk, queue, results, thread })
     }
 
-    /// Appends a record on the caller's thread. All queued records must have their results by then.
+    /// Appends a record on the caller's thread. The caller must first wait for the results of all queued records.
     pub fn append(&self, record: Append) -> Result<Appended, CommitError> {
         append_all(&mut self.log.lock(), &self.disk, &[record])
     }
@@ -89,8 +89,8 @@ impl LogWriter {
     }
 }
 
-/// Like `Receiver::recv`, which however yields the processor before it sleeps. On a busy machine, a thread that yields loses its
-/// time slice, and a new item cannot wake it early.
+/// Waits for the next item. `Receiver::recv` would yield the processor before it sleeps. On a busy machine, a thread
+/// that yields loses its time slice, and a new item cannot wake it early.
 fn receive<T>(channel: &Receiver<T>) -> Option<T> {
     let mut select = crossbeam_channel::Select::new();
     select.recv(channel);

@@ -51,7 +51,8 @@ pub enum ToStock {
 struct Behind {
     /// The watermark that the shard has last acknowledged.
     acknowledged: Option<TxnId>,
-    /// A watermark above all transactions that the shard has to forget. The shard's next acknowledgement sets it.
+    /// The watermark that the shard has to reach, above all transactions that it has to forget. `None` until the
+    /// shard's next acknowledgement.
     goal: Option<TxnId>,
 }
 

@@ -17,8 +17,8 @@ const RECEIPTS_MAX: usize = 100_000;
 pub struct FetchedReceipts(HashSet<u64>);
 
 impl FetchedReceipts {
-    /// Remembers the receipt, if any, in a cart's record that came from another replica. Call this once the record has
-    /// been merged into this replica's carts.
+    /// Remembers the receipt (the proof of a checkout) in a cart's `record`, if it has one. Call this after merging a
+    /// record from another replica into this replica's carts.
     pub fn note(&mut self, order: &[u8], record: &[u8]) {
         if self.0.len() < RECEIPTS_MAX {
             self.0.extend(CartSet::record_receipt(record).map(|(life, txn)| digest(order, life, txn)));

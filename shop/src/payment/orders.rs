@@ -83,7 +83,7 @@ impl Payments {
         let customer = order.name.customer.0.clone();
         let record = OrderRecord { order, reserved, previous: user.newest_order.replace(at) };
         self.save_order(view, at, None, &record);
-        // The entry has the order only until it is encoded, which saves a clone.
+        // Move the order into the entry, and take it back once the entry is written. That saves a clone.
         let entry = self.ledger.next_entry::<Users>(
             view,
             &customer,

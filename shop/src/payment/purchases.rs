@@ -145,7 +145,7 @@ impl Payments {
         let [_, inherited] = Move::of_placed(&order);
         self.save_decision(view, &hold.order, &ended, decision);
         self.await_confirmation(place);
-        // The end of the hold has given the customer another entry.
+        // Read the customer again, because ending the hold has added an entry to that account.
         let (_, before) = self.users.read(view, &order.name.customer.0);
         let (order, number) = self.add_order(
             view,

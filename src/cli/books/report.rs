@@ -37,7 +37,7 @@ pub struct ReportArgs {
 }
 
 /// # Errors
-/// If the day or the zone is none, or the cluster or the backup cannot be read.
+/// If the day or the zone is invalid, or the cluster or the backup cannot be read.
 pub fn run(args: &ReportArgs) -> anyhow::Result<Exit> {
     let (date, times) = day(&args.day, &args.zone, Timestamp::now())?;
     let report = args.source.read()?.report(times.clone())?;

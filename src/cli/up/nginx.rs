@@ -201,7 +201,7 @@ impl Front {
         self.with_paths(&conf)
     }
 
-    /// A `server` line for each pod to which `parameters` gives some.
+    /// A `server` line for each pod, except the pods for which `parameters` returns `None`.
     fn servers(&self, parameters: &dyn Fn(usize) -> Option<String>) -> String {
         let weights = WEIGHTS.into_iter().filter(|_| self.ordered).chain(std::iter::repeat(""));
         let line = |(number, (pod, weight))| {

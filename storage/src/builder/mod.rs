@@ -139,8 +139,8 @@ impl Builder {
             writer.levels.put(&HEADER_KEY, Some(&Header::default().encode()))?;
             writer.levels.finish()
         })?;
-        // The journal gets a batch that is newer than all files, as a start expects. A synced commit would also save the store's
-        // filter, which knows none of the keys.
+        // Opening a store expects a batch in the journal that is newer than all files, so commit an empty one. Sync it
+        // separately, because a synced commit would also save the store's Bloom filter, which has none of the keys.
         self.store.commit([], false)?;
         self.store.db.persist(fjall::PersistMode::SyncAll).map_err(|source| self.failure(source))
     }

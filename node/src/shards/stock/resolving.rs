@@ -20,7 +20,7 @@ const GATHERED_TXNS_MAX: usize = 1_024;
 pub struct Gathered {
     pub resolutions: Vec<Resolution>,
     txns: usize,
-    /// When they get an entry of their own, if the shard has logged nothing else by then.
+    /// The time at which the confirmations get a log entry of their own, if the shard has logged nothing else by then.
     pub until: Time,
 }
 

@@ -104,7 +104,7 @@ impl Node {
 
     /// The messages that wait for the disk.
     pub fn held_messages(&self) -> impl Iterator<Item = &Message> {
-        self.wal.gate.messages()
+        self.wal.gate().messages()
     }
 
     /// Whether this pod, which is to stop, has given away all shards that another pod can lead.

@@ -112,7 +112,7 @@ impl Node {
     /// Ends the round, and returns its effects. The node keeps the messages that depend on the disk until [`Self::release`].
     pub fn end_round(&mut self, now: Time) -> Round {
         let mut round = if self.rest.is_asleep(now) { self.out.drain() } else { self.flush_shards(now) };
-        self.wal.gate.hold(now, round.commit.as_ref(), std::mem::take(&mut round.late));
+        self.wal.gate_mut().hold(now, round.commit.as_ref(), std::mem::take(&mut round.late));
         self.complete_frames(now, &mut round.early);
         round
     }
@@ -120,13 +120,13 @@ impl Node {
     /// Whether all commits must be written before the node gets another input.
     #[must_use]
     pub fn must_wait_for_disk(&self, now: Time) -> bool {
-        self.wal.gate.must_wait(now)
+        self.wal.gate().must_wait(now)
     }
 
     /// Returns the frames that may leave, given that all commits up to the position `written` are written. A commit is written
     /// once its record is in the log, that record is synced if `sync` is set, and its tables are durable unless `in_background` is.
     pub fn release(&mut self, now: Time, written: u64) -> Frames {
-        let mut frames = self.wal.gate.release(written);
+        let mut frames = self.wal.gate_mut().release(written);
         if self.is_replaced() {
             frames.clear();
         }
@@ -142,7 +142,7 @@ impl Node {
 
     /// Adds this pod's synced log position and its clock to frames that are about to leave.
     fn complete_frames(&mut self, now: Time, frames: &mut Frames) {
-        self.rollback.tell(self.wal.gate.synced(), frames);
+        self.rollback.tell(self.wal.gate().synced(), frames);
         self.shards.tell_clock(now, frames);
     }
 

@@ -25,7 +25,7 @@ pub struct Wal {
     limits: Limits,
     tables: Arc<dyn Disk>,
     log: Log,
-    pub gate: SyncGate,
+    gate: SyncGate,
     /// Shards that this round checkpoints in any case, and waits for.
     due: Vec<Shard>,
     /// Shards that have no replica on this pod, but may still have records in the tables.
@@ -45,6 +45,13 @@ impl Wal {
         let (tables, log) = (Arc::clone(tables), Log::new(log::written(tables.as_ref())));
         let (gate, due, clearing, newest) = Default::default();
         Self { limits, tables, log, gate, due, clearing, newest }
+    }
+
+    pub const fn gate(&self) -> &SyncGate {
+        &self.gate
+    }
+    pub const fn gate_mut(&mut self) -> &mut SyncGate {
+        &mut self.gate
     }
 
     /// The length of the log that no checkpoint covers yet.

@@ -24,8 +24,7 @@ use crate::error::CommitError;
 use crate::generations::Durable;
 use crate::record::{GENERATIONS_KEY, Prefix};
 use crate::scrub;
-use crate::store::Options;
-use crate::watchdog::Fault;
+use crate::watchdog::{Fault, OnFault};
 use fjall::compaction::Leveled;
 use fjall::{AbstractTree, Database, Keyspace};
 use lsm_tree::Table;
@@ -40,7 +39,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
-/// The default of [`Options::first_level_files`].
+/// The default of [`crate::Options::first_level_files`].
 pub const FIRST_LEVEL_FILES: usize = 16;
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// A store that has not changed for so many looks is looked at less often. It takes far longer to fill level 0.
@@ -73,9 +72,9 @@ pub fn start(
     records: &Keyspace,
     generations: Arc<Durable>,
     replaced: Replaced,
-    options: &Options,
+    first_level_files: usize,
+    on_fault: OnFault,
 ) -> io::Result<Background> {
-    let (first_level_files, on_fault) = (options.first_level_files, options.on_fault.clone());
     let (dir, mut compactor) = (
         dir.to_owned(),
         Compactor { replaced, first_level_files, ..Compactor::new(db, records, generations) },

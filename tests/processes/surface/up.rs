@@ -109,7 +109,8 @@ fn a_healthy_cluster_logs_nothing_and_no_log_grows_without_a_bound() {
     if up.has_nginx() {
         let pod = up.pod_pid(0).unwrap();
         kill(pod, Signal::STOP);
-        assert_eq!(status_code(up.shop, "GET /stock/find/1", ""), 503);
+        // The other threads of a process go on until one of its threads has taken the signal.
+        eventually("nginx gives the stopped pod up", || status_code(up.shop, "GET /stock/find/1", "") == 503);
         kill(pod, Signal::CONT);
         eventually("the failure is logged", || {
             up.read("nginx/error.log").contains("\"GET /stock/find/1 HTTP/1.1\" id ")
@@ -130,7 +131,8 @@ fn no_character_of_the_directory_means_anything_to_nginx_or_a_pod() {
         assert!(up.data.join("nginx/pid").is_file());
         let pod = up.pod_pid(0).unwrap();
         kill(pod, Signal::STOP);
-        assert_eq!(status_code(up.shop, "GET /stock/find/1", ""), 503);
+        // The other threads of a process go on until one of its threads has taken the signal.
+        eventually("nginx gives the stopped pod up", || status_code(up.shop, "GET /stock/find/1", "") == 503);
         kill(pod, Signal::CONT);
         eventually("the failure is logged", || up.read("nginx/error.log").contains("GET /stock/find/1 "));
     }

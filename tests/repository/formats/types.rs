@@ -192,7 +192,7 @@ pub const UNLISTED: &[&str] = &[
     "kassa_node::ClientId",
     "kassa_node::config::Commit",
     "kassa_node::config::Protocol",
-    // An audit reads them back from its own temporary files.
+    // An audit or an export reads them back from its own temporary files.
     "kassa_books::audit::accounts::Update",
     "kassa_books::audit::carts::CartStep",
     "kassa_books::audit::chain::Record",
@@ -206,6 +206,11 @@ pub const UNLISTED: &[&str] = &[
     "kassa_books::audit::tallies::Difference",
     "kassa_books::audit::tallies::Source",
     "kassa_books::audit::tallies::Tally",
+    "kassa_books::export::accounts::Fact",
+    "kassa_books::export::facts::Checkout",
+    "kassa_books::export::facts::Exported",
+    "kassa_books::export::facts::Fact",
+    "kassa_books::export::facts::Subject",
     // Others define them: a query string, and the API of Kubernetes.
     "kassa_server::serve::statefulset::Object",
     "kassa_server::serve::statefulset::Spec",

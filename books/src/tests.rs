@@ -163,6 +163,18 @@ fn findings_in(cluster: &impl Cluster, period: Period) -> Vec<String> {
         .collect()
 }
 
+/// A test shop keeps all records in memory, but a seek looks for the ledger's pages on the disk.
+struct AsDisk<'a>(std::sync::Mutex<&'a mut State>);
+
+impl kassa_protocols::tables::Disk for AsDisk<'_> {
+    fn get(&self, _: Shard, key: &[u8]) -> Option<Bytes> {
+        self.0.lock().unwrap().peek(key)
+    }
+    fn scan(&self, _: Shard, _: &[u8], _: Option<&[u8]>, _: usize) -> Vec<(Bytes, Bytes)> {
+        unreachable!("pages are read by their keys")
+    }
+}
+
 impl Cluster for Shop {
     fn shards(&self) -> u16 {
         1
@@ -180,7 +192,7 @@ impl Cluster for Shop {
             (Module::Stock, op) => {
                 let outcome = stock.query(items, &stock::Query::Ledger(op));
                 if let stock::Outcome::Cold(read) = outcome {
-                    return Ok(read.run(shard, &()));
+                    return Ok(read.run(shard, &AsDisk(items.into())));
                 }
                 outcome.into()
             }
@@ -189,7 +201,7 @@ impl Cluster for Shop {
             (_, op) => {
                 let outcome = payments.query(users, &payment::Query::Ledger(op));
                 if let payment::Outcome::Cold(read) = outcome {
-                    return Ok(read.run(shard, &()));
+                    return Ok(read.run(shard, &AsDisk(users.into())));
                 }
                 outcome.into()
             }

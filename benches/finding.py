@@ -6,6 +6,7 @@ The exit code is 1 if a query takes more than three times as long in the large c
 """
 
 import argparse
+import contextlib
 import itertools
 import json
 import os
@@ -13,7 +14,7 @@ import random
 import statistics
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -28,7 +29,10 @@ OPEN_ORDERS = 500
 DAYS = 92
 # The orders begin a little after the report does, whatever the hour is in its zone.
 LOADED_DAYS = DAYS - 2
-SAMPLES = 51
+PAIRS = 10
+SAMPLES = 9
+# Each cluster takes this many ports.
+PORTS = 400
 RATIO_MAX = 3
 BUYERS = 8
 GREEDY_READERS = 8
@@ -97,7 +101,8 @@ def keep_asking(port: int, seconds: float, targets: list[str] | None) -> list[fl
     return times
 
 
-def sell(port: int, seconds: float, readers: int, targets: list[str]) -> None:
+def sell(port: int, seconds: float, readers: int, targets: list[str]) -> int:
+    """Returns the number of purchases."""
     with ProcessPoolExecutor(BUYERS + readers) as pool:
         buying = [pool.submit(keep_asking, port, seconds, None) for _ in range(BUYERS)]
         reading = [pool.submit(keep_asking, port, seconds, targets) for _ in range(readers)]
@@ -106,25 +111,36 @@ def sell(port: int, seconds: float, readers: int, targets: list[str]) -> None:
         f"{readers} readers: {len(reads) / seconds:.0f} searches/s, {len(sales) / seconds:.0f} purchases/s,",
         f"median {statistics.median(sales):.1f} ms, 99th percentile {statistics.quantiles(sales, n=100)[-1]:.1f} ms",
     )
+    return len(sales)
 
 
-def measure(arguments: argparse.Namespace, folder: Path, size: int) -> dict[str, float]:
-    """Returns the median time of each query."""
+@contextlib.contextmanager
+def loaded_shop(arguments: argparse.Namespace, folder: Path, port: int, size: int) -> Iterator[None]:
     set_clock(folder, LOADED_DAYS)
-    with pod(arguments.kassa, folder, arguments.port, fake_clock(arguments.faketime, folder) if arguments.faketime else {}):
-        load(folder, arguments.port, size)
-    with pod(arguments.kassa, folder, arguments.port, {}):
-        client = Client(arguments.port)
-        place_holds(client)
-        targets = queries(client, size)
-        days = json.loads(client.send("GET", targets["report"]()))["data"]
+    with pod(arguments.kassa, folder, port, fake_clock(arguments.faketime, folder) if arguments.faketime else {}):
+        load(folder, port, size)
+    with pod(arguments.kassa, folder, port, {}):
+        place_holds(Client(port))
+        days = json.loads(Client(port).send("GET", queries(Client(port), size)["report"]()))["data"]
         print(f"{size:,} orders; the report has {sum(day['orders'] for day in days):,} on {len(days)} days", flush=True)
-        medians = {name: statistics.median(client.time_ms("GET", it()) for _ in range(SAMPLES)) for name, it in targets.items()}
-        if size == arguments.large:
-            searches = [target() for name, target in targets.items() if name != "events by type"]
-            for readers in [0, GREEDY_READERS] * 2:
-                sell(arguments.port, arguments.seconds, readers, searches)
-        return medians
+        yield
+
+
+def time_queries(port: int, size: int) -> dict[str, float]:
+    client = Client(port)
+    return {name: statistics.median(client.time_ms("GET", it()) for _ in range(SAMPLES)) for name, it in queries(client, size).items()}
+
+
+def measure(arguments: argparse.Namespace, first: Path, second: Path) -> list[dict[str, float]]:
+    """Returns the median time of each query, in the small and in the large cluster."""
+    port = arguments.port + PORTS
+    small, large = (arguments.port, arguments.small), (port, arguments.large)
+    with loaded_shop(arguments, first, *small), loaded_shop(arguments, second, *large):
+        pairs = [(time_queries(*small), time_queries(*large)) for _ in range(PAIRS)]
+        searches = [target() for name, target in queries(Client(port), arguments.large).items() if name != "events by type"]
+        shares = [sell(port, arguments.seconds, GREEDY_READERS, searches) / sell(port, arguments.seconds, 0, []) for _ in range(PAIRS)]
+    print(f"beside greedy readers, the shop sells {statistics.median(shares):.2f} times as much")
+    return [{name: statistics.median(pair[side][name] for pair in pairs) for name in pairs[0][side]} for side in (0, 1)]
 
 
 def main() -> None:
@@ -132,12 +148,12 @@ def main() -> None:
     parser.add_argument("kassa", type=Path, help="the program")
     parser.add_argument("--small", type=int, default=20_000, help="the orders of the small cluster")
     parser.add_argument("--large", type=int, default=2_000_000, help="the orders of the large cluster")
-    parser.add_argument("--seconds", type=float, default=5, help="how long each of the four runs of sales takes")
+    parser.add_argument("--seconds", type=float, default=5, help="how long each run of sales takes")
     parser.add_argument("--faketime", metavar="LIBRARY", help="libfaketimeMT.so.1, to spread the orders over three months instead of one day")
     parser.add_argument("--port", type=int, default=19_400)
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory() as first, tempfile.TemporaryDirectory() as second:
-        small, large = measure(arguments, Path(first), arguments.small), measure(arguments, Path(second), arguments.large)
+        small, large = measure(arguments, Path(first), Path(second))
     print(f"\n| query | {arguments.small:,} orders | {arguments.large:,} orders | ratio |\n|---|---|---|---|")
     for name in small:
         print(f"| {name} | {small[name]:.1f} ms | {large[name]:.1f} ms | {large[name] / small[name]:.1f} |")

@@ -209,7 +209,7 @@ impl Inspected {
             scrub::start(dir, inventory.unchecked, options.on_fault.clone()).map_err(OpenError::io(dir))?;
         let (files, on_fault) = (options.first_level_files, options.on_fault.clone());
         let compact =
-            || compaction::start(dir, &db, &records, generations.clone(), replaced, files, on_fault);
+            || compaction::start(dir, (&db, &records), generations.clone(), replaced, files, on_fault);
         let compaction = options.compacts.then(compact).transpose().map_err(OpenError::io(dir))?;
         let watchdog = watchdog::start(watched.clone(), options.on_fault).map_err(OpenError::io(dir))?;
         let state = State { commit: header.commit, previous_seqno: inventory.seqno, failed: false };

@@ -68,8 +68,7 @@ pub fn never() -> Arc<Leveled> {
 
 pub fn start(
     dir: &Path,
-    db: &Database,
-    records: &Keyspace,
+    (db, records): (&Database, &Keyspace),
     generations: Arc<Durable>,
     replaced: Replaced,
     first_level_files: usize,

@@ -3,6 +3,14 @@ ARG BUILD_IMAGE=rust:1.95-slim-bookworm
 ARG RUN_IMAGE=scratch
 
 FROM ${BUILD_IMAGE} AS build
+# `--build-arg PGO=true` adds profile-guided optimization: benches/pgo.sh compiles kassa twice, and runs a cluster in between.
+ARG PGO=false
+RUN case "$PGO" in \
+      false) ;; \
+      true) apt-get update && apt-get install --yes --no-install-recommends curl jq && \
+            { [ -n "${LLVM_PROFDATA:-}" ] || rustup component add llvm-tools; } ;; \
+      *) echo "PGO must be true or false, and not '$PGO'" >&2; exit 2 ;; \
+    esac
 WORKDIR /src
 COPY . .
 # For `kassa --version`: `--build-arg GIT_COMMIT=$(git rev-parse --short=7 HEAD)`.
@@ -11,7 +19,7 @@ ENV RUSTFLAGS="-C target-feature=+crt-static" CARGO_PROFILE_RELEASE_STRIP=symbol
 # Volumes take the owner of the folder that they are mounted on.
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/src/target \
     target=$(rustc --print host-tuple) && \
-    cargo build --profile dist --locked --bin kassa --target "$target" && \
+    if [ "$PGO" = true ]; then benches/pgo.sh; else cargo build --profile dist --locked --bin kassa --target "$target"; fi && \
     install -D "target/$target/dist/kassa" /out/root/kassa && \
     mkdir -m 1777 /out/root/tmp && \
     mkdir -p /out/volumes/data /out/volumes/certs

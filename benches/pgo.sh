@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds target/pgo/kassa with profile-guided optimization. It is the same program, but takes less processor time.
 # The script builds kassa with counters, puts a cluster of it under load, and builds it again by these counts.
-# That takes about ten minutes on two cores. Needs curl, jq and `rustup component add llvm-tools`.
+# Needs curl, jq and `rustup component add llvm-tools`.
 #   [LLVM_PROFDATA=PROGRAM] [PORT=18000] benches/pgo.sh
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -39,11 +39,15 @@ set -- "$target/$host/dist/kassa" "${PORT:-18000}"
 # Code that does not run here becomes small instead of fast. So the load has all that a cluster spends much time on.
 echo '2/4: counting under load'
 KASSA_CLUSTER_LEADERS=gathered start
+buy --orders purchases --clients 64
+buy --orders purchases --clients 256 --merge 128
+buy --orders holds
 buy --clients 64 --count 500000
 buy --clients 256 --count 500000 --skew one
 buy --orders live --mix checkout=4,edit=1,read=4
 stop
 KASSA_CLUSTER_LEADERS=spread start
+buy --orders purchases
 buy --orders changed --count 100000
 for pods in 4 3; do
   echo "  kassa scale $pods"

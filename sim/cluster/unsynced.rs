@@ -1,11 +1,12 @@
 //! Pods whose rounds go on while their logs are not synced. The tests choose when each sync ends.
 
-use crate::adapter::{ClientId, Input, Outcome};
+use crate::adapter::{ClientId, Input, Message, Outcome};
 use crate::scenario::{LONG_LOG, Replication, Scenario};
-use crate::steps::{PODS, Steps};
+use crate::steps::{self, PODS, Steps};
 use crate::world::pod_id;
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, Op, UserId};
+use kassa_protocols::paxos;
 use kassa_protocols::timeline::Speaker;
 
 /// Enough for a write to be answered. Several such waits together are too short for a pod to stop running ahead of its disk.
@@ -116,4 +117,37 @@ fn an_owner_syncs_a_cart_from_a_peer_before_it_takes_money_for_the_cart() {
     steps.sync(owner, usize::MAX);
     steps.unsynced.clear();
     assert!(matches!(steps.outcome(client), Outcome::Done(_)));
+}
+
+#[test]
+fn a_newly_elected_owner_waits_for_the_sync_of_a_cart_from_a_peer() {
+    let (mut steps, user, [old_owner, followers @ ..]) = cluster();
+    steps.loses = Box::new(steps::orders);
+    steps.ask(old_owner, Op::CreateOrder(user));
+    steps.run(ANSWERED_IN_MS);
+
+    // Only the old owner has the cart. Its successor cannot commit a first entry, and so does not begin to serve.
+    steps.link(old_owner, false);
+    steps.loses = Box::new(|_, _, message| {
+        matches!(message, Message::Paxos { message: paxos::Message::Accept { .. }, .. })
+    });
+    let elected = (0..1_000).find_map(|_| {
+        steps.step();
+        followers.into_iter().find(|&pod| {
+            let shards = steps.nodes[pod].status().shards;
+            shards.iter().any(|it| it.module == "payment" && it.leader == Some(pod_id(pod).0))
+        })
+    });
+    let elected = elected.expect("a follower is elected");
+    steps.run(ANSWERED_IN_MS);
+
+    steps.hold_syncs(&[elected]);
+    steps.link(old_owner, true);
+    // The old owner sends the cart in one round, and the new owner logs the cart in the next.
+    steps.run(2);
+    assert!(!steps.unsynced[&elected].is_empty(), "the cart has not arrived");
+    assert!(
+        steps.nodes[elected].must_wait_for_disk(steps.now),
+        "the new owner runs ahead of the cart's sync"
+    );
 }

@@ -112,8 +112,9 @@ pub(super) fn may_overlap(shard: Shard, record: &Record, shards: &Shards) -> boo
         Record::Order(eventual::Record::Taken { .. }) => {
             let payment = shards.group(Shard { module: Module::Payment, ..shard });
             // A pod that has just been elected does not serve yet, but may begin to serve before the sync ends.
-            let may_own =
-                payment.map(|group| group.replica()).is_some_and(|it| it.ballot().by == it.member());
+            let may_own = payment.map(|group| group.replica()).is_some_and(|it| {
+                it.ballot().by == it.member() && (it.is_leading() || !breaks::is("elected-owner-overlaps"))
+            });
             !may_own || breaks::is("received-sold-before-disk")
         }
         Record::Paxos(_) | Record::Order(_) => false,

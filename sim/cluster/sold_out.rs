@@ -10,6 +10,7 @@ use kassa_contract::orders::OrderName;
 use kassa_contract::request::{ItemId, Op, Refusal};
 use kassa_contract::v1::Declined;
 use kassa_protocols::paxos;
+use kassa_shop::stock::Txns;
 use std::cell::RefCell;
 use std::rc::Rc;
 
@@ -113,6 +114,38 @@ fn a_reservation_that_was_sent_again_is_released_before_the_refusal() {
     steps.nodes[payment].step(steps.now, Input::Frame { from: pod_id(stock), messages: votes.take() });
     assert_eq!(steps.outcome(buyer), out_of_stock(0));
     assert_eq!(steps.available(&coat()), 1);
+}
+
+#[test]
+fn a_reservation_that_is_released_before_it_is_applied_is_not_queued() {
+    let (mut steps, payment, stock) = apart();
+    steps.done(0, restock(1));
+    steps.loses = Box::new(|_, _, message| steps::has_vote(message));
+    steps.ask(payment, buy(1));
+    steps.run(20);
+    assert_eq!(steps.available(&coat()), 0, "the first purchase has reserved the coat");
+
+    let requests = Rc::new(RefCell::new(Vec::new()));
+    let delayed = Rc::clone(&requests);
+    steps.loses = Box::new(move |_, _, message| {
+        let is_request = matches!(message, Message::ReserveFor { .. });
+        delayed.borrow_mut().extend(is_request.then(|| message.clone()));
+        is_request || steps::has_vote(message)
+    });
+    steps.ask(payment, buy(2));
+    steps.run(20);
+    let Some(Message::ReserveFor { shard, txn, lines, watermark, purpose, .. }) = requests.take().pop()
+    else {
+        panic!("the second purchase has sent no request")
+    };
+    // A coordinator sends these two if its client's deadline passes just after the purchase has asked to queue.
+    let messages = vec![
+        Message::ReserveFor { shard, txn, lines, wait: true, watermark, purpose },
+        Message::Resolve { shard, confirm: Txns::new(), release: [txn].into(), watermark },
+    ];
+    steps.nodes[stock].step(steps.now, Input::Frame { from: pod_id(payment), messages });
+    steps.run(20);
+    assert_eq!(steps.nodes[stock].figures(steps.now).waiting, 0, "a released reservation waits for units");
 }
 
 #[test]

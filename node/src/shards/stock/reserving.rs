@@ -98,7 +98,8 @@ impl StockShard {
             }
             Outcome::Busy => {
                 self.participant.still_busy(txn);
-                let is_released = self.under_way.has(Work::Resolve(from, txn));
+                let is_released =
+                    self.under_way.has(Work::Resolve(from, txn)) && !breaks::is("released-reserve-queued");
                 if !is_released && to_queue.is_some_and(|request| self.enqueue(from, *request)) {
                     return;
                 }

@@ -85,6 +85,23 @@ fn keep_can_be_killed_at_any_step_and_the_next_run_finishes() {
 }
 
 #[test]
+fn a_named_restore_makes_another_cluster_after_a_trim() {
+    let shop = Shop::start(1);
+    shop.buy("trimmed");
+    let [_, horizon, at] = [(); 3].map(|()| shop.settle_and_back_up(&[]));
+    fs::create_dir(shop.path("volume")).unwrap();
+    let restore = || shop.restore("volume", &["--pods", "1", "--pod", "0", "--name", "same", "--at", &at]);
+    expect(0, &mut restore());
+    shop.settle_and_back_up(&[]);
+    assert!(expect(0, &mut restore()).contains("has this restore already"));
+
+    // The same command now restores a shorter ledger, so its pod must not join the pods of the earlier restore.
+    expect(0, &mut shop.operate(&["trim", "--before", &horizon, "--backup", &shop.path("backup")]));
+    shop.settle_and_back_up(&[]);
+    assert!(expect(2, &mut restore()).contains("holds a pod already"));
+}
+
+#[test]
 fn after_a_day_a_follower_scans_only_the_carts() {
     let mut shop = Shop::start(1);
     expect(0, &mut shop.backup(&[]));

@@ -10,6 +10,20 @@ use std::fs;
 use std::process::Command;
 
 impl Shop {
+    /// One pod with one item, before `kassa upgrade`.
+    pub(super) fn start_at_level_2() -> Self {
+        let dir = scratch();
+        let plan = Plan::new(dir.path(), 1, &["--set=cluster.shards=2"]);
+        // 0.2.0 would have drawn this disk's id.
+        let (pod, disk) = (Default::default(), Level::LEDGER.tag(1 << 100));
+        fs::create_dir_all(plan.data(0)).unwrap();
+        let identity = Identity { pod, disk, fixed: Default::default(), formed: None, level: Level::FIRST };
+        identity.persist(&plan.data(0)).unwrap();
+        let shop = Self { pods: plan.start_all(), plan, dir };
+        shop.send("PUT items/MUG", &json!({"price": "1"}));
+        shop
+    }
+
     fn events(&self) -> Vec<Value> {
         self.get("events?from=start&limit=1000")["data"].as_array().unwrap().clone()
     }
@@ -68,16 +82,7 @@ fn a_restored_cluster_names_another_history_and_marks_the_fork() {
 
 #[test]
 fn a_restore_keeps_the_level_of_its_moment() {
-    let dir = scratch();
-    let plan = Plan::new(dir.path(), 1, &["--set=cluster.shards=2"]);
-    // 0.2.0 would have drawn this disk's id.
-    let (pod, disk) = (Default::default(), Level::LEDGER.tag(1 << 100));
-    fs::create_dir_all(plan.data(0)).unwrap();
-    let identity = Identity { pod, disk, fixed: Default::default(), formed: None, level: Level::FIRST };
-    identity.persist(&plan.data(0)).unwrap();
-    let mut shop = Shop { pods: plan.start_all(), plan, dir };
-    shop.send("PUT items/MUG", &json!({"price": "1"}));
-
+    let mut shop = Shop::start_at_level_2();
     let before_upgrade = last_time(&expect(0, &mut shop.backup(&[])));
     expect(0, &mut shop.operate(&["upgrade", "--yes"]));
     expect(0, &mut shop.backup(&[]));

@@ -60,6 +60,16 @@ fn keep_drops_old_scans_and_trimmed_entries_only_when_told_to() {
 }
 
 #[test]
+fn drop_trimmed_is_refused_at_level_2_before_the_backup_is_taken_over() {
+    let shop = Shop::start_at_level_2();
+    expect(0, &mut shop.backup(&[]));
+    let manifest = || fs::read_to_string(shop.path("backup/kassa-backup.json")).unwrap();
+    let before = manifest();
+    assert!(expect(3, &mut shop.backup(&DROP)).contains("--drop-trimmed needs cluster level 3"));
+    assert_eq!(manifest(), before, "a new writer in the manifest would stop a running `--follow`");
+}
+
+#[test]
 #[cfg_attr(not(debug_assertions), ignore = "a release build has no failpoints")]
 fn keep_can_be_killed_at_any_step_and_the_next_run_finishes() {
     let shop = Shop::start(1);

@@ -9,8 +9,10 @@ export KASSA_CLUSTER_LEADERS=gathered
 start_behind_nginx
 cat "$work/up"
 # `cargo test` checks the contract at the pods. With LONG set, the same tests also go through nginx, and
-# schemathesis also asks a pod directly.
-if [ -n "${LONG:-}" ]; then KASSA_URLS=$shop env -u KASSA_CLUSTER_LEADERS cargo test --test processes contract::; fi
+# schemathesis also asks a pod directly. `largest` would only start a cluster of its own again.
+if [ -n "${LONG:-}" ]; then
+  KASSA_URLS=$shop env -u KASSA_CLUSTER_LEADERS cargo test --test processes contract:: -- --skip largest::
+fi
 tests/openapi.sh "$shop" ${LONG:+"http://127.0.0.1:$port"}
 "$kassa" verify --url "$shop" --orders 5000
 tests/clients.sh "$shop"

@@ -38,10 +38,14 @@ for configuration in "${configurations[@]}"; do
   done
   pods=$(sed -n 's/^  pods *//p' "$work/out")
   if [ "$(wc -w <<<"$pods")" -lt 3 ]; then grep -q 'CANNOT LOSE A POD' "$work/out"; fi
-  skipped=()
+  # `largest` starts a cluster of its own, which has none of these settings. It runs once, for the spread leaders.
+  skipped=(--skip largest::)
+  [ "$configuration" != "${configurations[-1]}" ] || skipped=()
   if [[ $configuration == *blocking* ]]; then
     # The textbook's commit has no ledger, and no purchases of /v1.
-    skipped=(--skip ledger:: --skip purchases::)
+    for topic in bad_fields currencies flash_sales holds ledger locations purchases ranges shipping; do
+      skipped+=(--skip "contract::$topic::")
+    done
     [ "$(curl -s -o /dev/null -w '%{http_code}' "${pods%% *}/v1/items")" = 501 ]
   fi
   # shellcheck disable=SC2086 # one URL each

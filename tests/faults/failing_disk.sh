@@ -29,7 +29,11 @@ fails() {
   # The first calls may come, and fail, before this looks.
   attached() { grep -q "^TracerPid:[[:space:]]*$tracer\$" "/proc/$victim/status" || ended; }
   eventually attached
-  sells $(((pod + 1) % 3))
+  # The chosen call may belong to a store's third checkpoint, and one run of sales may log too little for that.
+  for _ in 1 2 3 4 5; do
+    sells $(((pod + 1) % 3))
+    if ended 2>/dev/null; then break; fi
+  done
   eventually ended
   wait "$tracer" || true
   ends=$((ends + 1))

@@ -54,18 +54,24 @@ fn number(name: &str) -> Option<u64> {
     Some(text.parse().unwrap_or_else(|_| panic!("{name} is a number, not {text:?}")))
 }
 
-/// A seed takes a few seconds, even on a busy machine. One that exceeds this limit is looping inside a step
-/// of a node, and only ending the process can stop it.
+/// A seed takes a few seconds. One that exceeds this limit is looping inside a step of a node, and only ending
+/// the process can stop it. The process must also have used this much processor time since the seed began,
+/// because a busy machine can starve a seed for minutes.
 const SPINS_AFTER_S: u64 = 120;
 
-/// The seeds under way and when they began.
+/// The processor time of all threads of this process.
+fn processor_time_s() -> u64 {
+    rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime).tv_sec.unsigned_abs()
+}
+
+/// The seeds under way, each with the time and the [`processor_time_s`] at which it began.
 #[derive(Default)]
-struct Running(Mutex<std::collections::BTreeMap<u64, Instant>>);
+struct Running(Mutex<std::collections::BTreeMap<u64, (Instant, u64)>>);
 
 impl Running {
     fn begin(&self, seed: u64) -> Instant {
         let now = Instant::now();
-        self.0.lock().expect("no panic under it").insert(seed, now);
+        self.0.lock().expect("no panic under it").insert(seed, (now, processor_time_s()));
         now
     }
 
@@ -77,7 +83,9 @@ impl Running {
     fn watch(&self, setting: &Setting, done: &Receiver<()>) {
         while done.recv_timeout(Duration::from_secs(1)) == Err(RecvTimeoutError::Timeout) {
             let running = self.0.lock().expect("no panic under it");
-            let spins = running.iter().find(|(_, began)| began.elapsed().as_secs() > SPINS_AFTER_S);
+            let spins = running.iter().find(|(_, (began, used_s))| {
+                began.elapsed().as_secs() > SPINS_AFTER_S && processor_time_s() > used_s + SPINS_AFTER_S
+            });
             if let Some((seed, _)) = spins {
                 eprintln!("\nseed {seed}: spins\n  again: {}", again(*seed, setting));
                 std::process::exit(101);

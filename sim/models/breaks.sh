@@ -20,7 +20,8 @@ fi
 unnoticed=()
 while IFS=';' read -r name model bounds; do
   if [ $# -gt 0 ] && [[ " $* " != *" $name "* ]]; then continue; fi
-  if BREAK=$name MODEL_BOUNDS=$bounds timeout 120 "$models" "$model" --nocapture >"$logs/out" 2>&1; then
+  # The limit is on processor time, so that a busy machine fails no search.
+  if (ulimit -t 120 && BREAK=$name MODEL_BOUNDS=$bounds "$models" "$model" --nocapture) >"$logs/out" 2>&1; then
     echo "$name: NOT NOTICED by $model, $bounds"
     unnoticed+=("$name by $model")
     continue

@@ -20,6 +20,7 @@ fi
 unnoticed=()
 while IFS=';' read -r name model bounds; do
   if [ $# -gt 0 ] && [[ " $* " != *" $name "* ]]; then continue; fi
+  began=$SECONDS
   # The limit is on processor time, so that a busy machine fails no search.
   if (ulimit -t 120 && BREAK=$name MODEL_BOUNDS=$bounds "$models" "$model" --nocapture) >"$logs/out" 2>&1; then
     echo "$name: NOT NOTICED by $model, $bounds"
@@ -33,7 +34,7 @@ while IFS=';' read -r name model bounds; do
     unnoticed+=("$name by $model")
     continue
   fi
-  echo "$name: $(tail -1 "$logs/found" | tr -d :) $(head -1 "$logs/found" | cut -c1-120)"
+  echo "$((SECONDS - began)) s  $name: $(tail -1 "$logs/found" | tr -d :) $(head -1 "$logs/found" | cut -c1-120)"
 done <"$logs/table"
 
 if [ ${#unnoticed[@]} -gt 0 ]; then

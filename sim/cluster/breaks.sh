@@ -11,6 +11,7 @@ trap 'rm -rf "$logs"' EXIT
 # These failures are wanted, so proptest neither keeps nor shrinks them.
 export PROPTEST_DISABLE_FAILURE_PERSISTENCE=1 PROPTEST_MAX_SHRINK_ITERS=0 RUST_BACKTRACE=0
 
+# shellcheck disable=SC2016 # The backticks are Markdown's.
 row='^| `\([a-z-]*\)` |.*| \([a-z_]*\( [0-9]*\)\{0,1\}\) |$'
 sed -n "s/$row/\1 \2/p" "$readme" >"$logs/table"
 grep -rhoE 'breaks::is\("[a-z-]+"\)' src ./*/src | sed 's/.*"\(.*\)".*/\1/' | sort -u >"$logs/placed"

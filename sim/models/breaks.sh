@@ -7,6 +7,7 @@ logs=$(mktemp -d)
 trap 'rm -rf "$logs"' EXIT
 export RUST_BACKTRACE=0
 
+# shellcheck disable=SC2016 # The backticks are Markdown's.
 sed -n 's/^| `\([a-z-]*\)` | \([a-z]*\) | \([^|]*[^ |]\) *|.*$/\1;\2;\3/p' sim/models/README.md >"$logs/table"
 [ -s "$logs/table" ] || { echo 'no table'; exit 1; }
 cargo test --test models --no-run 2>&1 | tee "$logs/build"

@@ -259,7 +259,8 @@ impl StockShard {
         }
     }
 
-    /// Gives up on a command or read whose outcome this pod will not learn. Whoever waits is told to ask again.
+    /// Gives up on a command or read whose outcome this pod will not learn. Tells the coordinator or requester
+    /// that waits for the outcome to send its request again.
     fn abandon(&mut self, pending: StockWait) {
         match pending {
             StockWait::Reserve(it) => self.redirect(it.from, it.txn.shard),

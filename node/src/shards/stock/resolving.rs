@@ -1,7 +1,8 @@
 //! The second phase of a checkout at a stock shard's leader: confirmations, releases and watermarks.
 //!
-//! A client waits for a release, so a release is logged at once. Usually nobody waits for a confirmation or a watermark. From
-//! cluster level 3 on, the leader gathers those of all payment shards, and logs them as one command in its next entry.
+//! A client waits for a release, so a release is logged at once. Confirmations and watermarks can usually be logged later
+//! without delaying a client. So from cluster level 3 on, the leader gathers them from all payment shards, and logs them as one
+//! command in its next entry.
 
 use super::under_way::{Resolution, Work};
 use super::{Answers, StockShard, StockWait, no_watermark};

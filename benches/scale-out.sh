@@ -8,6 +8,9 @@ percent=${PERCENT:-11}
 CLIENTS_A_POD=64
 # A pod that has used up its share stands still for the rest of this period, so the period is short.
 PERIOD_US=10000
+# The rate leaves out the first seconds under the limit, in which leaders move and each pod traces a burst of slow requests.
+SETTLING_S=4
+MEASURED_S=4
 # Such a pod must not be taken for dead.
 export KASSA_TIMING_ELECTION_MS=2000
 
@@ -37,31 +40,40 @@ limit() {
 
 seconds_of() { for pid in "$@"; do cat "/proc/$pid/stat"; done | awk '{ ticks += $14 + $15 } END { print ticks / 100 }'; }
 
-# The clock, the processor time of all pods, and the time that is left for the fillers, in seconds. Then the pods' frames and syncs.
+# The clock, the processor time of all pods, and the time that is left for the fillers, in seconds.
 reading() {
   local pids
   mapfile -t pids < <(awk 1 "$data"/pod-*/pid)
   echo "$EPOCHREALTIME $(seconds_of "${pids[@]}") $(seconds_of "${fillers[@]}")"
-  statuses ${#pids[@]} | jq '(map(.cost.frames) | add), (map(.cost.fsyncs) | add)'
 }
 
+# The frames and syncs of $1 pods. Asking slows a limited pod down, so nothing asks while the rate is measured.
+counts() { statuses "$1" | jq '(map(.cost.frames) | add), (map(.cost.fsyncs) | add)'; }
+
 measure() {
-  local pods=$1 before after
+  local pods=$1 before after first_counts last_counts counted_from counted_to
   UP_PODS=$pods start_behind_nginx
   eventually is_even "$pods"
   clients_begin --orders purchases --clients $((CLIENTS_A_POD * pods))
   for pod in $(seq 0 $((pods - 1))); do limit "$pod"; done
-  sleep 2
+  counted_from=$EPOCHREALTIME
+  first_counts=$(counts "$pods")
+  sleep $SETTLING_S
   before=$(reading)
-  sleep 4
+  sleep $MEASURED_S
   after=$(reading)
+  counted_to=$EPOCHREALTIME
+  last_counts=$(counts "$pods")
   clients_end >&2
   stop
   rm -rf "$data"
-  echo "$before $after" | jq -cs --argjson pods "$pods" --argjson percent "$percent" --slurpfile report "$work/report" '(.[5] - .[0]) as $seconds
-    | ($report[0].samples[3:7] | map(.per_second) | add / length) as $per_second
-    | {$pods, $per_second, used: ((.[6] - .[1]) / $seconds / $pods * 100 / $percent), idle_cores: ((.[7] - .[2]) / $seconds),
-      frames: ((.[8] - .[3]) / $seconds / $per_second), syncs: ((.[9] - .[4]) / $seconds / $per_second)}'
+  echo "$zero $before $after $counted_from $first_counts $counted_to $last_counts" |
+    jq -cs --argjson pods "$pods" --argjson percent "$percent" --slurpfile report "$work/report" '
+      . as [$zero, $from, $busy, $idle, $to, $busy_after, $idle_after, $counted_from, $frames, $syncs, $counted_to, $frames_after, $syncs_after]
+      | def rate($from; $to): [$report[0].samples[] | select(.at_s + $zero | . >= $from and . < $to) | .per_second] | add / length;
+      (rate($counted_from; $counted_to) * ($counted_to - $counted_from)) as $purchases
+      | {$pods, per_second: rate($from; $to), used: (($busy_after - $busy) / ($to - $from) / $pods * 100 / $percent),
+        idle_cores: (($idle_after - $idle) / ($to - $from)), frames: (($frames_after - $frames) / $purchases), syncs: (($syncs_after - $syncs) / $purchases)}'
 }
 
 for _ in $(seq "${ROUNDS:-10}"); do

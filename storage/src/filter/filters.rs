@@ -5,7 +5,7 @@ use fastbloom::AtomicBloomFilter;
 use std::sync::Arc;
 
 /// With so many, a full filter below [`BYTES_MAX`] lets one in 18 absent keys pass.
-const BITS_A_KEY: usize = 6;
+pub(super) const BITS_A_KEY: usize = 6;
 /// Enough for 22 million keys. With twice as many, a quarter of the absent ones are looked up.
 pub(super) const BYTES_MAX: usize = 16 << 20;
 

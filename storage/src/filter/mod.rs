@@ -11,7 +11,7 @@ pub use filters::Filters;
 use crate::marker::newest_journal;
 use crate::record::PREFIX_BYTES;
 use fastbloom::AtomicBloomFilter;
-use filters::BYTES_MAX;
+use filters::{BITS_A_KEY, BYTES_MAX};
 use fjall::{Keyspace, UserKey};
 use saved::Saved;
 use std::ops::Bound;
@@ -31,6 +31,8 @@ const PAGE_KEYS: usize = 1_024;
 /// processor. It is in less of a hurry while an older filter answers.
 const REST_TIMES_FIRST: u32 = 12;
 const REST_TIMES_LATER: u32 = 48;
+/// A busy store overfills a small filter within seconds. A slow thread would also have to read the keys that arrive meanwhile.
+const REST_TIMES_SMALL: u32 = 2;
 const REST_MAX: Duration = Duration::from_millis(100);
 
 /// In this table, keys with the same first `GROUP_BYTES` form a *group*, and the filter knows groups instead of keys. A scan of a
@@ -125,7 +127,11 @@ impl Filter {
         let mut begun = self.filters().clone();
         begun.begin(known + room);
         *self.filters.write().unwrap_or_else(PoisonError::into_inner) = begun.clone();
-        let rest_times = if self.filters().ready.is_some() { REST_TIMES_LATER } else { REST_TIMES_FIRST };
+        let rest_times = match &begun.ready {
+            None => REST_TIMES_FIRST,
+            Some(ready) if ready.num_bits() <= 2 * KEYS_FEW * BITS_A_KEY => REST_TIMES_SMALL,
+            Some(_) => REST_TIMES_LATER,
+        };
         let (filters, saved_with) = (Arc::clone(&self.filters), Arc::clone(&self.saved_with));
         let (closed, records) = (Arc::clone(&self.closed), records.clone());
         let thread = std::thread::Builder::new().name("store-filter".into()).spawn(move || {

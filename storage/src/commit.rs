@@ -5,7 +5,7 @@ use crate::error::CommitError;
 use crate::filter::key_hash;
 use crate::record::{GENERATIONS_KEY, HEADER_KEY, Header, PREFIX_BYTES};
 use crate::store::{State, Store};
-use fjall::{OwnedWriteBatch, PersistMode};
+use fjall::{OwnedWriteBatch, PersistMode, UserKey};
 use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
 
@@ -14,6 +14,8 @@ pub type Change<'a> = (u16, &'a [u8], Option<&'a [u8]>);
 
 /// fjall stores the length of a key in 16 bits.
 const KEY_BYTES_MAX: usize = u16::MAX as usize - PREFIX_BYTES;
+/// Limits the room that a batch reserves, because an iterator's upper bound may be far above its length.
+const RESERVED_CHANGES_MAX: usize = 64 << 10;
 
 impl Store {
     /// Commits one batch, all or nothing, in which no key occurs twice. With `sync` it is on the disk when this returns.
@@ -28,10 +30,11 @@ impl Store {
         sync: bool,
     ) -> Result<(), CommitError> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let generations = self.generations.get();
         let changes = changes.into_iter().map(|(shard, key, value)| {
             assert!(shard != u16::MAX, "shard 65,535 is kept for the header");
             assert!(key.len() <= KEY_BYTES_MAX, "a key of {} bytes is too long", key.len());
-            (self.generations.prefix(shard).full_key(key), value)
+            (generations.prefix(shard).with_full_key(key, UserKey::new), value)
         });
         self.commit_full_keys(&mut state, changes, sync)
     }
@@ -55,7 +58,7 @@ impl Store {
     fn commit_full_keys<'a>(
         &self,
         state: &mut State,
-        changes: impl Iterator<Item = (Vec<u8>, Option<&'a [u8]>)>,
+        changes: impl Iterator<Item = (UserKey, Option<&'a [u8]>)>,
         sync: bool,
     ) -> Result<(), CommitError> {
         if state.failed {
@@ -79,7 +82,7 @@ impl Store {
     fn write<'a>(
         &self,
         state: &mut State,
-        changes: impl Iterator<Item = (Vec<u8>, Option<&'a [u8]>)>,
+        changes: impl Iterator<Item = (UserKey, Option<&'a [u8]>)>,
         sync: bool,
     ) -> Result<(), fjall::Error> {
         let header = Header {
@@ -89,7 +92,8 @@ impl Store {
             seqno_floor: self.db.seqno(),
             previous_seqno: state.previous_seqno,
         };
-        let mut writes = OwnedWriteBatch::with_capacity(self.db.clone(), changes.size_hint().0 + 1)
+        let capacity = changes.size_hint().1.unwrap_or(0).min(RESERVED_CHANGES_MAX);
+        let mut writes = OwnedWriteBatch::with_capacity(self.db.clone(), capacity + 1)
             .durability(sync.then_some(PersistMode::SyncData));
         // The header comes first: the preflight looks for it there.
         writes.insert(&self.records, HEADER_KEY, header.encode());

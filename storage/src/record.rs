@@ -59,6 +59,8 @@ pub struct Prefix {
 }
 
 pub const PREFIX_BYTES: usize = 6;
+/// Enough for all full keys but those with long ids.
+const STACK_KEY_BYTES: usize = 96;
 
 impl Prefix {
     /// `None` for the store's own records, whose keys are shorter.
@@ -78,12 +80,31 @@ impl Prefix {
     pub fn full_key(self, key: &[u8]) -> Vec<u8> {
         [&self.encode(), key].concat()
     }
+
+    /// Passes [`Self::full_key`] to `read`. Allocates only for a long key.
+    pub fn with_full_key<T>(self, key: &[u8], read: impl FnOnce(&[u8]) -> T) -> T {
+        let mut buffer = [0_u8; STACK_KEY_BYTES];
+        let Some(full_key) = buffer.get_mut(..PREFIX_BYTES + key.len()) else {
+            return read(&self.full_key(key));
+        };
+        full_key[..PREFIX_BYTES].copy_from_slice(&self.encode());
+        full_key[PREFIX_BYTES..].copy_from_slice(key);
+        read(full_key)
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use proptest::prelude::*;
+
+    #[test]
+    fn short_and_long_keys_get_the_same_prefix() {
+        let prefix = Prefix { shard: 3, generation: 5 };
+        for key in (0..=u8::MAX).map(|length| (0..length).collect::<Vec<u8>>()) {
+            assert_eq!(prefix.with_full_key(&key, <[u8]>::to_vec), prefix.full_key(&key));
+        }
+    }
 
     proptest! {
         #[test]

@@ -264,14 +264,13 @@ impl Store {
     /// The value of `key` in `shard`, as last committed.
     pub fn get(&self, shard: u16, key: &[u8]) -> Result<Option<Bytes>, ReadError> {
         let prefix = self.generations.prefix(shard);
-        let key = prefix.full_key(key);
-        let hash = key_hash(&key);
+        let hash = prefix.with_full_key(key, key_hash);
         let may_be_there = self.keys.may_contain(hash);
         if !may_be_there && !hash.is_multiple_of(CHECK_ONE_IN) {
             self.lookups.filtered.fetch_add(1, Ordering::Relaxed);
             return Ok(None);
         }
-        let value = self.records.get(key).inspect_err(|_| self.suspect())?;
+        let value = prefix.with_full_key(key, |key| self.records.get(key)).inspect_err(|_| self.suspect())?;
         let absent = if may_be_there { &self.lookups.not_found } else { &self.lookups.filtered };
         let count = if value.is_some() { &self.lookups.found } else { absent };
         count.fetch_add(1, Ordering::Relaxed);

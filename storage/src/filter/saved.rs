@@ -9,6 +9,7 @@ use fastbloom::{AtomicBloomFilter, BloomFilter};
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::Path;
+use std::sync::atomic::Ordering::Relaxed;
 use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 /// Little-endian words of 64 bits: the batch, the room, the number of hashes, the filter's bits, and a checksum.
@@ -83,15 +84,14 @@ pub(super) fn write(dir: &Path, filter: &AtomicBloomFilter, commit: u64, room: u
 
 fn write_words(path: &Path, filter: &AtomicBloomFilter, commit: u64, room: usize) -> io::Result<()> {
     let (mut file, mut checksum) = (File::create(path)?, checksum());
-    let mut words = [commit, room as u64, filter.num_hashes().into()].into_iter().chain(filter.iter());
-    loop {
-        let piece: Vec<[u8; 8]> = words.by_ref().take(PIECE_WORDS).map(u64::to_le_bytes).collect();
-        if piece.is_empty() {
-            return file.write_all(&checksum.digest().to_le_bytes());
-        }
+    let mut piece = [commit, room as u64, filter.num_hashes().into()].map(u64::to_le_bytes).to_vec();
+    for words in filter.as_slice().chunks(PIECE_WORDS) {
+        piece.extend(words.iter().map(|word| word.load(Relaxed).to_le_bytes()));
         checksum.update(piece.as_flattened());
         file.write_all(piece.as_flattened())?;
+        piece.clear();
     }
+    file.write_all(&checksum.digest().to_le_bytes())
 }
 
 /// Deletes a filter that does not fit, before new batches get the numbers that it names.
@@ -119,7 +119,6 @@ mod tests {
     use crate::marker::newest_journal;
     use crate::{Options, Store};
     use std::ops::Range;
-    use std::sync::atomic::Ordering::Relaxed;
 
     /// Enough for a filter to be saved.
     const FIRST: Range<u32> = 0..60_000;

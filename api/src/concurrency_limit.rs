@@ -6,6 +6,7 @@
 //! It then uses no processor time, so after a moment its slot goes to the next request.
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use std::future::Future;
 use std::pin::pin;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -68,8 +69,8 @@ impl ConcurrencyLimit {
 
     /// Runs `work` once a slot is free. Returns `None`, without starting the work, if the queue is full or the wait times out.
     pub async fn serve<F: Future>(&self, work: impl FnOnce() -> F) -> Option<F::Output> {
-        let (room, slot) = self.enter(1).await?;
-        Some(hold(room, Some(slot), work()).await)
+        let (_room, slot) = self.enter(1).await?;
+        Some(hold(work(), move || drop(slot)).await)
     }
 
     /// Runs all `works` concurrently. Returns `None`, without starting any, if the queue is full or the wait times out. Each
@@ -78,11 +79,21 @@ impl ConcurrencyLimit {
         &self,
         works: impl ExactSizeIterator<Item = F>,
     ) -> Option<Vec<F::Output>> {
-        let (mut room, mut slots) = self.enter(works.len()).await?;
-        let all = join_all(
-            works.map(|work| hold(room.split(1).expect("there is room for each"), slots.split(1), work)),
-        );
-        Some(all.await)
+        let (mut room, slots) = self.enter(works.len()).await?;
+        // The operations share one timer, because starting a timer can cost a system call. That timer frees all remaining slots.
+        let slots = &Mutex::new(Some(slots));
+        let all = join_all(works.enumerate().map(|(index, work)| {
+            let room = room.split(1).expect("there is room for each");
+            async move {
+                let output = work.await;
+                if index < self.slots_max {
+                    drop(slots.lock().as_mut().and_then(|slots| slots.split(1)));
+                }
+                drop(room);
+                output
+            }
+        }));
+        Some(hold(all, || drop(slots.lock().take())).await)
     }
 
     /// Admits `count` operations. Takes their permits from `room`, which limits queued and running operations together, and then
@@ -99,16 +110,13 @@ impl ConcurrencyLimit {
     }
 }
 
-async fn hold<F: Future>(
-    _room: SemaphorePermit<'_>,
-    slot: Option<SemaphorePermit<'_>>,
-    work: F,
-) -> F::Output {
+/// Awaits `work`, and calls `free_slots` if the work is still running after [`SLOT_HELD_MAX`].
+async fn hold<F: Future>(work: F, free_slots: impl FnOnce()) -> F::Output {
     let mut work = pin!(work);
     if let Ok(output) = timeout(SLOT_HELD_MAX, &mut work).await {
         return output;
     }
-    drop(slot);
+    free_slots();
     work.await
 }
 
@@ -157,6 +165,21 @@ mod tests {
         let (_, got) = tokio::join!(timeout(SLOT_HELD_MAX, &mut inside), next);
         assert_eq!(got, Some(1));
         assert_eq!(limit.crowd(), (1, 0));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn slow_operations_free_their_slots_and_keep_their_room() {
+        let limit = ConcurrencyLimit::new(8, 2, PATIENCE);
+        let after = |ms| timeout(Duration::from_millis(ms), pending::<()>());
+        let state = || (limit.slots.available_permits(), limit.crowd().0);
+        // The third operation has no slot to free.
+        let mut inside = pin!(limit.serve_all([10, 5_000, 10].into_iter().map(after)));
+        assert!(timeout(Duration::from_millis(20), &mut inside).await.is_err());
+        assert_eq!(state(), (1, 1));
+        assert!(timeout(SLOT_HELD_MAX, &mut inside).await.is_err());
+        assert_eq!(state(), (2, 1));
+        assert!(inside.await.is_some());
+        assert_eq!(state(), (2, 0));
     }
 
     #[tokio::test(start_paused = true)]

@@ -14,10 +14,18 @@ use utoipa::ToSchema;
 /// Room for the JSON of an order with a few lines.
 const ROW_BYTES: usize = 1_024;
 
-/// Makes a JSON response. Unlike axum's `Json`, this sizes the buffer for `rows` rows, so that the buffer rarely has to grow.
-pub fn respond(answer: &impl Serialize, rows: usize) -> Response {
-    let mut body = Vec::with_capacity(rows * ROW_BYTES);
-    serde_json::to_writer(&mut body, answer).expect("text and numbers have a JSON form");
+/// Makes a JSON response. Unlike axum's `Json`, this starts with a buffer that rarely has to grow.
+pub fn respond(resource: &Resource) -> Response {
+    let mut body = Vec::with_capacity(ROW_BYTES);
+    append_json(&mut body, resource);
+    json_response(body)
+}
+
+fn append_json(body: &mut Vec<u8>, value: &impl Serialize) {
+    serde_json::to_writer(body, value).expect("text and numbers have a JSON form");
+}
+
+fn json_response(body: Vec<u8>) -> Response {
     ([(CONTENT_TYPE, HeaderValue::from_static("application/json"))], Body::from(body)).into_response()
 }
 
@@ -51,7 +59,7 @@ pub fn refuse(refusal: Refusal) -> Problem {
 }
 
 /// Declares the OpenAPI schemas of a bulk route's answer and of a refused row in that answer. These types serve only the
-/// document: the actual response is serialized from [`Rows`].
+/// document: the actual response is written by [`Rows`].
 macro_rules! bulk_answers {
     ($($answer:ident: $done:ident, $refused:ident { $($id:ident),* };)*) => {$(
         /// The answer to a bulk request. Each row of the request is in either `done` or `refused`. Both lists keep the request's
@@ -92,19 +100,27 @@ struct Refused {
     problem: Problem,
 }
 
-#[derive(Default, Serialize)]
+/// The answer to a bulk request. A done row is serialized at once, so that the next row reuses memory that is still cached.
 pub struct Rows {
-    done: Vec<Resource>,
+    /// The JSON up to the end of the last done row.
+    body: Vec<u8>,
+    done: usize,
     refused: Vec<Refused>,
 }
 
 impl Rows {
+    pub fn with_capacity(rows: usize) -> Self {
+        let mut body = Vec::with_capacity(rows * ROW_BYTES);
+        body.extend_from_slice(br#"{"done":["#);
+        Self { body, done: 0, refused: Vec::new() }
+    }
+
     pub fn add(&mut self, row: &V1Op, mut result: Result<Answer, Refusal>) {
         // The shard knows nothing of rows, so its pointer begins at the purchase or the adjustment.
         if let Err(Refusal::V1(why)) = &mut result
             && let Declined::BadAmount { pointer, .. } = &mut **why
         {
-            let index = self.done.len() + self.refused.len();
+            let index = self.done + self.refused.len();
             *pointer = if matches!(row, V1Op::Purchase(_)) {
                 format!("/orders/{index}{pointer}")
             } else {
@@ -112,7 +128,7 @@ impl Rows {
             };
         }
         let problem = match show(result) {
-            Ok(shown) => return self.done.push(shown),
+            Ok(shown) => return self.add_done(&shown),
             Err(problem) => problem,
         };
         #[expect(clippy::wildcard_enum_match_arm, reason = "only these operations have a bulk route")]
@@ -123,5 +139,20 @@ impl Rows {
             _ => unreachable!("{row:?} is no row"),
         };
         self.refused.push(Refused { sku, customer, id, problem });
+    }
+
+    pub fn finish(mut self) -> Response {
+        self.body.extend_from_slice(br#"],"refused":"#);
+        append_json(&mut self.body, &self.refused);
+        self.body.push(b'}');
+        json_response(self.body)
+    }
+
+    fn add_done(&mut self, resource: &Resource) {
+        if self.done > 0 {
+            self.body.push(b',');
+        }
+        append_json(&mut self.body, resource);
+        self.done += 1;
     }
 }

@@ -219,11 +219,11 @@ async fn serve(
             .map_err(|problem| if ops[0].is_read() { problem } else { outcome::unknown() })?;
     }
     if !is_bulk {
-        return Ok(answers::respond(&answers::show(results.pop().expect("a request has a result"))?, 1));
+        return Ok(answers::respond(&answers::show(results.pop().expect("a request has a result"))?));
     }
-    let mut rows = Rows::default();
+    let mut rows = Rows::with_capacity(ops.len());
     ops.iter().zip(results).for_each(|(op, result)| rows.add(op, result));
-    Ok(answers::respond(&rows, ops.len()))
+    Ok(rows.finish())
 }
 
 /// For a large order, a shard's answer holds only the ids of the customer and the order. This function replaces such an answer by

@@ -15,15 +15,19 @@ const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 pub fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Problem> {
     let body = body.strip_prefix(BYTE_ORDER_MARK).unwrap_or(body);
     let body = if body.trim_ascii().is_empty() { b"{}" } else { body };
-    let error = match serde_json::from_slice(body) {
-        Ok(Object(parsed)) => return Ok(parsed),
-        Err(error) => error,
-    };
-    // The body is invalid. Parse it again, this time tracking the path to the invalid value. Tracking is slow, so the first
-    // attempt does without it.
-    let again = &mut serde_json::Deserializer::from_slice(body);
-    let tracked = serde_path_to_error::deserialize::<_, Object<T>>(again).err();
-    Err(explain(&error, tracked.as_ref().map(|it| it.path())))
+    // Checking the whole body for UTF-8 is faster than checking each string, as `from_slice` does.
+    if let Ok(text) = str::from_utf8(body)
+        && let Ok(Object(parsed)) = serde_json::from_str::<Object<T>>(text)
+    {
+        return Ok(parsed);
+    }
+    // Parse the body again, this time tracking the path to the invalid value. Tracking is slow, so the first attempt does
+    // without it.
+    let mut again = serde_json::Deserializer::from_slice(body);
+    let Object(parsed) = serde_path_to_error::deserialize::<_, Object<T>>(&mut again)
+        .map_err(|error| explain(error.inner(), Some(error.path())))?;
+    again.end().map_err(|error| explain(&error, None))?;
+    Ok(parsed)
 }
 
 /// Turns serde's error into a problem that points to the wrong value.

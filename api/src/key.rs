@@ -7,7 +7,7 @@ use hyper::header::{HeaderMap, HeaderName, HeaderValue};
 use hyper::http::request::Parts;
 use kassa_contract::request::{OrderId, RequestId};
 use kassa_protocols::ids::OpId;
-use percent_encoding::percent_decode_str;
+use percent_encoding::percent_decode;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
 /// The header with the idempotency key. Every answer carries it too.
@@ -104,7 +104,7 @@ fn request_id(headers: &HeaderMap) -> RequestId {
 /// requests, and so do `/orders/addItem/o/i` and `/orders/addItem/o/i/1`, although both add one unit.
 #[must_use]
 fn op_id(key: &HeaderValue, head: &Parts) -> OpId {
-    hash(key, &head.method, head.uri.path().split('/').map(percent_decode_str))
+    hash(key, &head.method, head.uri.path().as_bytes().split(|byte| *byte == b'/').map(percent_decode))
 }
 
 fn hash(key: &HeaderValue, method: &Method, segments: impl IntoIterator<Item: Iterator<Item = u8>>) -> OpId {

@@ -14,6 +14,7 @@ pub use events::Event;
 pub use orders::{Order, OrderLine, Refund, RefundedLine, Shipment, ShippedLine};
 
 use jiff::Timestamp;
+use jiff::fmt::temporal::DateTimePrinter;
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::money::Money;
 use serde::{Serialize, Serializer};
@@ -23,7 +24,7 @@ use std::fmt;
 #[must_use]
 pub fn time(time: LedgerTime) -> String {
     let stamp = i64::try_from(time.0).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
-    format!("{:.3}", stamp.unwrap_or(Timestamp::MAX))
+    DateTimePrinter::new().precision(Some(3)).timestamp_to_string(&stamp.unwrap_or(Timestamp::MAX))
 }
 
 /// Converts a timestamp to a ledger time. Times before 1970 become zero.

@@ -4,16 +4,16 @@ use super::load::{Kind, Load};
 use crate::page::number::float;
 use anyhow::Context;
 use rand::distr::Distribution;
-use rand::rngs::StdRng;
+use rand::rngs::SmallRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rand_distr::Zipf;
 
 #[derive(Debug)]
 pub struct Chance {
-    random: StdRng,
-    /// Which item is wanted, by its rank from 1 on. Without an exponent all are wanted alike.
-    ranks: Zipf<f64>,
+    random: SmallRng,
+    /// Which item is wanted, by its rank from 1 on. `None` if all are wanted alike.
+    ranks: Option<Zipf<f64>>,
     mix: Vec<(Kind, u32)>,
 }
 
@@ -26,10 +26,14 @@ impl Chance {
 
     fn seeded(load: &Load, seed: u64) -> anyhow::Result<Self> {
         let ranks = Zipf::new(float(load.items), load.skew).context("an exponent of 0 or more")?;
-        Ok(Self { random: StdRng::seed_from_u64(seed), ranks, mix: load.mix.clone().into_iter().collect() })
+        let ranks = (load.skew > 0.0).then_some(ranks);
+        Ok(Self { random: SmallRng::seed_from_u64(seed), ranks, mix: load.mix.clone().into_iter().collect() })
     }
 
     pub fn kind(&mut self) -> Kind {
+        if let [(only, _)] = self.mix[..] {
+            return only;
+        }
         let chosen = self.mix.choose_weighted(&mut self.random, |(_, weight)| *weight);
         chosen.map_or(Kind::Checkout, |(kind, _)| *kind)
     }
@@ -46,8 +50,9 @@ impl Chance {
 
     /// An item as buyers want them: the first is the most wanted.
     pub fn item<'a>(&mut self, items: &'a [String]) -> &'a str {
+        let Some(ranks) = self.ranks else { return self.any(items) };
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a rank from 1 on")]
-        let rank = self.ranks.sample(&mut self.random) as usize;
+        let rank = ranks.sample(&mut self.random) as usize;
         &items[rank.clamp(1, items.len()) - 1]
     }
 }

@@ -16,6 +16,8 @@ use tokio::net::TcpStream;
 
 /// Four times as many headers as nginx and a pod send together.
 const HEADERS_MAX: usize = 64;
+/// Room for a usual request's head, without the path.
+const HEAD_BYTES: usize = 192;
 
 static TOKEN: RwLock<Option<Token>> = RwLock::new(None);
 
@@ -84,18 +86,22 @@ impl Target {
     /// The bytes of a request with a body in JSON. An empty body is none.
     #[must_use]
     pub fn request_with_body(&self, method: &str, path: &str, key: Option<&str>, body: &str) -> Vec<u8> {
-        let length = match body.len() {
-            0 if matches!(method, "POST" | "PUT") => "Content-Length: 0\r\n".to_owned(),
-            0 => String::new(),
-            bytes => format!("Content-Type: application/json\r\nContent-Length: {bytes}\r\n"),
-        };
-        let key = key.map_or_else(String::new, |key| format!("Idempotency-Key: {key}\r\n"));
-        let token = TOKEN.read().unwrap_or_else(PoisonError::into_inner);
-        let token = token
-            .as_ref()
-            .map_or_else(String::new, |it| format!("Authorization: Bearer {}\r\n", it.secret()));
-        format!("{method} {path} HTTP/1.1\r\nHost: {}\r\n{token}{length}{key}\r\n{body}", self.0.host())
-            .into_bytes()
+        let mut request = String::with_capacity(HEAD_BYTES + path.len() + body.len());
+        let mut add = |parts: &[&str]| parts.iter().for_each(|part| request.push_str(part));
+        add(&[method, " ", path, " HTTP/1.1\r\nHost: ", self.0.host(), "\r\n"]);
+        if let Some(token) = &*TOKEN.read().unwrap_or_else(PoisonError::into_inner) {
+            add(&["Authorization: Bearer ", token.secret(), "\r\n"]);
+        }
+        if !body.is_empty() {
+            add(&["Content-Type: application/json\r\nContent-Length: ", &body.len().to_string(), "\r\n"]);
+        } else if matches!(method, "POST" | "PUT") {
+            add(&["Content-Length: 0\r\n"]);
+        }
+        if let Some(key) = key {
+            add(&["Idempotency-Key: ", key, "\r\n"]);
+        }
+        add(&["\r\n", body]);
+        request.into_bytes()
     }
 
     /// Asks for one thing, on a connection of its own.

@@ -5,8 +5,8 @@
 use super::shop::Shop;
 use super::tally::Failed;
 use crate::http::{Broken, Connection, Target};
+use rustc_hash::FxHashMap;
 use serde::Deserialize;
-use std::collections::HashMap;
 use std::rc::Rc;
 use tokio::sync::{Mutex, mpsc, oneshot};
 use tokio::task::LocalSet;
@@ -69,7 +69,7 @@ async fn send(connection: &mut Connection, target: &Target, is_v1: bool, waiting
 }
 
 /// What the body of a 200 says of each order. `/v1` has other names for the same fields.
-fn read(body: &[u8]) -> Result<HashMap<&str, Told>, Failed> {
+fn read(body: &[u8]) -> Result<FxHashMap<&str, Told>, Failed> {
     #[derive(Deserialize)]
     struct Checkouts<'a> {
         #[serde(borrow, alias = "done")]
@@ -105,6 +105,6 @@ mod tests {
     fn a_refused_order_is_an_error_though_its_request_succeeds() {
         let body = br#"{"paid":[{"order_id":"1"}],"refused":[{"order_id":"2","problem":{"code":"c"}}]}"#;
         let refusal = Failed { code: "c".to_owned(), is_open: false, is_refusal: true };
-        assert_eq!(read(body), Ok(HashMap::from([("1", Ok(())), ("2", Err(refusal))])));
+        assert_eq!(read(body), Ok(FxHashMap::from_iter([("1", Ok(())), ("2", Err(refusal))])));
     }
 }

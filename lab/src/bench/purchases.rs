@@ -12,40 +12,54 @@ use serde_json::{Value, json};
 const ROWS: usize = 128;
 /// A hold whose capture fails keeps its units for so long.
 const HOLD_SECONDS: u32 = 60;
+/// Room for a purchase's path or JSON, so that the text does not have to grow.
+const TEXT_BYTES: usize = 192;
 
 /// One unit on each of its lines.
 #[derive(Debug)]
-pub struct Purchase {
+pub struct Purchase<'a> {
     pub id: String,
-    customer: String,
+    customer: &'a str,
     /// The fields of its body, without braces.
     fields: String,
 }
 
-impl Purchase {
-    pub fn draw(shop: &Shop, chance: &mut Chance, number: usize) -> Self {
-        let lines = (0..UNITS).map(|_| format!(r#"{{"sku":"{}","quantity":1}}"#, chance.item(&shop.items)));
-        let lines = lines.collect::<Vec<_>>().join(",");
-        let fields = if shop.source == Source::Holds {
-            format!(r#""lines":[{lines}],"payment":"external","hold_seconds":{HOLD_SECONDS}"#)
+impl<'a> Purchase<'a> {
+    pub fn draw(shop: &'a Shop, chance: &mut Chance, number: usize) -> Self {
+        let mut fields = concat(&[r#""lines":["#]);
+        for line in 0..UNITS {
+            let comma = if line == 0 { "" } else { "," };
+            fields.extend([comma, r#"{"sku":""#, chance.item(&shop.items), r#"","quantity":1}"#]);
+        }
+        if shop.source == Source::Holds {
+            fields += &format!(r#"],"payment":"external","hold_seconds":{HOLD_SECONDS}"#);
         } else {
-            format!(r#""lines":[{lines}],"payment":"wallet""#)
-        };
-        Self { id: number.to_string(), customer: chance.any(&shop.users).to_owned(), fields }
+            fields += r#"],"payment":"wallet""#;
+        }
+        Self { id: number.to_string(), customer: chance.any(&shop.users), fields }
     }
 
     pub fn path(&self) -> String {
-        format!("/v1/customers/{}/orders/{}", self.customer, self.id)
+        concat(&["/v1/customers/", self.customer, "/orders/", &self.id])
     }
 
     pub fn body(&self) -> String {
-        format!("{{{}}}", self.fields)
+        concat(&["{", &self.fields, "}"])
     }
 
     /// As one of many in a request.
     pub fn row(&self) -> String {
-        format!(r#"{{"customer":"{}","id":"{}",{}}}"#, self.customer, self.id, self.fields)
+        concat(&[r#"{"customer":""#, self.customer, r#"","id":""#, &self.id, r#"","#, &self.fields, "}"])
     }
+}
+
+/// Joins `parts` in one allocation. `format!` would grow its string several times.
+fn concat(parts: &[&str]) -> String {
+    let mut text = String::with_capacity(TEXT_BYTES);
+    for part in parts {
+        text.push_str(part);
+    }
+    text
 }
 
 impl Shop {

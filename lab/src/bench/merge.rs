@@ -91,7 +91,8 @@ fn read(body: &[u8]) -> Result<FxHashMap<&str, Told>, Failed> {
     struct Problem {
         code: String,
     }
-    let Checkouts { paid, refused } = serde_json::from_slice(body).map_err(|_| Broken::Malformed)?;
+    let body = str::from_utf8(body).map_err(|_| Broken::Malformed)?;
+    let Checkouts { paid, refused } = serde_json::from_str(body).map_err(|_| Broken::Malformed)?;
     let refusal = |code| Err(Failed { code, is_open: false, is_refusal: true });
     let refused = refused.into_iter().map(|it| (it.order_id, refusal(it.problem.code)));
     Ok(paid.into_iter().map(|it| (it.order_id, Ok(()))).chain(refused).collect())

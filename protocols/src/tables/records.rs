@@ -143,7 +143,9 @@ impl Records {
     /// Takes all changes, in key order. Only records stay that were touched, and that are not fresh.
     pub fn checkpoint(&mut self) -> Vec<Change> {
         let mut changes = Vec::with_capacity(std::mem::take(&mut self.dirty));
-        let next = Vec::with_capacity(self.used_bytes);
+        // Under a steady load the next buffer gets about as full as this one. Without a margin, it would have to grow, and be
+        // copied, just before the next checkpoint.
+        let next = Vec::with_capacity(self.used_bytes + self.used_bytes / 2);
         let (old, held) = (Bytes::from(std::mem::replace(&mut self.buffer, next)), self.len());
         self.slots.retain(|slot| {
             let clean = Flags { dirty: false, touched: false, fresh: false };
@@ -162,6 +164,9 @@ impl Records {
         changes.sort_unstable_by(|(x, a), (y, b)| x.cmp(y).then_with(|| old[a.key()].cmp(&old[b.key()])));
         let change =
             |(_, slot): &(_, Slot)| (old.slice(slot.key()), slot.value().map(|value| old.slice(value)));
-        changes.iter().map(change).collect()
+        // The caller adds a record that describes the checkpoint.
+        let mut sorted = Vec::with_capacity(changes.len() + 1);
+        sorted.extend(changes.iter().map(change));
+        sorted
     }
 }

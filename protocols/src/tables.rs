@@ -246,6 +246,18 @@ mod tests {
     }
 
     #[test]
+    fn a_record_that_changes_its_size_leaves_its_neighbour_intact() {
+        let mut state = State::new(Shard::new(Module::Stock, 0), None, Arc::new(()));
+        let mut expected = BTreeMap::new();
+        for (key, length) in [(1, 2), (2, 0), (2, 5), (2, 3), (2, 4), (1, 6), (1, 7), (2, 8_u8)] {
+            let value = Bytes::from(vec![length; usize::from(length)]);
+            state.set([key], &value);
+            expected.insert(Bytes::from(vec![key]), value);
+            assert_eq!(state.scan(&[]), Vec::from_iter(expected.clone()));
+        }
+    }
+
+    #[test]
     fn a_checkpoint_is_in_key_order_where_keys_begin_alike() {
         let mut state = State::new(Shard::new(Module::Stock, 0), None, Arc::new(()));
         let keys = (0..20).flat_map(|zeros| [0, 1].map(|last| [vec![0; zeros], vec![last]].concat()));

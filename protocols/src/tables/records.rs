@@ -47,6 +47,10 @@ impl Slot {
     fn key(&self) -> Range<usize> {
         self.at..self.at + usize::from(self.key_bytes)
     }
+    /// Compares the hashes first, because a look at the buffer usually misses the cache.
+    fn has_key(&self, hash: u32, key: &[u8], buffer: &[u8]) -> bool {
+        self.hash == hash && buffer[self.key()] == *key
+    }
     fn value(&self) -> Option<Range<usize>> {
         self.exists.then(|| self.key().end..self.both().end)
     }
@@ -90,7 +94,8 @@ impl Records {
 
     /// The record, if it is in memory. Its value is `None` if it is known not to exist.
     pub fn get(&mut self, key: &[u8]) -> Option<(Option<&[u8]>, &mut Flags)> {
-        let slot = self.slots.find_mut(widen(hash(key)), |slot| self.buffer[slot.key()] == *key)?;
+        let hash = hash(key);
+        let slot = self.slots.find_mut(widen(hash), |slot| slot.has_key(hash, key, &self.buffer))?;
         Some((slot.value().map(|value| &self.buffer[value]), &mut slot.flags))
     }
 
@@ -100,7 +105,9 @@ impl Records {
         let key_bytes = key.len().try_into().expect("a key has less than 64 KiB");
         let value_bytes = value.len().try_into().expect("a value has less than 4 GiB");
         let mut new = Slot { at: self.buffer.len(), hash, value_bytes, key_bytes, exists, flags };
-        if let Ok(mut known) = self.slots.find_entry(widen(hash), |slot| self.buffer[slot.key()] == *key) {
+        if let Ok(mut known) =
+            self.slots.find_entry(widen(hash), |slot| slot.has_key(hash, key, &self.buffer))
+        {
             let old = *known.get();
             self.used_bytes -= old.both().len();
             self.dirty -= usize::from(old.flags.dirty);
@@ -110,6 +117,10 @@ impl Records {
             }
             new.flags.fresh = old.flags.fresh;
             if value_bytes <= old.value_bytes {
+                new.at = old.at;
+            } else if old.both().end == self.buffer.len() {
+                // The last record can grow in place. Often it was looked up just now, and found not to exist.
+                self.buffer.truncate(old.at);
                 new.at = old.at;
             }
             *known.get_mut() = new;

@@ -31,6 +31,22 @@ pub fn key_in(table: u8, parts: &[&[u8]]) -> Key {
     key
 }
 
+/// Lends `work` the key of `id` in `table`. This is for the keys of every sale: returning a [`Key`] copies bytes that were just
+/// written, which stalls the processor.
+#[inline]
+pub(super) fn with_key<R>(table: u8, id: &[u8], work: impl FnOnce(&[u8]) -> R) -> R {
+    let mut short = [table; KEY_INLINE_BYTES];
+    let long;
+    let key: &[u8] = if id.len() < KEY_INLINE_BYTES {
+        short[1..=id.len()].copy_from_slice(id);
+        &short[..=id.len()]
+    } else {
+        long = key_in(table, &[id]);
+        &long[..]
+    };
+    work(key)
+}
+
 /// The key of a transaction in `table`. Keys sort in the order of transaction ids.
 pub(super) fn txn_key(table: u8, txn: TxnId) -> [u8; 24] {
     let mut key = [table; 24];
@@ -119,4 +135,17 @@ pub(super) fn body(stored: &[u8]) -> &[u8] {
          that wrote it"
     );
     body
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_lent_key_equals_the_owned_key() {
+        for length in 0..=u8::MAX {
+            let id: Vec<u8> = (0..length).collect();
+            with_key(b't', &id, |key| assert_eq!(key, key_in(b't', &[&id[..]]).as_slice()));
+        }
+    }
 }

@@ -2,7 +2,7 @@
 
 use super::{Body, Change, Entry, Ledger, Opening, Posting};
 use crate::context::View;
-use crate::record::{DECODES, decode, key_in, save, save_as};
+use crate::record::{DECODES, decode, key_in, save, save_as, with_key};
 use kassa_contract::currency::Currency;
 use kassa_contract::ledger::{Account, AccountId, Balance, Chain};
 use kassa_contract::money::Money;
@@ -78,7 +78,9 @@ pub trait Accounts {
     /// Reads the account's [current](Self::current) record in order to change it.
     fn read(&self, view: &mut impl View, id: &AccountId) -> (Option<Self::Record>, Before) {
         let balance = |record: &Option<Self::Record>| record.as_ref().map(|record| Self::balance(record).0);
-        let (own, chain) = view.read(&key_in(Self::TABLE, &[id.as_bytes()]), decode_account).unzip();
+        let (own, chain) =
+            with_key(Self::TABLE, id.as_bytes(), |key| view.read(key, decode_account::<Self::Record>))
+                .unzip();
         let stored = balance(&own);
         let record = self.current(id, own);
         let current = balance(&record);
@@ -250,12 +252,11 @@ impl Ledger {
         record: &A::Record,
         chain: Chain,
     ) -> Chain {
-        let key = key_in(A::TABLE, &[id.as_bytes()]);
         if !self.has_begun() {
-            save(state, &key, record);
+            save(state, &key_in(A::TABLE, &[id.as_bytes()]), record);
             return Chain::default();
         }
-        save_account(state, &key, record, chain);
+        with_key(A::TABLE, id.as_bytes(), |key| save_account(state, key, record, chain));
         chain
     }
 }

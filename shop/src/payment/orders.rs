@@ -8,6 +8,7 @@ use crate::context::{PAGE_BYTES_MAX, View};
 use crate::delivery::{Delivery, by_shard};
 use crate::ledger::{Accounts, Before, Body, Change, Decision, Move, OrderEvent, Posting};
 use crate::machine::{Key, decode, key_in, save};
+use crate::record::with_key;
 use kassa_contract::ledger::{Chain, DeliveryNo, LedgerAnswer};
 use kassa_contract::orders::{Locator, Order, OrderName, OrderState, Ref};
 use kassa_contract::request::{ItemId, Refusal, UserId};
@@ -40,12 +41,12 @@ pub(super) fn key(order: Ref) -> Key {
 }
 
 pub(super) fn find(view: &mut impl View, order: Ref) -> Option<OrderRecord> {
-    view.record(&key(order))
+    with_key(ORDERS, &order.0, |key| view.record(key))
 }
 
 /// Like [`find`], but keeps nothing in memory. Otherwise the ids of many refused purchases would cause a checkpoint.
 pub(super) fn peek(view: &mut impl View, order: Ref) -> Option<OrderRecord> {
-    view.peek(&key(order)).map(|stored| decode(&stored))
+    with_key(ORDERS, &order.0, |key| view.peek(key)).map(|stored| decode(&stored))
 }
 
 pub(super) fn existing(view: &mut impl View, order: &Locator) -> Result<OrderRecord, Refusal> {
@@ -156,6 +157,7 @@ impl Payments {
         before: Option<&Order>,
         after: &OrderRecord,
     ) {
+        with_key(ORDERS, &at.0, |key| save(view, key, after));
         if let Some(time) = after.order.expires_at {
             self.expiries.add(view, time, at);
         }
@@ -164,7 +166,6 @@ impl Payments {
             indexes.update(view, at, before, &after.order);
         }
         self.has_orders = true;
-        save(view, &key(at), after);
     }
 
     /// Queues a delivery. Stock will first confirm the transaction `txn`, unless that is finished.

@@ -50,8 +50,6 @@ pub struct Ledger {
     head: Head,
     /// The encoded entries of the open page, each prefixed with its length.
     open: Vec<u8>,
-    /// The entry that is being encoded.
-    scratch: Vec<u8>,
 }
 
 #[must_use]
@@ -68,7 +66,7 @@ impl Ledger {
 
     fn decode(stored: &[u8]) -> Self {
         let (head, open): (Head, Bytes) = decode(stored);
-        Self { head, open: open.into(), scratch: Vec::new() }
+        Self { head, open: open.into() }
     }
 
     /// Encodes the ledger's in-memory state for a checkpoint: its [`Head`], and the page that is still being filled.
@@ -123,18 +121,20 @@ impl Ledger {
         if let Body::Posting(posting) = &entry.body {
             self.head.today.add(posting.change.sales());
         }
-        encoding::append(entry, &mut self.scratch);
         let (position, before) = (self.head.end, self.open.len());
-        encoding::append(&self.scratch.len(), &mut self.open);
-        self.open.append(&mut self.scratch);
+        encoding::with_scratch(|encoded| {
+            encoding::append(entry, encoded);
+            encoding::append(&encoded.len(), &mut self.open);
+            self.open.extend_from_slice(encoded);
+        });
         self.head.bytes += (self.open.len() - before) as u64;
         self.head.end.0 += 1;
         if self.open.len() >= PAGE_BYTES || self.head.end.slot() == 0 {
-            state.set_cold(&page_key(position.page()), &self.open_page());
+            self.open.insert(0, RECORD_VERSION);
+            state.set_cold(&page_key(position.page()), &self.open);
             self.head.end = Position::of_page(position.page() + 1);
             self.open.clear();
             self.open.shrink_to(2 * PAGE_BYTES);
-            self.scratch.shrink_to(PAGE_BYTES);
         }
         Some(position)
     }

@@ -21,20 +21,38 @@ use smol_str::SmolStr;
 pub const TAG: [u8; 3] = *b"lv3";
 
 /// The type of an extensible struct's first field.
-pub trait Id: PartialEq + Sized {
+pub trait Id: Sized {
     const ESCAPE: Self;
+
+    /// Whether this is [`Self::ESCAPE`]. Unlike `==` on a `SmolStr`, the test is inlined.
+    fn is_escape(&self) -> bool;
 }
 
 impl Id for SmolStr {
     const ESCAPE: Self = Self::new_inline("\0");
+
+    #[inline]
+    fn is_escape(&self) -> bool {
+        self.as_str() == "\0"
+    }
 }
 
 impl Id for ItemId {
     const ESCAPE: Self = Self(SmolStr::ESCAPE);
+
+    #[inline]
+    fn is_escape(&self) -> bool {
+        self.0.is_escape()
+    }
 }
 
 impl Id for OrderId {
     const ESCAPE: Self = Self(SmolStr::ESCAPE);
+
+    #[inline]
+    fn is_escape(&self) -> bool {
+        self.0.is_escape()
+    }
 }
 
 /// Declares one struct with the fields of both lists, and implements `Serialize`, `Deserialize` and `Debug` for it. The first
@@ -72,7 +90,7 @@ macro_rules! extensible {
                 /// Whether the value needs the extended encoding. Structs within the value are not looked at.
                 #[must_use]
                 pub fn is_extended(&self) -> bool {
-                    $(self.$new != <$new_type>::default())||+ || self.$id == <$id_type>::ESCAPE
+                    $(self.$new != <$new_type>::default())||+ || self.$id.is_escape()
                 }
             }
 
@@ -101,7 +119,7 @@ macro_rules! extensible {
                 fn visit_seq<A: SeqAccess<'de>>(self, mut fields: A) -> Result<$name, A::Error> {
                     let missing = || A::Error::custom("a field is missing");
                     let $id: $id_type = fields.next_element()?.ok_or_else(missing)?;
-                    if $id != <$id_type>::ESCAPE {
+                    if !$id.is_escape() {
                         $(let $old = fields.next_element()?.ok_or_else(missing)?;)+
                         return Ok($name { $id, $($old,)+ $($new: Default::default(),)+ });
                     }

@@ -16,6 +16,7 @@ macro_rules! id {
         pub struct $name(pub SmolStr);
         impl $name {
             #[must_use]
+            #[inline]
             pub fn as_str(&self) -> &str {
                 &self.0
             }

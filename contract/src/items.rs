@@ -21,8 +21,15 @@ pub type LocationId = SmolStr;
 
 /// Splits the id of a stock account into its SKU and its location.
 #[must_use]
+#[inline]
 pub fn split_account(account: &str) -> (&str, &str) {
-    account.split_once(SEPARATOR).unwrap_or((account, ""))
+    find_separator(account).map_or((account, ""), |at| (&account[..at], &account[at + 1..]))
+}
+
+/// Ids are so short that a plain loop is faster than `str::find`.
+#[inline]
+fn find_separator(account: &str) -> Option<usize> {
+    account.bytes().position(|byte| char::from(byte) == SEPARATOR)
 }
 
 /// The stock shard that has this account.
@@ -40,8 +47,9 @@ impl ItemId {
 
     /// The item to which this account belongs, if the account is a named location.
     #[must_use]
+    #[inline]
     pub fn parent(&self) -> Option<Self> {
-        self.0.split_once(SEPARATOR).map(|(sku, _)| sku.into())
+        find_separator(self.as_str()).map(|at| Self::from(&self.as_str()[..at]))
     }
 }
 

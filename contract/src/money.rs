@@ -49,6 +49,7 @@ impl From<Money> for Stored {
 impl TryFrom<Stored> for Money {
     type Error = TryFromIntError;
 
+    #[inline]
     fn try_from(stored: Stored) -> Result<Self, Self::Error> {
         match stored {
             Stored::Cents(cents) => Ok(Self(i128::from(cents) * CENT)),

@@ -34,6 +34,11 @@ pub struct OrderName {
 
 impl Id for OrderName {
     const ESCAPE: Self = Self { customer: UserId(SmolStr::ESCAPE), id: OrderId(SmolStr::new_inline("")) };
+
+    #[inline]
+    fn is_escape(&self) -> bool {
+        self.customer.0.is_escape() && self.id.0.is_empty()
+    }
 }
 
 /// An order's name in 24 bytes: the hash that places its customer, and 128 bits of SHA-256 over both ids. So any pod can route a

@@ -29,9 +29,13 @@ pub struct Reservation {
     pub purpose: Option<Purpose>,
 }
 
-/// A queue of reservations for each payment shard, indexed by shard number.
 #[derive(Default)]
-pub struct Reservations(Vec<Queue>);
+pub struct Reservations {
+    /// A queue for each payment shard, indexed by shard number.
+    queues: Vec<Queue>,
+    /// The number of reservations in all queues. The node asks for it in every round.
+    len: usize,
+}
 
 #[derive(Default)]
 struct Queue {
@@ -84,32 +88,32 @@ impl Reservations {
     }
 
     fn queue(&self, shard: ShardNo) -> Option<&Queue> {
-        self.0.get(usize::from(shard.0))
+        self.queues.get(usize::from(shard.0))
     }
 
     fn queue_mut(&mut self, shard: ShardNo) -> Option<&mut Queue> {
-        self.0.get_mut(usize::from(shard.0))
+        self.queues.get_mut(usize::from(shard.0))
     }
 
     fn queue_or_new(&mut self, shard: ShardNo) -> &mut Queue {
         let at = usize::from(shard.0);
-        if self.0.len() <= at {
-            self.0.resize_with(at + 1, Queue::default);
+        if self.queues.len() <= at {
+            self.queues.resize_with(at + 1, Queue::default);
         }
-        &mut self.0[at]
+        &mut self.queues[at]
     }
 
     fn watermarks(&self) -> impl Iterator<Item = TxnId> {
-        self.0.iter().filter_map(|queue| queue.watermark)
+        self.queues.iter().filter_map(|queue| queue.watermark)
     }
 
     /// All reservations, sorted by transaction id.
     pub fn iter(&self) -> impl Iterator<Item = &(TxnId, Reservation)> {
-        self.0.iter().flat_map(|queue| &queue.open)
+        self.queues.iter().flat_map(|queue| &queue.open)
     }
 
     pub fn len(&self) -> usize {
-        self.0.iter().map(|queue| queue.open.len()).sum()
+        self.len
     }
 
     pub fn get(&self, txn: TxnId) -> Option<&Reservation> {
@@ -127,12 +131,14 @@ impl Reservations {
         let queue = self.queue_or_new(txn.shard);
         let at = queue.find(txn).expect_err("a transaction reserves once");
         queue.open.insert(at, (txn, reservation));
+        self.len += 1;
     }
 
     pub fn remove(&mut self, txn: TxnId) -> Option<Reservation> {
         let queue = self.queue_mut(txn.shard)?;
         let (_, reservation) = queue.open.remove(queue.find(txn).ok()?)?;
         queue.shrink();
+        self.len -= 1;
         Some(reservation)
     }
 
@@ -155,6 +161,7 @@ impl Reservations {
         let (_, reservation) = queue.open.pop_front_if(|(txn, _)| *txn < watermark)?;
         queue.watermark = queue.watermark.max(Some(watermark));
         queue.shrink();
+        self.len -= 1;
         Some(reservation)
     }
 }

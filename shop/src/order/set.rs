@@ -195,10 +195,14 @@ impl CartSet {
     #[must_use]
     pub fn to_record(&self, digest: u64) -> Vec<u8> {
         let mut record = Vec::with_capacity(256);
+        self.append_record(digest, &mut record);
+        record
+    }
+
+    pub(super) fn append_record(&self, digest: u64, record: &mut Vec<u8>) {
         record.push(RECORD_VERSION);
         record.extend_from_slice(&digest.to_le_bytes());
-        encoding::append(self, &mut record);
-        record
+        encoding::append(self, record);
     }
 
     /// The digest in a record, without decoding the rest.

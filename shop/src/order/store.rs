@@ -2,15 +2,17 @@
 
 use super::ids::{receipt_id, refund_id};
 use super::set::{Initial, Line};
-use super::{CartSet, Operation, Receipt};
+use super::{CartSet, Operation};
 use crate::batch::{BatchRecord, Load, newest_covering};
 use crate::machine::{Key, key_in};
 use crate::payment::CartPayments;
 use bytes::Bytes;
 use kassa_contract::request::{ItemId, OrderId, UserId};
+use kassa_protocols::encoding;
 use kassa_protocols::eventual::{Item, Merged, Sets, bucket_of};
 use kassa_protocols::ids::{Incarnation, OpId};
 use kassa_protocols::tables::State;
+use smallvec::SmallVec;
 
 /// The table of carts. A key consists of this byte, the cart's bucket and the cart's id. A bucket is a group of carts,
 /// chosen by hash, that replicas compare together.
@@ -45,14 +47,20 @@ pub fn item_of(incarnation: Incarnation, id: OpId, operation: &Operation) -> Ite
 
 /// The operations on a cart that follow from its payment record: receipts, refunds and the removal.
 pub fn derived(record: &CartPayments) -> impl Iterator<Item = (Incarnation, OpId, Operation)> {
-    let charges =
-        record.payments.iter().filter_map(|payment| Some((payment.receipt.as_ref()?, payment.refunded)));
-    let charges = charges.flat_map(|(receipt @ &Receipt { txn, .. }, is_refunded)| {
-        let refund = is_refunded.then(|| (refund_id(txn), Operation::Refunded { txn }));
-        [(receipt_id(txn), Operation::Receipt(receipt.clone()))].into_iter().chain(refund)
-    });
-    let removal = record.closed.then_some((OpId(0), Operation::Closed));
-    charges.chain(removal).map(|(id, operation)| (record.incarnation, id, operation))
+    // An operation is large, and nested iterators would copy it several times.
+    let mut operations = SmallVec::<[_; 1]>::new();
+    for payment in &record.payments {
+        let Some(receipt) = &payment.receipt else { continue };
+        let txn = receipt.txn;
+        operations.push((record.incarnation, receipt_id(txn), Operation::Receipt(receipt.clone())));
+        if payment.refunded {
+            operations.push((record.incarnation, refund_id(txn), Operation::Refunded { txn }));
+        }
+    }
+    if record.closed {
+        operations.push((record.incarnation, OpId(0), Operation::Closed));
+    }
+    operations.into_iter()
 }
 
 /// Decodes an operation that [`item_of`] encoded.
@@ -92,9 +100,11 @@ impl CartStore<'_> {
         operations: impl IntoIterator<Item = (Incarnation, OpId, Operation)>,
     ) -> Merged {
         let key = record_key(entity);
-        let stored = self.records.get(&key);
-        let before = stored.as_deref().map_or(0, CartSet::record_digest);
-        let mut set = stored.as_deref().map(CartSet::from_record);
+        let mut before = 0;
+        let mut set = self.records.read(&key, |stored| {
+            before = CartSet::record_digest(stored);
+            CartSet::from_record(stored)
+        });
         let mut changed = false;
         for (incarnation, id, operation) in operations {
             let set = match &mut set {
@@ -104,11 +114,14 @@ impl CartStore<'_> {
             };
             changed |= set.merge(id, operation);
         }
-        let Some(set) = set.filter(|_| changed) else {
+        let Some(set) = set.as_ref().filter(|_| changed) else {
             return Merged { changed: false, before, after: before };
         };
         let after = set.digest(entity);
-        self.records.set(key, set.to_record(after));
+        encoding::with_scratch(|record| {
+            set.append_record(after, record);
+            self.records.set(&key[..], &record[..]);
+        });
         Merged { changed, before, after }
     }
 }

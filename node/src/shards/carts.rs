@@ -419,6 +419,8 @@ impl CartShard {
     pub fn checkpoint(&mut self, position: u64) -> Vec<Change> {
         let mut changes = self.state.checkpoint();
         let (key, record) = meta(position, self.replica.member().disk, self.replica.durable());
+        // The list is full, and `push` alone would double and copy it.
+        changes.reserve_exact(1);
         changes.push((key, Some(record)));
         (self.coverage, self.is_due) = (Coverage::at(position), false);
         changes

@@ -33,12 +33,13 @@ impl Shards {
         if shard.module == Module::Order {
             return self.payment.get_mut(shard.no).map_or_else(Vec::new, |it| it.carts.checkpoint(position));
         }
-        let mut changes = Vec::new();
+        let mut overwritten = Vec::new();
         if let Some(payment) = self.payment_of(shard) {
             payment.retain_decisions();
-            changes = payment.drop_overwritten();
+            overwritten = payment.drop_overwritten();
         }
-        changes.extend(self.group_mut(shard).map(|group| group.checkpoint(position)).unwrap_or_default());
+        let mut changes = self.group_mut(shard).map(|group| group.checkpoint(position)).unwrap_or_default();
+        changes.splice(..0, overwritten);
         self.take_effects_of(shard, out);
         changes
     }

@@ -9,6 +9,7 @@
 use super::admission::{Admission, Verdict};
 use super::{Group, Output, Replicated};
 use crate::io::message::{Call, CallId, Message, Response, Shown, Stamp};
+use crate::io::queue::pop_or_rewind;
 use crate::io::{DiskRead, Effects};
 use kassa_contract::ledger::LedgerTime;
 use kassa_contract::request::{Op, Outcome, Request};
@@ -209,7 +210,7 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
     /// Answers requesters, and gives the next output that concerns the module.
     pub fn poll(&mut self) -> Option<Output<M, W>> {
         loop {
-            let output = match self.group.outputs.pop_front()? {
+            let output = match pop_or_rewind(&mut self.group.outputs)? {
                 Output::Outcome(waiter, outcome) => self.finish(waiter, outcome),
                 Output::Abandoned(waiter) => self.abandon(waiter).map(Output::Abandoned),
                 Output::Withdrawn(waiter) => self.abandon(waiter).map(Output::Withdrawn),

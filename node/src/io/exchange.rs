@@ -5,6 +5,7 @@
 //! this pod's own shards never become messages.
 
 use super::message::{Message, ReserveRequest, StockAnswer, StockRequest};
+use super::queue::pop_or_rewind;
 use kassa_protocols::ids::{PodId, ShardNo};
 use kassa_shop::checkout::Vote;
 use std::collections::{BTreeMap, VecDeque};
@@ -51,7 +52,7 @@ impl<T: Batched> Batches<T> {
 
     /// Takes the oldest request or answer for this pod itself.
     pub fn take_local(&mut self) -> Option<(ShardNo, T)> {
-        self.local.pop_front()
+        pop_or_rewind(&mut self.local)
     }
 
     /// Turns everything for other pods into messages. Without `may_batch`, each request or answer gets a message of its own.

@@ -6,6 +6,7 @@ mod effects;
 pub mod exchange;
 mod frames;
 pub mod message;
+pub mod queue;
 mod round_buffer;
 mod routes;
 pub mod trace;

@@ -5,6 +5,7 @@ use super::effects::{Effect, Effects};
 use super::exchange::Batches;
 use super::frames::FrameBuffer;
 use super::message::{Ack, Message, Record, StockAnswer, StockRequest};
+use super::queue::pop_or_rewind;
 use super::trace::{Stage, Trace};
 use crate::{ClientId, Reply, Round};
 use kassa_contract::level::Level;
@@ -110,7 +111,7 @@ impl RoundBuffer {
         self.is_up(to) || self.up.iter().any(|&peer| peer != to)
     }
     pub fn take_local(&mut self) -> Option<Message> {
-        self.local.pop_front()
+        pop_or_rewind(&mut self.local)
     }
     /// Sends a message that may leave before this round is durable.
     pub fn send_before_sync(&mut self, to: PodId, message: Message) {

@@ -7,6 +7,7 @@
 use super::pauses::Pauses;
 use crate::config::Timing;
 use crate::io::message::{Call, CallId, CallKind, Operation, Response, Shown, Stamp};
+use crate::io::queue::pop_or_rewind;
 use crate::{ClientId, Reply};
 use kassa_contract::money::Money;
 use kassa_contract::request::{Answer, OrderId, Outcome, Refusal, Request, UserId};
@@ -20,7 +21,7 @@ use kassa_shop::operations::{Access, CartOp, Typed};
 use kassa_shop::order::parse_cart_id;
 use kassa_shop::payment::CartRef;
 use rustc_hash::FxHashMap;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 #[cfg(test)]
 mod tests;
@@ -102,6 +103,7 @@ pub struct Ingress {
     /// hash function is safe.
     clients: FxHashMap<ClientId, Box<OpenRequest>>,
     pub(super) asked: FxHashMap<CallId, Box<OpenCall>>,
+    actions: VecDeque<Action>,
     next: u64,
     timing: Timing,
     pub(super) pauses: Pauses,
@@ -140,6 +142,11 @@ impl Ingress {
         self.clients.len()
     }
 
+    /// The next call or reply to send. The router takes all of them after each input.
+    pub fn next_action(&mut self) -> Option<Action> {
+        pop_or_rewind(&mut self.actions)
+    }
+
     pub fn begin(
         &mut self,
         now: Time,
@@ -147,7 +154,7 @@ impl Ingress {
         (request, typed): (Request, Typed),
         deadline: Time,
         map: &Locator<'_>,
-    ) -> Vec<Action> {
+    ) {
         let phase = if request.op.is_load() { Phase::LogBatch } else { first_phase(&typed, None) };
         let sent = self.pauses.sent(now);
         let pending = OpenRequest {
@@ -163,7 +170,7 @@ impl Ingress {
             is_relaxed: false,
         };
         self.clients.insert(client, Box::new(pending));
-        self.advance(now, client, map)
+        self.advance(now, client, map);
     }
 
     /// Forgets the request of a client that has disconnected. A request that loads a batch of test data continues, since no other
@@ -176,8 +183,8 @@ impl Ingress {
     }
 
     /// Makes the call that the request's phase needs. The request has no other call at this time.
-    fn advance(&mut self, now: Time, client: ClientId, map: &Locator<'_>) -> Vec<Action> {
-        let Some(pending) = self.clients.get_mut(&client) else { return Vec::new() };
+    fn advance(&mut self, now: Time, client: ClientId, map: &Locator<'_>) {
+        let Some(pending) = self.clients.get_mut(&client) else { return };
         let mut request = pending.request.clone();
         let mut shard = match &pending.typed {
             Typed::Order(order, op) => match map.order(order) {
@@ -191,7 +198,7 @@ impl Ingress {
                     if matches!(op, CartOp::OfPayer(user, _) if map.user(user.as_str()) != shard) {
                         pending.phase = Phase::Owner;
                         let kind = CallKind::Owner { order: order.clone(), incarnation };
-                        return vec![self.ask(now, client, shard, kind)];
+                        return self.ask(now, client, shard, kind);
                     }
                     shard
                 }
@@ -208,12 +215,11 @@ impl Ingress {
         }
         let kind =
             CallKind::Op(Operation { request, incarnation: pending.incarnation, price: pending.price });
-        let action = self.ask(now, client, shard, kind);
+        self.ask(now, client, shard, kind);
         self.asked.entry(CallId(self.next)).and_modify(|asked| asked.is_lookup = is_lookup);
-        vec![action]
     }
 
-    fn ask(&mut self, now: Time, client: ClientId, shard: Shard, kind: CallKind) -> Action {
+    fn ask(&mut self, now: Time, client: ClientId, shard: Shard, kind: CallKind) {
         self.next += 1;
         let id = CallId(self.next);
         let trace = self.clients.get(&client).map_or(0, |pending| pending.request.id.0);
@@ -221,7 +227,7 @@ impl Ingress {
         let asked =
             OpenCall { client, call, sent: None, since: now, attempts: 0, is_lookup: false, gathering: None };
         self.asked.insert(id, Box::new(asked));
-        Action::Send(id)
+        self.actions.push_back(Action::Send(id));
     }
 
     /// Puts `stamp`, the leader's state as this pod last heard it, on a call that has none yet. The leader admits only writes
@@ -304,40 +310,34 @@ impl Ingress {
 
     /// Ends the requests whose deadline has passed. The outcome is `Unknown` if a call may still take effect, and otherwise
     /// `Unavailable`.
-    pub fn expire(&mut self, now: Time) -> Vec<Action> {
+    pub fn expire(&mut self, now: Time) {
         let mut late: Vec<ClientId> =
             self.clients.iter().filter(|(_, p)| p.deadline <= now).map(|(&client, _)| client).collect();
         late.sort_unstable();
-        let mut actions = Vec::new();
+        // Free the room that an earlier burst of time-outs needed.
+        self.actions.shrink_to(late.len().max(1));
         for client in late {
             let sent_on = self.clients.get(&client).is_some_and(|pending| pending.sent_on);
             let outcome = if sent_on { Outcome::Unknown } else { Outcome::Unavailable };
-            actions.extend(self.end(client, outcome));
+            self.end(client, outcome);
         }
-        actions
     }
 
-    fn end(&mut self, client: ClientId, outcome: Outcome) -> Vec<Action> {
+    fn end(&mut self, client: ClientId, outcome: Outcome) {
         self.asked.retain(|_, asked| asked.client != client);
-        self.reply(client, outcome)
+        self.reply(client, outcome);
     }
 
     /// Ends a request that has no call left.
-    fn reply(&mut self, client: ClientId, outcome: Outcome) -> Vec<Action> {
-        let Some(pending) = self.clients.remove(&client) else { return Vec::new() };
+    fn reply(&mut self, client: ClientId, outcome: Outcome) {
+        let Some(pending) = self.clients.remove(&client) else { return };
         let is_stale = pending.is_relaxed && matches!(outcome, Outcome::Done(Answer::Order(_)));
-        vec![Action::Reply(client, Reply { outcome, is_stale })]
+        self.actions.push_back(Action::Reply(client, Reply { outcome, is_stale }));
     }
 
     /// Handles the response to a call. A late or repeated response is ignored.
-    pub fn handle_response(
-        &mut self,
-        now: Time,
-        id: CallId,
-        response: Response,
-        map: &Locator<'_>,
-    ) -> Vec<Action> {
-        let Some(asked) = self.asked.get_mut(&id) else { return Vec::new() };
+    pub fn handle_response(&mut self, now: Time, id: CallId, response: Response, map: &Locator<'_>) {
+        let Some(asked) = self.asked.get_mut(&id) else { return };
         let client = asked.client;
         match response {
             Response::AskAgain(leader) => {
@@ -345,7 +345,10 @@ impl Ingress {
                 // between two pods that name each other, or at a leader that is not ready.
                 let asked_pod = asked.sent.take().map(|(to, _)| to);
                 let news = leader.is_some() && leader != asked_pod && asked.attempts < REDIRECTS_MAX;
-                return if news { vec![Action::Send(id)] } else { Vec::new() };
+                if news {
+                    self.actions.push_back(Action::Send(id));
+                }
+                return;
             }
             Response::Stale if !may_be_stamped(&self.clients, now, client) => {
                 return self.end(client, Outcome::Unknown);
@@ -358,7 +361,7 @@ impl Ingress {
                     (asked.call.id, asked.call.stamp) = (again, Stamp::default());
                     self.asked.insert(again, asked);
                 }
-                return vec![Action::Send(again)];
+                return self.actions.push_back(Action::Send(again));
             }
             Response::Overwritten(_) => {
                 self.asked.remove(&id);
@@ -371,13 +374,13 @@ impl Ingress {
             // An earlier copy of the call may have been accepted, so the client must not be told that nothing happened.
             Response::Outcome(Outcome::Overloaded) if asked.attempts > 1 => {
                 asked.sent = None;
-                return Vec::new();
+                return;
             }
             // Retry instead of passing the refusal on, since another replica may have accepted an earlier copy of the edit.
             Response::Outcome(Outcome::Refused(_)) if matches!(&asked.call.kind, CallKind::Anywhere(operation) if !operation.request.op.is_read()) =>
             {
                 asked.sent = None;
-                return Vec::new();
+                return;
             }
             Response::Outcome(_)
             | Response::Owner { .. }
@@ -386,18 +389,12 @@ impl Ingress {
             | Response::Done => {}
         }
         self.asked.remove(&id);
-        self.answered(now, client, response, map)
+        self.answered(now, client, response, map);
     }
 
     /// Handles the response that ends a request's current phase, and begins the next phase.
-    fn answered(
-        &mut self,
-        now: Time,
-        client: ClientId,
-        response: Response,
-        map: &Locator<'_>,
-    ) -> Vec<Action> {
-        let Some(pending) = self.clients.get_mut(&client) else { return Vec::new() };
+    fn answered(&mut self, now: Time, client: ClientId, response: Response, map: &Locator<'_>) {
+        let Some(pending) = self.clients.get_mut(&client) else { return };
         match (&mut pending.phase, response) {
             (Phase::FindBatch(_), Response::Batch(batch)) => {
                 // The cart's shard depends on the batch of test data that created it. Use the batch in the response, since this
@@ -408,7 +405,7 @@ impl Ingress {
                     known(index).filter(|b| b.incarnation >= batch.incarnation).or(Some(batch.clone()))
                 };
                 let map = Locator { shards: map.shards, order_batch: &order_batch };
-                self.advance(now, client, &map)
+                self.advance(now, client, &map);
             }
             (&mut Phase::FindBatch(index), Response::NoBatch) => {
                 self.end(client, Outcome::Refused(Refusal::OrderNotFound(OrderId::of_index(index))))
@@ -416,7 +413,7 @@ impl Ingress {
             (Phase::Price, Response::Outcome(Outcome::Done(Answer::Item { price, .. }))) => {
                 pending.price = Some(price);
                 pending.phase = Phase::Main;
-                self.advance(now, client, map)
+                self.advance(now, client, map);
             }
             (Phase::Owner, Response::Owner { order, removed }) => {
                 pending.phase = Phase::Main;
@@ -425,25 +422,25 @@ impl Ingress {
                 };
                 let (request, shard) = (pending.request.clone(), map.user(user.as_str()));
                 let order = CartRef { user: user.clone(), ..order };
-                vec![self.ask(now, client, shard, CallKind::OfOrder { request, order, removed })]
+                self.ask(now, client, shard, CallKind::OfOrder { request, order, removed });
             }
             (Phase::LogBatch, Response::Batch(batch)) => {
                 let module =
                     if matches!(batch.load, Load::Items { .. }) { Module::Stock } else { Module::Payment };
                 pending.phase = Phase::Spread { batch: batch.clone(), left: usize::from(map.shards) };
-                (0..map.shards)
-                    .map(|no| self.ask(now, client, Shard::new(module, no), CallKind::Log(batch.clone())))
-                    .collect()
+                for no in 0..map.shards {
+                    self.ask(now, client, Shard::new(module, no), CallKind::Log(batch.clone()));
+                }
             }
             (Phase::Spread { batch, left }, Response::Done) => {
                 *left -= 1;
                 if *left > 0 && !breaks::is("batch-answered-early") {
-                    return Vec::new();
+                    return;
                 }
                 let (n, incarnation) = (batch.load.n(), batch.incarnation);
                 pending.phase = Phase::Loaded { n };
                 let kind = CallKind::Cluster(Command::Loaded(incarnation));
-                vec![self.ask(now, client, Shard::CLUSTER, kind)]
+                self.ask(now, client, Shard::CLUSTER, kind);
             }
             (&mut Phase::Loaded { n }, Response::Done) => self.end(client, Outcome::Done(Answer::Loaded(n))),
             (Phase::Main, Response::Outcome(outcome)) => self.reply(client, outcome),
@@ -452,9 +449,9 @@ impl Ingress {
         }
     }
 
-    fn find_batch(&mut self, now: Time, client: ClientId, index: u64) -> Vec<Action> {
+    fn find_batch(&mut self, now: Time, client: ClientId, index: u64) {
         self.clients.entry(client).and_modify(|pending| pending.phase = Phase::FindBatch(index));
-        vec![self.ask(now, client, Shard::CLUSTER, CallKind::OrderBatch(index))]
+        self.ask(now, client, Shard::CLUSTER, CallKind::OrderBatch(index));
     }
 }
 

@@ -138,11 +138,12 @@ impl Router {
         self.advance(pod, |ingress, map| ingress.handle_response(now, id, response, map));
     }
 
-    /// Runs `step` on the open requests, and sends the calls and replies that it returns.
-    fn advance(&mut self, pod: &mut RouterEnv, step: impl FnOnce(&mut Ingress, &Locator) -> Vec<Action>) {
+    /// Runs `step` on the open requests, and sends the calls and replies that result.
+    fn advance(&mut self, pod: &mut RouterEnv, step: impl FnOnce(&mut Ingress, &Locator)) {
         let order_batch = |index| pod.shards.cluster().order_batch(index).cloned();
         let map = Locator { shards: self.config.shards, order_batch: &order_batch };
-        for action in step(&mut self.ingress, &map) {
+        step(&mut self.ingress, &map);
+        while let Some(action) = self.ingress.next_action() {
             match action {
                 Action::Send(id) => self.send_call(pod, id),
                 Action::Reply(client, reply) => pod.out.reply(client, reply),

@@ -211,6 +211,10 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
     pub fn poll(&mut self) -> Option<Output<M, W>> {
         loop {
             let output = match pop_or_rewind(&mut self.group.outputs)? {
+                // Most outputs take this shortcut, which copies them only once.
+                Output::Outcome(Waiter::Module(waiter), outcome) => {
+                    return Some(Output::Outcome(waiter, outcome));
+                }
                 Output::Outcome(waiter, outcome) => self.finish(waiter, outcome),
                 Output::Abandoned(waiter) => self.abandon(waiter).map(Output::Abandoned),
                 Output::Withdrawn(waiter) => self.abandon(waiter).map(Output::Withdrawn),

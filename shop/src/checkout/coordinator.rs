@@ -354,7 +354,7 @@ impl<R> Coordinator<R> {
             return self.all_granted(now, id);
         }
         let next = txn.legs.iter_mut().find(|leg| in_turn && !leg.touched);
-        next.map(|leg| reserve(now, id, leg, true)).into_iter().collect()
+        next.map_or_else(Vec::new, |leg| vec![reserve(now, id, leg, true)])
     }
 
     /// Charges a cart whose units are all reserved. `lines` are freshly read. If they have changed, the checkout
@@ -484,19 +484,20 @@ impl<R> Coordinator<R> {
 
     /// Takes the request of a charged transaction, so that its client can be answered.
     pub fn take_charged(&mut self, id: TxnId) -> Option<Checkout<R>> {
-        let checkout = self.take_checkout(id);
-        if self.txns.get(&id).is_some_and(|txn| txn.legs.is_empty()) {
-            self.txns.remove(&id);
+        if !self.txns.get(&id)?.legs.is_empty() {
+            return self.take_checkout(id);
         }
+        let checkout = self.take_checkout(id);
+        self.txns.remove(&id);
         checkout
     }
 
     fn take_checkout(&mut self, id: TxnId) -> Option<Checkout<R>> {
-        let checkout = self.txns.get_mut(&id)?.checkout.take()?;
-        if let Some(cart) = checkout.subject.cart() {
+        let checkout = &mut self.txns.get_mut(&id)?.checkout;
+        if let Some(cart) = checkout.as_ref()?.subject.cart() {
             self.carts.remove(&cart.order);
         }
-        Some(checkout)
+        checkout.take()
     }
 
     /// Forgets a transaction once its `Finished` command is applied. No later leader will confirm the charge again.

@@ -51,7 +51,7 @@ impl PaymentShard {
         }
         if self.service.look(|payments, view| payments.is_repeat(view, &order, key)) {
             let command = Command::Repeat { key, order: order.clone() };
-            return self.submit(command, PaymentWait::Repeat(requester, order, deadline));
+            return self.submit(command, PaymentWait::Repeat(requester, Box::new(order), deadline));
         }
         let checkout = Checkout { subject: Subject::Cart(order), key, requester, deadline, since: now };
         self.attempt(now, checkout, false);
@@ -66,7 +66,9 @@ impl PaymentShard {
                     return self.after_read_index(PaymentWait::Recheck(Box::new(checkout)));
                 };
                 self.mark_attempt(checkout.requester);
-                return self.coordinate(now, |c| c.begin_purchase_of(now, checkout, units, in_turn));
+                let Some(coordinator) = &mut self.coordinator else { return };
+                let steps = coordinator.begin_purchase_of(now, checkout, units, in_turn);
+                return self.run(now, steps);
             }
         };
         let batch = self.batch_of(id);
@@ -80,7 +82,9 @@ impl PaymentShard {
             }
             Some(lines) => {
                 self.mark_attempt(checkout.requester);
-                self.coordinate(now, |c| c.begin(now, checkout, lines, in_turn));
+                let Some(coordinator) = &mut self.coordinator else { return };
+                let steps = coordinator.begin(now, checkout, lines, in_turn);
+                self.run(now, steps);
             }
         }
     }
@@ -185,19 +189,19 @@ impl PaymentShard {
     /// The charge is applied, so the coordinator begins to confirm the reservations. Returns the checkout, if its client still
     /// needs an answer.
     pub(super) fn charged(&mut self, now: Time, txn: TxnId) -> Option<Checkout<Requester>> {
-        let checkout = self.coordinator.as_mut().and_then(|c| c.take_charged(txn));
+        let checkout = self.coordinator.as_mut()?.take_charged(txn);
         self.coordinate(now, |c| c.charged(now, txn));
-        let (checkout, counts) = (checkout?, &mut self.service.out().counts);
+        let (since, counts) = (checkout.as_ref()?.since, &mut self.service.out().counts);
         counts.checkouts.committed += 1;
-        counts.charge.record(now.since(checkout.since));
-        Some(checkout)
+        counts.charge.record(now.since(since));
+        checkout
     }
 
     pub(super) fn cart_charged(&mut self, now: Time, txn: TxnId, total: Money) {
-        if let Some(checkout) = self.charged(now, txn) {
+        if let Some(checkout) = &self.charged(now, txn) {
             let counts = &mut self.service.out().counts;
             counts.sold = counts.sold.saturating_add(total);
-            self.paid(&checkout, total);
+            self.paid(checkout, total);
         }
     }
 

@@ -51,7 +51,7 @@ pub enum PaymentWait {
     /// The `Commit` or `Abort` command that ends a transaction of the blocking two-phase commit.
     Concluded(TxnId, Decision),
     /// A checkout of a cart that seems to be paid already. The `Time` is the client's deadline.
-    Repeat(Requester, CartRef, Time),
+    Repeat(Requester, Box<CartRef>, Time),
     Finished(Vec<TxnId>),
     Fold(OrderId),
     Place(TxnId),
@@ -69,7 +69,7 @@ pub enum PaymentWait {
     /// A call that asks which user a cart belongs to. The flag says whether the cart is removed.
     Owner(Requester, CartRef, bool),
     /// An edit of a cart that is about to be refused.
-    Judged(Requester, Refusal),
+    Judged(Requester, Box<Refusal>),
     /// A checkout that is about to be refused. If the cart was paid meanwhile, the client is told of the payment instead.
     Refuse(Box<Checkout<Requester>>, Refusal),
     /// A purchase that seems to need no reservation, because it is a repeat or will be refused.
@@ -339,7 +339,9 @@ impl PaymentShard {
                     self.service.ask_again(requester)
                 }
                 HeldReply::Outcome(outcome) => self.service.reply(requester, outcome),
-                HeldReply::Judged(refusal) => self.after_read_index(PaymentWait::Judged(requester, refusal)),
+                HeldReply::Judged(refusal) => {
+                    self.after_read_index(PaymentWait::Judged(requester, Box::new(refusal)))
+                }
             }
         }
         for requester in self.carts.take_void() {
@@ -386,7 +388,7 @@ impl PaymentShard {
                     let answer = Answer::CheckedOut { order: order.order, total_cost };
                     self.service.reply(requester, Outcome::Done(answer));
                 } else if outcome == payment::Outcome::NotPaid {
-                    self.checkout(now, requester, order, deadline);
+                    self.checkout(now, requester, *order, deadline);
                 } else {
                     self.service.respond(requester, outcome.into());
                 }
@@ -405,7 +407,7 @@ impl PaymentShard {
             PaymentWait::Owner(requester, order, removed) => {
                 self.service.respond(requester, Response::Owner { order, removed })
             }
-            PaymentWait::Judged(requester, refusal) => self.refuse_edit(requester, refusal),
+            PaymentWait::Judged(requester, refusal) => self.refuse_edit(requester, *refusal),
             PaymentWait::Refuse(checkout, refusal) => self.refuse_checkout(now, *checkout, refusal),
             PaymentWait::Recheck(checkout) => self.recheck_purchase(now, *checkout, None),
             PaymentWait::Doubt(from, stock, txns) => self.send_fates(from, stock, txns),

@@ -56,9 +56,9 @@ impl PaymentShard {
         self.mark(txn, Stage::ChargeApplied);
         let sale = outcome.sale();
         let outcome = if let payment::Outcome::Decided(order) = outcome {
-            if let Some(checkout) = self.charged(now, txn) {
+            if let Some(checkout) = &self.charged(now, txn) {
                 self.count_sale(sale);
-                self.answer_purchase(&checkout, Outcome::Done((*order).into()));
+                self.answer_purchase(checkout, Outcome::Done((*order).into()));
             }
             return;
         } else if let payment::Outcome::Refused(refusal) = outcome {

@@ -319,6 +319,7 @@ impl Replica {
 
     /// When `tick` has something to do; at once (zero) if barriers wait for their round.
     #[must_use]
+    #[inline]
     pub fn next_wakeup(&self) -> Time {
         if let Some(until) = self.quiet.until {
             return until;

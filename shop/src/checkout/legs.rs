@@ -77,12 +77,14 @@ impl Legs {
 
 impl Deref for Legs {
     type Target = [Leg];
+    #[inline]
     fn deref(&self) -> &[Leg] {
         &self.0
     }
 }
 
 impl DerefMut for Legs {
+    #[inline]
     fn deref_mut(&mut self) -> &mut [Leg] {
         &mut self.0
     }
@@ -97,6 +99,7 @@ impl Open {
         Self(vec![VecDeque::new(); usize::from(stock_shards)])
     }
 
+    #[inline]
     pub fn lowest(&self, shard: ShardNo) -> Option<TxnId> {
         self.0.get(usize::from(shard.0))?.front().copied()
     }

@@ -89,12 +89,14 @@ impl Outgoing {
         (self.watermark_at, self.confirm_at) = (now, Some(now));
     }
 
+    #[inline]
     pub fn reserve(&mut self, shard: ShardNo, txn: TxnId, units: Units, wait: bool) {
         self.reserves.push((shard, ToStock::Reserve { txn, units, wait, again: false }));
     }
     pub fn release(&mut self, shard: ShardNo, txn: TxnId) {
         self.releases.push((shard, txn));
     }
+    #[inline]
     pub fn confirm(&mut self, now: Time, shard: ShardNo, txn: TxnId) {
         self.confirms.push((shard, txn));
         let at = self.timing.confirm_after.map_or(now, |after| now.next_beat(after));
@@ -129,6 +131,7 @@ impl Outgoing {
 
     /// Returns `Some` when it is time to check for unanswered messages. The set has the stock shards whose leaders were
     /// not ready for requests, and should be tried again.
+    #[inline]
     pub fn look_over(&mut self, now: Time) -> Option<BTreeSet<ShardNo>> {
         (self.resend_at <= now).then(|| {
             self.resend_at = now + RESEND_EVERY;
@@ -151,6 +154,7 @@ impl Outgoing {
 
     /// Whether [`Self::take`] or [`Self::take_finished`] may return something.
     #[must_use]
+    #[inline]
     pub fn is_due(&self, now: Time) -> bool {
         let is_full =
             self.confirms.len() >= self.timing.confirm_batch_max || self.finished.len() >= FINISH_BATCH_MAX;
@@ -158,6 +162,7 @@ impl Outgoing {
     }
 
     /// When confirmations, watermarks or a `Finished` command are due next.
+    #[inline]
     fn next_batch(&self) -> Time {
         let gathered = self.confirm_at.unwrap_or(Time::NEVER).min(self.finish_at.unwrap_or(Time::NEVER));
         gathered.min(if self.behind.is_empty() { Time::NEVER } else { self.watermark_at })
@@ -202,6 +207,7 @@ impl Outgoing {
 
     /// Takes the charges that all their stock shards have acknowledged, if it is time to log them in a `Finished`
     /// command.
+    #[inline]
     pub fn take_finished(&mut self, now: Time) -> Vec<TxnId> {
         if self.finished.len() < FINISH_BATCH_MAX && self.finish_at.is_none_or(|at| now < at) {
             return Vec::new();

@@ -53,6 +53,7 @@ pub struct Participant {
 impl Participant {
     /// Whether a queued request wants one of these items. If so, a new request has to queue behind it.
     #[must_use]
+    #[inline]
     pub fn is_wanted(&self, lines: &[(ItemId, u64)]) -> bool {
         !self.queue.is_empty() && self.queue.iter().any(|waiting| shares(&waiting.lines, lines))
     }

@@ -10,7 +10,7 @@ use crate::stock::Purpose;
 use kassa_contract::request::ItemId;
 use kassa_protocols::ids::{PodId, TxnId};
 use kassa_protocols::time::{Span, Time};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 
 /// The age at which stock asks payment about an unconfirmed reservation, if another request waits for its items.
 pub const DOUBT_WANTED: Span = Span::from_millis(200);
@@ -46,8 +46,8 @@ pub struct Waiting {
 #[derive(Debug, Default)]
 pub struct Participant {
     queue: VecDeque<Waiting>,
-    /// For each unconfirmed reservation: when it was first seen, and when payment was last asked about it.
-    held: BTreeMap<TxnId, (Time, Option<Time>)>,
+    /// Each unconfirmed reservation, sorted by id, with when it was first seen and when payment was last asked about it.
+    held: Vec<(TxnId, Time, Option<Time>)>,
 }
 
 impl Participant {
@@ -124,16 +124,18 @@ impl Participant {
     /// The reservations whose outcome stock should now ask payment for. `held` lists all unconfirmed reservations, each
     /// with whether a request waits for one of its items.
     pub fn doubts(&mut self, now: Time, held: impl Iterator<Item = (TxnId, bool)>) -> Vec<TxnId> {
-        let mut known = std::mem::take(&mut self.held);
+        let known = std::mem::replace(&mut self.held, Vec::with_capacity(held.size_hint().0));
         let mut doubts = Vec::new();
         for (txn, wanted) in held {
-            let (since, asked) = known.remove(&txn).unwrap_or((now, None));
+            let (_, since, asked) =
+                known.binary_search_by_key(&txn, |(txn, ..)| *txn).map_or((txn, now, None), |at| known[at]);
             let patience = if wanted { DOUBT_WANTED } else { DOUBT };
             let due = now.since(since) >= patience && asked.is_none_or(|asked| now.since(asked) >= ASK_AGAIN);
             if due {
                 doubts.push(txn);
             }
-            self.held.insert(txn, (since, if due { Some(now) } else { asked }));
+            let at = self.held.partition_point(|(other, ..)| *other < txn);
+            self.held.insert(at, (txn, since, if due { Some(now) } else { asked }));
         }
         doubts
     }
@@ -142,7 +144,7 @@ impl Participant {
     /// [`Self::doubts`].
     #[must_use]
     pub fn held(&self) -> (usize, Option<Time>) {
-        (self.held.len(), self.held.values().map(|(since, _)| *since).min())
+        (self.held.len(), self.held.iter().map(|(_, since, _)| *since).min())
     }
 
     /// Whether somebody waits for `item`.

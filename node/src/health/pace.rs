@@ -16,6 +16,7 @@ use crate::io::message::{Duty, Message};
 use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Module, PodId};
 use kassa_protocols::time::{Span, Time};
+use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The most peers pinged on each beat, except on the first of [`Watch::Close`]. Without this limit, the pods of a large
@@ -339,9 +340,12 @@ impl Pace {
         is_due: impl Fn(&Peer) -> bool,
         out: &mut RoundBuffer,
     ) {
-        let mut newest: Vec<(PodId, Span)> = waits.to_vec();
-        newest.sort_by_key(|(pod, _)| std::cmp::Reverse(self.peers[pod].asked_at));
-        newest.truncate(SAMPLES_MAX);
+        let mut by_age: Vec<_> = waits
+            .iter()
+            .map(|&(pod, wait)| (std::cmp::Reverse(self.peers[&pod].asked_at), pod, wait))
+            .collect();
+        by_age.sort_unstable();
+        let newest: Vec<_> = by_age.iter().take(SAMPLES_MAX).map(|&(_, pod, wait)| (pod, wait)).collect();
         let duty = self.duty(self.me);
         let was_close = std::mem::replace(&mut self.was_close, watch == Watch::Close);
         let pinged_max = match watch {
@@ -377,10 +381,14 @@ impl Pace {
         let moves = now < self.uneven_until;
         let lags_after = if moves { LAGS_AFTER_IN_MOVES } else { LAGS_AFTER };
         let mut changed = false;
-        for pod in self.peers.keys().copied().chain([self.me]).collect::<Vec<_>>() {
-            let others =
-                waits.iter().filter(|(other, _)| self.are_comparable(pod, **other)).map(|(_, wait)| *wait);
-            let others = if others.clone().count() < OTHERS_MIN { None } else { median(others) };
+        let mut sorted: Vec<_> = waits.iter().map(|(&pod, &wait)| (wait, pod)).collect();
+        sorted.sort_unstable();
+        for pod in self.peers.keys().copied().chain([self.me]) {
+            let mut others =
+                sorted.iter().filter(|(_, other)| self.are_comparable(pod, *other)).map(|(wait, _)| *wait);
+            let count = others.clone().count();
+            // The median latency of the comparable pods.
+            let others = if count < OTHERS_MIN { None } else { others.nth(count / 2) };
             let is_uneven = moves || busiest == Some(pod);
             let lags_times = if is_uneven { UNEVEN_TIMES * LAGS_TIMES } else { LAGS_TIMES };
             let lags = self.lagging.contains(&pod);
@@ -437,7 +445,7 @@ impl Pace {
 
 /// The median. Of two middle values, this takes the greater.
 fn median(spans: impl Iterator<Item = Span>) -> Option<Span> {
-    let mut spans: Vec<Span> = spans.collect();
+    let mut spans: SmallVec<[Span; 16]> = spans.collect();
     spans.sort_unstable();
     spans.get(spans.len() / 2).copied()
 }

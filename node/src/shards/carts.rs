@@ -34,7 +34,6 @@ use kassa_shop::payment::CartPayments;
 use kassa_shop::plan::Holding;
 use kassa_shop::receipt::Generation;
 use serde::{Deserialize, Serialize};
-use smallvec::SmallVec;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -323,14 +322,13 @@ impl CartShard {
             let order::Operation::Receipt(receipt) = operation else { return false };
             self.fetched.as_ref().is_some_and(|fetched| fetched.has(entity, life, receipt.txn))
         };
-        let operations: SmallVec<[_; 1]> =
-            order::derived(payments).filter(|(life, _, operation)| !is_fetched(*life, operation)).collect();
-        if operations.is_empty() {
+        let mut operations =
+            order::derived(payments).filter(|(life, _, operation)| !is_fetched(*life, operation)).peekable();
+        if operations.peek().is_none() {
             return;
         }
-        let (replica, mut store) = self.parts();
-        let merged = store.merge_operations(entity, operations);
-        replica.derived(entity, merged);
+        let mut store = CartStore { records: &mut self.state, batches: &[] };
+        self.replica.derived(entity, store.merge_operations(entity, &mut operations));
     }
 
     /// How many answers are held back until the cart edits that they show are durable.

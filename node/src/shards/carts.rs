@@ -82,6 +82,8 @@ pub struct CartShard {
     edits_max: usize,
     logged_max: usize,
     pub(super) replica: eventual::Replica,
+    /// The next timer of `replica`. Almost every round asks for it, and computing it visits all peers.
+    wakeup: Time,
     pub(super) state: State,
     /// The messages and log records that the pod has not taken yet.
     pub(super) out: Effects,
@@ -130,6 +132,7 @@ impl CartShard {
             edits_max,
             logged_max,
             replica: eventual::Replica::new(config, durable),
+            wakeup: Time::NEVER,
             state,
             out: Effects::default(),
             held: BTreeMap::new(),
@@ -147,6 +150,7 @@ impl CartShard {
     pub fn recover(&mut self, record: eventual::Record) {
         let mut store = CartStore { records: &mut self.state, batches: &[] };
         self.replica.recover(record, &mut store);
+        self.wakeup = self.replica.next_wakeup();
     }
 
     pub(super) fn parts(&mut self) -> (&mut eventual::Replica, CartStore<'_>) {
@@ -158,6 +162,17 @@ impl CartShard {
         let result = step(&mut self.replica, &mut CartStore { records: &mut self.state, batches: &[] });
         self.drain();
         result
+    }
+
+    /// Tells the replica which pods hold the shard now, and with which replica numbers.
+    pub fn follow_holding(&mut self, now: Time, holding: &Holding) {
+        holding.held.iter().for_each(|(&pod, &replica)| self.replica.replaced(now, pod, replica));
+        self.wakeup = self.replica.next_wakeup();
+    }
+
+    pub fn next_wakeup(&self) -> Time {
+        debug_assert_eq!(self.wakeup, self.replica.next_wakeup(), "each step updates the timer");
+        self.wakeup
     }
 
     pub fn is_owned(&self, ballot: Ballot) -> bool {
@@ -369,6 +384,7 @@ impl CartShard {
     }
 
     fn drain(&mut self) {
+        self.wakeup = self.replica.next_wakeup();
         let (shard, no, mut fx) = (self.shard(), self.no, std::mem::take(&mut self.replica.out));
         let replica = self.replica.member().disk;
         if let Some(fetched) = &mut self.fetched {

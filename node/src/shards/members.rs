@@ -103,7 +103,7 @@ impl Shards {
     /// Records which pods should hold the shard, and which hold it now.
     pub fn hold(&mut self, now: Time, shard: Shard, holding: Holding) {
         if let Some(carts) = self.payment_of(shard).map(PaymentShard::carts_under_ballot) {
-            holding.held.iter().for_each(|(&pod, &replica)| carts.replica.replaced(now, pod, replica));
+            carts.follow_holding(now, &holding);
         }
         if let Some(group) = self.group_mut(shard) {
             group.hold(now, holding);

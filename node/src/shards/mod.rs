@@ -299,7 +299,7 @@ impl Shards {
         self.expiry.tick(now, reached, &mut self.payment);
         for payment in self.payment.active(now) {
             self.touched.extend(tick_group(payment.service.group_mut(), now));
-            let are_carts_due = payment.carts.replica.next_wakeup() <= now;
+            let are_carts_due = payment.carts.next_wakeup() <= now;
             if are_carts_due {
                 payment.carts.step(|replica, store| replica.tick(now, store));
             }
@@ -366,6 +366,6 @@ fn stock_wakeup(stock: &StockShard) -> Time {
 }
 
 fn payment_wakeup(payment: &PaymentShard) -> Time {
-    let replicas = payment.service.group().next_wakeup().min(payment.carts.replica.next_wakeup());
+    let replicas = payment.service.group().next_wakeup().min(payment.carts.next_wakeup());
     replicas.min(payment.next_checkout_wakeup())
 }

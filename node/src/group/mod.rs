@@ -23,6 +23,7 @@ use crate::io::{Counts, Effects};
 use discard::Chunks;
 use entry::one_entry;
 use kassa_protocols::breaks;
+use kassa_protocols::collect::CollectTree;
 use kassa_protocols::ids::{Ballot, Member, PodId, Shard};
 use kassa_protocols::members::Members;
 use kassa_protocols::paxos::{self, Replica};
@@ -152,7 +153,8 @@ impl<M: Machine, T> Group<M, T> {
             shard,
             me: Member { pod: config.me, disk: replica },
             members: if replica > 0 { Members::default() } else { formed },
-            disks: holding.held.clone(),
+            // Zero is the default. Each message looks its sender up here, which is fastest in an empty map.
+            disks: holding.held.clone().into_iter().filter(|(_, disk)| *disk > 0).collect_tree(),
             write_quorum,
             timing,
             history_bytes_max: config.limits.history_bytes_max,

@@ -1,7 +1,7 @@
 //! Builds the shards' checkpoints, and replays their log records at a start. The `wal` module decides when.
 
 use super::Shards;
-use crate::group::Coverage;
+use crate::group::{Coverage, Replicated};
 use crate::io::RoundBuffer;
 use crate::io::message::Record;
 use kassa_protocols::ids::{Module, Shard};
@@ -16,10 +16,12 @@ impl Shards {
     }
 
     pub fn coverage_mut(&mut self, shard: Shard) -> Option<&mut Coverage> {
-        if shard.module == Module::Order {
-            return Some(&mut self.payment.get_mut(shard.no)?.carts.coverage);
-        }
-        Some(self.group_mut(shard)?.coverage_mut())
+        Some(match shard.module {
+            Module::Cluster => self.cluster.service.group_mut().coverage_mut(),
+            Module::Stock => self.stock.get_mut_parked(shard.no)?.service.group_mut().coverage_mut(),
+            Module::Payment => self.payment.get_mut_parked(shard.no)?.service.group_mut().coverage_mut(),
+            Module::Order => &mut self.payment.get_mut_parked(shard.no)?.carts.coverage,
+        })
     }
 
     /// The cart shards that this round must checkpoint, because they have carts from peers that were not written to the pod's

@@ -36,6 +36,10 @@ impl<T> ShardMap<T> {
         let slot = self.0.get_mut(usize::from(no.0))?.as_mut()?;
         Some(if breaks::is("shard-stays-parked") { &mut slot.shard } else { slot.activate() })
     }
+    /// Like [`Self::get_mut`], but a parked shard stays parked. The caller must give the shard no work and no timer.
+    pub fn get_mut_parked(&mut self, no: ShardNo) -> Option<&mut T> {
+        Some(&mut self.0.get_mut(usize::from(no.0))?.as_mut()?.shard)
+    }
     pub fn insert(&mut self, no: ShardNo, shard: T) {
         let at = usize::from(no.0);
         self.0.resize_with(self.0.len().max(at + 1), || None);

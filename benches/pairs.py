@@ -82,7 +82,9 @@ class Cluster:
             time.sleep(OPENS_S if args.everything else 0)
             load = ["--clients", args.clients, "--seconds", args.seconds, "--url", f"http://127.0.0.1:{self.port}"]
             load += ["--merge", args.merge] if args.merge else []
-            if not args.replace:
+            if args.purchases:
+                load += ["--orders", "purchases"]
+            elif not args.replace:
                 count = ORDERS if args.data else ORDERS - self.next_order
                 load += ["--count", count, *(["--from-order", self.next_order] if self.next_order else [])]
             before = cpu_seconds(self.up.pid)
@@ -143,6 +145,7 @@ parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.R
 parser.add_argument("first", type=os.path.abspath, help="the program to compare with")
 parser.add_argument("second", type=os.path.abspath, help="the program to judge")
 parser.add_argument("--everything", action="store_true", help="the second has tokens, exports traces, and feeds ten consoles")
+parser.add_argument("--purchases", action="store_true", help="measure purchases of /v1 instead of checkouts of carts")
 parser.add_argument("--replace", action="store_true", help="each run replaces the orders of the last, instead of selling others")
 parser.add_argument("--data", nargs=2, type=os.path.abspath, metavar="DIR", help="go on with two clusters that long.sh has kept")
 parser.add_argument("--from-order", type=int, default=0, metavar="N", help="with --data: the first order that neither has sold")

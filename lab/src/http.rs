@@ -155,6 +155,15 @@ impl Connection {
         Ok(Kept { status: answer.status, body: String::from_utf8_lossy(answer.body).into_owned() })
     }
 
+    /// Closes the connection with a TCP reset, which frees its port at once. The next request opens a new connection. After an
+    /// orderly close the port would stay taken for a minute, and Linux connects very slowly once half of its ports are taken.
+    pub(crate) fn reset(&mut self) {
+        if let Some(stream) = self.stream.take() {
+            // If this fails, the close is an orderly one.
+            let _ = stream.set_zero_linger();
+        }
+    }
+
     /// Tries the addresses in turn. Only the last one is waited for as long as it takes.
     async fn connect(&mut self) -> Result<TcpStream, Broken> {
         for _ in 1..self.addresses.len() {

@@ -155,7 +155,7 @@ impl Client {
         due: Instant,
     ) -> Option<&[u8]> {
         if run.load.reconnect {
-            self.connection = Connection::new(&self.target);
+            self.connection.reset();
         }
         let answer = self.connection.send(request).await;
         let told = Failed::unless_done(answer);

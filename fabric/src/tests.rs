@@ -493,7 +493,9 @@ async fn pods_form_one_cluster_and_a_wiped_one_does_not_join() {
     let wiped = Forming::new(unformed(2, 99), pods.clone(), None);
     let peers = [(PodId(0), zero_at.to_string()), (PodId(1), "127.0.0.1:1".to_owned())].into();
     let late = Network { peers, tls: None, timing: TIMING };
-    let never = meet(&listeners[2].0, wiped, late, report);
+    // A restarted pod has a new socket. The old one may still hold hellos from before the cluster formed.
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let never = meet(&listener, wiped, late, report);
     tokio::select! {
         _ = never => panic!("a wiped pod must not form"),
         () = async {

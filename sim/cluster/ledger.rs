@@ -31,6 +31,8 @@ use std::rc::Rc;
 const LOOK_US: u64 = 200_000;
 /// After the faults, the ledger's readers must finish within this time.
 const READ_WITHIN_US: u64 = 40_000_000;
+/// The time for the checks of backups and trims, which read the whole ledger many times in a row.
+const BACK_UP_WITHIN_US: u64 = 2 * READ_WITHIN_US;
 /// How far an entry's time may be ahead of the true time. A pod extrapolates a peer's clock reading for up to
 /// ten seconds, with its own clock, which may run at twice the true rate.
 const AHEAD_MS_MAX: u64 = 10_000;
@@ -143,10 +145,15 @@ impl World {
     /// Lets the readers finish what they have begun.
     pub fn stop_readers(&mut self) -> Result<(), String> {
         self.seen.is_stopping.set(true);
-        until(self, self.now_us + READ_WITHIN_US, |world| world.readers.are_done())?;
-        self.readers
-            .wrong
-            .extend((!self.readers.are_done()).then(|| "a reader of the ledger has no end".to_owned()));
+        self.await_readers(READ_WITHIN_US)
+    }
+
+    fn await_readers(&mut self, within_us: u64) -> Result<(), String> {
+        until(self, self.now_us + within_us, |world| world.readers.are_done())?;
+        if !self.readers.are_done() {
+            let seconds = within_us / 1_000_000;
+            self.readers.wrong.push(format!("a reader of the ledger has not finished within {seconds} s"));
+        }
         if self.readers.wrong.is_empty() { Ok(()) } else { Err(self.readers.wrong.join("\n  ")) }
     }
 
@@ -213,7 +220,7 @@ impl World {
             }
             Ok(())
         });
-        self.stop_readers()?;
+        self.await_readers(BACK_UP_WITHIN_US)?;
         (self.counts.restores, self.counts.trimmed_bytes) = (RESTORES, self.seen.trimmed_bytes.get());
         Ok(())
     }

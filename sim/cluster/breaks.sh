@@ -31,10 +31,10 @@ cargo test --profile "${SIM_PROFILE:-test}" --test sim --no-run 2>&1 | tee -a "$
 program() { sed -n "s|.*Executable .* (\(.*/$1-[0-9a-f]*\))|\1|p" "$logs/build" | xargs realpath; }
 sim=$(program sim)
 
-# until_failure PROGRAM FILTER…: runs the matching tests, and starts no more once one has failed.
+# until_failure PROGRAM FILTER…: runs the matching tests, and ends them all once one has failed.
 until_failure() {
-  # shellcheck disable=SC2016 # The inner shell expands these. Its exit code 255 stops xargs.
-  "$@" --list | sed -n 's/: test$//p' | xargs -r -n 1 -P "$(nproc)" sh -c '"$0" --exact "$1" || exit 255' "$1"
+  # shellcheck disable=SC2016 # The inner shell expands these. `kill 0` ends the process group that setsid makes.
+  "$@" --list | sed -n 's/: test$//p' | setsid --wait xargs -r -n 1 -P "$(nproc)" sh -c '"$0" --exact "$1" || kill 0' "$1"
 }
 
 # Runs the tests that the table calls `$1`. Those that read files run in the folder of their package, as under Cargo.

@@ -39,17 +39,19 @@ for configuration in "${configurations[@]}"; do
   pods=$(sed -n 's/^  pods *//p' "$work/out")
   if [ "$(wc -w <<<"$pods")" -lt 3 ]; then grep -q 'CANNOT LOSE A POD' "$work/out"; fi
   # `largest` starts a cluster of its own, which has none of these settings. It runs once, for the spread leaders.
-  skipped=(--skip largest::)
-  [ "$configuration" != "${configurations[-1]}" ] || skipped=()
+  options=(--skip largest::)
+  [ "$configuration" != "${configurations[-1]}" ] || options=()
   if [[ $configuration == *blocking* ]]; then
     # The textbook's commit has no ledger, and no purchases of /v1.
     for topic in bad_fields currencies flash_sales holds ledger locations purchases ranges shipping; do
-      skipped+=(--skip "contract::$topic::")
+      options+=(--skip "contract::$topic::")
     done
+    # The buyers of a flash sale queue for locks. Beside other tests, some would wait longer than a request may.
+    options+=(--test-threads 1)
     [ "$(curl -s -o /dev/null -w '%{http_code}' "${pods%% *}/v1/items")" = 501 ]
   fi
   # shellcheck disable=SC2086 # one URL each
-  KASSA_URLS=$(printf '%s,' $pods | sed 's/,$//') cargo test -q --test processes contract:: -- "${skipped[@]}" >"$work/contract" 2>&1 ||
+  KASSA_URLS=$(printf '%s,' $pods | sed 's/,$//') cargo test -q --test processes contract:: -- "${options[@]}" >"$work/contract" 2>&1 ||
     { cat "$work/contract"; exit 1; }
   grep 'test result' "$work/contract"
   "$kassa" verify --url "http://127.0.0.1:$((port - 100))" --orders 2000

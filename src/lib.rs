@@ -6,7 +6,7 @@
 pub mod cli;
 pub mod version;
 
-// The paths of release 0.2.0, which had all of these in one crate.
+// Re-exports that keep the module paths of release 0.2.0 working. In that release, all of these were modules of this crate.
 #[doc(hidden)]
 pub use {
     kassa_api as api, kassa_books as books, kassa_books::backup, kassa_fabric as fabric, kassa_net as net,

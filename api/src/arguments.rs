@@ -41,8 +41,8 @@ impl<A: Arguments, S: Send + Sync> FromRequestParts<S> for Args<A> {
     }
 }
 
-/// Converts axum's error for a path parameter that is not UTF-8. axum's message names the parameter. A name with `_id`, such as
-/// `order_id`, gives the code `bad_id`. All other parameters are numbers, and give `bad_amount`.
+/// Converts axum's error for a path parameter that is not UTF-8. If axum's message names an id, such as `order_id`, the code is
+/// `bad_id`. All other parameters are numbers, and get `bad_amount`.
 impl From<RawPathParamsRejection> for Problem {
     fn from(error: RawPathParamsRejection) -> Self {
         let detail = error.body_text();

@@ -15,8 +15,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// ([`BODY_READ_AWAY_BYTES_MAX`]).
 const BODY_WAIT: Duration = Duration::from_secs(30);
 
-/// A received body and its share of the pod's memory budget for bodies. Dropping this value frees the share. Keep the value
-/// until the request is answered, because the share also accounts for the parsed body.
+/// A received body, and the bytes that it has taken from the pod's memory budget for bodies.
+///
+/// Dropping this value returns those bytes to the budget. Keep the value until the request is answered, because the parsed form
+/// of the body takes memory too, and is not counted separately.
 #[derive(Debug, Default)]
 pub struct Received {
     pub bytes: Vec<u8>,

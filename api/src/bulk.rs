@@ -1,9 +1,11 @@
 //! Many checkouts in one request. This saves only HTTP overhead: each checkout is still a separate transaction.
 //!
-//! The answer is 200 only if every order is paid or refused. Otherwise the whole request gets an error status. A 200 body could
-//! not safely say "this order was not attempted": nginx may first have sent the request to another pod, which paid that order and
-//! then died. Only nginx knows of that attempt and can correct the answer, but nginx reads only the status. The bulk routes of
+//! The answer is 200 only if every order is paid or refused. Otherwise the whole request gets an error status. The bulk routes of
 //! `/v1` follow the same rule.
+//!
+//! A 200 body could not safely say "this order was not attempted": nginx may first have sent the request to another pod, which
+//! paid that order and then died. Only nginx knows of that first attempt, so only nginx can change "nothing was done" to "outcome
+//! unknown". To do so it needs an error status, since it does not read the body.
 
 use super::answers::CheckedOut;
 use super::outcome;

@@ -17,8 +17,8 @@ use tokio::time::timeout;
 #[doc(hidden)]
 pub use ConcurrencyLimit as Door;
 
-/// After this time, a running request passes its slot to the next queued request, and continues without one. The time is several
-/// times the latency of a busy pod, so a slower request is waiting, for example for a leader, and uses no processor.
+/// After this time, a running request passes its slot to the next queued request, and continues without one. Even a busy pod
+/// answers several times faster. So a request that takes this long is blocked, as on a missing leader, and uses no processor.
 const SLOT_HELD_MAX: Duration = Duration::from_millis(250);
 
 #[derive(Debug)]
@@ -80,7 +80,8 @@ impl ConcurrencyLimit {
         works: impl ExactSizeIterator<Item = F>,
     ) -> Option<Vec<F::Output>> {
         let (mut room, slots) = self.enter(works.len()).await?;
-        // The operations share one timer, because starting a timer can cost a system call. That timer frees all remaining slots.
+        // Slots that are still held after `SLOT_HELD_MAX` are freed by one timer for all the operations. A timer for each
+        // operation would be slower, because starting a timer can cost a system call.
         let slots = &Mutex::new(Some(slots));
         let all = join_all(works.enumerate().map(|(index, work)| {
             let room = room.split(1).expect("there is room for each");

@@ -24,9 +24,10 @@ use std::sync::{Arc, LazyLock};
 /// The content security policy of `/docs`: the page loads nothing from other origins.
 const DOCS_POLICY: &str = "default-src 'self'; script-src 'unsafe-inline'; style-src 'unsafe-inline'";
 
-/// The path prefix of `/replace/{pod}`, the operators' route that declares a pod's disk lost. That route must not be reachable
-/// through nginx, so it requires the [`Direct`] marker on the request. No other request gets the marker, which costs an
-/// allocation.
+/// The path prefix of `/replace/{pod}`, the operators' route that declares a pod's disk lost.
+///
+/// That route must not be reachable through nginx, so it accepts only requests that are marked as [`Direct`]. Marking a request
+/// costs an allocation, so only requests with this prefix are marked.
 pub const DIRECT_ONLY: &str = "/replace/";
 
 /// Marks a request that did not come through nginx. Such a request is recognized by the lack of a request id, which nginx

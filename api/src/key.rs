@@ -31,9 +31,11 @@ impl<S: Send + Sync> FromRequestParts<S> for Key {
 }
 
 impl Key {
-    /// Derives a key for each order of a bulk checkout. An order gets the same operation id as if it were checked out alone, so a
-    /// client can safely repeat any subset of the orders. Order `n` is traced under the request id plus `n`, so the trace that is
-    /// found by the request id shows only the first checkout.
+    /// Derives a key for each order of a bulk checkout.
+    ///
+    /// An order gets the same operation id as if it were checked out alone, so a client can safely repeat any subset of the
+    /// orders. Each order also gets its own id for tracing: the hashed request id plus the order's index. Looking up the request
+    /// id therefore finds only the trace of the first order.
     ///
     /// # Errors
     /// If the request's key is wrong.

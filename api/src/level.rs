@@ -10,10 +10,11 @@ use std::sync::Arc;
 /// Returns the event loop's latest metrics, if the cluster has reached the `needed` level.
 ///
 /// # Errors
-/// If this pod knows only a lower level. An upgrade first records the new level on every pod's disk, and then raises the
-/// cluster's level. Until this pod's disk has the record, the error is 409. Afterwards the error is 503, because another pod
-/// may already be at the new level, and may have applied an earlier attempt of this request. A 409 would wrongly tell the
-/// client that nothing changed.
+/// 409 or 503, if the cluster level that this pod knows is too low. An upgrade has two steps: it records the new level on
+/// every pod's disk, and then raises the cluster's level. While this pod's disk lacks the record, no pod can be at the new
+/// level, so the error is 409, a final refusal. Once the disk has the record, another pod may be at the new level, and may
+/// have applied an earlier attempt of this request. A final refusal could then be false, so the error is 503, which asks for
+/// a retry.
 pub fn check_level(handle: &Handle, needed: Level) -> Result<Arc<PodMetrics>, Problem> {
     let starting = || Problem::new(Code::Unavailable, "this pod is starting: try again soon");
     let (_, figures) = handle.board().newest().ok_or_else(starting)?;

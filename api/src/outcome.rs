@@ -96,7 +96,8 @@ fn out_of_stock(account: &ItemId) -> Problem {
     about(account, Code::OutOfStock, format!("there are not enough units of item \"{sku}\"{place}"))
 }
 
-/// A problem that names the item and the location of a stock account.
+/// Builds a problem about stock. The id `account` holds a SKU and perhaps a location, which become separate fields of
+/// the problem.
 fn about(account: &ItemId, code: Code, detail: String) -> Problem {
     let (sku, location) = split_account(&account.0);
     Problem {

@@ -122,7 +122,7 @@ pub struct Problem {
     pub pointer: Option<Box<str>>,
     /// The named location of `item` that the problem is about.
     pub location: Option<Box<str>>,
-    /// For a replaced hold: the id of the order that has taken the hold over.
+    /// If the problem is about a hold that a later order has replaced: the id of that later order.
     pub replaced_by: Option<Box<str>>,
 }
 

@@ -1,7 +1,8 @@
 //! Keeps searches and reports from slowing sales.
 //!
-//! A search asks every shard, so even one client that never pauses would take much of each event loop's time. While the pod has other
-//! operations in progress, each search therefore adds a pause to a shared debt. Searches wait while that debt is large.
+//! A search asks every shard, so even one client that searches without a break would take much of each event loop's time. Each
+//! search that runs while the pod has other work must therefore be paid for with a pause. The pauses that are still owed add up
+//! to the pod's *debt*, which shrinks as time passes. New searches wait while the debt is large.
 
 use super::concurrency_limit::ConcurrencyLimit;
 use parking_lot::Mutex;
@@ -11,16 +12,17 @@ use tokio::time::{Instant, sleep};
 const SERVED_MAX: usize = 2;
 /// The most searches in progress, including queued ones.
 const ROOM: usize = 64;
-/// The pause after a search is so many times as long as the search took, up to `PAUSE_MAX`.
+/// The pause that is owed for a search is the search's duration times this factor, but at most `PAUSE_MAX`.
 const PAUSE_TIMES: u32 = 30;
 const PAUSE_MAX: Duration = Duration::from_millis(200);
-/// A search waits only for the debt above this amount, so the few searches of one web page are answered at once.
+/// A search starts at once if the owed pauses add up to no more than this, so the few searches of one web page are not delayed.
+/// Otherwise the search waits for the excess.
 const FREE_DEBT: Duration = Duration::from_millis(600);
 
 #[derive(Debug)]
 pub struct SearchLimit {
     limit: ConcurrencyLimit,
-    /// The time at which all pauses will have passed.
+    /// The time at which the pauses that are owed for earlier searches end.
     debt_until: Mutex<Option<Instant>>,
 }
 

@@ -35,16 +35,16 @@ const SEND_BUFFER_BYTES: usize = 64 * 1024;
 /// How long a client may take to finish sending and close, after the last answer. Closing earlier would reset the connection, and
 /// the client might lose the answer.
 const LINGER: Duration = Duration::from_secs(2);
-/// How long a stopping pod waits for one last request on a new or idle connection. Busy connections are closed already, because
-/// each answer since the stop signal has carried `Connection: close`.
+/// How long a stopping pod waits for one last request on a new or idle connection. Connections in frequent use need no such wait:
+/// each answer since the stop signal has carried `Connection: close`, which has ended them.
 const LAST_REQUEST_WAIT: Duration = Duration::from_millis(250);
 /// The pause after a failed `accept`, as when no file descriptors are left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 
 /// At the connection limit, a connection that has sent no complete request for this long may be closed to make room.
 const EVICT_IDLE_AFTER_MS: u64 = 250;
-/// How often idle connections are evicted while the port accepts no connections at all, because it exceeds its connection limit
-/// by [`CONNECTIONS_SPARE`].
+/// How often idle connections are evicted while the port is too full to accept any connection. That is the case when it has
+/// [`CONNECTIONS_SPARE`] connections more than its limit.
 const EVICT_EVERY: Duration = Duration::from_millis(10);
 
 /// The state that a connection shares with the accept loop, so that the loop can evict idle connections.
@@ -232,7 +232,7 @@ async fn connection(
         let last = parts.io.held_back.or(slow_head).map(|status| malformed::answer(status, &parts.read_buf));
         break (parts.io.stream.into_inner(), last);
     };
-    // The connection is over, whether or not the client receives the last answer.
+    // Ignore an error: the client may have missed the last answer, but nothing more can be done on this connection.
     let _ = close(stream, last).await;
 }
 

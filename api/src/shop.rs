@@ -32,7 +32,7 @@ pub struct Shop {
     limit: ConcurrencyLimit,
     /// A separate, small concurrency limit for reads of the ledger, so that sales never queue behind such reads.
     pub(super) readers: ConcurrencyLimit,
-    /// Searches have their own limit, so that they do not hold up the feed either.
+    /// A separate limit for searches and reports, so that neither sales nor reads of the ledger queue behind them.
     pub(super) searches: SearchLimit,
     /// The memory budget for request bodies, with one permit per byte.
     pub(super) bodies: Arc<Semaphore>,

@@ -15,16 +15,16 @@ pub use {SampledRequest as Noted, TraceSampler as Notes};
 
 const TRACEPARENT: HeaderName = HeaderName::from_static("traceparent");
 const SLOW: Duration = Duration::from_millis(250);
-/// The capacity of the queue of requests that were selected for tracing, and whose steps are still to be fetched from all pods.
-/// Traces that clients ask for may fill only half of the queue, to leave room for slow and failed requests.
+/// The most requests that have been selected for tracing, and wait for their traces to be collected from all pods. Requests
+/// whose clients asked for a trace may fill only half of this queue, to leave room for slow and failed requests.
 const WAITING_MAX: usize = 256;
 /// How many slow requests are selected for tracing per [`SAMPLE_EVERY`], after a first burst of [`WAITING_MAX`]. Failed requests
 /// have the same limit. In an overloaded cluster all requests are slow, and tracing them all would take a fifth of the cluster's
 /// time.
 const SAMPLE: usize = 32;
 const SAMPLE_EVERY: Duration = Duration::from_secs(2);
-/// Up to this many pods each get the full quota of traces of slow requests. A larger cluster divides the same total
-/// among its pods, because every pod takes part in gathering each trace.
+/// In a cluster of up to this many pods, each pod may trace slow requests at the full rate that [`SAMPLE`] sets. In larger
+/// clusters each pod's rate is lowered to keep the total about the same, because collecting one trace makes work for every pod.
 const FULL_QUOTA_PODS: usize = 3;
 /// The most characters of a request's path that its trace keeps. The path of a bulk checkout, which lists many order ids, can be
 /// longer.
@@ -113,7 +113,8 @@ impl RequestStart {
 struct RateLimit {
     used: usize,
     period_began: Option<Instant>,
-    /// The size of the cluster, if its pods share the quota. Each pod then has a smaller burst and a longer period.
+    /// The number of pods that share the quota, or 0 if it is not shared. With more pods, each pod may sample fewer requests at
+    /// once, and waits longer for a refill.
     pods: usize,
 }
 

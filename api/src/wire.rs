@@ -87,8 +87,8 @@ fn bare_answer(written: &[u8]) -> Option<(usize, u16)> {
     let head = &written[start..];
     let status = std::str::from_utf8(head.get(9..12)?).ok()?.parse().ok()?;
     const TYPE: &[u8] = b"\r\ncontent-type:";
-    // Only hyper's own errors have both an error status and no content type. Our answers without a body and `100 Continue` do
-    // not match.
+    // Only hyper's own errors have both an error status and no content type. Some other responses lack a content type too, such
+    // as `100 Continue` and our answers without a body, but their status is below 400.
     let is_bare = status >= 400 && !head.windows(TYPE.len()).any(|window| window == TYPE);
     is_bare.then_some((start, status))
 }

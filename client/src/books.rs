@@ -24,7 +24,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// The most concurrent requests. A pod's port for operators takes only 64 connections, and monitoring needs some of them.
 const CONNECTIONS_MAX: usize = 8;
 
-/// A running cluster, as the audit, the reports and the backup of [`kassa_books`] read it.
+/// A client of a running cluster, through which the audit, the reports and the backup of [`kassa_books`] read the ledger.
 pub struct Remote {
     pods: Vec<Target>,
     /// The pod that answered last.
@@ -131,14 +131,16 @@ impl Cluster for Remote {
     }
 }
 
-/// Keeps the temporary files of sorts in `TMPDIR`.
+/// Temporary disk space in `TMPDIR`, for sorting more data than fits in memory.
 #[must_use]
 pub fn temporary_scratch() -> Scratch {
     scratch_in(&std::env::temp_dir(), "set TMPDIR to a writable directory on a disk with more room")
 }
 
-/// Keeps the temporary files of sorts in `dir`. The files have no names, so they vanish even if the process is killed.
-/// `advice` ends the message if a file fails.
+/// Temporary disk space in `dir`, for sorting more data than fits in memory.
+///
+/// The files have no names, so they vanish even if the process is killed. `advice` is appended to the message of any IO
+/// error.
 #[must_use]
 pub fn scratch_in(dir: &Path, advice: &'static str) -> Scratch {
     let (dir, shown) = (dir.to_owned(), dir.display().to_string());

@@ -1,6 +1,7 @@
 //! The columns and cells of CSV files that `kassa export` writes and `kassa import` reads.
 //!
-//! The functions run for each record. They are `#[inline]` so that their callers compile them, since this crate is not optimized.
+//! These functions run for every record, so they must be fast, but release builds do not optimize this crate. With `#[inline]`,
+//! they are compiled as part of the calling crate, with that crate's optimization.
 
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -29,8 +30,10 @@ pub fn unescape(cell: &str) -> &str {
     cell.strip_prefix('\'').filter(|value| needs_mark(value)).unwrap_or(cell)
 }
 
-/// A checksum by which `kassa import` notices that a spreadsheet has changed an id, such as `0042` to `42`. The letter in front keeps
-/// a spreadsheet from taking the checksum itself for a number. Old exports are imported again, so this function must never change.
+/// A checksum by which `kassa import` notices that a spreadsheet has changed an id, such as `0042` to `42`.
+///
+/// The leading `x` keeps a spreadsheet from taking the checksum itself for a number. Never change this function: users may import
+/// files that an older release exported, and their checksums must still match.
 #[inline]
 pub fn id_check(id: &str) -> String {
     format!("x{:08x}", xxh3_64(id.as_bytes()) >> 32)

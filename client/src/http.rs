@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::Duration;
 
-/// The largest answer that is read. `/status` of the largest clusters is well below.
+/// The largest response body that is read. Even `/status` of the largest cluster is much smaller.
 pub const ANSWER_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// How long the client waits for an answer. This exceeds a pod's longest request deadline (60 s), so that the pod reports
 /// its own time-out first.
@@ -21,8 +21,8 @@ pub const CONNECT_WAIT: Duration = Duration::from_millis(400);
 /// A dummy host name for the URLs that reqwest is given. [`Connection`] makes this name resolve to the one address that it
 /// wants to try, and puts the real name into the `Host` header.
 const PLACEHOLDER_HOST: &str = "pod.invalid";
-/// The body of the 404 that the client makes up for a path that it cannot send unchanged, such as one with `..`. No route of
-/// a pod has such a path.
+/// The body of a 404 that the client returns without asking a pod, for a path that the URL parser would rewrite, such as one
+/// with `..`. No route has such a path.
 const NO_SUCH_PATH: &str =
     r#"{"status":404,"code":"no_such_path","detail":"no such path: `.` and `..` are not ids"}"#;
 
@@ -39,7 +39,7 @@ impl Target {
     /// Looks up the host of the URL. A connection later goes to the first address that accepts it.
     ///
     /// # Errors
-    /// If the text is no such URL, or its host is unknown.
+    /// If `url` does not have the form `http://host:port`, or its host is unknown. The scheme and the port are optional.
     pub fn parse(url: &str) -> Result<Self, Failure> {
         let bad = |why: &str| fail::usage(format!("--url {url}: {why}; it looks like http://127.0.0.1:8000"));
         let rest = match url.split_once("://") {
@@ -63,7 +63,7 @@ impl Target {
         }
     }
 
-    /// Splits a name that stands for several pods into one target for each pod.
+    /// Splits a target whose host name resolves to several pods into one target for each pod.
     ///
     /// A pod may have both an IPv4 and an IPv6 address, and listen on only one. So only the addresses of one family are
     /// used: the first family in which some address accepts a connection. Finding that family blocks the thread.
@@ -93,7 +93,7 @@ impl Target {
         Self::at(SocketAddr::from(([127, 0, 0, 1], port)))
     }
 
-    /// Whether both targets lead to the same port, under whatever names.
+    /// Whether the two targets have an IP address and port in common, even if their host names differ.
     pub fn shares_address(&self, other: &Self) -> bool {
         self.addresses.iter().any(|address| other.addresses.contains(address))
     }

@@ -46,9 +46,11 @@ async fn within(target: &Target, wait: Duration) -> Result<Status, NoStatus> {
     }
 }
 
-/// The cluster's plan: which pods are wanted, and which still hold shards. The plan comes from the leader of the cluster group,
-/// since other pods may be behind. That leader may be deposed without knowing it, so a pod that reports shards of its own also
-/// counts as holding some. Gives `None` if no leader answers.
+/// Fetches the cluster's plan: which pods should be in the cluster, and which still hold shards.
+///
+/// The plan comes from the leader of the cluster group, since other pods may be behind. Even that plan may be outdated, if the
+/// leader has been replaced without knowing it. So a pod also counts as holding shards if its own status lists any. Gives
+/// `None` if no leader answers.
 pub async fn plan(operators: &[Target]) -> Option<PlanStatus> {
     let mut plan = None;
     let mut held = BTreeMap::new();

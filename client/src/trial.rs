@@ -1,6 +1,7 @@
 //! The demo in the console of `kassa up`. A visitor causes faults that end by themselves, while simulated customers buy.
 //!
-//! Faults are signals, or lines on a pod's standard input. So only the process that started a pod can cause them.
+//! A fault is injected by sending a signal to a pod, or by writing a command to the pod's standard input. So only the
+//! process that started the pod can cause faults.
 //!
 //! `demo` plays the customers, and `books` compares the answers that they got with the ledger.
 
@@ -59,7 +60,7 @@ pub struct State {
     /// The number of orders that could not be checked, as when the cluster was down for too long.
     unchecked: usize,
     first_unchecked: Option<String>,
-    /// The number of disagreements between the customers' answers and the cluster's data.
+    /// The number of disagreements between the answers that the simulated customers got and the cluster's data.
     wrong: usize,
     first_wrong: Option<String>,
 }

@@ -1,10 +1,12 @@
 //! The code that imports of items and of customers share: it builds adjustments, and records the outcome of a batch of
 //! rows.
 //!
-//! The import's name is the id of each row's adjustment, so the cluster applies each count and balance once, however often the
-//! command runs. An id that came from the file's content would change when somebody corrects one row, and the rerun would then
-//! apply all other rows again. An item's locations share its adjustment ids, and so do a customer's currencies, so the id for a
-//! named location or currency also has that name.
+//! A row's stock count or balance is sent as an *adjustment*, which the cluster applies only once for each account and
+//! adjustment id. That id is the import's name (`--id`), so running the command again changes nothing. A hash of the file would
+//! not do as the id: it would change when somebody corrects one row, and the rerun would then apply all other rows again.
+//!
+//! An item needs a different adjustment id for each of its locations, and a customer for each currency. So if a row names a
+//! location or a currency, that name is appended to the id, as in `opening@EUR`.
 
 use super::client::Refusal;
 use super::fault::{Fault, quote};
@@ -33,9 +35,9 @@ pub struct Outcome {
     pub existing: usize,
     pub counts_left_out: Vec<Fault>,
     pub refused: Vec<Fault>,
-    /// A location's name for each item to which the location was added.
+    /// The locations that this batch has added to items. A location is listed once for each item that got it.
     pub added_locations: Vec<String>,
-    /// The items that got their first named location, and still have units at the unnamed one.
+    /// The number of items that got their first named location, and still have units at the unnamed (default) location.
     pub with_unnamed_units: usize,
 }
 
@@ -73,7 +75,8 @@ impl Import {
         Fault { row, column: None, text: self.describe(refusal, "") }
     }
 
-    /// Explains the refusal of a count that did not stop the item's prices and other counts.
+    /// Builds the message for a row of which only the stock count was refused. The item's prices and its counts at other
+    /// locations are still imported.
     pub fn explain_count(&self, refusal: &Refusal, row: &Row) -> Fault {
         let place = row.location.as_ref().map(|it| format!(" at {}", quote(it))).unwrap_or_default();
         Fault::in_row(row.number, format!("the stock of {}", self.describe(refusal, &place)))

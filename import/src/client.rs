@@ -38,7 +38,7 @@ impl Refusal {
         Ok(Self { id, code: text(&problem["code"])?, detail: text(&problem["detail"])? })
     }
 
-    /// Whether an item's write would have succeeded without its count.
+    /// Whether the refusal concerns only the row's stock count, so that the rest of the row can be sent again without the count.
     pub fn is_of_count(&self) -> bool {
         matches!(self.code.as_str(), "id_reused" | "item_busy" | "count_below_held")
     }
@@ -46,11 +46,12 @@ impl Refusal {
 
 /// An item or a customer, as the cluster has it.
 pub struct Account {
-    /// An item's price, or a customer's balance, in the unnamed currency.
+    /// An item's price, or a customer's balance, in the unnamed currency, which applies when a request names no currency.
     pub amount: String,
     /// The prices or balances in named currencies, by their codes.
     pub amounts: BTreeMap<String, String>,
-    /// The item has no price in the unnamed currency, so its `amount` of 0 must not be written back.
+    /// Whether the item has no price in the unnamed currency. `amount` is then 0, and sending that as the price would make the
+    /// item free.
     pub lacks_price: bool,
     /// The item's units at the unnamed location.
     pub on_hand: u64,
@@ -59,7 +60,8 @@ pub struct Account {
 }
 
 impl Account {
-    /// A pod of release 0.2.0 answers without the fields for currencies and locations.
+    /// Reads an account from the cluster's JSON. The fields for currencies and locations are optional, because a pod of release
+    /// 0.2.0 does not send them.
     fn new(found: &Value, amount_field: &str) -> anyhow::Result<Self> {
         let entries = |field: &str| found[field].as_object().into_iter().flatten();
         let amounts = entries("prices").chain(entries("balances"));
@@ -141,8 +143,10 @@ impl Client {
         Ok(accounts)
     }
 
-    /// Whether the cluster takes currencies and locations. The port for shops does not tell the level, so this tries a filter of
-    /// level 3. A lower level answers 409, and a pod of release 0.2.0 answers 400.
+    /// Whether the cluster has reached level 3, which currencies and locations need.
+    ///
+    /// The shops' port does not report the cluster level, so this sends a query with `available_below`, which needs level 3 too.
+    /// A cluster at a lower level answers 409, and a pod of release 0.2.0 answers 400.
     pub async fn has_level_3(&mut self) -> anyhow::Result<bool> {
         let answer = self.ask(&Request::get("/v1/items?available_below=1&limit=1".to_owned())).await?;
         if matches!(answer.status, 400 | 409) { Ok(false) } else { parse(&answer).map(|_| true) }
@@ -190,7 +194,7 @@ impl Client {
     }
 }
 
-/// Whether a problem points to a field that release 0.2.0 does not know.
+/// Whether an error response complains about a field of the request that release 0.2.0 does not know.
 fn names_new_field(reply: &Reply) -> bool {
     let problem: Value = serde_json::from_str(&reply.body).unwrap_or_default();
     let field = problem["pointer"].as_str().and_then(|pointer| pointer.rsplit('/').next());

@@ -1,11 +1,13 @@
-//! Checks codes, signs and coins against ISO 4217, so that a dry run finds what the cluster would refuse.
+//! Checks currency codes (`EUR`), currency signs (`€`) and the decimals of amounts against ISO 4217, so that a dry run finds
+//! what the cluster would refuse.
 
 use kassa_contract::currency::{Coin, Currency};
 use kassa_contract::money::Money;
 
 pub const SIGNS: [char; 10] = ['$', '€', '£', '¥', '₹', '₩', '₽', '₺', '₪', '฿'];
 
-/// Reads a code in any letter case. Like the other errors here, the error is the rest of a sentence that begins with the text.
+/// Parses a currency code in any letter case. As with all errors in this file, the caller puts the bad text in front of the
+/// error to make a sentence.
 pub fn parse(code: &str) -> Result<Currency, &'static str> {
     Currency::parse(&code.to_ascii_uppercase())
         .filter(|currency| coin(*currency).is_some())
@@ -24,7 +26,8 @@ pub fn strip(amount: &str, currency: Currency) -> Result<&str, String> {
     Ok(marks.find_map(strip).map_or(amount, str::trim))
 }
 
-/// Refuses a text with a sign that does not stand for the currency. One sign may stand for many currencies, as `$` does.
+/// Refuses a text that has the sign of another currency, such as `€` when `currency` is USD. One sign may be right for many
+/// currencies, as `$` is.
 pub fn check_signs(text: &str, currency: Currency) -> Result<(), String> {
     let wrong = text.matches(SIGNS).find(|sign| !symbol(currency).contains(sign));
     wrong.map_or(Ok(()), |sign| Err(contradiction(sign, currency)))

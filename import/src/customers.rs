@@ -1,7 +1,8 @@
-//! Opens customers with their balances. An import never changes a balance that exists.
+//! Creates customers with their opening balances. An import never changes a balance that exists.
 //!
-//! Every customer has a balance in the unnamed currency. A balance in a named currency begins with its first money and is never
-//! removed, so an import may open one for an existing customer without refilling what was spent.
+//! Every customer has a balance in the unnamed (default) currency. A balance in a named currency, such as EUR, exists from the
+//! first time that the customer gets such money, and stays even at 0. So a missing balance cannot be one that was spent, and an
+//! import can safely add it to an existing customer.
 
 use super::batch::{Import, Outcome};
 use super::client::{Account, Client, is_amount};
@@ -46,11 +47,12 @@ pub async fn open(import: &Import, client: &mut Client, batch: &[Vec<Row>]) -> a
             }
         }
         outcome.existing += usize::from(rows.is_empty() && outcome.refused.len() == refused_before);
-        // The unnamed balance goes with the write that creates the customer, since a rerun could not add that balance later.
+        // Send the balance in the unnamed currency first, in the request that creates the customer. Otherwise an interrupted
+        // import could leave that balance at 0, and a rerun never changes a balance that exists.
         rows.sort_by_key(|row| (row.amount.is_none(), row.currency));
         openings.push(Opening { rows, is_new: customer.is_none(), is_written: false });
     }
-    // A bulk request takes one adjustment for each customer.
+    // A bulk request takes only one adjustment for each customer, so a customer's currencies go into successive requests.
     let rounds = openings.iter().map(|opening| opening.rows.len()).max().unwrap_or_default();
     for round in 0..rounds {
         let body = |row: &&Row| import.with_adjustment(json!({"id": row.id}), row);
@@ -70,8 +72,8 @@ pub async fn open(import: &Import, client: &mut Client, batch: &[Vec<Row>]) -> a
     Ok(outcome)
 }
 
-/// Compares a row with an existing customer. There is no contradiction if an earlier run of this import gave the customer the
-/// row's balance, because the customer may have spent money since. `group` has all rows of the customer.
+/// Compares a row with an existing customer. The current balance may differ from the row's if an earlier run of this import
+/// gave the customer the row's amount, because the customer may have spent money since. `group` has all rows of the customer.
 async fn judge(
     import: &Import,
     client: &mut Client,
@@ -90,7 +92,8 @@ async fn judge(
             None => format!("exists with a balance of {}", escape(balance)),
         },
         None if group.iter().any(|row| row.currency.is_none()) => return Ok(Verdict::OpensBalance),
-        // If this import has run without a currency before, the customer has the row's money already.
+        // An earlier run of this import may have ignored the row's currency, and paid the amount in the unnamed currency.
+        // Opening the balance now would then give the customer the money twice.
         None => match client.adjustment(PATH, &row.id, &import.name).await? {
             Some(opening) => format!("got {} without a currency under the name {name}", escape(&opening)),
             None => return Ok(Verdict::OpensBalance),

@@ -20,8 +20,8 @@ const OTHER_FORMATS: [(&[u8], &str); 6] = [
 #[derive(Clone, Copy, Debug)]
 pub struct Decoder {
     encoding: &'static Encoding,
-    /// Whether Windows-1252 was assumed, because the file is not Unicode and the user named no encoding. A wrong guess
-    /// causes no decoding error.
+    /// Whether Windows-1252 was assumed, because the file is not Unicode and the user named no encoding. Any bytes are
+    /// valid in Windows-1252, so a wrong guess gives wrong characters instead of an error.
     pub is_guess: bool,
 }
 

@@ -16,7 +16,10 @@ const ROWS_SEARCHED: usize = 100;
 const NAMES_SHOWN_MAX: usize = 12;
 /// Shopify's old and new name for the column that the variants of a product share.
 const HANDLE: &[&str] = &["Handle", "URL handle"];
-/// A name for the stock, but only at named locations: release 0.2.0 ignored a column of this name.
+/// Another name for the column of stock.
+///
+/// It is recognized only if the file or a flag also gives a location. Release 0.2.0 ignored a column of this name, and files
+/// without locations must keep their meaning.
 pub const COUNT: &str = "count";
 /// The columns that `kassa export` writes, except the last one, `id_check`. Exports of release 0.2.0 lack that column.
 const EXPORTED_ITEMS: &[&str] = csv::ITEMS.split_at(csv::ITEMS.len() - 1).0;
@@ -315,9 +318,10 @@ impl<'a> Candidate<'a> {
         let format = if inventory.is_some() { Format::Shopify } else { format };
         let scope = self.scope_columns(amount.as_ref(), stock.as_ref())?;
         let scope_columns = [&scope.currency, &scope.location].into_iter().flatten().count();
-        // Look for the columns `id_check` and `version`, which `kassa export` writes, in any format, since an edited
-        // kassa export may no longer be recognized as one. But match them strictly, since "ID check" or "version" may
-        // mean something else in a user's own table.
+        // `kassa export` writes the columns `id_check` and `version`. Look for them whatever format was detected, since an
+        // edited export may no longer be recognized as one. But in a user's own table, "ID check" or "version" may mean
+        // something else. So there `id_check` needs its exact spelling, and `version` counts only beside `id_check` or
+        // `on_hand`.
         let id_check = find_column(&columns, &[csv::ID_CHECK])
             .filter(|column| format == Format::Kassa || column.name.eq_ignore_ascii_case(csv::ID_CHECK));
         let version = find_column(&columns, &["version"]).filter(|_| id_check.is_some() || has(&"on_hand"));
@@ -344,7 +348,7 @@ impl<'a> Candidate<'a> {
         })
     }
 
-    /// The columns of the id, the amount and the count.
+    /// Finds the columns of the id, of the price or balance, and of the stock count.
     fn field_columns(
         &self,
         handle: Option<&Column>,
@@ -368,7 +372,8 @@ impl<'a> Candidate<'a> {
         Ok((id, column(1)?, column(2)?))
     }
 
-    /// Checks that a file of items without prices has counts. Returns their columns if the file is Shopify's inventory export.
+    /// For a file of items that has no prices, checks that the file has stock counts instead. Returns the columns of those
+    /// counts if the file is Shopify's inventory export.
     fn counts_without_prices(
         &self,
         columns: &[Column],

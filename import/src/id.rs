@@ -41,7 +41,8 @@ impl<'a> IdReader<'a> {
         }
     }
 
-    /// `scope` has the row's currency and location, within which the id must be unique.
+    /// Reads and checks the row's id. `scope` is the row's currency and location. Two rows may have the same id only if
+    /// their scopes differ.
     pub fn read(
         &mut self,
         record: &Record,

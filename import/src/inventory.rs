@@ -1,18 +1,18 @@
 //! The columns of Shopify's inventory export, which has counts for each location, and no prices.
 //!
-//! Shopify's "On hand" includes units that are committed to its own orders, or unavailable, as damaged ones are. kassa knows
-//! nothing of those orders, and would sell the units again. So the count of a row is the number of units that are for sale.
+//! Shopify's "On hand" includes units that are already sold through Shopify ("Committed"), and units that cannot be sold, such
+//! as damaged ones ("Unavailable"). kassa would offer all of them for sale, so the import subtracts both kinds from the count.
 
 use super::column::{Column, find_column, key};
 use super::fault::Fault;
 
-/// The beginnings of the names of columns that describe a variant, as [`key`] writes them.
+/// Prefixes of the column names that describe a product variant, and so are not locations. They are normalized as by [`key`].
 const VARIANT_PREFIXES: [&str; 4] = ["option1", "option2", "option3", "variant"];
 const VARIANT_COLUMNS: [&str; 7] = ["handle", "urlhandle", "title", "sku", "hscode", "coo", "binname"];
 
 #[derive(Clone, Debug)]
 pub enum Inventory {
-    /// A row for each variant and location, with a column for each state of its units.
+    /// The file has a row for each variant and location, with columns such as "On hand", "Available" and "Committed".
     States(Box<States>),
     /// A row for each variant, with a column of available units for each location.
     Locations(Vec<Column>),
@@ -20,7 +20,7 @@ pub enum Inventory {
 
 #[derive(Clone, Debug, Default)]
 pub struct States {
-    /// The column that Shopify leaves empty for a stocktake.
+    /// "On hand (new)", which Shopify exports empty so that the user can fill in a new count.
     on_hand_new: Option<Column>,
     on_hand: Option<Column>,
     available: Option<Column>,
@@ -38,7 +38,10 @@ pub enum Quantity {
 }
 
 impl Inventory {
-    /// Recognizes the export by its header. `chosen` is a column of counts that the user has named, which is then read as it is.
+    /// Recognizes Shopify's inventory export by its header.
+    ///
+    /// `chosen` is the column that the user has named with `--column stock=NAME`. Its counts are imported without subtracting
+    /// committed or unavailable units.
     pub fn find(columns: &[Column], chosen: Option<&Column>) -> Option<Self> {
         let find = |names: &[&str]| find_column(columns, names);
         let state = |name: &str| find(&[name, &format!("{name} (not editable)")]);
@@ -70,7 +73,8 @@ impl States {
         [&self.on_hand_new, &self.on_hand, &self.available].into_iter().flatten()
     }
 
-    /// Returns a row's units that are for sale, and whether the row has other units on hand. `read` reads one of its cells.
+    /// Returns how many of a row's units are for sale, and whether the row also has committed or unavailable units. `read` reads
+    /// the row's cell in a given column.
     pub fn for_sale(
         &self,
         mut read: impl FnMut(&Column) -> Result<Quantity, Fault>,
@@ -81,7 +85,7 @@ impl States {
             (read(&self.on_hand_new)?, read(&self.on_hand)?, read(&self.available)?);
         let set_aside = match (read(&self.committed)?, read(&self.unavailable)?, on_hand, available) {
             (Units(committed), Units(unavailable), ..) => committed + unavailable,
-            // The user has deleted a column.
+            // "Committed" or "Unavailable" is missing, as when the user has deleted the column. Derive their sum instead.
             (.., Units(on_hand), Units(available)) => on_hand - available,
             (Units(units), ..) | (_, Units(units), ..) => units,
             _ => 0,

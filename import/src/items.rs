@@ -4,9 +4,10 @@
 //! undo the sales in between. So the write carries the version as `if_version`, and the item's shard checks the version
 //! and sets the count in one step.
 //!
-//! `if_version` goes into the row, not into the row's adjustment, because a repeated adjustment must be identical to
-//! the first. Otherwise the cluster would answer `id_reused` to a rerun with `--force-counts`, or to the rerun of an
-//! import that release 0.2.0 began.
+//! In the request, `if_version` is a field of the item's row, and not of the stock adjustment within that row. The
+//! cluster refuses a repeated adjustment with `id_reused` unless it is identical to the first, and two runs of an
+//! import may differ in `if_version`: a run with `--force-counts` does not send the exported version, and neither did
+//! release 0.2.0.
 
 mod listings;
 

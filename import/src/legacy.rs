@@ -1,7 +1,11 @@
-//! Recognizes an import that continues one of release 0.2.0, which ignored the columns `currency` and `location`.
+//! Decides whether to ignore a file's columns `currency` and `location`, as release 0.2.0 did.
 //!
-//! Such an import must go on ignoring them. Otherwise an upgraded shop's nightly file would fail, or would add its units and
-//! money a second time, at a named location or in a named currency. If the evidence is mixed, the user must decide.
+//! That release put all money into the unnamed (default) currency, and all units at the unnamed location. If a shop imports
+//! the same kind of file after an upgrade, say every night, the columns must still be ignored. Otherwise the import would
+//! fail, or would add the units and money a second time, at a named location or in a named currency.
+//!
+//! Such a shop is recognized by what the file's items or customers already have in the cluster. If that evidence is mixed,
+//! the user must decide with a flag.
 
 mod conflicts;
 
@@ -22,17 +26,21 @@ use kassa_contract::fail;
 use kassa_contract::v1::ROWS_MAX;
 use std::collections::HashMap;
 
-/// What the file's existing accounts say about one column.
+/// Evidence of whether earlier imports ignored the column `currency` or `location`. It comes from those of the file's items
+/// or customers that already exist in the cluster.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Evidence {
     NoAccounts,
-    /// No account has a named location or currency. The sum of their votes for ignoring the column.
+    /// No account has a named location or currency. The number is the sum of each account's [`vote`]: a positive sum means
+    /// that the column should be ignored, and a negative sum that it should be read.
     Votes(i64),
     SomeAreNamed,
 }
 
-/// The user's options, changed to ignore each column for which the import continues one of 0.2.0. Warns of those columns.
-/// Fails, and asks for a flag, if a column can neither be ignored nor be read safely.
+/// Returns the user's options, changed to ignore the column `currency` or `location` if earlier imports seem to have ignored
+/// it.
+///
+/// Warns of each such column. Fails, and asks for a flag, if a column can neither be ignored nor be read safely.
 pub fn settle_options(args: &ImportArgs, source: &mut Source) -> anyhow::Result<Options> {
     let mut options = args.options.clone();
     let mut old_options = Options { skip_bad_rows: false, ..options.clone() };
@@ -83,9 +91,11 @@ fn stopped(error: impl std::fmt::Display) -> fail::Failure {
     fail::impossible(format!("{error}\nnothing was imported"))
 }
 
-/// The columns that 0.2.0 ignored, and about which no flag decides.
+/// The file's columns `currency` and `location`, which release 0.2.0 ignored, unless a flag already says whether to read
+/// them.
 fn unsettled_columns(header: &Header, options: &Options) -> Vec<(Field, Column)> {
-    // Release 0.2.0 refused items without prices, and its exports had no `id_check`.
+    // A file without prices or with `id_check` is not one from the time of release 0.2.0. That release refused items without
+    // prices, and did not export `id_check`.
     if options.names_scope() || header.amount.is_none() || header.id_check.is_some() {
         return Vec::new();
     }
@@ -114,7 +124,8 @@ async fn is_ignored(
     }
     let mut options = Options { skip_bad_rows: true, ..options.clone() };
     options.ignore(if *field == Field::Currency { Field::Location } else { Field::Currency });
-    // The import itself reports why the column cannot be read.
+    // If the file is rejected when the column is read, do not ignore the column. The import's own check will report the
+    // faults.
     let Ok(mut file) = Checked::new(source, &options, |_| {}) else { return Ok(false) };
     match conflicts::find(import, *field, client, &mut file).await.map_err(stopped)? {
         Some(conflict) if evidence == Evidence::SomeAreNamed => Err(fail::usage(format!(
@@ -124,12 +135,14 @@ async fn is_ignored(
             advice(*field, column)
         ))
         .into()),
-        // If everything is sold or spent, a conflict shows that this import has run without the column before.
+        // The accounts' current values did not decide, as when all units are sold or all money is spent. Ignore the column
+        // if reading it would import something twice, since that shows that an earlier run ignored it.
         conflict => Ok(conflict.is_some()),
     }
 }
 
-/// Collects the evidence about each column.
+/// Looks up the file's items or customers in the cluster, and collects for each of `columns` the evidence that earlier
+/// imports ignored it.
 async fn gather(
     columns: &[(Field, Column)],
     client: &mut Client,
@@ -164,7 +177,8 @@ async fn look_up(client: &mut Client, kind: Kind, batch: &[Row]) -> anyhow::Resu
     }
 }
 
-/// An existing account's vote for ignoring a column. `None` if the account has a named location or currency.
+/// Whether an existing account suggests that earlier imports ignored the column of `field`: 1 for yes, -1 for no, and 0 if
+/// it gives no hint. `None` if the account already has a named location or currency.
 fn vote(kind: Kind, field: Field, row: &Row, account: &Account) -> Option<i64> {
     if field == Field::Location {
         return account.locations.is_empty().then_some(i64::from(account.on_hand > 0));
@@ -172,7 +186,8 @@ fn vote(kind: Kind, field: Field, row: &Row, account: &Account) -> Option<i64> {
     account.amounts.is_empty().then(|| match kind {
         Kind::Customers => i64::from(account.amount != "0"),
         Kind::Items if row.amount.is_some_and(|price| is_amount(&account.amount, price)) => 1,
-        // A first price list in another currency must not overwrite the unnamed prices.
+        // The row's price differs from the item's, so the file may be the shop's first price list in another currency.
+        // Ignoring the column would overwrite the prices in the unnamed currency.
         Kind::Items => -1,
     })
 }

@@ -62,7 +62,8 @@ pub struct Notation {
     is_export: bool,
     /// For each decimal mark, whether the file has a number that is valid only with that mark.
     seen: [bool; 2],
-    /// The sign of the amounts in the unnamed currency.
+    /// The first currency sign, such as `€`, that was seen in a row without a currency code. No other such row may have
+    /// another sign.
     currency: Option<char>,
 }
 

@@ -49,7 +49,8 @@ pub struct Options {
     pub(super) published_only: bool,
 }
 
-/// The value of `--currency`, which is `None` for `''`. Without the alias, clap would make the value optional.
+/// The value of `--currency`, which is `None` for `--currency ''`. The alias hides the inner `Option` from clap, which takes
+/// `Option<Option<_>>` to mean that the flag may be given without a value.
 type CurrencyFlag = Option<Currency>;
 
 /// The rows whose ids are made from the handle and the options.

@@ -13,20 +13,25 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 /// A 128-bit hash. It is a byte array, because the alignment of a `u128` would add padding to each map entry.
 type Key = [u8; 16];
 
-/// The parts have no control characters, so different parts give different texts.
+/// Hashes the parts, joined by NUL. No part contains a control character, so different lists never join to the same text.
 fn key(parts: &[&str]) -> Key {
     xxh3_128(parts.join("\0").as_bytes()).to_le_bytes()
 }
 
-/// For each key on which rows conflict, the first row that conflicts with an earlier one.
+/// The conflicts that one pass over the file has found. Maps the hash of an id, with its currency or location, to the first row
+/// that repeats or contradicts an earlier row.
 #[derive(Default)]
 pub struct Repeats(HashMap<Key, u64>);
 
-/// If an earlier pass has found the conflicts, the first row of a conflict is refused too, since nothing tells which row is right.
+/// Finds rows that repeat or contradict each other.
+///
+/// The first pass over a file notices a conflict only at the later of two rows. Further passes get those conflicts as `known`,
+/// and refuse the earlier row too, since nothing tells which row is right.
 #[derive(Default)]
 pub struct RepeatFinder<'a> {
     first_rows: HashMap<Key, u64>,
-    /// The first row and the hash of each amount and count.
+    /// For each id's amount in a currency, and its count at a location: the first row that gave a value, and the hash of that
+    /// value.
     values: HashMap<Key, (u64, u64)>,
     /// How many named currencies, and how many named locations, each id has.
     names: HashMap<Key, usize>,
@@ -39,7 +44,8 @@ impl<'a> RepeatFinder<'a> {
         Self { known, ..Self::default() }
     }
 
-    /// Returns another row that has the same id, currency and location, which are the `parts`.
+    /// Records `row`, and returns the number of another row with the same `parts`, if any. The parts are the id, currency and
+    /// location.
     pub fn duplicate(&mut self, parts: &[&str], row: u64) -> Option<u64> {
         let key = key(parts);
         let first = *self.first_rows.entry(key).or_insert(row);
@@ -109,8 +115,10 @@ impl GroupSizes {
         *size == 1
     }
 
-    /// Yields the rows of each id together, as soon as the id's last row is read. A bulk request takes an id only once, and two
-    /// requests for one item would compete for its prices.
+    /// Yields the rows of each id together, as soon as the id's last row is read.
+    ///
+    /// An id's rows cannot be sent independently: a bulk request may name an id only once, and two concurrent requests for one
+    /// item would each try to replace all of its prices.
     pub fn group(
         self,
         rows: impl Iterator<Item = Result<Row, Fault>>,

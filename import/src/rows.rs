@@ -81,13 +81,14 @@ impl Remarks {
         self.caveats.retain(|(caveat, _)| *caveat != unwanted);
     }
 
-    /// Leaves only the note that says why a row has nothing to import.
+    /// Replaces the row's notes by a single one, which says why the row has nothing to import.
     fn skip_row(&mut self) {
         self.notes =
             vec![if self.notes.contains(&Note::NotStocked) { Note::NotStocked } else { Note::Blank }];
     }
 
-    /// Turns a quantity into a count, with a note if the two differ.
+    /// Converts a cell's quantity to the stock count to import. A negative quantity becomes 0, and "not stocked" gives no
+    /// count. Both cases add a note for the user.
     fn count_of(&mut self, quantity: Quantity) -> Option<u64> {
         let (count, note) = match quantity {
             Quantity::Empty => (None, None),
@@ -446,7 +447,8 @@ impl<'a> RowReader<'a> {
         if let Some(currency) = currency {
             let fault = |why: String| column.fault(record, &why);
             currency::check_signs(&column.name, currency).map_err(fault)?;
-            // A unit price may be finer than a coin.
+            // Only a balance must be a multiple of the currency's smallest coin. An item's price may have fractions of a
+            // cent.
             if self.header.kind == Kind::Customers {
                 currency::check_coins(number.magnitude, currency).map_err(fault)?;
             }

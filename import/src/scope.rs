@@ -50,7 +50,7 @@ impl<'a> ScopeReader<'a> {
         }
     }
 
-    /// The location after which a column of counts is named.
+    /// Reads a column's name as a location, for a file that has one column of stock counts for each location.
     pub fn location_of(&mut self, column: &Column, ids: &IdReader) -> Result<String, Fault> {
         self.read_name(&column.name, ids).map_err(|why| {
             let why = why.replace("the row", "the column").replace("a row", "a column");
@@ -58,7 +58,8 @@ impl<'a> ScopeReader<'a> {
         })
     }
 
-    /// A location is never removed, so its name gets the checks of an id.
+    /// Reads a location's name, and checks it for mistakes as strictly as an id. A mistyped location could never be
+    /// removed from an item.
     fn read_name(&mut self, cell: &str, ids: &IdReader) -> Result<String, String> {
         let is_verbatim = self.options.verbatim_ids;
         let name = if is_verbatim {

@@ -89,7 +89,10 @@ impl Tally {
 }
 
 impl Import {
-    /// Sends the rows of `count` ids to the cluster. A refused row is reported to the user, and does not stop the import.
+    /// Sends all rows to the cluster.
+    ///
+    /// `groups` yields the rows of one item or customer at a time, and `count` is the number of groups. A refused row is
+    /// reported to the user, and does not stop the import.
     pub async fn send(
         &self,
         targets: &[Target],

@@ -29,7 +29,7 @@ mod trace;
 pub mod up;
 mod upgrade;
 
-// The paths of release 0.2.0.
+// Re-exports that keep the module paths of release 0.2.0 working.
 #[doc(hidden)]
 pub use {
     kassa_import as import,
@@ -146,7 +146,8 @@ Example:
 }
 
 impl Command {
-    /// Whether the command may make a temporary copy of a shop's data. `kassa up` does too, and listens for signals itself.
+    /// Whether the command may make a temporary copy of a shop's data, which must be deleted if a signal interrupts the command.
+    /// `kassa up` may make one too, but is not listed, because it handles signals itself.
     const fn copies_the_shop(&self) -> bool {
         matches!(
             self,
@@ -182,7 +183,8 @@ fn run_command() -> anyhow::Result<Exit> {
             return Ok(Exit::Done);
         }
     };
-    // This also refuses a malformed token, whatever the command is.
+    // Pass `KASSA_TOKEN` to the commands of `kassa_lab`, such as `bench`. A malformed token fails here for all other commands
+    // too.
     give_to_laboratory(Token::from_env()?)?;
     let command =
         cli.command.or_else(|| Cli::parse_from(["kassa", "up"]).command).expect("`up` is a command");

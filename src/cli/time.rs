@@ -9,10 +9,11 @@ use kassa_contract::exit::say;
 use kassa_contract::fail::{self, Failure};
 use kassa_contract::ledger::LedgerTime;
 
-/// Reads the value of `flag`, and says how. A time without a zone is of this machine's zone.
+/// Parses the time that was given for `flag`, and prints how it was understood. The default time zone is this
+/// machine's.
 ///
 /// # Errors
-/// If the text is no time, or could be either of two.
+/// If the text is not a time, or is ambiguous.
 pub fn read(flag: &str, text: &str) -> Result<LedgerTime, Failure> {
     let now = Timestamp::now().to_zoned_datetime(TimeZone::try_system().unwrap_or(TimeZone::UTC));
     let found = parse(text, &now).map_err(|why| {
@@ -31,7 +32,7 @@ pub fn read(flag: &str, text: &str) -> Result<LedgerTime, Failure> {
     Ok(time)
 }
 
-/// Whether the text means another time at another moment.
+/// Whether the text's meaning depends on the current time, as with "10m ago" or "yesterday".
 pub fn is_relative(text: &str) -> bool {
     !text.trim_start().get(..5).is_some_and(|year| year.ends_with('-'))
 }
@@ -48,7 +49,8 @@ fn parse(text: &str, now: &ZonedDateTime) -> Result<ZonedDateTime, &'static str>
         }
         return lower.parse::<Span>().and_then(|span| now.checked_add(span)).map_err(|_| NO_TIME);
     }
-    // What kassa and programs print.
+    // First try a timestamp with a UTC offset, such as `2026-03-01T13:05:00Z`, which is the form that kassa and other
+    // programs print.
     if let Ok(pieces) = Pieces::parse(text)
         && let Some(offset) = pieces.to_numeric_offset()
     {

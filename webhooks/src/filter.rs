@@ -12,7 +12,8 @@ impl Filter {
         Self(vec!["*".to_owned()])
     }
 
-    /// Reads a TOML array of patterns. Refuses a pattern that matches no type, because a misspelling would skip events for good.
+    /// Reads a TOML array of patterns. Refuses a pattern that matches no event type: with a misspelled pattern, the cursor would
+    /// move past the wanted events, and they would never be delivered.
     pub fn parse(text: &str) -> Result<Self, String> {
         let patterns =
             text.parse::<toml::Value>().ok().and_then(|value| value.try_into::<Vec<String>>().ok());

@@ -82,9 +82,10 @@ impl<'a> Part<'a> {
         Ok(())
     }
 
-    /// Updates the lag metric, which shows how far delivery is behind, to the age of the page's oldest event. A full page starts
-    /// at the oldest undelivered events, so it always sets the lag. A shorter page can only raise the lag, because it may lack
-    /// older events of a shard that does not answer.
+    /// Updates the lag metric, which shows how far delivery is behind, to the age of the page's oldest event.
+    ///
+    /// A full page starts at the oldest undelivered events, so it may raise or lower the lag. A shorter page may lack older
+    /// events of a shard that does not answer, so it is not allowed to lower the lag.
     fn note_backlog(&self, page: &Page) {
         let Some(oldest) = page.events.iter().map(|event| event.time).min() else { return };
         let mut metrics = self.metrics.lock();

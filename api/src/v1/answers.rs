@@ -11,7 +11,7 @@ use kassa_contract::v1::{Declined, V1Answer, V1Op};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-/// Room for the JSON of an order with a few lines.
+/// The initial buffer size for each result in an answer. It fits the JSON of an order with a few lines.
 const ROW_BYTES: usize = 1_024;
 
 /// Makes a JSON response. Unlike axum's `Json`, this starts with a buffer that rarely has to grow.
@@ -100,9 +100,10 @@ struct Refused {
     problem: Problem,
 }
 
-/// The answer to a bulk request. A done row is serialized at once, so that the next row reuses memory that is still cached.
+/// Builds the answer to a bulk request. Each successful row is serialized and freed as soon as it is added, so that the next row
+/// can reuse the same memory while it is still in the processor's cache.
 pub struct Rows {
-    /// The JSON up to the end of the last done row.
+    /// The answer's JSON so far: the start of the list `done`, with the successful rows.
     body: Vec<u8>,
     done: usize,
     refused: Vec<Refused>,
@@ -116,7 +117,8 @@ impl Rows {
     }
 
     pub fn add(&mut self, row: &V1Op, mut result: Result<Answer, Refusal>) {
-        // The shard knows nothing of rows, so its pointer begins at the purchase or the adjustment.
+        // The refusal has a JSON Pointer to the bad amount. The shard saw only one purchase or adjustment, so the pointer is
+        // relative to that object. Prepend the object's path within the bulk request.
         if let Err(Refusal::V1(why)) = &mut result
             && let Declined::BadAmount { pointer, .. } = &mut **why
         {

@@ -14,7 +14,7 @@ use utoipa::ToSchema;
 /// Declares two structs with the same fields: `$body` for a single request, and `$row` for use within a bulk request. `$row`
 /// also has fields of its own, such as the ids that a single request has in its path.
 ///
-/// The fields after `level 3` are those that release 0.2.0 does not know.
+/// The block `level 3` lists the fields that need cluster level 3. Release 0.2.0 does not know them.
 macro_rules! with_row {
     (
         $(#[$doc:meta])* $body:ident { $($(#[$about:meta])* $field:ident: $type:ty,)* }
@@ -65,8 +65,10 @@ pub trait Body: DeserializeOwned + ToSchema {
     /// Whether a request may leave the body out.
     const MAY_BE_EMPTY: bool = false;
 
-    /// Whether the body has a field that release 0.2.0 does not know. Even a default value counts. Otherwise the same request
-    /// would succeed or fail during a rolling upgrade, depending on the pod that takes it.
+    /// Whether the body has a field that needs cluster level 3, even if the field is set to its default value.
+    ///
+    /// Pods of release 0.2.0 reject such a field as unknown, whatever its value. If newer pods accepted the default value,
+    /// the same request would succeed or fail during a rolling upgrade, depending on the pod that takes it.
     fn needs_level_3(&self) -> bool {
         false
     }

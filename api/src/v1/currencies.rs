@@ -1,4 +1,7 @@
-//! The table of ISO 4217. Only the pod that takes a request reads the table, so pods with different tables still agree.
+//! Looks up currencies and their numbers of decimals in the table of ISO 4217.
+//!
+//! Different builds may have different versions of the table. Replicas still agree, because only the pod that takes a
+//! request reads the table, and puts what it found into the operation.
 
 use super::fields::{Text, shorten};
 use crate::problem::{Code, Problem};
@@ -7,7 +10,7 @@ use kassa_contract::money::Money;
 use serde::{Deserialize, Deserializer};
 use std::fmt;
 
-/// A currency that the table knows.
+/// A currency that ISO 4217 lists.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct IsoCurrency {
     pub code: Currency,
@@ -33,7 +36,8 @@ impl IsoCurrency {
     }
 
     /// # Errors
-    /// If the amount is no whole number of coins. `pointer` locates the amount in the request's body.
+    /// If the amount is not a multiple of the currency's smallest coin, such as 0.01 for EUR. `pointer` locates the
+    /// amount in the request's body.
     pub fn check_coins(self, amount: Money, pointer: fmt::Arguments<'_>) -> Result<(), Problem> {
         let coin = Coin::new(self.decimals);
         if coin.divides(amount) {

@@ -74,7 +74,8 @@ impl Read {
         }
     }
 
-    /// Whether the request makes all shards of a module work, however short its answer is.
+    /// Whether the request counts as a search, which is throttled. A search makes work for every shard of a module, even if it
+    /// finds little.
     pub(crate) fn is_search(self, (_, RawQuery(query)): &Taken) -> bool {
         let mut parameters = form_urlencoded::parse(query.as_deref().unwrap_or_default().as_bytes());
         matches!(self, Self::Search | Self::SalesReport)
@@ -239,7 +240,7 @@ async fn events(pod: &Pod, cluster_id: &str, query: Query) -> Result<List<Event>
     Ok(List { has_more: page.has_more, truncated: page.truncated, ..List::new(events, Some(page.cursor)) })
 }
 
-/// The id of the stock account of an item's location, if the item and the location exist.
+/// Returns the id of the account that holds the units of `sku` at `location`. Fails if the item or the location does not exist.
 async fn location_account(
     handle: &Handle,
     pod: &Pod,

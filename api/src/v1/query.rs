@@ -33,10 +33,10 @@ pub fn bad(name: &str, what: &str) -> Problem {
     Problem::new(Code::BadQuery, format!("the parameter `{}` {what}", name.escape_debug()))
 }
 
-/// Passes each parameter's name and value to `take`, which may say what is wrong with the value. Returns the names.
+/// Calls `take` with the name and value of each parameter in the query string `text`. Returns the names that were found.
 ///
 /// # Errors
-/// If `take` fails, a parameter is not listed in `takes`, or is repeated without being `repeatable`.
+/// If `take` rejects a value, if a name is not listed in `takes`, or if a name occurs twice and is not listed in `repeatable`.
 pub fn for_each<'a>(
     text: &'a str,
     takes: &[&str],
@@ -132,8 +132,8 @@ impl Query {
     }
 }
 
-/// Reads a pattern for the types of events, which may lack the prefix `kassa.`. A pattern that matches no type is refused, because a
-/// misspelling would skip events for good.
+/// Parses a pattern for event types, such as `kassa.stock.*`. The prefix `kassa.` may be left out. A pattern that matches no type
+/// is refused: with a misspelled pattern, the reader's cursor would silently move past the events that the reader wants.
 fn type_pattern(text: &str) -> Result<String, String> {
     let types = event_types();
     let is_known = |pattern: &String| types.iter().any(|name| event::matches(pattern, name));

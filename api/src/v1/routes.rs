@@ -45,7 +45,7 @@ struct Parsed {
     ops: Vec<Arc<V1Op>>,
 }
 
-/// The paths of an order's routes, in the order in which [`Routes::add_order`] takes them.
+/// Expands an order's path to the paths of all routes for that order, arranged as [`Routes::add_order`] expects.
 macro_rules! order_paths {
     ($order:literal) => {
         [
@@ -204,8 +204,8 @@ async fn serve(
     if needs_level_3 {
         check_level(&shop.handle, Level::COMMERCE)?;
     }
-    // A bulk request has one operation per row, and row `n` is traced under the request id plus `n`. So the trace that is found
-    // by the request id shows only the first row.
+    // A bulk request has one operation per row. Each gets its own id for tracing: the hashed request id plus the row's index.
+    // Looking up the request id therefore finds only the trace of the first row.
     let request = |n: u64, op: Arc<V1Op>| kassa_contract::request::Request {
         key: op.key(key),
         op: Op::V1(op),

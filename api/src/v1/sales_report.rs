@@ -125,7 +125,8 @@ impl Period {
 }
 
 fn parse_day(text: &str) -> Result<Date, &'static str> {
-    // The parser alone would also take a time, and drop its hours and its offset.
+    // Check the length too, because the date parser also accepts a full timestamp, and silently drops its time and UTC
+    // offset.
     text.parse().ok().filter(|_| text.len() == "2026-03-01".len()).ok_or("is not a day such as 2026-03-01")
 }
 

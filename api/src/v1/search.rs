@@ -59,7 +59,8 @@ fn add_condition(filter: &mut OrderFilter, name: &str, value: &str) -> Result<()
     Ok(())
 }
 
-/// Rounds up to a millisecond, so that `created_at` compares with the result as it does with the exact time.
+/// Parses a time that bounds a search, and rounds it up to a whole millisecond. An order's `created_at` is in whole
+/// milliseconds, so an order is before the rounded time exactly if it is before the given time.
 fn parse_time(text: &str) -> Result<LedgerTime, &'static str> {
     let wrong = "is not a time such as 2026-03-01T09:30:00Z; in a zone, write `+` as %2B";
     let time: Timestamp = text.parse().map_err(|_| wrong)?;

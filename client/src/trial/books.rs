@@ -1,19 +1,20 @@
 //! Compares the answers that the demo's customers got with the entries of the ledger. There is no IO here, so tests can supply
 //! wrong entries.
 //!
-//! A paid order must show its total once, take that total from the wallet unless a card paid, and take its units from each item. Any
-//! other order must leave money and units as they were. Each entry of an order must also continue its account's balance.
+//! The entries of a paid order must record the payment of its total once, take that total from the wallet unless a card paid, and
+//! take the ordered units from each item. Any other order must leave money and units as they were. In each entry, the balance
+//! must also equal the account's previous balance plus the entry's change.
 //!
-//! The check goes by orders and not by final balances, so that others may buy the same items meanwhile.
+//! Each order is checked on its own. Comparing final balances would fail if other clients bought the same items during the demo.
 
 use kassa_contract::money::Money;
 use kassa_contract::money::parse_signed;
 use serde::Deserialize;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// An order is reported as wrong if its entries still differ after this many reads to the end of the feed, which take half a
-/// minute or more. The wait is needed because stock records a sale after the customer's answer, and some seconds later
-/// during a failover.
+/// How many times the event feed is read to its end before an order whose ledger entries do not match its answer is reported as
+/// wrong. That takes half a minute or more. The wait is needed because a stock shard records a sale only after the customer has
+/// been answered, and some seconds later during a failover.
 const READS_MAX: u32 = 60;
 
 /// A purchase that a customer wants to make.
@@ -123,8 +124,8 @@ impl Books {
         }
     }
 
-    /// Processes the next ledger entry of the feed: checks that it continues its account's balance, and adds its amounts to
-    /// its order.
+    /// Processes the next ledger entry of the feed. Checks that the entry's balance is the account's previous balance plus the
+    /// entry's change, and adds the entry's amounts to the sums of its order.
     pub fn record(&mut self, entry: &Entry) {
         let number = |text: &Option<String>| text.as_deref().and_then(parse_signed).unwrap_or_default();
         let Some(account) = &entry.account else { return };

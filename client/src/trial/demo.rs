@@ -1,7 +1,7 @@
-//! The shop of the console's customers: a few items and wallets with readable ids, which every run uses again.
+//! The simulated customers of the console's demo. They use a few items and wallets with readable ids, the same in every run.
 //!
-//! Customers buy through `/v1`, from a wallet or by card. An item that has sold out gets a delivery, and a wallet that is empty gets a
-//! top-up. So some purchases are refused all the time, and the shop can still sell when the demo ends.
+//! Customers buy through `/v1`, from a wallet or by card. An item is restocked, or a wallet topped up, only after a purchase was
+//! refused for lack of units or credit. So the demo keeps showing some refusals, but never leaves the shop sold out for good.
 
 use super::books::{Books, Entry, Sale};
 use crate::http::{Reply, Request, Target};

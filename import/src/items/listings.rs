@@ -1,8 +1,11 @@
 //! Writes the items whose rows name currencies or locations.
 //!
-//! An item's first write has its prices, its locations and one count. The route replaces `prices` as a whole, so the write merges
-//! the file's prices into the item's, and carries the item's version as `if_version`. If the item has changed since the lookup,
-//! both steps are repeated. A bulk request takes one adjustment for each SKU, so each further count follows in a later request.
+//! The first write for an item has its prices, its locations, and the stock count of one location. A bulk request takes only one
+//! adjustment for each SKU, so each further count follows in a later request.
+//!
+//! A write of `prices` replaces the item's prices in all named currencies. To keep those that the file lacks, the import reads
+//! the item, merges the file's prices in, and writes the result with the item's version as `if_version`. If the item has changed
+//! in between, the write is refused, and the import reads and writes again.
 
 use super::{PATH, left_out, unknown};
 use crate::batch::{Import, Outcome};
@@ -12,14 +15,15 @@ use crate::row::Row;
 use kassa_protocols::breaks;
 use serde_json::{Value, json};
 
-/// How often an item's first write is tried. Each sale from the unnamed location raises the item's version.
+/// The most attempts at an item's first write. An attempt fails if the item's version has changed since it was read. That is
+/// common, because each sale from the unnamed (default) location raises the version.
 const ATTEMPTS_MAX: usize = 20;
 
 /// The rows of one SKU.
 struct Listing<'r> {
     rows: &'r [Row],
-    /// The counts that are still to be sent, one for each location, in reverse order. The unnamed location is sent first, since
-    /// its count may depend on the item's version.
+    /// The rows whose stock counts are still to be sent, one for each location. The last element is sent next. The unnamed
+    /// location goes first, because its count may need a check of the item's version, which only the first write has.
     counts: Vec<&'r Row>,
     /// Whether no count was refused or left out.
     is_complete: bool,
@@ -106,7 +110,8 @@ async fn write_next_counts(
     listed: &mut [Listing<'_>],
     outcome: &mut Outcome,
 ) -> anyhow::Result<()> {
-    // The route takes no row with only an adjustment. Naming the location again changes nothing.
+    // The route refuses a row that has only an adjustment. So also send `locations`, which has no effect, because the item
+    // already has this location.
     let body = |row: &&Row| import.with_adjustment(json!({"sku": row.id, "locations": [row.location]}), row);
     let bodies = listed.iter().filter_map(|listing| listing.counts.last()).map(body).collect();
     let refusals = client.write(PATH, "sku", bodies).await?;
@@ -134,7 +139,8 @@ impl<'r> Listing<'r> {
         &self.rows[0].id
     }
 
-    /// The count that goes with the first write. After one count has failed, no other is tried, so that the prices get through.
+    /// The stock count to send together with the item's prices. `None` once a count has been refused or left out, so that another
+    /// bad count cannot block the prices again.
     fn first_count(&self) -> Option<&'r Row> {
         self.counts.last().copied().filter(|_| self.is_complete)
     }
@@ -143,7 +149,8 @@ impl<'r> Listing<'r> {
         self.counts.iter().rev().filter_map(|row| row.location.as_ref()).collect()
     }
 
-    /// `item` is the item as the cluster has it.
+    /// Builds the item's first write, with its prices, its locations and one stock count. `item` is the item as the cluster has
+    /// it.
     fn first_body(&self, import: &Import, item: Option<&Account>) -> Value {
         let known = item.filter(|_| !breaks::is("import-replaces-prices"));
         let before = known.map(|item| item.amounts.clone()).unwrap_or_default();
@@ -159,7 +166,8 @@ impl<'r> Listing<'r> {
         if !locations.is_empty() {
             body["locations"] = json!(locations);
         }
-        // The route needs at least one field to set.
+        // Send `prices` if they have changed. Also send them if the row would set nothing else, since the route refuses such a
+        // row.
         let sends_prices = prices != before || (locations.is_empty() && body.get("price").is_none());
         if sends_prices {
             body["prices"] = json!(prices);
@@ -174,7 +182,8 @@ impl<'r> Listing<'r> {
         }
     }
 
-    /// Records the item and the locations that the first write has created. `before` is the item before that write.
+    /// Records in `outcome` whether a successful write has created the item, and which locations it has added. `before` is the
+    /// item before that write.
     fn record_additions(&self, before: Option<&Account>, outcome: &mut Outcome) {
         let mut added = self.locations();
         added.retain(|location| before.is_none_or(|item| !item.locations.contains(location)));

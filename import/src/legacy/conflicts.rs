@@ -1,4 +1,7 @@
-//! Finds out whether reading a column would repeat, under a name, what accounts already have without one.
+//! Checks whether reading the column `currency` or `location` would import something twice.
+//!
+//! A *conflict* is money, a price or stock that the file would put into a named currency or location, although the
+//! account seems to have got it already in the unnamed (default) one.
 
 use super::look_up;
 use crate::batch::Import;
@@ -12,7 +15,8 @@ use crate::source::Source;
 use crate::{customers, items};
 use kassa_contract::v1::ROWS_MAX;
 
-/// Describes the first conflict. `file` must read the column of `field`.
+/// Returns a message about the first conflict, if any. `file` must have been opened with options that do not ignore the
+/// column of `field`.
 pub async fn find(
     import: &Import,
     field: Field,
@@ -69,11 +73,14 @@ async fn repeats_units(
     is_first_batch: bool,
 ) -> anyhow::Result<bool> {
     let Some(location) = row.location.as_ref().filter(|_| row.stock.is_some()) else { return Ok(false) };
-    // A shop that uses locations must not pay a request for each row, so its first batch stands for the others.
+    // Asking whether an earlier run set a count at the unnamed location costs one request for each row. That would slow
+    // every import of a shop that uses locations. So items that already have the row's location are checked only in the
+    // first batch.
     let is_worth_asking = is_first_batch || !item.locations.contains(location);
     let has_unnamed_count = item.on_hand > 0
         || (is_worth_asking && client.adjustment(items::PATH, &row.id, &import.name).await?.is_some());
-    // A count that an earlier run has set at the named location has no further effect.
+    // There is no conflict if an earlier run has already set this count at the named location, since a repeat changes
+    // nothing.
     Ok(has_unnamed_count
         && client.adjustment(items::PATH, &row.id, &import.adjustment_id(row)).await?.is_none())
 }

@@ -56,7 +56,8 @@ pub fn run(args: &BackupArgs) -> anyhow::Result<Exit> {
     }
 }
 
-/// Months and years count with their longest length, so that the period is never shorter than the user means.
+/// Parses a period such as `90d`. A month counts as 31 days and a year as 366, so that the period is never shorter than
+/// the user means.
 fn parse_period_ms(text: &str) -> Result<u64, &'static str> {
     const NO_PERIOD: &str = "give a whole number and one of the units s, min, h, d, w, mo and y, such as 90d";
     const DAY_S: u64 = 24 * 60 * 60;

@@ -88,7 +88,8 @@ pub fn run(args: &TrimArgs) -> anyhow::Result<Exit> {
     Ok(Exit::Done)
 }
 
-/// A trim must neither hide what the audit finds, nor make a later audit fail.
+/// Refuses the trim if the books fail the audit now, since the trim would drop the entries that show why.
+/// `despite_audit` overrides that refusal. Also refuses a trim that would itself make later audits fail.
 fn check_books(books: &LiveBooks, before: LedgerTime, despite_audit: bool) -> Result<(), Failure> {
     let now = books.audit(Period::ALL)?;
     if !now.is_clean() {

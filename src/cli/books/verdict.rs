@@ -7,7 +7,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 pub fn as_json(verdict: &Verdict) -> String {
-    /// The findings may be many, and would take ten times their memory as part of a [`Value`].
+    /// The JSON output. The findings in `wrong` are serialized directly, because there may be many, and converting them
+    /// to a [`Value`] would take ten times the memory.
     #[derive(Serialize)]
     struct Shown<'a> {
         #[serde(flatten)]
@@ -27,7 +28,8 @@ pub fn as_json(verdict: &Verdict) -> String {
     serde_json::to_string(&Shown { summary, wrong }).expect("a verdict is JSON")
 }
 
-/// A sentence for each thing that the audit has not checked, because of a trim or a period.
+/// A sentence for each thing that the audit has not checked, because the ledger is trimmed, or `--from` or `--to`
+/// limited the audit.
 fn taken_as_given(verdict: &Verdict) -> Vec<String> {
     let mut sentences = Vec::new();
     if let Some(time) = verdict.trimmed.map(shapes::time) {

@@ -238,7 +238,8 @@ async fn prepare(
     }
     let mut token = Token::from_env()?;
     if let Some(dir) = &config.tokens {
-        // The token is never written down, so its hash may stay behind.
+        // `kassa up` makes a token for its own requests. Only the token's hash is stored, so the file is harmless if it stays
+        // behind after the exit.
         let (own, grant) = Grant::new(vec![Right::Load, Right::Operate]);
         token::store(dir, &format!("kassa-up-{}", args.http_port), &grant).map_err(|error| {
             fail::usage(format!(

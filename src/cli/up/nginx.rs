@@ -235,13 +235,14 @@ impl Front {
             .collect()
     }
 
-    /// Fills in the paths, last and in one pass, because a path may itself contain `@name@`.
+    /// Replaces the placeholders `@dir@` and `@error_log@` by their paths. This is done last and in one pass, because a path may
+    /// itself contain text that looks like a placeholder.
     ///
-    /// nginx has no escape for `$`. So a path may only go where nginx expands no variables, and `access_log` is no such place. That
-    /// log goes to standard error, which nginx redirects to the file of `error_log`. The template names standard error by an empty
-    /// name, because /dev/stderr cannot be opened where it is a socket, as under systemd.
+    /// A path may also contain `$`, which nginx cannot escape, and would read as a variable in `access_log`. So the access log
+    /// gets no path. It goes to standard error, which nginx redirects to the file of `error_log`. The template selects standard
+    /// error by an empty file name, because /dev/stderr cannot be opened if it is a socket, as under systemd.
     fn with_paths(&self, conf: &str) -> String {
-        // For between double quotes.
+        // The template puts each path between double quotes, so escape backslashes and quotes.
         let escaped = |text: &str| text.replace('\\', r"\\").replace('"', "\\\"");
         let (dir, error_log) = (escaped(&self.dir.display().to_string()), escaped(&self.error_log));
         conf.split("@dir@").map(|part| part.replace("@error_log@", &error_log)).collect::<Vec<_>>().join(&dir)
@@ -274,9 +275,10 @@ pub struct Nginx {
 }
 
 impl Nginx {
-    /// The nginx on the PATH, or else in an `sbin` beside a `bin` of the PATH.
+    /// Looks for nginx on the PATH, and then in the `sbin` directory next to each `bin` directory of the PATH.
     ///
-    /// Debian installs nginx in `/usr/sbin`, which only root has on the PATH. An empty PATH leaves nginx out.
+    /// Debian installs nginx in `/usr/sbin`, which only root has on the PATH. With an empty PATH, the installed nginx is not
+    /// found.
     #[must_use]
     pub fn find() -> Option<Self> {
         let path = std::env::var_os("PATH").unwrap_or_default();

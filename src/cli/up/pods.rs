@@ -52,8 +52,10 @@ pub struct Shared {
 }
 
 impl Shared {
-    /// The settings that a restore has left in the file `restored` count unless `file` or the environment has their keys, and so does `leaders`.
-    /// Also gives the whole configuration of the first pod.
+    /// Reads the settings that all pods share. Also returns the whole configuration of the first pod.
+    ///
+    /// The environment overrides `file`, which overrides `restored`, the file of settings that a restore has left. `leaders` is
+    /// the value of `cluster.leaders` if none of the three sets that key.
     ///
     /// # Errors
     /// Where the file cannot be read, no pod could start with it, or it names what `up` decides.

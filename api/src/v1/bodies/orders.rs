@@ -156,7 +156,8 @@ impl Shipment {
     }
 }
 
-/// The order's line that the body's line number `index` names.
+/// Reads which line of the order is to be refunded or shipped. The client must send exactly one of `line` and `sku`. `index` is
+/// the position in the request's `lines`, for the error message.
 fn line_name(index: usize, line: Option<Count>, sku: Option<Id>) -> Result<LineName, Problem> {
     match (line, sku) {
         (Some(Count(line)), None) => Ok(LineName::Index(line)),

@@ -127,8 +127,9 @@ impl Purchase {
         for (index, line) in self.lines.0.into_iter().enumerate() {
             lines.push(line.check(self.currency, format_args!("{at}/lines/{index}"))?);
         }
-        // An absent field must become its type's default. Only then does a request of release 0.2.0 keep its fingerprint, so
-        // that a repeat after the upgrade is recognized.
+        // An order stores a fingerprint (a hash) of its request, to recognize a repeat. A request that was first sent to release
+        // 0.2.0 must have the same fingerprint when it is repeated after an upgrade. That holds only if each absent field becomes
+        // its type's default here.
         let is_broken = breaks::is("default-changes-fingerprint") && terms == Terms::Wallet;
         let purchase = orders::Purchase {
             name,

@@ -10,8 +10,9 @@
 //! 6. An item's held units are the sum of its open holds, and its committed units are those that its orders have yet to ship.
 //! 7. The units that a transfer takes from one location arrive at another.
 //!
-//! The audit trusts opening balances, and the balances at the time of a trim. It does not compare replicas. The audit of a
-//! period scans no records, so it leaves out checks 2 and 6.
+//! The audit takes on trust each account's opening balance, and its balance at the time up to which old entries were
+//! deleted (*trimmed*). It does not compare replicas. An audit that is limited to a period does not read all records, so it
+//! leaves out checks 2 and 6.
 //!
 //! Each shard is read once, in order. Whatever a check has to remember is summed up or [sorted on disk](crate::spill), so
 //! memory does not grow with the shop.
@@ -65,8 +66,9 @@ pub async fn audit(cluster: &impl Cluster, progress: impl FnMut(u64, u64)) -> Re
     audit_period(cluster, Period::ALL, progress).await
 }
 
-/// Audits the entries of a period. If they balance, the work does not depend on the length of the ledger. With
-/// [`Period::ALL`], this is the full [`audit`].
+/// Audits the entries of a period. With [`Period::ALL`], this is the full [`audit`].
+///
+/// If the period's books balance, the work does not grow with the rest of the ledger.
 ///
 /// # Errors
 /// Like [`audit`], and if the whole period is trimmed or in the future.
@@ -87,7 +89,7 @@ pub(super) async fn audit_cut(
     Audit::run(cluster, &Scope { settled, period: None, scratch: cluster.scratch() }, progress).await
 }
 
-/// The state that lasts from one shard to the next.
+/// An audit in progress, with the results of the shards that it has checked so far.
 struct Audit<'a> {
     scope: &'a Scope,
     sales: Sales<'a>,
@@ -152,7 +154,7 @@ impl<'a> Audit<'a> {
             }
             accounts.add_entry(at, &entry, pools, findings);
             orders.add_entry(at, entry);
-            // If a temporary file has failed, `finish` says so.
+            // Stop reading if a temporary file has failed. The calls of `finish` below then return that error.
             !accounts.has_failed() && !orders.has_failed()
         };
         match read(cluster, shard, positions, check).await {

@@ -179,7 +179,8 @@ pub async fn wait_until_finished(cluster: &impl Cluster, unfinished: &[Unfinishe
 }
 
 impl Cut {
-    /// The time up to which any shard is trimmed. All later entries still exist.
+    /// The latest time up to which some shard has deleted (trimmed) its old entries. All shards still have all later
+    /// entries.
     #[must_use]
     pub fn trimmed(&self) -> LedgerTime {
         self.shards.values().map(|closed| closed.head.trimmed).max().unwrap_or_default()

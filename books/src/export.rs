@@ -103,7 +103,7 @@ async fn positions(
     Ok(position(cluster, settled, shard, start).await?..position(cluster, settled, shard, end).await?)
 }
 
-/// The position of the first entry at or after `time`, but not outside of what the readers of `settled` read.
+/// The position of the shard's first entry at or after `time`, kept between `settled.starts` and `settled.ends`.
 async fn position(
     cluster: &impl Cluster,
     settled: &Settled,
@@ -118,7 +118,7 @@ async fn position(
         read(cluster, shard, certain..end, |_, entry| entry.time < time).await
     } else {
         let (found, head) = seek(cluster, shard, time).await?;
-        // After a trim beyond `time`, the seek has skipped entries that the export needs.
+        // If entries after `time` were trimmed meanwhile, `found` lies past entries that the export needs.
         if head.trimmed > time { Err(Error::Trimmed(shard)) } else { Ok(found) }
     }
 }

@@ -21,7 +21,8 @@ pub const SHARDS_MAX: usize = 512;
 /// The most rounds of requests for one page. Each round divides the page's remaining room among the shards that have more
 /// entries.
 const PASSES_MAX: usize = 4;
-/// With a [`Selection`], each round reads at least so many entries, since few of them may be selected.
+/// If the feed is filtered by a [`Selection`], the shards are together asked for at least this many entries at a time,
+/// since the filter may keep few of them.
 const SCANNED_MIN: usize = 512;
 
 /// Says whether a reader wants an entry.
@@ -140,7 +141,7 @@ pub async fn page(cluster: &impl Cluster, start: &Start, part: Option<Part>, lim
     selected_page(cluster, start, part, limit, None).await
 }
 
-/// Like [`page`], but leaves out the entries that `selection` does not want. The cursor passes those entries too.
+/// Like [`page`], but leaves out the entries that `selection` does not want. The returned cursor still advances past them.
 ///
 /// # Errors
 /// Those of [`page`].

@@ -16,7 +16,7 @@ use xxhash_rust::xxh3::xxh3_64;
 pub(super) const CALLS_MAX: usize = 64;
 /// A page of orders ends once it has reached this many bytes of JSON.
 pub(super) const BYTES_MAX: usize = 1 << 20;
-/// A page of items ends once its items have this many locations, which make about as many bytes.
+/// A page of items ends once its items have this many locations in all, which take roughly [`BYTES_MAX`] bytes of JSON.
 const PAGE_LOCATIONS_MAX: usize = 128 * LOCATIONS_MAX;
 
 pub struct Page<T> {
@@ -71,7 +71,8 @@ pub async fn list(
         let Some((shard, after)) = next.take_if(|_| wanted > 0 && locations < PAGE_LOCATIONS_MAX) else {
             break;
         };
-        // A shard lists locations as accounts of their own. Where there are some, ask for enough to fill the page without them.
+        // A shard lists each location as an account of its own, but this list leaves those out. Once a location has
+        // appeared, ask for extra accounts, so that enough items remain to fill the page.
         let limit = if has_seen_location { wanted * (1 + LOCATIONS_MAX) } else { wanted };
         let limit = limit.try_into().unwrap_or(u16::MAX);
         let mut page = accounts(cluster, shard, LedgerOp::Accounts { after, limit }).await?;

@@ -10,7 +10,8 @@ use kassa_shop::ledger::{CartEvent, Change, Entry, OrderEvent};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// The counts cover all currencies. The amounts outside of `currencies` are in the unnamed currency.
+/// The sums of a period. The counts cover all currencies. Amounts in a named currency, such as EUR, are in
+/// `currencies`, and all other amounts are of money that names no currency.
 #[derive(Debug, Default)]
 pub struct Report {
     /// The time up to which the report has read the ledgers.
@@ -65,7 +66,8 @@ impl Sums {
         sums
     }
 
-    /// Fills in the tax and the provider's part, if `sales` has a sale or a refund.
+    /// Fills in the tax, and the part of the amount that went through a payment provider instead of the wallet. Both
+    /// stay zero unless `self.sales` counts a sale or a refund.
     fn split(&mut self, payment: Option<Payment>, wallet_part: Money, tax: Money) {
         let Sales { sales, sold, refunds, refunded } = self.sales;
         [self.tax, self.refunded_tax] =
@@ -88,7 +90,7 @@ impl Sums {
 }
 
 impl Report {
-    /// The sums of the unnamed currency, with only its own counts.
+    /// The sums of the money that names no currency. Sales and refunds in named currencies are taken out of the counts.
     #[must_use]
     pub fn unnamed(&self) -> Sums {
         let Self { mut sales, mut external, funds_added, funds_taken, .. } = *self;

@@ -12,11 +12,12 @@ const SHARDS_AT_ONCE: usize = 6;
 #[derive(Debug, Default)]
 pub struct DailySales {
     pub days: Vec<SalesByCurrency>,
-    /// Whether some shard has yet to count orders from before cluster level 3.
+    /// Whether the sums are incomplete, because some shard is still adding the orders from before the upgrade to
+    /// cluster level 3.
     pub truncated: bool,
 }
 
-/// The sums between each of the `midnights` and the next.
+/// Returns the sales of each day. A day lasts from one element of `midnights` to the next.
 ///
 /// # Errors
 /// If any shard does not answer.

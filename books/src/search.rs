@@ -13,7 +13,8 @@ use kassa_contract::search::{OrderFilter, SortKey};
 use kassa_protocols::ids::{Module, Shard};
 use std::collections::VecDeque;
 
-/// A shard is first asked for twice its even share of a page, and for so many keys more. That is nearly always enough.
+/// Each shard is first asked for `2 * limit / shards` index keys, plus this many. That nearly always fills a page of
+/// `limit` orders without a second request.
 const SPARE_KEYS: usize = 8;
 /// The most items that one page of [`low_stock`] looks at.
 const ITEMS_SCANNED_MAX: u16 = 8_192;
@@ -52,7 +53,8 @@ pub async fn orders(
         }
         let order = shard.fetched.pop_front().ok_or_else(|| unexpected(shard.shard))?;
         (after, bytes) = (key, bytes + order.bytes());
-        // An index covers only one condition, and the order may have changed since the index was read.
+        // Check the whole filter: the index covers only one of its conditions, and the order may have changed since the
+        // index was read.
         data.extend(Some(order).filter(|order| filter.matches(order)));
     }
     let has_more = !merged.is_empty() || shards.iter().any(|shard| !shard.keys.is_empty());
@@ -60,7 +62,8 @@ pub async fn orders(
     Ok(Page { data, cursor, truncated: shards.iter().any(|shard| shard.truncated) })
 }
 
-/// Takes the first `limit` keys of all shards, each with its shard's number. A shard that has more is left with at least one key.
+/// Merges the shards' index keys, and returns the first `limit`, each with its shard's number. A shard with further keys
+/// keeps at least one in `keys`, which tells the caller that another page follows.
 async fn merge(
     cluster: &impl Cluster,
     shards: &mut [ShardSearch],

@@ -126,7 +126,7 @@ impl<T: Serialize + DeserializeOwned> Sorter<T> {
         }
     }
 
-    /// Lets a caller stop reading its input early.
+    /// Reports whether an earlier [`Self::push`] has failed, so that a caller can stop reading its input early.
     ///
     /// # Errors
     /// If the temporary file has failed.

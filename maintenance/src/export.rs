@@ -38,7 +38,8 @@ pub enum Table {
 }
 
 impl Table {
-    /// Whether the rows show accounts at one moment. The rows of the other tables each have a time.
+    /// Whether the table shows the state of accounts at one moment. The other tables list events, each with its own
+    /// time.
     const fn is_of_accounts(self) -> bool {
         !matches!(self, Self::Orders | Self::Entries | Self::Shipments)
     }

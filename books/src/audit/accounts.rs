@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 pub struct ShardAccounts<'a> {
     accounts: ByAccount<Tracked, Update>,
     checker: Checker<'a>,
-    /// The previous entry, if that entry was the first half of a transfer.
+    /// A transfer between locations is two consecutive entries. This holds the first until the audit has read the second.
     transfer: Option<(Position, AccountId, Adjustment)>,
 }
 
@@ -52,7 +52,8 @@ struct Checker<'a> {
     /// then, so a stored account that lacks one of them is wrong.
     scan_start: Position,
     carts: Carts,
-    /// Each account's first step in the audited period, with the position of the entry before it.
+    /// Each account's first entry in the audited period, with the position of the account's previous entry. `finish`
+    /// fetches that older entry, and checks that the two agree.
     first_steps: Sorter<(Position, AccountId, Step)>,
 }
 
@@ -159,8 +160,11 @@ impl Checker<'_> {
         }
     }
 
-    /// The state of an account before the first of its entries that the audit reads. If the audit should have seen earlier
-    /// entries, the state is empty, and `step` will not fit.
+    /// The state of an account before `step`, the first of its entries that the audit reads.
+    ///
+    /// If the account's previous entry is trimmed or older than the audited period, the state is derived from `step`.
+    /// Otherwise that entry is missing. The state is then left empty, so that `check_step` reports the gap in the
+    /// versions.
     fn state_before(&mut self, id: &AccountId, step: &Step) -> Rebuilt {
         if self.scope.settled.is_trimmed(self.shard, step.previous) {
             Rebuilt::before(step)

@@ -19,12 +19,14 @@ pub struct ByAccount<S, U> {
 
 impl<S: Default, U: Serialize + DeserializeOwned> ByAccount<S, U> {
     pub fn new(scratch: &Scratch) -> Self {
-        // A hash table may be half empty, and ids and states may own further memory.
+        // Allow four times each element's size: a hash table may be half empty, and ids and states may own heap
+        // memory.
         let states_max = scratch.buffer_bytes() / (4 * size_of::<(AccountId, S)>());
         Self { states: HashMap::new(), states_max, postponed: Sorter::new(scratch) }
     }
 
-    /// Calls `apply` now, or leaves the update to [`FinalStates::next`].
+    /// Calls `apply` now if the account's state fits in memory. Otherwise keeps the update for [`FinalStates::next`]
+    /// to apply.
     pub fn update(&mut self, id: &AccountId, update: U, apply: impl FnOnce(&mut S, U)) {
         if let Some(state) = self.states.get_mut(id) {
             apply(state, update);

@@ -58,7 +58,7 @@ impl CartStep {
     }
 }
 
-/// Brings the steps of each cart together.
+/// Sorts payments and refunds by cart, so that each can be checked against the cart's previous one.
 pub struct Carts(Sorter<(AccountId, bool, CartStep)>);
 
 impl Carts {
@@ -66,7 +66,8 @@ impl Carts {
         Self(Sorter::new(scratch))
     }
 
-    /// A user's steps have to be added in the ledger's order. `is_new_user` says that the audit sees all of them.
+    /// Adds a payment or refund. Those of one user must be added in the ledger's order. `is_new_user` means that the audit
+    /// has seen the user's creation, and so misses none of the user's payments.
     pub fn add(&mut self, user: &AccountId, is_new_user: bool, step: CartStep) {
         self.0.push(digest((user, &step.cart)), &(user.clone(), is_new_user, step));
     }

@@ -9,7 +9,8 @@ use kassa_shop::ledger::{Change, Opening, Posting};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The numbers of one posting. A step is much smaller than its entry, which may hold a whole order.
+/// The numbers that the audit needs from one ledger entry of an account. A step is much smaller than its
+/// entry, which may hold a whole order.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Step {
     pub at: Position,
@@ -22,7 +23,8 @@ pub struct Step {
     pub committed_delta: i128,
     /// For a change in a named currency: the delta and the new balance.
     in_currency: Option<(Currency, i128, Money)>,
-    /// The hash of the new listing, if the entry sets one.
+    /// The hash of the item's new listing (its settings, such as prices and locations), if the entry sets
+    /// one.
     listing: Option<u64>,
     creates_account: bool,
 }
@@ -53,7 +55,7 @@ pub struct Record {
     balance: Balance,
     committed: u64,
     balances: Amounts,
-    /// The hash of the listing.
+    /// The hash of the item's listing: its settings, such as prices and locations.
     listing: u64,
 }
 
@@ -72,7 +74,7 @@ pub struct Rebuilt {
     committed: u64,
     /// The balances in those named currencies that have had an entry.
     balances: Amounts,
-    /// `None` until an entry shows the listing.
+    /// The hash of the item's settings, such as prices and locations. `None` until an entry sets them.
     listing: Option<u64>,
     /// The account's first entries are trimmed, or lie before the audited period.
     is_older: bool,
@@ -81,7 +83,7 @@ pub struct Rebuilt {
 }
 
 impl Rebuilt {
-    /// Takes the state before `step` as given.
+    /// Derives the account's state before the entry `step` from that entry alone, without any check.
     pub fn before(step: &Step) -> Self {
         let balance = step.balance.changed_by(step.delta.saturating_neg(), -step.held_delta);
         Self {
@@ -94,7 +96,7 @@ impl Rebuilt {
         }
     }
 
-    /// Takes the state after `step` as given.
+    /// Derives the account's state after the entry `step` from that entry alone, without any check.
     pub fn after(step: &Step) -> Self {
         let mut account = Self { is_older: true, ..Self::default() };
         account.advance(step);
@@ -163,7 +165,8 @@ impl Rebuilt {
         }
     }
 
-    /// `None` if only entries that the audit does not read could tell the balance.
+    /// The balance in `currency`. `None` if it is unknown: no entry so far was in that currency, and the
+    /// account has older entries that the audit does not read.
     fn balance_in(&self, currency: Currency) -> Option<Money> {
         self.balances.get(&currency).copied().or((!self.is_older).then_some(Money::ZERO))
     }

@@ -2,7 +2,7 @@
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// A hash of 128 bits, so different values have different digests.
+/// A hash of 128 bits, which is long enough for the audit to ignore collisions.
 pub type Digest = (u64, u64);
 
 pub fn digest(value: impl Hash) -> Digest {

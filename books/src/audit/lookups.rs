@@ -1,4 +1,5 @@
-//! Looks up single entries and orders. The audit of a period needs them where its entries continue an older account or order.
+//! Looks up single entries and orders. The audit of a period needs these lookups when an entry in the period changes an
+//! account or an order from before the period.
 
 use crate::{ATTEMPTS_MAX, Cluster, Entries, Error, Result, entries};
 use futures_util::future::try_join_all;
@@ -41,7 +42,8 @@ pub async fn entry(cluster: &impl Cluster, shard: Shard, at: Position) -> Result
     Err(Error::Damaged(shard, at))
 }
 
-/// The order's current record. [`LedgerOp::OrdersAt`] would need cluster level 3.
+/// Fetches the order's current record. This uses [`LedgerOp::OrdersOf`], because the more direct [`LedgerOp::OrdersAt`] is
+/// not available below cluster level 3.
 pub async fn order(cluster: &impl Cluster, shard: Shard, name: &OrderName) -> Result<Option<Order>> {
     let op = LedgerOp::OrdersOf { customer: name.customer.0.clone(), from: Some(Ref::of(name)), limit: 1 };
     // An unknown customer gets another kind of answer.

@@ -2,8 +2,8 @@
 //! lies in the audited period, this module looks for the other in the *margins*, the times just before and after the
 //! period.
 //!
-//! Stock carries out a decision within milliseconds, or after an outage of any length. So no fixed margin around the period would
-//! do. The search widens its margins until each move is complete, or the ledger ends.
+//! Stock usually carries out a decision within milliseconds, but an outage can delay that for any time. So the search
+//! widens its margins until it has found both entries of each move, or has reached the ends of the ledger.
 
 use super::digest::hash;
 use super::lookups;
@@ -20,13 +20,14 @@ use kassa_shop::ledger::{Cause, Change, Decision, Entry, Move};
 use std::collections::HashSet;
 use std::ops::Range;
 
-/// The width of the first margins. Each later round reads `GROWTH` times as long a time as the round before.
+/// How far before and after the period the search looks at first. Each further step is `GROWTH` times as wide as the last.
 const FIRST_WIDTH_MS: u64 = 1_000;
 const GROWTH: u64 = 4;
 /// The most values that a [`CauseFilter`] holds.
 const FILTER_SIZE: u64 = 1 << 18;
 
-/// Completes the period's `tallies` with entries from outside the period, and calls `unmatched` with those that stay wrong.
+/// Searches before and after the period for the entries that `tallies` lack: payment's decision for a stock entry, or the
+/// reverse. Calls `unmatched` wherever payment and stock still disagree.
 pub async fn search(
     cluster: &impl Cluster,
     scope: &Scope,
@@ -65,7 +66,8 @@ pub async fn search(
         if !earlier.is_empty() {
             let margin = earliest.max(LedgerTime(covered.start.0.saturating_sub(width_ms)))..covered.start;
             covered.start = margin.start;
-            // Read stock too. It may have carried out the decision before the period, and again in the period.
+            // The missing decisions are in payment's ledgers. Read stock's ledgers too, to catch a decision that was
+            // carried out twice: once before the period, and once in it.
             for shard in all_shards(cluster) {
                 read_margin(cluster, scope, shard, &margin, &earlier, &mut tallies).await?;
             }
@@ -77,7 +79,8 @@ pub async fn search(
     }
 }
 
-/// Counts the shard's entries in `margin` that may have a `wanted` cause. Returns the position where the margin ends.
+/// Adds to `tallies` the shard's entries in the time range `margin` that may belong to a `wanted` decision. Returns the
+/// ledger position where that range ends.
 async fn read_margin(
     cluster: &impl Cluster,
     scope: &Scope,
@@ -87,7 +90,8 @@ async fn read_margin(
     tallies: &mut Tallies,
 ) -> Result<Position> {
     let mut count = |tally| tallies.add_outside(tally);
-    // The moves of these decisions depend on the lines of their orders.
+    // The entry of a later decision, such as a capture, does not name the order's items. Collect these decisions, and fetch
+    // their orders below.
     let mut decisions: Sorter<(OrderName, LedgerTime, Box<Decision>)> = Sorter::new(&scope.scratch);
     let note = |_, entry: Entry| {
         let cause = entry.decides().or_else(|| entry.carries_out().map(|(_, cause)| cause));
@@ -120,7 +124,7 @@ async fn read_margin(
     Ok(positions.end)
 }
 
-/// A set of the hashes of causes, in bounded memory. A false positive only costs some work.
+/// The hashes of the decisions that the search looks for, in bounded memory. A false positive only costs some work.
 #[derive(Default)]
 struct CauseFilter(HashSet<u64>);
 

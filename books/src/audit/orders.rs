@@ -91,7 +91,7 @@ impl<'a> ShardOrders<'a> {
         self.facts.check().is_err()
     }
 
-    /// Adds the records of the orders that the audited period changes and does not place.
+    /// Fetches and adds the record of each order that was placed before the audited period, and changed within it.
     pub async fn fetch_older(&mut self, cluster: &impl Cluster) -> Result<()> {
         let mentioned = std::mem::replace(&mut self.mentioned, Sorter::new(&self.scope.scratch));
         let (shard, mut last) = (self.shard, None);

@@ -12,7 +12,8 @@ use kassa_contract::orders::{Order, OrderState};
 use kassa_protocols::ids::Module;
 use serde::{Deserialize, Serialize};
 
-/// Accounts without such units or orders are left out.
+/// Each account's held and committed units, once as stock counts them and once as the open orders do. Accounts that have
+/// none by either count are left out.
 pub struct Pools(ByAccount<Sums, Sums>);
 
 /// Each array has the held units, and then the committed units.
@@ -47,10 +48,12 @@ impl Pools {
         self.count(order, 1);
     }
 
-    /// Takes back a decision that came after the cut, but that the order passed to [`Self::add_order`] already included.
+    /// Corrects the sums for an order that changed after the cut. [`Self::add_order`] has counted the order with that
+    /// change, so this subtracts the units of `after`, and adds those of `before`.
     ///
-    /// The decision's moves would not do for that. A replacement passes units on without a change at stock, and the audit may
-    /// have read only one of the two orders after the replacement.
+    /// Reversing the change's effect on stock would not be enough. When a new order replaces a hold, units pass between the
+    /// two orders while stock's count stays the same. And the audit may have read one order before the replacement, and the
+    /// other after it.
     pub fn undo(&mut self, before: Option<&Order>, after: &Order) {
         self.count(after, -1);
         before.into_iter().for_each(|before| self.count(before, 1));

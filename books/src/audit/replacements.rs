@@ -10,7 +10,7 @@ use kassa_protocols::ids::Module;
 use kassa_shop::ledger::{Decision, OrderEvent};
 use serde::{Deserialize, Serialize};
 
-/// Brings the two sides of each replacement together, in the ledger's order.
+/// Pairs each replaced hold with the order that replaces it, by sorting their ledger entries.
 pub struct Replacements(Sorter<Side>);
 
 #[derive(Serialize, Deserialize)]
@@ -23,7 +23,7 @@ enum Side {
 struct EndedHold {
     id: OrderId,
     heir: OrderName,
-    /// The units that the heir has to inherit.
+    /// The hold's units that were not freed. The replacing order (`heir`) must take over exactly these.
     left: UnitsByAccount,
 }
 

@@ -1,8 +1,11 @@
 //! Checks that stock has carried out each of payment's decisions exactly once.
 //!
-//! A full audit keeps only one [`Difference`] for each item, which ends at zero if all of the item's moves match. That does not
-//! work where a move may have one of its two entries out of sight: just after a trim, at the ledger's beginning, and anywhere in
-//! a period. Those moves are first paired one by one.
+//! A move of units has two ledger entries: payment's decision, and stock's entry. A full audit adds the one and subtracts
+//! the other in a single [`Difference`] for each item, which ends at zero if all moves match.
+//!
+//! That fails if the audit reads only one of a move's two entries. This can happen just after the time up to which the
+//! ledger is trimmed, at the ledger's beginning, and in any audit of a period. There, entries are first paired move by
+//! move.
 
 use super::by_account::ByAccount;
 use super::margins;
@@ -15,7 +18,7 @@ use kassa_contract::orders::Order;
 use kassa_protocols::ids::Module;
 use kassa_shop::ledger::{Entry, Moves};
 
-/// All entries of stock have to be added before those of payment.
+/// Compares payment's decisions with stock's entries. All entries of stock have to be added before those of payment.
 pub struct Sales<'a> {
     scope: &'a Scope,
     differences: ByAccount<Difference, Difference>,
@@ -46,7 +49,7 @@ impl<'a> Sales<'a> {
         }
     }
 
-    /// Counts a decision in the cut, which has resulted in `order`.
+    /// Counts a decision about an order that payment made within the cut. `order` is the state after the decision.
     pub fn add_decision(&mut self, time: LedgerTime, order: &Order, moves: &Moves) {
         self.checkouts += u64::from(order.is_newly_paid());
         Tally::of_decision(time, moves).for_each(|tally| self.count(&tally));

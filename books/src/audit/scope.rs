@@ -11,7 +11,8 @@ use std::ops::Range;
 
 pub struct Scope {
     pub settled: Settled,
-    /// `None` in a full audit. Otherwise the times lie between the last trim and the cut.
+    /// The audited period, narrowed to the times that are neither trimmed nor after the cut. `None` in a full
+    /// audit.
     pub period: Option<Range<LedgerTime>>,
     pub scratch: Scratch,
 }
@@ -49,12 +50,14 @@ impl Scope {
         self.period.as_ref().map_or(self.settled.horizon, |period| period.start)
     }
 
-    /// Whether a stock entry of this time may carry out a decision that is trimmed.
+    /// Whether `time` is so soon after the trimmed part of the ledger that a stock entry may remain, while
+    /// the payment decision behind it was deleted.
     pub fn is_just_after_trim(&self, time: LedgerTime) -> bool {
         self.settled.trimmed().is_some_and(|trimmed| time.0 < trimmed.0 + LATE_MS_MAX)
     }
 
-    /// The positions of a shard's entries with these times, as far as the settled cut reaches.
+    /// The positions of a shard's entries within `times`. The range stops at the shard's position in
+    /// [`Settled::ends`] at the latest.
     pub async fn positions(
         &self,
         cluster: &impl Cluster,

@@ -11,8 +11,8 @@ use kassa_shop::ledger::{Cause, Change, Entry, Move, Pool, Posting, Sale};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Counts how often one move of one item's units was decided by payment, and carried out by stock. A cart's sale counts as a
-/// move here.
+/// Counts how often payment decided one move of an item's units (such as a sale, a hold or a shipment), and how often stock
+/// carried it out. In correct books, both counts are 1.
 #[derive(Serialize, Deserialize)]
 pub struct Tally {
     pub item: AccountId,
@@ -59,7 +59,7 @@ impl Difference {
 }
 
 impl Tally {
-    /// `None` unless the entry carries out a decision.
+    /// The tally of one stock entry. `None` unless the entry carries out a decision of payment.
     pub fn of_stock(entry: &Entry) -> Option<Self> {
         if let Some((item, sale)) = entry.sale() {
             return Some(Self::of_sale(entry.time, item, sale));
@@ -130,7 +130,8 @@ impl Tally {
         }
     }
 
-    /// Turns the tally of a stock entry into that of the decision which asks for the entry.
+    /// Turns a tally that counts a move as carried out by stock into one that counts it as decided by payment. The
+    /// differences of the two tallies cancel out.
     fn into_decided(self) -> Self {
         let Difference { hashes, units_sold } = self.difference;
         let difference = Difference { hashes: hashes.wrapping_neg(), units_sold: units_sold.wrapping_neg() };
@@ -141,7 +142,7 @@ impl Tally {
         (self.cause, self.detail, &self.item)
     }
 
-    /// The key that a sale without a cart shares with its checkout.
+    /// A key without the cart's id. It pairs a checkout with its stock entry even if that entry names no cart.
     fn key_without_cart(&self) -> (u64, u64, &str) {
         (self.cause, self.difference.units_sold.unsigned_abs(), &self.item)
     }
@@ -154,12 +155,14 @@ impl Tally {
     }
 }
 
-/// Adds up the tallies of each move. A sale that names no cart has to be added before its checkout.
+/// Adds up payment's and stock's tallies for each move of units. If stock's entry of a sale names no cart, its tally has to
+/// be added before that of payment's checkout.
 pub struct Tallies {
     by_move: Sorter<Tally>,
     /// The sales that name no cart, and the checkouts that may have caused them.
     unnamed: Sorter<Tally>,
-    /// The time of the last sale that names no cart. No checkout is later than its sale.
+    /// The time of the last sale that names no cart. A checkout is never later than its sale, so checkouts after this time
+    /// need not go into `unnamed`.
     last_unnamed: Option<LedgerTime>,
 }
 

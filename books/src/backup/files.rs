@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::cell::{Cell, RefCell};
 
-/// The fastest level. Much of a record is hashes, so higher levels save little.
+/// The fastest DEFLATE level. Records consist largely of hashes, which do not compress, so higher levels save little.
 const COMPRESSION_LEVEL: u8 = 1;
 
 /// Reads the backup's manifest. Returns `None` if the target has none.
@@ -94,13 +94,14 @@ pub struct NewFiles<'a, T> {
 }
 
 impl<'a, T: Target> NewFiles<'a, T> {
-    /// Below cluster level 3, the files are of format 1, because the cluster can still go back to kassa 0.2.0.
+    /// Below cluster level 3, files are written uncompressed (backup format 1). Such a cluster can still be downgraded to
+    /// kassa 0.2.0, which reads no other format.
     pub fn new(target: &'a T, writer: u64, count: &'a Cell<u64>, level: Level) -> Self {
         let compresses = level >= Level::COMMERCE;
         Self { target, writer, count, compresses, begun: RefCell::default(), bytes: Cell::new(0) }
     }
 
-    /// Whether the files are of format 2.
+    /// Whether the new files are compressed, as in backup format 2.
     pub const fn compresses(&self) -> bool {
         self.compresses
     }

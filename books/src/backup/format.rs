@@ -53,8 +53,10 @@ pub struct History {
     /// For each ledger, a position before which all entries are older than `last_trim`. Empty if that is not known.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub trimmed_below: Vec<Position>,
-    /// The trims before `last_trim` that retention may need, oldest first. For each scan, this has the latest trim
-    /// whose time is at or before the scan's `from`.
+    /// Earlier trims of the cluster's ledger, oldest first. Retention needs them, because it drops entries only up to the
+    /// time of a trim.
+    ///
+    /// For each of `scans`, this keeps the latest trim at or before the scan's `from`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub earlier_trims: Vec<Trim>,
     /// For each ledger, the position before which retention has dropped the entries. A file with only such entries is no part
@@ -66,16 +68,18 @@ pub struct History {
     pub ledgers: Vec<Copied>,
     /// The full copies of all records, oldest first. There is at least one.
     pub scans: Vec<Scan>,
-    /// The copies of the carts alone, oldest first. They have no `noted` positions.
+    /// The copies of the carts alone, oldest first. Their [`Scan::noted`] is empty, because edits of carts are in no
+    /// ledger.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cart_scans: Vec<Scan>,
-    /// Index files, oldest first. They list the files with the older entries, each of which belongs to one shard.
+    /// Index files, oldest first. They list the data files with the entries that are older than `tail`. Each such data file
+    /// holds entries of one shard.
     pub sealed: Vec<File>,
     /// The files with the newest entries. Each file has entries of all shards, from one or more backup runs.
     pub tail: Vec<File>,
 }
 
-/// One of the cluster's trims.
+/// A trim: the cluster has deleted its ledger entries from before `time`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Trim {
     pub time: LedgerTime,
@@ -123,7 +127,8 @@ pub struct Part {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Node {
     pub part: Part,
-    /// Zero for a data file. An index is higher than all nodes that it lists.
+    /// The node's height in the tree of indexes: zero for a data file, and for an index more than that of any node it
+    /// lists.
     pub height: u8,
     /// The number of data files at or below this node.
     pub data_files: u64,
@@ -191,7 +196,7 @@ impl History {
         self.scans.iter().chain(&self.cart_scans).map(|scan| &scan.index).chain(&self.sealed)
     }
 
-    /// The trims whose positions are known, oldest first.
+    /// The cluster's trims (deletions of old entries) for which the backup has recorded the ledger positions, oldest first.
     pub(super) fn trims(&self) -> impl DoubleEndedIterator<Item = Trim> {
         let last = Trim { time: self.last_trim, below: self.trimmed_below.clone() };
         self.earlier_trims.iter().cloned().chain([last]).filter(|trim| !trim.below.is_empty())

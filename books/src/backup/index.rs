@@ -1,7 +1,8 @@
 //! Reads and writes *indexes*, the files that list a backup's data files.
 //!
-//! The manifest names the *root* indexes. In format 1, a root lists data files only. In format 2, a root may also list indexes of
-//! single shards, which may list further indexes. So each shard's files form a tree, of which a reader holds only one path.
+//! The manifest names the *root* indexes. In backup format 1, a root lists data files only. In format 2, a root may also
+//! list indexes of single shards, which may list further indexes. So each shard's files form a tree, and a reader keeps
+//! only the indexes above its current file in memory.
 
 use super::files::{self, NewFiles};
 use super::format::{File, History, Node, Part};
@@ -41,8 +42,8 @@ pub async fn write(files: &NewFiles<'_, impl Target>, folder: &str, nodes: Vec<N
     files.write(folder, &nodes.into_iter().map(|node| node.part).collect::<Vec<_>>()).await
 }
 
-/// Replaces the history's root indexes of entries by a single root if they have become many, so that the manifest stays small.
-/// Returns the old roots.
+/// Merges the index files in `history.sealed` into one if there are too many, so that the manifest, which names each of
+/// them, stays small. Returns the replaced index files.
 pub async fn fold(
     files: &NewFiles<'_, impl Target>,
     history: &mut History,
@@ -69,7 +70,8 @@ pub async fn fold(
 /// Builds the tree of one shard's files, which are added in order.
 pub struct Tree {
     pub folder: String,
-    /// The nodes for the root index. In format 2, their heights never rise, and fewer than `nodes_max` have the same height.
+    /// The nodes that the root index will list. In backup format 2, no node is higher than the one before it, and
+    /// `nodes_max` nodes of the same height are replaced by one index that lists them.
     pub nodes: Vec<Node>,
     nodes_max: usize,
 }
@@ -81,8 +83,9 @@ impl Tree {
     }
 
     pub async fn push(&mut self, files: &NewFiles<'_, impl Target>, node: Node) -> Result<()> {
-        // First move any trailing nodes of a lower height into an index. Once `node` follows them, their group could
-        // never fill up, and they would stay in the root for good.
+        // Nodes normally move into an index once `nodes_max` of the same height are at the end of the list. Lower nodes
+        // that `node` follows could never reach that number, and would stay in the root for good. So move them into an
+        // index now.
         let lower = self.nodes.iter().rev().take_while(|it| it.height < node.height).count();
         if lower > 0 {
             self.gather(files, lower, node.height).await?;

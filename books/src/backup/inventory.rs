@@ -1,7 +1,7 @@
 //! Compares the files that a manifest names with those that the target has, by their names and sizes.
 //!
-//! A comparison needs only one listing, so a writer can afford it often. Damage is not recorded in the backup. Each comparison
-//! finds the damage again, and a history is intact again once its files are put back.
+//! A comparison only has to list the target's files once, so a running backup can afford it often. Damage is not recorded
+//! in the backup: each comparison finds it anew. So the backup counts as intact again once its lost files are put back.
 
 use super::files::{self, Serial};
 use super::format::{File, Manifest, Node};
@@ -92,7 +92,8 @@ impl Inventory {
                 problem,
             }));
         }
-        // A damaged index cannot say which files it lists, and files that stay in `unnamed` may be deleted.
+        // The caller may delete the files in `unnamed`. Take out every file that a damaged index might list, since the
+        // backup may still need that file.
         let may_be_listed = |serial| lost.iter().any(|range| range.contains(&serial));
         found.unnamed.retain(|name, _| !files::serial_of(name).is_some_and(may_be_listed));
         self.indexes.borrow_mut().retain(|name, _| in_use.contains(name));
@@ -131,7 +132,8 @@ impl Inventory {
     }
 }
 
-/// The files that an index may list. All are older than the index, and in format 1 they have the same writer.
+/// The range of serial numbers of the files that `index` might list. Those files were begun before the index, and in backup
+/// format 1 by the same process.
 fn may_list(index: &File) -> Option<RangeInclusive<Serial>> {
     let last = files::serial_of(&index.name)?;
     Some(Serial { writer: if index.is_compressed() { 0 } else { last.writer }, count: 0 }..=last)

@@ -36,7 +36,8 @@ pub async fn ends(cluster: &impl Cluster, cut: &Cut) -> Result<Vec<Copied>> {
 
 /// Whether the cluster's new entries can be appended to this history.
 pub async fn is_continued(cluster: &impl Cluster, cut: &Cut, history: &History) -> Result<bool> {
-    // If the cluster has gone back to copies of its disks from before a trim, it has entries that this history has dropped.
+    // A cluster that was restarted from old copies of its disks may again have entries that it had trimmed. If the backup
+    // has dropped those entries meanwhile, appending new ones would not make the backup complete.
     let lacks_entries = !history.dropped_below.is_empty() && cut.trimmed() < history.trimmed;
     Ok(!lacks_entries && are_continued(cluster, cut, &history.ledgers).await?)
 }

@@ -118,7 +118,7 @@ impl Sizes {
         Self { part_bytes, page: u16::MAX, tail_files: 32, tail_bytes: 24 << 20, scans: 7 }
     }
 
-    /// How many files or indexes of one kind are gathered into a further index.
+    /// The fan-out of the tree of index files: how many data files, or indexes of equal height, go into one further index.
     fn index_nodes(self) -> usize {
         self.tail_files.max(2)
     }

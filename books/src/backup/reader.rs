@@ -68,9 +68,10 @@ pub struct Moment<'a, T> {
     /// The newest scan (a full copy of all records) from which `time` can be restored.
     pub scan: Scan,
     pub time: LedgerTime,
-    /// The scan of carts that is used in place of the carts in `scan`, because it is newer.
+    /// A copy of the carts alone that is newer than `scan`, if there is one. The restore then takes its carts from this
+    /// copy.
     cart_scan: Option<Scan>,
-    /// The contents of the root indexes of both scans.
+    /// The files that the top-level indexes of `scan` and `cart_scan` list.
     scanned: Vec<Node>,
     /// The contents of the ledgers' root indexes. A damaged index appears as one error, in place of the files that it lists.
     sealed: Vec<Result<Node>>,
@@ -133,14 +134,16 @@ impl<'a, T: Target> Moment<'a, T> {
         })
     }
 
-    /// The time of the scan from which the unpaid carts are restored.
+    /// When the backup copied the carts that this restore uses. Later edits of unpaid carts are lost.
     #[must_use]
     pub fn carts_as_of(&self) -> LedgerTime {
         self.cart_scan.as_ref().unwrap_or(&self.scan).from
     }
 
-    /// Names the scans that a restore uses, and the time at which its ledger begins. Pods that restore themselves from different
-    /// sources get different records, and must not form one cluster.
+    /// A text that identifies the restore's input: which copies of the records it uses, and when its ledger begins.
+    ///
+    /// The text goes into the cluster id of pods that are restored separately. Pods with different inputs get different
+    /// records, and must not form one cluster.
     #[must_use]
     pub fn sources(&self) -> String {
         let mut sources = vec![self.scan.index.sha256.clone()];

@@ -1,7 +1,8 @@
 //! Decides what a backup no longer needs, if it has to restore only the times from a *cutoff* on.
 //!
-//! A history's *base* is its newest scan that had ended by the cutoff. No restore of a later time reads an older scan. Such a
-//! restore does read older entries, to put them into the restored ledger, unless the cluster has trimmed them.
+//! A restore starts from a *scan*, a full copy of all records. The newest scan that had ended by the cutoff is the *base*.
+//! Older scans can go, because no restore to a time from the cutoff on reads them. Older ledger entries are still needed
+//! for the restored ledger, unless the cluster has trimmed them.
 //!
 //! Retention changes only the manifest. The files that the manifest then no longer lists are deleted afterwards.
 
@@ -29,7 +30,7 @@ pub struct Keep {
 pub struct Dropped {
     pub before: Manifest,
     pub after: Manifest,
-    /// The damaged histories of `after`.
+    /// The damage in those ranges of restorable time that remain in `after`.
     pub damage: Vec<Damage>,
     pub files: u64,
     pub bytes: u64,
@@ -49,7 +50,7 @@ impl Dropped {
 
 impl Keep {
     /// # Errors
-    /// If entries are to be dropped from a backup that has to stay in format 1, or the cluster does not answer.
+    /// If the cluster does not answer, or `drops_trimmed` is set below cluster level 3.
     pub async fn check_level(self, cluster: &impl Cluster) -> Result<()> {
         if self.drops_trimmed && cluster.level().await? < Level::COMMERCE {
             return Err(Error::Refused(
@@ -68,8 +69,8 @@ impl Keep {
         LedgerTime(until.min(now).0.saturating_sub(self.period_ms))
     }
 
-    /// Whether a whole history can be dropped. Without `drops_trimmed`, the history stays if it may have the only copy
-    /// of trimmed entries.
+    /// Whether a whole history (an unbroken range of restorable time) can be dropped. Without `drops_trimmed`, the history
+    /// stays if it may have the only copy of entries that the cluster has trimmed.
     fn is_expired(self, history: &History, manifest: &Manifest, cutoff: LedgerTime) -> bool {
         manifest.histories.last().is_some_and(|newest| {
             let is_covered = self.drops_trimmed || newest.trimmed.max(history.last_trim) <= history.trimmed;
@@ -77,14 +78,17 @@ impl Keep {
         })
     }
 
-    /// Returns the newest history if dropping an expired history relies on the newest one having the same entries.
+    /// Returns the newest history if an older one has expired and `drops_trimmed` is off.
+    ///
+    /// No entry may be lost then, so the newest history's copy of the ledgers must be verified before the older copy is
+    /// dropped.
     fn heir(self, manifest: &Manifest, cutoff: LedgerTime) -> Option<&History> {
         let has_expired = manifest.histories.iter().any(|it| self.is_expired(it, manifest, cutoff));
         manifest.histories.last().filter(|_| has_expired && !self.drops_trimmed)
     }
 
-    /// The indexes of the scans and ledgers that take the place of dropped ones. Their files must be verified before
-    /// anything is dropped.
+    /// The index files of the records and entries that restores will depend on once the expired copies are gone. The files
+    /// that these indexes list must be verified before anything is dropped.
     pub(super) fn replacements(self, manifest: &Manifest, cutoff: LedgerTime) -> Vec<(&History, &File)> {
         let (expired, kept): (Vec<_>, Vec<_>) =
             manifest.histories.iter().partition(|it| self.is_expired(it, manifest, cutoff));
@@ -103,7 +107,8 @@ impl Keep {
         damage: &[Damage],
         cutoff: LedgerTime,
     ) -> Result<Manifest> {
-        // Each run may replace these files, so they cannot be verified in advance with the other replacements.
+        // Before an older copy of the ledgers is dropped, verify the files with the newest entries. `Upkeep::prepare`
+        // verifies the other files in advance, but any update of the backup may rewrite these.
         for file in self.heir(manifest, cutoff).map_or(&[][..], |it| &it.tail) {
             files::read_checked(target, file).await?;
         }
@@ -136,7 +141,8 @@ impl Keep {
         now: LedgerTime,
     ) -> Result<Dropped> {
         self.check_level(cluster).await?;
-        // The listing is slow, so it comes before the manifest. The comparison then reads the few newer files.
+        // Listing the files is slow, so do it first, or the manifest would be stale by the end. The manifest may then name
+        // a few files that the list lacks. The comparison checks those by reading them.
         let (sizes, inventory, mut attempts) = (target.sizes().await?, Inventory::default(), 1);
         loop {
             let manifest = reader::manifest(target).await?;
@@ -192,10 +198,11 @@ fn drop_scans(History { scans, cart_scans, .. }: &mut History, cutoff: LedgerTim
     cart_scans.retain(|carts| scans.first().is_some_and(|base| base.from < carts.from));
 }
 
-/// Drops the entries that are both trimmed and older than the history's first scan.
+/// Drops from the backup the entries that the cluster has trimmed, if they are also older than the history's first copy of
+/// all records.
 ///
-/// The backup's ledger then begins at the time of one of the cluster's trims. Only for those times has `kassa trim` checked that
-/// an audit can begin there.
+/// The backup's ledger then begins at a time up to which the cluster was once trimmed. Beginning at another time could part
+/// a stock entry from its payment decision, and make an audit fail. `kassa trim` checks its own time for that.
 async fn drop_entries(
     target: &impl Target,
     history: &mut History,

@@ -1,4 +1,5 @@
-//! Decides when a backup gets a new scan, and carries out its [retention](super::retention).
+//! Decides when a backup gets a new *scan* (a copy of the records), and carries out its [retention](super::retention).
+//! A *run* is one update of the backup, which copies the new ledger entries.
 //!
 //! Retention takes three steps, so that the slow ones do not hold up the copying of the ledgers:
 //!
@@ -16,16 +17,16 @@ use kassa_contract::ledger::LedgerTime;
 use std::cell::{Cell, RefCell};
 
 const HOUR_MS: u64 = 60 * 60 * 1_000;
-/// Edits of carts are in no ledger, so a restore loses the edits of up to this long.
+/// How often the carts are copied. Edits of carts are in no ledger, so a restore loses those made since the last copy.
 const SCAN_CARTS_EVERY_MS: u64 = 24 * HOUR_MS;
-/// The least size of a full ledger page, with which the bytes between two positions are estimated.
+/// A ledger is stored in pages, and a full page has at least this size. It serves to estimate how much a ledger has grown.
 const PAGE_BYTES: u64 = 4 << 10;
 
 pub struct Upkeep {
     keep: Option<Keep>,
-    /// The index of the newest scan, and the uncompressed size of that scan.
+    /// A cache: the index file of the newest copy of all records, and that copy's uncompressed size.
     measured: RefCell<Option<(File, u64)>>,
-    /// The cutoff of the last [`Self::prepare`].
+    /// The earliest time that has to stay restorable, as [`Self::prepare`] last computed it.
     cutoff: Cell<Option<LedgerTime>>,
     /// Whether [`Self::drop_expired`] has yet to act on `cutoff`.
     is_prepared: Cell<bool>,
@@ -45,7 +46,8 @@ impl Upkeep {
     ) -> Result<Self> {
         if let Some(keep) = keep {
             keep.check_level(cluster).await?;
-            // Some scans have to outlast the period, or the first scan could never be dropped.
+            // By default, the writer keeps only the first scan (copy of all records) and the newest few. But the first can
+            // be dropped only once another scan is older than the retention period. So keep some scans in between.
             writer.keep_a_scan_every(keep.period_ms / 4);
         }
         Ok(Self {
@@ -57,11 +59,11 @@ impl Upkeep {
         })
     }
 
-    /// Which scan the newest history needs now, if any.
+    /// Whether the backup needs a new scan (a copy of records) now, and whether of all records or only of the carts.
     ///
-    /// A full scan is due once the entries since the last one reach half of its size. So scans cost a fixed multiple of
-    /// the new entries, however old the shop is. If trimmed entries are dropped, a full scan is also due twice in each
-    /// retention period, because only entries older than a scan can be dropped.
+    /// A full scan is due once the ledger entries written since the last scan take half as many bytes as that scan. So the
+    /// cost of scans is proportional to the new entries, however old the shop is. With `--drop-trimmed`, a full scan is
+    /// also due twice in each retention period, because only entries older than a scan can be dropped.
     ///
     /// # Errors
     /// If the index of the last scan cannot be read.
@@ -94,8 +96,10 @@ impl Upkeep {
         Ok(bytes)
     }
 
-    /// Prepares [`Self::drop_expired`], if retention is due: every hour, or ten times in a shorter period. `manifest` is that of
-    /// the last run, and `now` is this machine's time.
+    /// Verifies the files that restores will depend on after [`Self::drop_expired`].
+    ///
+    /// Does so only once an hour, or ten times in each retention period if that is more often. `manifest` is from the
+    /// backup's last update, and `now` is this machine's time.
     ///
     /// # Errors
     /// If the target fails, or refuses to delete files.
@@ -111,7 +115,8 @@ impl Upkeep {
         {
             return Ok(());
         }
-        // On a target that refuses deletions, retention would give up restorable times and free no space.
+        // Test that the target allows deletions. If it does not, retention would give up restorable times and free no
+        // space.
         writer.target.delete(&format!("{FILES}/no-such-file")).await?;
         let mut verified = Vec::new();
         for (history, index) in keep.replacements(manifest, cutoff) {
@@ -139,7 +144,8 @@ impl Upkeep {
         let Some((keep, cutoff)) = prepared else { return Ok(None) };
         let manifest = writer.current_manifest().await?;
         let before = writer.find_unlisted().await?;
-        // A run since the preparation may have changed the list of scans. A damaged history keeps all its scans anyway.
+        // The backup may have been updated since `prepare`, so check that the files which restores will depend on are still
+        // the verified ones. A damaged history needs no check, because none of its scans is dropped.
         let is_verified = |(history, index): (&History, &File)| {
             self.verified.borrow().contains(index)
                 || before.damage.iter().any(|it| it.times == history.times())

@@ -35,7 +35,8 @@ pub struct Writer<'a, T> {
     is_scanning: Cell<bool>,
     /// The value of `count` when the last scan began.
     count_before_scan: Cell<u64>,
-    /// Besides the first scan and the newest ones, a scan is kept if the previous kept scan is this much older.
+    /// The least time between two old scans (copies of all records) that are kept. The first scan and the newest ones are
+    /// kept regardless.
     scan_spacing_ms: Cell<u64>,
     /// Files that no manifest will list again, and that wait to be deleted.
     unlisted: RefCell<Vec<String>>,
@@ -124,7 +125,8 @@ impl<'a, T: Target> Writer<'a, T> {
     /// Calls [`Self::compare_files`], and notes the files that [`Self::delete_unlisted`] can delete.
     pub(super) async fn find_unlisted(&self) -> Result<Comparison> {
         assert!(self.uncommitted.borrow().is_none(), "no run has files that wait for their manifest");
-        // Earlier writers can no longer add files to the manifest. A later writer can, and so can this writer's current scan.
+        // A file that the manifest does not list may be deleted only if no future manifest can list it. So spare the files
+        // after `last`: those of this writer's pending scan, and those of any process that takes the backup over.
         let is_scan_open = self.is_scanning.get() || self.has_scan();
         let count = if is_scan_open { self.count_before_scan.get() } else { self.count.get() };
         let last = Serial { writer: self.number, count };
@@ -290,8 +292,10 @@ impl<'a, T: Target> Writer<'a, T> {
         self.commit(Update { manifest, replaced, dropped, added_bytes: files.bytes() }).await
     }
 
-    /// Takes surplus scans out of the history, and returns their indexes. The first scan and the ledgers can restore every time,
-    /// so the other scans only make a restore faster, and its carts newer.
+    /// Removes surplus scans (copies of the records) from the history, and returns their index files.
+    ///
+    /// No restorable time is lost, because the first scan and the ledgers can restore every time. Later scans only make a
+    /// restore faster, and give it newer carts.
     fn thin_out_scans(&self, History { scans, cart_scans, .. }: &mut History) -> Vec<File> {
         let (mut kept, recent) = (scans[0].from, scans.len().saturating_sub(self.sizes.scans).max(1));
         let surplus = scans.extract_if(1..recent, |scan| {
@@ -303,12 +307,13 @@ impl<'a, T: Target> Writer<'a, T> {
         surplus.chain(of_carts).map(|scan| scan.index).collect()
     }
 
-    /// Returns the manifest on which the next change builds. First repeats a run's failed write of the manifest.
+    /// Returns the manifest on which the next change builds. If the last update failed to write its manifest, retries that
+    /// write first.
     pub(super) async fn current_manifest(&self) -> Result<Manifest> {
         let manifest = self.read_manifest().await?;
         if manifest.histories.len() < self.histories.get() {
-            // A write of the manifest seemed to fail, but has dropped a history. Damage is recorded by a history's
-            // place in the list, so it has to be found again.
+            // Retention has removed a history, by a write of the manifest that reported an error but took effect. The known
+            // damage refers to histories by their indexes, which have now shifted. So look for the damage again.
             self.compare_files().await?;
         }
         let uncommitted = self.uncommitted.borrow().clone();

@@ -19,14 +19,14 @@ use serde::{Deserialize, Serialize};
 use std::collections::HashSet;
 use xxhash_rust::xxh3::xxh3_64;
 
-/// Accounts are hashed into this many buckets. The export remembers which buckets need history, and not which accounts,
-/// so its memory is bounded.
+/// Accounts are hashed into this many buckets. If one account needs its entries from before the cut, the export collects
+/// them for the whole bucket. A set of buckets, unlike one of accounts, is bounded.
 const BUCKETS: u64 = 1 << 18;
 
 /// Calls `each` with the accounts of one shard, in the order of their ids. A location appears only within its item.
 ///
-/// A time `before` ends the cut earlier: each account is as its last entry before that time left it. The ledger must not be
-/// trimmed beyond that time.
+/// With `before`, each account is shown as its last entry before that time left it, and not as of the cut. The ledger must
+/// still have all entries from that time on.
 ///
 /// # Errors
 /// If the shard does not answer, its ledger is damaged, a temporary file fails, or an account's earlier state is gone.
@@ -53,9 +53,10 @@ struct Export<'a> {
     before: Option<LedgerTime>,
     /// The position of the first entry after the cut.
     cut_end: Position,
-    /// The buckets whose history is read.
+    /// The hash buckets of the accounts whose entries from before the cut are needed, because a later change cannot be
+    /// undone.
     with_history: HashSet<u64>,
-    /// The batches of test data in that history.
+    /// The batches of test data that were found while reading those earlier entries.
     batches: Vec<BatchRecord>,
 }
 
@@ -63,7 +64,8 @@ struct Export<'a> {
 enum Fact {
     Record(Account),
     InCut(Posting),
-    /// `completes` says that the entry carries out a decision of the cut.
+    /// An entry from after the cut. With `completes`, it still counts, because it carries out a decision that payment made
+    /// within the cut.
     Later {
         posting: Posting,
         completes: bool,
@@ -113,7 +115,8 @@ impl Export<'_> {
         mut facts: Sorted<Fact>,
         each: &mut dyn FnMut(ItemOrCustomer) -> bool,
     ) -> Result<()> {
-        // The ids of an item's locations follow the item's own, so an account waits here until the next one is known.
+        // An item's locations are sorted right after the item, and are exported as part of it. So the item waits here until
+        // all of its locations are added.
         let mut waiting: Option<Account> = None;
         while let Some(first) = facts.next() {
             let Some(account) = self.account(first?, &mut facts)? else { continue };

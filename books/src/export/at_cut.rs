@@ -17,7 +17,8 @@ pub struct AtCut {
     listing: Listing,
     is_listing_known: bool,
     balances: Amounts,
-    /// The currencies whose balances come from entries.
+    /// The currencies whose balances at the cut are already known from an entry. Undoing later entries must not change
+    /// those.
     known_balances: BTreeSet<Currency>,
 }
 
@@ -38,7 +39,7 @@ impl AtCut {
         Self { numbers, listing, balances, ..Self::default() }
     }
 
-    /// Takes in an entry of the cut.
+    /// Applies an entry from before or at the cut's time.
     pub fn apply(&mut self, Posting { version, balance, committed, currency_balance, change, .. }: Posting) {
         self.note_version(version);
         self.numbers = Some(Numbers { version, balance, committed });
@@ -52,7 +53,7 @@ impl AtCut {
     }
 
     /// Undoes an entry from after the cut, to fill in the parts of the state that are still unknown. Returns `false` if
-    /// that needs the old price or the old listing, which the entry lacks.
+    /// that needs the item's old price or old settings, which the entry lacks.
     pub fn undo(&mut self, posting: &Posting, is_previous_unread: bool) -> bool {
         let Posting { version, balance, committed, currency_balance, ref change, .. } = *posting;
         self.note_version(version);
@@ -77,7 +78,8 @@ impl AtCut {
         self.is_listing_known || !matches!(change, Change::Listed(_))
     }
 
-    /// Takes in a later entry of stock that carries out a decision of the cut.
+    /// Applies a stock entry from after the cut that still counts, because it carries out a decision that payment made
+    /// within the cut.
     pub fn complete(&mut self, posting: &Posting) {
         if let Some(numbers) = &mut self.numbers
             && numbers.balance.incarnation() == posting.balance.incarnation()
@@ -86,7 +88,7 @@ impl AtCut {
         }
     }
 
-    /// An account has the default listing at its first entry.
+    /// Version 1 is an account's first entry. The listing (an item's settings) is then known to be the default one.
     fn note_version(&mut self, version: u64) {
         if version == 1 {
             (self.listing, self.is_listing_known) = (Listing::default(), true);
@@ -118,14 +120,17 @@ impl Numbers {
     }
 }
 
-/// Whether the entry cannot be undone exactly. An entry has neither the old price nor the old listing. Nor does it say
-/// whether the wallet had a zero balance in its currency before, or no balance at all.
+/// Whether the entry cannot be undone exactly, so that the export needs the account's earlier entries.
+///
+/// An entry that changes an item's price or settings lacks the old values. And an entry that raises a wallet from zero
+/// does not say whether the wallet had a balance of zero in that currency, or no balance at all.
 pub fn needs_history(Posting { change, currency_balance, .. }: &Posting) -> bool {
     matches!(change, Change::Repriced | Change::Listed(_))
         || changed_currency(change).is_some() && currency_balance.to_units() == change.delta_in_currency()
 }
 
-/// An order that leaves the wallet alone opens no balance in its currency.
+/// The named currency in which `change` alters a wallet, if any. An order that takes nothing from the wallet does not
+/// count, because it creates no balance in its currency.
 fn changed_currency(change: &Change) -> Option<Currency> {
     change.currency().filter(|_| change.delta_in_currency() != 0)
 }

@@ -84,7 +84,8 @@ impl Fact {
         matches!(self, Self::Placed(..) | Self::CheckedOut(..))
     }
 
-    /// For a change after the cut, the fact that takes the change out of a record again.
+    /// Turns a change from after the cut into the fact that reverses it. The export needs this because stored records may
+    /// already include such a change.
     pub fn undone(self) -> Option<Self> {
         match self {
             Self::Decided(_, decision) => Some(Self::LaterVersion(decision.version)),
@@ -144,7 +145,7 @@ impl Facts {
     }
 }
 
-/// One order or checkout, as far as its facts have been applied. A position is that of the first entry that was read.
+/// One order or checkout that is being put together. Each `Position` is where the export first met it in the ledger.
 #[derive(Default)]
 struct Draft {
     replayed: Option<(Position, Box<Order>)>,
@@ -174,12 +175,14 @@ impl Draft {
         }
     }
 
-    /// Within one millisecond, the orders without entries come first, by name. The others follow as in the ledger.
+    /// Adds the finished order to `by_time`, sorted by time of creation. Within one millisecond, orders known only from
+    /// their records come first, by name. The others follow in the ledger's order.
     fn finish(self, by_time: &mut Sorter<Exported>) {
         if let Some((at, checkout)) = self.checkout {
             by_time.push((checkout.time.0, at.0 + 1), &Exported::Checkout(checkout));
         } else if let Some((at, replayed)) = self.replayed {
-            // At equal versions, prefer the order that was rebuilt from entries. A rewound record lacks the deadline of its hold.
+            // At equal versions, prefer the order that was rebuilt from entries. The record may have been rolled back from
+            // a later version, which does not bring back the deadline of a hold.
             let order = self.record.filter(|it| it.version > replayed.version).unwrap_or(replayed);
             by_time.push((order.created_at.0, at.0 + 1), &Exported::Order(order));
         } else if let Some(order) = self.record {

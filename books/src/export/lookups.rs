@@ -68,7 +68,8 @@ impl Lookups {
     }
 }
 
-/// Reads these orders. More than one need cluster level 3.
+/// Reads these orders. Below cluster level 3, `wanted` must have only one, since a request for several does not exist
+/// there.
 async fn fetch(cluster: &impl Cluster, shard: Shard, wanted: &[(UserId, Ref)]) -> Result<Vec<Order>> {
     let mut found = Vec::new();
     while let Some((customer, next)) = wanted.get(found.len()) {
@@ -98,7 +99,8 @@ async fn is_cancelled(
 ) -> Result<Option<bool>> {
     let length = u8::try_from(cart.user.0.len()).expect("an id has at most 128 bytes");
     let key = [&[CARTS, length], cart.user.0.as_bytes(), cart.order.0.as_bytes()].concat();
-    // A shard only lists records after a key. Ids are UTF-8, which has no byte 0xff, so no key lies between `after` and `key`.
+    // No request fetches a record by its key, so ask for the first record after a slightly smaller key. Ids are UTF-8,
+    // which has no byte 0xff, so no key lies between `after` and `key`.
     let (last, rest) = key.split_last().expect("the key names its table");
     let after = [rest, &[last.saturating_sub(1), 0xff]].concat().into();
     let op = LedgerOp::Records { table: CARTS, after, limit: 1 };
@@ -106,7 +108,8 @@ async fn is_cancelled(
         return Err(unexpected(shard));
     };
     let record = records.first().filter(|(found, _)| *found == key).map(|(_, stored)| cart_payments(stored));
-    // A paid cart can be neither removed nor paid again, so only a cancellation ends a charge.
+    // If `txn` is no longer the cart's charge, it must have been cancelled: a paid cart can be neither removed nor paid
+    // again.
     Ok(record
         .filter(|it| it.incarnation == cart.incarnation)
         .map(|it| it.charge().is_none_or(|charge| charge.txn != txn)))

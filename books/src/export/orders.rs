@@ -41,7 +41,8 @@ pub async fn each_order(
     let cut_end = position(cluster, settled, shard, LedgerTime(settled.cut.time.0 + 1)).await?;
     let Range { start, end } = positions(cluster, settled, shard, period).await?;
     let (within, afterwards) = (start..end.min(cut_end), end..cut_end);
-    // The entries after the period and the orders' records both tell what has become of the orders. Read what is cheaper.
+    // The period's orders may have changed after the period. To learn how, either read all later entries, or look up each
+    // order's record. Choose the cheaper way.
     let pages = |range: &Range<Position>| range.end.page().saturating_sub(range.start.page());
     let looks_up = pages(&afterwards) > LOOKUP_COST * pages(&within);
     read_facts(cluster, shard, within, &mut facts, |subject, fact| {
@@ -58,15 +59,18 @@ pub async fn each_order(
     }
 
     if looks_up || !trimmed.is_empty() {
-        // The records may include changes from after the cut. The ledger's present end is past all of those changes.
+        // The records may include changes from after the cut. Undo those, by reading the ledger from the cut to its present
+        // end.
         let end = head(cluster, shard, LedgerOp::Head).await?.0.end;
         read_facts(cluster, shard, cut_end..end, &mut facts, |_, fact| fact.undone()).await?;
     }
     facts.each_order(&mut |order| each(order.into()))
 }
 
-/// Calls `each` with one payment shard's orders that have shipments in the period, oldest first. Each order lists only those
-/// shipments. Its other changing fields may be of another time than the cut.
+/// Calls `each` with one payment shard's orders that have shipments in the period, oldest first. Each order lists only
+/// those shipments.
+///
+/// Other fields that change over time, such as the refunds, may show an earlier or later state than the cut.
 ///
 /// # Errors
 /// If the shard does not answer, its ledger is damaged, or a temporary file fails.
@@ -89,7 +93,8 @@ pub async fn each_shipped_order(
         })
         .await?;
     }
-    // A shipment's entry lacks the order's lines, and the order may be older than the period.
+    // A shipment's entry does not name the items, and the entry that placed the order may lie before the period. In that
+    // case the items have to come from the order's record.
     let looks_up = !scans && times.start > settled.cut.began();
     let within = positions(cluster, settled, shard, period).await?;
     read_facts(cluster, shard, within, &mut facts, |subject, fact| {

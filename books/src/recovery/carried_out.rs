@@ -23,7 +23,8 @@ pub struct CarriedOut {
     since: Vec<LedgerTime>,
     /// A hash of the account, the decision and the kind of move, for each stock entry from `since` on.
     entries: HashSet<u64>,
-    /// The holds that payment considers open, with each account in which stock has ended them.
+    /// The holds that payment considers open, but that stock has already ended. There is one pair for each item or location
+    /// concerned.
     ended: HashSet<(OrderName, ItemId)>,
 }
 
@@ -69,14 +70,15 @@ impl CarriedOut {
         self.entries.insert(fingerprint(item, &Cause::Order(order.clone(), *version), Some(kind)));
     }
 
-    /// Whether this account lacks a move of a decision that was made at `time`. A cart's sale has no `kind`.
+    /// Whether stock has yet to move this item's units for the decision `cause`, which payment made at `time`. `kind` is
+    /// `None` for the checkout of a cart.
     pub fn lacks(&self, item: &ItemId, cause: &Cause, kind: Option<&MoveKind>, time: LedgerTime) -> bool {
         let shards = u16::try_from(self.since.len()).expect("a shard's number has 16 bits");
         time >= self.since[usize::from(stock_shard(&item.0, shards).0)]
             && !self.entries.contains(&fingerprint(item, cause, kind))
     }
 
-    /// The units that an unpaid order has reserved, and that the copy of stock has never held for that order.
+    /// The units that an unpaid order has reserved, but for which the surviving copy of stock has no entry that holds them.
     pub fn never_held(&self, order: &Order) -> UnitsByAccount {
         if order.state == OrderState::Paid {
             return UnitsByAccount::new();
@@ -86,7 +88,8 @@ impl CarriedOut {
         reserved
     }
 
-    /// Whether stock has ended an open hold in this account, by a decision that payment has lost.
+    /// Whether stock has already ended `hold` for this item. Payment still considers the hold open, because it has lost
+    /// that decision.
     pub fn has_ended(&self, hold: &OrderName, item: &ItemId) -> bool {
         self.ended.contains(&(hold.clone(), item.clone()))
     }

@@ -45,13 +45,15 @@ pub fn take_queues(shards: &mut Shards, payment: usize) -> Vec<(ShardNo, Vec<Del
     queues
 }
 
-/// The passes over payment's decisions, in order. The ledgers of different payment shards do not tell which of two decisions came
-/// first. So units return before any are taken, and leave only at the end.
+/// The recovery goes through payment's decisions three times, in this order.
+///
+/// The ledgers of different payment shards do not tell which of two decisions came first. To avoid false shortages, the
+/// moves that make units available come first, and those that take units out of stock come last.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Pass {
     /// Restocks, and the releases of units that stock is known to hold.
     Returns,
-    /// All other moves within the units on hand.
+    /// All other moves that keep the units in stock, such as from held to committed.
     Shifts,
     Departures,
 }
@@ -84,8 +86,10 @@ impl Recovery<'_> {
         Ok(())
     }
 
-    /// Empties a payment shard's outbox, and returns the deliveries that stock has not applied. Their moves count as carried out
-    /// from now on, so that the ledger's entries do not repeat them.
+    /// Empties a payment shard's outbox, and returns the deliveries that stock has not applied.
+    ///
+    /// Payment's ledger has the same decisions. So they are marked as carried out here, or the recovery would apply them
+    /// twice.
     fn take_unapplied(&mut self, payment: ShardNo) -> Vec<Delivery> {
         let mut unapplied = Vec::new();
         for (to, queue) in take_queues(&mut self.shards, payment.0.into()) {
@@ -123,7 +127,7 @@ impl Recovery<'_> {
             }
             let is_unknown = never_held.contains_key(&item);
             let own_pass = match owed.kind() {
-                // `cover` later checks whether enough units are left for an open hold.
+                // Leave open holds to `Self::cover`, which later checks whether enough units are left for them.
                 Some(MoveKind::Hold) if state == OrderState::Held => continue,
                 Some(MoveKind::Restock(_)) => Pass::Returns,
                 Some(MoveKind::Release) if replaces.is_none() && !is_unknown => Pass::Returns,
@@ -132,7 +136,8 @@ impl Recovery<'_> {
             };
             match owed {
                 _ if own_pass != pass => {}
-                // The hold has ended, and this copy of stock never held its units. So its entries need not move any.
+                // The hold has ended unpaid, and the surviving copy of stock never held its units. Holding and releasing
+                // them would cancel out, so write the ledger entry but move no units.
                 Owed::Move(cause, units) if is_unknown && replaces.is_none() && replaced_by.is_none() => {
                     let (stock, records) = self.shards.stock_of(&item);
                     stock.move_part(records, &item, cause, units, 0);

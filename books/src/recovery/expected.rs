@@ -1,8 +1,9 @@
-//! Keeps count of the held and committed units that each account should have by stock's own history.
+//! Counts the held and committed units that each account would have if the recovery could make every missing move in full.
 //!
-//! A recovery makes the missing moves in another order than the lost copy of stock did. So a move may find too few units in its
-//! pool, or borrow units from another pool. The pools are set right in the end. This count tells such corrections apart from
-//! those for lost orders, which the operator has to hear about.
+//! A recovery makes those moves in another order than the lost copy of stock did. So a move may find too few available,
+//! held or committed units, or take units of another of these kinds. The recovery finally sets the held and committed units
+//! from payment's orders, which corrects that harmless error. But if the orders also differ from the counts here, orders
+//! were lost, and the operator has to be told.
 
 use super::shards::Shards;
 use kassa_contract::request::ItemId;

@@ -8,7 +8,7 @@
 //! 3. `paid` sets each account's committed units from the orders that have units to ship.
 //! 4. `holds` ends the open holds that the remaining units cannot cover, and sets each item's held units from the other holds.
 //!
-//! In a cluster at level 2, only the formats of that level are written.
+//! If the cluster level is 2, the recovery writes nothing that needs a higher level.
 
 mod carried_out;
 mod catch_up;
@@ -57,9 +57,10 @@ pub struct Repairs {
     pub uncovered: Vec<Uncovered>,
     /// The items whose held units did not match their open holds, with the held units before and after the repair.
     pub held: BTreeMap<ItemId, (u64, u64)>,
-    /// Likewise for committed units and the orders with units to ship. A surplus is written off.
+    /// The accounts whose committed units did not match the orders that wait to be shipped, with the committed units before
+    /// and after the repair. Units that no order needs are written off.
     pub committed: BTreeMap<ItemId, (u64, u64)>,
-    /// The orders that have lost a shipment or a cancellation which stock has carried out.
+    /// The orders for which stock has carried out a shipment or a cancellation that the surviving copy of payment lacks.
     pub outdated: BTreeSet<OrderName>,
     /// The units that orders have yet to ship, and that stock did not have. The recovery has added them as committed units.
     pub unshippable: UnitsByAccount,

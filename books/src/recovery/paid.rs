@@ -30,8 +30,11 @@ fn add_units(sums: &mut UnitsByAccount, account: ItemId, units: u64) {
 }
 
 impl Recovery<'_> {
-    /// Finds the shipments and cancellations that stock has carried out, and that payment has lost. Reports their orders, and
-    /// returns their units. Sums alone would not show such a loss if a lost payment has committed as many units.
+    /// Finds the shipments and cancellations that stock has carried out, and that payment has lost. Reports their orders,
+    /// and returns their units.
+    ///
+    /// Comparing the totals of committed units could miss such a loss. A lost shipment leaves stock with fewer than the
+    /// orders need, a lost purchase leaves it with more, and the two can cancel out.
     fn forgotten_units(&mut self, versions: &BTreeMap<OrderName, u64>) -> Result<UnitsByAccount> {
         let mut forgotten = UnitsByAccount::new();
         for replica in self.shards.stock.iter_mut().filter(|_| !versions.is_empty()) {
@@ -39,7 +42,8 @@ impl Recovery<'_> {
             while let Some(entries) = replica.read(&mut from)? {
                 for entry in entries {
                     if matches!(entry.body, Body::Fork(fork) if fork.epoch != epoch) {
-                        // An earlier recovery has dealt with the moves so far.
+                        // This entry marks an earlier recovery or restore, which has already dealt with the moves before
+                        // it.
                         moves.clear();
                     } else if let Body::Posting(Posting { account, change, .. }) = entry.body
                         && change.committed_delta() < 0
@@ -71,7 +75,8 @@ impl Recovery<'_> {
             }
             let (before, (stock, state)) =
                 (self.expected.committed(&account), self.shards.stock_of(&account));
-            // First write off the units of lost payments. Then commit the units of the forgotten shipments again.
+            // First write off the units that are committed to purchases which payment has lost. Then commit units again for
+            // the shipments and cancellations that payment has lost, since those orders still expect to ship them.
             let agreed = needed.saturating_sub(forgotten.get(&account).copied().unwrap_or_default());
             let mut missing = stock.set_committed(state, &account, agreed, before.saturating_sub(agreed));
             missing += stock.set_committed(state, &account, needed, 0);
@@ -86,8 +91,10 @@ impl Recovery<'_> {
         Ok(())
     }
 
-    /// If a location lacks units that were paid for, takes as many off sale at the item's other locations. The copy of stock
-    /// may lack a transfer, and would then offer the sold units again where they came from.
+    /// If a location lacks units that were paid for, takes as many off sale at the item's other locations.
+    ///
+    /// The units may have reached the location by a transfer that stock has lost. Their old location would then sell them a
+    /// second time.
     pub(super) fn withdraw_elsewhere(&mut self) -> Result<()> {
         for (account, missing) in self.repairs.oversold.iter().chain(&self.repairs.unshippable) {
             let (sku, mut missing) = (account.parent().unwrap_or_else(|| account.clone()), *missing);

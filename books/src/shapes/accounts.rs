@@ -10,7 +10,7 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
 
-/// All but the unreserved characters of RFC 3986.
+/// The characters that are percent-encoded: all but the unreserved characters of RFC 3986.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// An item. Its own numbers of units are those of its unnamed location, and do not include `locations`.
@@ -141,8 +141,11 @@ pub struct AccountName {
 }
 
 impl AccountName {
-    /// A location has a type of its own. Otherwise a client that mirrors items would take the location's version for the item's,
-    /// and drop the item's next events as stale.
+    /// Names an account for clients.
+    ///
+    /// A location gets the type `location` and not `item`, because it counts its versions separately. A client that keeps a
+    /// copy of the items would otherwise take the location's version for the item's, and drop the item's next events as
+    /// stale.
     #[must_use]
     pub fn new(module: Module, id: &AccountId) -> Self {
         let (sku, location) = split_account(id);

@@ -201,7 +201,9 @@ impl Entry {
             OrderEvent::Refunded(it) => {
                 self.show_amount(it.amount, decision.credit());
                 (self.refund, self.reason) = (Some(it.id.to_string()), Some(it.reason.clone()));
-                // On `order.refunded`, a program for 0.2.0 has the provider pay the whole amount, even if the wallet got a part.
+                // A refund with a `wallet_part` gets its own kind of event. A client written for kassa 0.2.0 reacts to
+                // `order.refunded` by paying the whole amount back through the payment provider, so the customer would get
+                // the wallet's part twice.
                 let is_credit = it.wallet_part > Money::ZERO && !breaks::is("credit-shown-as-refund");
                 if is_credit { EventKind::OrderCredited } else { EventKind::OrderRefunded }
             }

@@ -12,7 +12,7 @@ pub trait SortKey {
 }
 
 impl SortKey for [u8] {
-    /// Two zeros end the bytes. A zero among the bytes is followed by a one.
+    /// Escapes each zero byte as `0, 1`, and marks the end with `0, 0`.
     #[inline]
     fn append_to(&self, key: &mut Vec<u8>) {
         for part in self.split(|byte| *byte == 0) {

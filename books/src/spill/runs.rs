@@ -70,7 +70,7 @@ impl Buffer {
         self.bytes.len() + size_of_val(&self.slots[..])
     }
 
-    /// Prepares for [`Self::pop`], by putting the first pair last.
+    /// Sorts the pairs in descending order, so that [`Self::pop`] can take the smallest from the end.
     pub fn sort(&mut self) {
         let rest = |slot: &Slot| (slot.key(&self.bytes), slot.key_start);
         self.slots.sort_unstable_by(|a, b| b.prefix.cmp(&a.prefix).then_with(|| rest(b).cmp(&rest(a))));
@@ -86,7 +86,7 @@ impl Buffer {
     }
 }
 
-/// A file that is being filled with runs.
+/// A temporary file that is being filled with *runs*: sequences of key-value pairs, each sorted by key.
 pub struct Runs {
     file: BufWriter<File>,
     len: u64,

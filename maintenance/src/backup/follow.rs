@@ -24,7 +24,7 @@ const RUN_EVERY: Duration = Duration::from_secs(5);
 /// How often the backup is updated while the cluster is idle. There is nothing to copy, but each update still advances the
 /// latest restorable time.
 const IDLE_RUN_EVERY: Duration = Duration::from_secs(60);
-/// The shortest pause between two scans. The ledgers are still copied meanwhile.
+/// The shortest pause between two scans (copies of the records). New ledger entries are still copied during the pause.
 const SCAN_AGAIN_AFTER: Duration = Duration::from_secs(300);
 /// The pause after a failure to drop or delete old files.
 const CLEAN_UP_AGAIN_AFTER: Duration = Duration::from_secs(300);
@@ -183,7 +183,7 @@ impl Follower<'_> {
             && dropped.after != dropped.before
         {
             keeper.report_dropped(&dropped);
-            // Makes this run print the times that remain.
+            // Forget the last manifest, so that the code below prints which times can still be restored.
             last.take();
         }
         if keeper.writer.newest_damage().is_some() {
@@ -254,7 +254,8 @@ impl Follower<'_> {
         writer.scan_only(&self.connect().await?, scope, |_, _| {}).await.map(|()| true)
     }
 
-    /// Takes the slow steps of retention, while the ledgers are copied concurrently.
+    /// Deletes expired files, and verifies the files that have to be intact before more can expire. Both are slow, so they
+    /// run concurrently with the copying of the ledgers.
     async fn clean_up_for_ever(&self) -> Infallible {
         let (Keeper { store, writer, upkeep, .. }, mut ticks) = (self.keeper, ticks());
         loop {

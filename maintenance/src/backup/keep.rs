@@ -38,13 +38,14 @@ pub(super) fn now() -> LedgerTime {
     LedgerTime(UNIX_EPOCH.elapsed().ok().and_then(|it| it.as_millis().try_into().ok()).unwrap_or(0))
 }
 
-/// The times that the undamaged histories can restore.
+/// The backup's ranges of restorable time that have no damaged file, as text for the user.
 pub(super) fn whole_times(manifest: &Manifest, damage: &[Damage]) -> String {
     let is_whole = |place: &usize| damage.iter().all(|damage| damage.history != *place);
     reader::times_of((0..manifest.histories.len()).filter(is_whole).map(|place| &manifest.histories[place]))
 }
 
-/// The words that follow "dropped" or "would drop".
+/// Describes what retention removes from the backup. The text completes the message "--keep has dropped" or
+/// "--keep would drop".
 pub(super) fn describe(Dropped { before, after, files, bytes, .. }: &Dropped, keep: Keep) -> String {
     let scans =
         |of: &Manifest| of.histories.iter().map(|it| it.scans.len() + it.cart_scans.len()).sum::<usize>();

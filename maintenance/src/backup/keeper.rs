@@ -23,7 +23,7 @@ pub struct Keeper<'a> {
     pub writer: Writer<'a, Store>,
     pub upkeep: Upkeep,
     keep: Option<Keep>,
-    /// The last times of the histories (ranges of restorable time) whose damage was already reported to the user.
+    /// The end time of each history (range of restorable time) whose damage was already reported to the user.
     reported: RefCell<Vec<LedgerTime>>,
     has_ended_a_range: Cell<bool>,
 }
@@ -32,7 +32,8 @@ impl<'a> Keeper<'a> {
     /// # Errors
     /// If the target fails, or its manifest is damaged or belongs to another cluster.
     pub async fn open(store: &'a Store, remote: &Remote, keep: Option<Keep>) -> Result<Self> {
-        // Opening the writer takes the backup over from a running `--follow`, so a refusal has to come first.
+        // Check `keep` before opening the writer. Opening takes the backup over and so stops any running
+        // `kassa backup --follow`, which a refused command must not do.
         if let Some(keep) = keep {
             keep.check_level(remote).await?;
         }

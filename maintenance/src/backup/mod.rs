@@ -75,8 +75,8 @@ async fn run_once(
     Ok(if keeper.has_ended_a_range() { Exit::Wrong } else { Exit::Done })
 }
 
-/// Drops and deletes the expired files, and then makes a scan if one is due. Old files expire only once a newer scan
-/// replaces them.
+/// Deletes the expired files, and then makes a new copy of all records if one is due. Without new copies, the old ones
+/// could never expire.
 async fn apply_retention(
     keeper: &Keeper<'_>,
     remote: &Remote,

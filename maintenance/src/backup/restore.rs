@@ -94,7 +94,7 @@ pub fn run(place: Location, options: &Options) -> anyhow::Result<Option<Summary>
                 .await
                 .map_err(failure)?;
         let carts_as_of = Some(moment.carts_as_of()).filter(|scanned| keeps_carts && moment.time > *scanned);
-        // Free the backup's newest entries before the audit needs its memory.
+        // `moment` keeps the backup's newest entries in memory. Free them to make room for the audit.
         drop(moment);
         let verdict =
             audit(&restored, progress::show("auditing")).await.map_err(|error| failure(error.into()))?;

@@ -42,7 +42,8 @@ impl TemporaryCopy {
         extent: Extent,
         workspace: Workspace,
     ) -> anyhow::Result<Self> {
-        // A restore leaves out the entries before the cluster's last trim. So pretend that the last trim was at `from`.
+        // A restore leaves out the entries before `last_trim`, up to which the cluster has deleted its own. To get the
+        // entries from `from` on instead, pretend that the cluster was trimmed up to `from`.
         let from = from.min(moment.time).max(moment.history.trimmed);
         if from < moment.history.last_trim {
             moment.history.trimmed_below.clear();

@@ -126,7 +126,8 @@ impl Disks {
         let spare = building.contains(&None).then(|| create(&workspace.copies(), PodId(0))).transpose()?;
         let pods = pods.iter().map(|&pod| Ok((pod, create(&workspace.output(), pod)?)));
         let pods = pods.collect::<anyhow::Result<_>>()?;
-        // Sorts use the disk of the result, since a container may have no other directory with room.
+        // Put the temporary files for sorting on the same disk as the new pods, since a container may have no other
+        // directory with room.
         let scratch = scratch_in(&workspace.copies(), "make room on that disk, and repeat the command");
         Ok(Self(Arc::new(Stores { placement, pods, spare, scratch })))
     }

@@ -77,7 +77,8 @@ impl Rows for ItemOrCustomer {
     fn write_rows(&self, csv: &mut Csv) -> io::Result<()> {
         match self {
             Self::Item(it) => {
-                // An import of this file would take "0" for a price, and the item would be free.
+                // Leave the price empty if the item has none. An import of this file would take "0" for a real price, and
+                // make the item free.
                 csv.text(&*it.sku).plain(it.has_price.then_some(&*it.price));
                 for count in [it.available, it.reserved, it.held, it.on_hand, it.version] {
                     csv.value(Some(count));

@@ -6,7 +6,7 @@ use crate::backup::index::{self, Walk};
 use crate::backup::{Error, Result, Target, files};
 use std::collections::BTreeMap;
 
-/// A history with the contents of its root indexes.
+/// One of the backup's ranges of restorable time, with the files that its top-level indexes list.
 type Opened = (History, Vec<Result<Node>>);
 
 /// Reads every file, and returns an error for each damaged file. `progress` gets the data files read and their total.
@@ -39,7 +39,8 @@ pub async fn verify_histories(
     };
     let found = check_all(target, opened, read).await?;
     if done < total {
-        // The total includes dropped files whose index is still in use.
+        // Report the work as complete. `total` was too high, because an index still counts files that retention has
+        // dropped.
         progress(done, done);
     }
     if found.iter().all(|(_, problems)| problems.is_empty()) {
@@ -66,14 +67,16 @@ async fn open(target: &impl Target) -> Result<Vec<Opened>> {
     }
 }
 
-/// Calls `check` with each data file, and collects the damage that it reports, and that of the indexes.
+/// Calls `check` with each data file. Returns for each history the damage that `check` has found, and any damaged
+/// indexes.
 async fn check_all(
     target: &impl Target,
     opened: Vec<Opened>,
     mut check: impl AsyncFnMut(&File) -> Result<()>,
 ) -> Result<Vec<(History, Vec<Error>)>> {
     let mut all = Vec::new();
-    // The newest history's tail comes first, because a running backup soon replaces those files.
+    // Begin with the files of the most recent entries (the last history's `tail`), because a running backup soon
+    // replaces them.
     for (history, roots) in opened.into_iter().rev() {
         let mut problems = Vec::new();
         let mut note = |checked| match checked {

@@ -169,7 +169,8 @@ impl<'a> Ledger<'a> {
                         Err(error) => Err(error),
                     }
                 }
-                // This function is called for each entry, so the rare large futures are boxed.
+                // Box the large future of a file read, which is rare. Unboxed, it would enlarge this function's own future,
+                // which is created for every entry.
                 Some(Piece::Sealed(node)) => Box::pin(moment.read(&node.part.file)).await,
                 Some(Piece::Tail(part)) => Ok(part.clone()),
                 Some(Piece::Lost(error)) => Err(error.clone()),

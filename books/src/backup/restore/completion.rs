@@ -38,7 +38,8 @@ impl<T: Target> Work<'_, T> {
         // `open` has the decisions of payment for which no stock entry has been seen yet. `count` numbers them, so that they
         // are carried out in the order in which they were made: a hold must come before its capture.
         let (mut open, mut count) = (HashMap::new(), 0_u64);
-        // A replacement's reserved and inherited units reach an account separately, so the key includes the kind of move.
+        // An order that replaces a hold can cause two stock entries for one item: one for newly reserved units, and one for
+        // units taken over from the hold. So the key of `open` includes the kind of move.
         let kind = |kind: Option<&MoveKind>| kind.filter(|_| !breaks::is("restore-ignores-kind")).cloned();
         while let Some((.., entry)) = entries.next().await? {
             if let Some(cause) = entry.decides() {

@@ -55,8 +55,9 @@ pub struct Plan {
 /// How much a restore builds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Extent {
-    /// Only the old cluster's books, for reports and exports. No entry marks the restore or returns a prepayment, and there
-    /// are neither carts nor indexes.
+    /// Only the old cluster's accounts, orders and ledgers, for reports and exports. Carts and search indexes are left out.
+    ///
+    /// So are the new entries that would mark the restore, or refund payments for lost carts.
     Books,
     /// All that a new cluster needs.
     Cluster,
@@ -201,8 +202,8 @@ impl<T: Target> Work<'_, T> {
         [items, users, carts].concat().into_iter().for_each(|batch| group.import(&mut state, batch, true));
         let last = self.batches.keys().next_back().filter(|_| !breaks::is("restore-counts-batches-anew"));
         cluster::Cluster::count_from(&mut state, last.copied().unwrap_or_default());
-        // A cluster takes its first level from its disk ids, and a restore always makes ids for level 2 (`Level::LEDGER`).
-        // So a higher level has to be recorded in the cluster group.
+        // The ids of a cluster's first disks encode the cluster level at which it starts. A restore always makes ids for
+        // level 2 (`Level::LEDGER`), so a higher level has to be recorded in the cluster group.
         if self.level > Level::LEDGER {
             group.execute(&cluster::Command::Level(self.level), &mut state);
         }
@@ -226,7 +227,8 @@ impl Cluster for Restored {
     async fn ask(&self, shard: Shard, op: LedgerOp) -> crate::Result<LedgerAnswer> {
         fn ask<M: Restorable>(restored: &Restored, replica: &mut Replica<M>, op: LedgerOp) -> LedgerAnswer {
             let answer = replica.machine.answer_offline(&mut replica.state, op);
-            // A state keeps the records that it has read, and an audit reads all of them.
+            // Replace the state to empty its cache of records. An audit reads every record, and would otherwise fill the
+            // memory.
             if replica.state.dirty() == 0 {
                 replica.state = restored.records(replica.shard);
             }

@@ -81,14 +81,17 @@ pub struct Timing {
     pub read_patience: Span,
     /// How long a cart's operation waits for a leader before any replica takes it.
     pub anywhere_after: Span,
-    /// For how long after a write arrives this pod may give it a new stamp. The stamp shows the leader that the write is not a
-    /// delayed copy of a refused one. This time plus the time in the HTTP queue must be shorter than the proxy's time-out, after
-    /// which the proxy asks another pod.
+    /// For how long after a write arrives this pod may renew the write's stamp, which shows the leader that the write is not a
+    /// delayed copy of a refused one.
+    ///
+    /// This time plus the time in the HTTP queue must be shorter than the proxy's time-out. After that time-out the proxy asks
+    /// another pod, and a write that is refused there must not succeed here.
     pub stamp_within: Span,
     /// The age of a request at which the proxy may have timed out and asked another pod.
     pub given_up_after: Span,
-    /// How long a payment shard collects the confirmations of reservations, before it sends them to stock together. Stock then
-    /// waits at most as long for a log entry that they can share.
+    /// How long a payment shard collects the confirmations of reservations, before it sends them to stock together.
+    ///
+    /// A stock shard may then delay them for as long again, to log them together with other commands.
     pub confirm_after: Span,
     /// How often a payment shard logs which charges are finished, that is, acknowledged by all of their stock shards.
     pub finish_after: Span,
@@ -127,8 +130,8 @@ pub struct Limits {
     pub history_bytes_max: usize,
     /// The most edits that a cart shard keeps in memory, to send them later to a replica that is unreachable.
     pub journal_entries_max: usize,
-    /// The lower limit on how many carts a replica asks a peer for in one request. The more cart shards of the pod are catching
-    /// up at once, the smaller their requests get.
+    /// A replica that is catching up fetches carts from a peer in batches. The batches shrink as more of the pod's cart shards
+    /// catch up at once, but never below this many carts.
     pub orders_asked_min: usize,
     /// If a replica fetches up to this many carts from a peer at once, it writes them to the pod's log. If it fetches more, they
     /// skip the log and are written only to the tables.

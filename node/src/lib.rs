@@ -15,7 +15,8 @@
 //!
 //! A loop that waits for every commit can use [`Node::flush`] instead.
 //!
-//! After each step, the loop calls [`Node::take_replaced`], and drops all further frames of the replaced disks.
+//! When a pod gets a new disk, its old disk must no longer take part. So after each step, the loop asks [`Node::take_replaced`]
+//! for such old disks, and drops all further frames from the processes that run on them.
 //!
 //! # Layout
 //! Each folder has a type that owns its state, and gets the other folders' types as arguments. A folder imports only the folders
@@ -114,8 +115,10 @@ pub struct Commit {
     pub record: Bytes,
     /// Whether the record must be synced now. If not, it may reach the disk with a later record.
     pub sync: bool,
-    /// The changes of checkpoints, by store. Each store's changes must be durable before the next store is written. If there are
-    /// any, the tables of earlier commits must be durable before any part of this commit is written.
+    /// The changes that checkpoints make to the tables, by store. Each store's changes must be durable before the next store is
+    /// written.
+    ///
+    /// If this list is not empty, the table changes of earlier commits must be durable before any part of this commit is written.
     pub tables: Tables,
     /// If set, the round does not wait for the tables. Reads see the changes at once, and [`Input::Written`] says when they are
     /// durable.

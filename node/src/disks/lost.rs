@@ -34,9 +34,11 @@ pub struct Waiting {
     pub waited: Span,
 }
 
-/// How long the state of the links may be misleading: a dead pod may still seem connected, or other pods may still be starting. A
-/// new leader waits this long before it replaces a disk. The reason why an empty pod cannot be refilled is also shown only after
-/// this time.
+/// How long it takes until the links show reliably which pods are up. Before that, a dead pod may still seem connected, or other
+/// pods may still be starting.
+///
+/// A new leader waits this long before it replaces a disk. An empty pod must also have waited this long before its status says
+/// what blocks its refill.
 const SETTLED_AFTER: Span = Span::from_millis(2_000);
 
 /// The state of the cluster that decides whether a waiting pod may be refilled.

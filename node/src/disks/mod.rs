@@ -115,9 +115,10 @@ impl DiskRegistry {
         Holding { wanted: plan.cluster_voters(), held, is_placed: true, plan: 0 }
     }
 
-    /// The number of the replica that `holding` assigns to this pod, if any. A pod on a new disk replays the cluster group's log,
-    /// whose old entries assign replicas to its lost disk. So this returns `None` until the `agreed` replacements include the new
-    /// disk.
+    /// The number of the replica that `holding` assigns to this pod, if any.
+    ///
+    /// A pod on a new disk replays the cluster group's log, whose old entries assign replicas to the pod's lost disk. The new
+    /// disk must not pose as those replicas. So this returns `None` until the replay has added the new disk to `agreed`.
     pub fn own_replica(&self, agreed: &Disks, holding: &Holding) -> Option<u32> {
         let known = agreed.replaced().get(&self.me).map_or(0, |disk| disk.replacement.count);
         let is_own = known >= self.joined_as.map_or(0, |own| own.count) || breaks::is("lost-replica");

@@ -116,7 +116,8 @@ impl Refills {
                 out.send_before_sync(pod, Message::Refilling(Box::new(refill)));
             }
         }
-        // Until the pod has applied its own replacement, it does not know which shards it is to hold.
+        // Report completion only after this pod has applied the cluster group's entry that accepts its new disk. Before that
+        // entry, the pod does not know which shards it is to hold.
         let is_applied =
             shards.cluster().disks.replaced().get(&self.me).is_some_and(|it| it.replacement == own);
         if let Some(leader) = routes.leader(Shard::CLUSTER).filter(|_| refill.is_whole() && is_applied) {

@@ -3,9 +3,10 @@
 //! Refusals are not stored, so an idempotency key alone cannot prevent that. Instead, a leader counts its refusals and remembers
 //! the recent ones in memory. Each call carries a [`Stamp`] with the count that the calling pod last heard.
 //!
-//! A call is *stale* if its stamp is older than a refusal of its key, is older than the refusals that the leader still remembers,
-//! or has another ballot. A stale call is sent back, and its pod stamps it again only if the client is still connected. A call
-//! that is older than the oldest stored idempotency key may have taken effect already, so its outcome is unknown.
+//! A call is *stale* if the leader cannot rule out that it is a copy of a refused request. That is so if the call was stamped
+//! before a refusal of its key, before a refusal that the leader has forgotten, or under another leader's ballot. A stale call is
+//! sent back, and its pod stamps it again only if the client is still connected. A call that is older than the oldest stored
+//! idempotency key may have taken effect already, so its outcome is unknown.
 //!
 //! A proxy may send several attempts of one request, and an attempt that has timed out may arrive last. So while the leader
 //! remembers a refusal, it repeats the refusal to all attempts of that request, whatever their stamps. The exception is an edit
@@ -22,8 +23,10 @@ use std::collections::{HashMap, VecDeque};
 /// The most idempotency keys whose refusals a leader remembers. A call that is older than a forgotten refusal may be a copy of
 /// the refused request, and is sent back as stale.
 const REFUSED_MAX: usize = 16_384;
-/// The longest time between admitting a request and applying it, on the shard's replicated clock. A request is admitted only if
-/// the idempotency key of an earlier attempt would still be stored after this time.
+/// The longest time between admitting a request and applying it, on the shard's replicated clock.
+///
+/// Idempotency keys expire. If an earlier attempt's key could expire within this time, the request might take effect twice, and
+/// so is not admitted.
 const APPLIED_WITHIN: Span = Span::from_millis(60_000);
 /// The most refused requests that a leader remembers for one key.
 const REPEATS_MAX: usize = 8;

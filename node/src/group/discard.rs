@@ -1,8 +1,9 @@
 //! Deletes the chunks of an interrupted snapshot.
 //!
-//! A replica that has applied nothing writes the chunks of a snapshot as they come (see `placement`). They have to go before
-//! another snapshot begins, or the log's first entry is applied. They may be larger than memory, so each round deletes one page.
-//! Meanwhile the replica turns snapshots down and ignores entries, and its peers send them again.
+//! A replica that has applied nothing writes the chunks of a snapshot as they come (see `placement`). If the transfer is
+//! interrupted, those chunks must be deleted before another snapshot begins, and before the log's first entry is applied. They
+//! may be larger than memory, so each round deletes one page. Meanwhile the replica rejects snapshots and ignores log entries,
+//! which its peers send again later.
 //!
 //! Clearing the shard with one write would be quicker, but would also delete the replica's Paxos promise.
 
@@ -70,8 +71,8 @@ impl<M: Machine, T> Group<M, T> {
     /// Whether the message must be ignored, because it brings log entries while the chunks of an interrupted snapshot are being
     /// deleted. A message with the log's first entry starts that deletion, since that entry must be applied to an empty shard.
     ///
-    /// This check misses a replica that accepted the first entry before the snapshot began. When such a replica applies that
-    /// entry, it deletes all chunks at once.
+    /// A replica may also have accepted the first entry before the snapshot began, so that no message starts the deletion. Such a
+    /// replica deletes all chunks in one round, when it applies that entry.
     pub(super) fn must_discard_before(&mut self, message: &Message) -> bool {
         let (Message::Accept { index, .. } | Message::Chosen { from: index, .. }) = message else {
             return false;

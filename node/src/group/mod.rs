@@ -1,7 +1,8 @@
 //! One replicated shard: a log, a module's transition function, and the records that its commands change.
 //!
-//! Commands are logged, and run in log order on every replica; their outcome is known when they are applied.
-//! A waiter gets its outcome later, or is abandoned if the leader is deposed. [`Service`] serves calls with a group.
+//! Commands are logged, and run in log order on every replica. Each command is submitted with a *waiter*, a value that says who
+//! needs the outcome. The group returns the waiter with the outcome once the command is applied, or without one if this pod loses
+//! leadership first. [`Service`] uses a group to serve the calls of pods.
 //!
 //! A leader may be unable to commit for hours, as when a write needs all replicas and one is down. Its log then *stalls*, and
 //! the service withdraws the queued commands that their senders will repeat. So the queue holds about a second of input.
@@ -50,8 +51,9 @@ pub const META: &[u8] = b"!";
 /// What a checkpoint stores beside the records, in the same batch.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Meta {
-    /// The position in the pod's log up to which the checkpoint replaces the shard's log records. It does not replace the Paxos
-    /// promise or unapplied entries, so those are written to the log again at this position.
+    /// The position in the pod's log at which the checkpoint was taken. A restart skips the shard's earlier log records.
+    ///
+    /// The Paxos promise and the unapplied entries are still needed, so they are written to the log again at this position.
     pub position: u64,
     /// The replica's number, which tells it from earlier replicas of the same shard on this pod.
     pub replica: u32,
@@ -153,7 +155,8 @@ impl<M: Machine, T> Group<M, T> {
             shard,
             me: Member { pod: config.me, disk: replica },
             members: if replica > 0 { Members::default() } else { formed },
-            // Zero is the default. Each message looks its sender up here, which is fastest in an empty map.
+            // Leave out the pods whose replica number is 0, since a missing pod counts as 0. The map is then usually empty, which
+            // speeds up the lookup of each message's sender.
             disks: holding.held.clone().into_iter().filter(|(_, disk)| *disk > 0).collect_tree(),
             write_quorum,
             timing,
@@ -365,8 +368,9 @@ impl<M: Machine, T> Replicated for Group<M, T> {
         if let paxos::Message::CatchUp { ballot, .. } = message
             && self.holding.wanted.contains(&from)
         {
-            // Check the ballot that the peer has promised. A learner silently ignores a leader with a lower ballot, and would
-            // never become a member unless the leader raises its ballot.
+            // The peer that asks to catch up may have promised a higher ballot than this leader's. If the peer is a learner (a
+            // replica without a vote), it then silently ignores the leader. The leader must raise its ballot, or the peer would
+            // never become a member.
             self.handle_promise(now, from, ballot);
         }
         if !self.must_discard_before(&message) {

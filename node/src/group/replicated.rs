@@ -34,8 +34,10 @@ pub trait Replicated: Snapshots {
     fn hold(&mut self, now: Time, holding: Holding);
     /// Takes the replica's effects, and applies what is chosen.
     fn drain(&mut self);
-    /// Takes a message, and returns whether the shard must be polled. Most messages only add commands to the log or acknowledge
-    /// them, which concerns nothing outside Paxos until the commands are applied.
+    /// Handles a Paxos message, and returns whether the shard's module may now have work and must be polled.
+    ///
+    /// Most messages only add commands to the log or acknowledge them. The module has nothing to do until those commands are
+    /// applied.
     fn handle(&mut self, now: Time, from: PodId, message: paxos::Message) -> bool;
     /// When [`Self::tick`] has something to do.
     fn next_wakeup(&self) -> Time;
@@ -63,8 +65,10 @@ pub trait Replicated: Snapshots {
         }
     }
 
-    /// The next membership on the way to the planned one, if this pod leads and a change is possible. A pod is added only if it
-    /// has caught up and passes `is_ready`.
+    /// The next set of voting members, one step closer to the set that the plan wants. `None` unless this pod leads and a change
+    /// is possible.
+    ///
+    /// A pod is added only if it has caught up and passes `is_ready`.
     fn next_members(&self, now: Time, is_ready: &dyn Fn(Member) -> bool) -> Option<Members> {
         let replica = Some(self.replica()).filter(|replica| replica.is_leading())?;
         let keeps_up = |member: Member| replica.keeps_up(now, member.pod) || breaks::is("joins-behind");

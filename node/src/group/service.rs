@@ -1,8 +1,9 @@
 //! Serves calls at the leader of a shard, the same way for every module.
 //!
-//! A write passes [`Admission`], is proposed, and is answered when it is applied. Its rule checks the idempotency key then, usually
-//! with [`kassa_shop::context::Context::once`]. A query is answered after a read-index round. A pod that does not lead, or loses
-//! leadership meanwhile, tells the requester to ask again.
+//! A write passes [`Admission`], is proposed, and is answered when it is applied. The code that applies the write checks the
+//! idempotency key, usually with [`kassa_shop::context::Context::once`]. A query is answered after a *read-index round*, in which
+//! a majority confirms that this pod still leads. A pod that does not lead, or loses leadership meanwhile, tells the requester to
+//! ask again.
 //!
 //! A module may also submit commands of its own, such as reservations. It gets their outcomes from [`Service::poll`].
 
@@ -50,7 +51,7 @@ pub enum Waiter<W> {
     Requester(Requester),
     /// The outcome is known. It is sent once a read-index round confirms that this pod still leads.
     Known(Requester, Box<Outcome>),
-    /// No client waits: the command was submitted because the machine's deadline came, as when holds expire.
+    /// No client waits: the leader submitted the command because timed work became due, such as the expiry of holds.
     Deadline,
     /// No client waits: the command only advances the ledger's time.
     Clock,
@@ -202,7 +203,8 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
 
     /// Tells the requester to repeat its call at the leader, which may be this pod.
     pub fn ask_again(&mut self, requester: Requester) {
-        // Every pod has a replica of the cluster group and learns its leader from that, so the leader does not name itself.
+        // The response normally names the leader. The cluster group's leader leaves its own name out, since every pod learns that
+        // leader from its own replica of the group.
         let leader = self.leader().filter(|_| self.group.shard != Shard::CLUSTER || !self.is_leading());
         self.respond(requester, Response::AskAgain(leader));
     }
@@ -211,7 +213,7 @@ impl<M: Machine<Outcome: Into<Response>>, W> Service<M, W> {
     pub fn poll(&mut self) -> Option<Output<M, W>> {
         loop {
             let output = match pop_or_rewind(&mut self.group.outputs)? {
-                // Most outputs take this shortcut, which copies them only once.
+                // `finish` would return the same value. This is the most common output, so handling it here saves many copies.
                 Output::Outcome(Waiter::Module(waiter), outcome) => {
                     return Some(Output::Outcome(waiter, outcome));
                 }
@@ -292,8 +294,9 @@ impl<M: Sharded<Outcome: Into<Response>>, W> Service<M, W> {
     /// Ends a round by proposing the queued commands. A clock command goes before them, which advances the ledger's time to
     /// `time`. An idle shard logs nothing.
     ///
-    /// The first such clock command also starts the shard's ledger. A rise of the cluster level must not start it: replicas learn
-    /// the level at different log positions, and would number their ledger entries differently.
+    /// The first clock command also starts the shard's ledger, at the same log position on every replica. Starting the ledger as
+    /// soon as the cluster level allows one would be wrong: replicas learn the level at different log positions, and would number
+    /// their ledger entries differently.
     pub fn flush(&mut self, now: Time, time: LedgerTime) {
         if breaks::is("ledger-begins-by-level") && !self.machine().ledger().has_begun() {
             self.group.machine.execute(&M::clock_command(time.min(LedgerTime(1))), &mut self.group.state);

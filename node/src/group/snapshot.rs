@@ -68,7 +68,7 @@ impl<M: Machine, T> Snapshots for Group<M, T> {
         self.expiry.delete_expired(&self.state, self.replica.time(), &mut changes);
         let meta =
             Meta { position, replica: self.replica.member().disk, durable, expiry: self.expiry.clone() };
-        // The list is full, and `push` alone would double and copy it.
+        // `changes` has no spare capacity, so `push` alone would double its allocation for one more element.
         changes.reserve_exact(1);
         changes.push((Bytes::from_static(META), Some(encode(&meta))));
         self.coverage = Coverage::at(position);

@@ -1,5 +1,7 @@
-//! The commands that a replica has accepted but not applied. Quorum reads need them, and so do answers about a cart that are
-//! given without its owner.
+//! The commands that a replica has accepted but not applied. A replica that answers in place of the leader checks them, since one
+//! of them may already have made its answer outdated.
+//!
+//! Replicas answer in this way in quorum reads, and for carts whose owner is unreachable.
 
 use super::Group;
 use kassa_protocols::ids::Ballot;

@@ -7,9 +7,9 @@ use kassa_protocols::ids::PodId;
 
 /// Tells each replica who is to lead its shard.
 ///
-/// The preferred leader is the first healthy pod in the shard's plan, or the lowest-numbered one if leaders are gathered on one
-/// pod. It takes over once it has been healthy for a while. A leader hands over at once if another replica is healthier, or if
-/// the plan moves the shard off its pod.
+/// The preferred leader is the first healthy pod that the plan lists for the shard. If the cluster is configured to gather all
+/// leaders on one pod, the lowest-numbered healthy pod is preferred instead. The preferred pod takes over once it has been
+/// healthy for a while. A leader hands over at once if another replica is healthier, or if the plan moves the shard off its pod.
 pub fn prefer_leaders(pace: &Pace, shards: &mut Shards) {
     for group in shards.groups_mut() {
         let wanted = &group.holding().wanted;

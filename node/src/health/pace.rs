@@ -19,10 +19,11 @@ use kassa_protocols::time::{Span, Time};
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// The most peers pinged on each beat, except on the first of [`Watch::Close`]. Without this limit, the pods of a large
-/// cluster would do little else.
+/// The most peers pinged in one heartbeat interval. Without this limit, the pods of a large cluster would do little but ping. The
+/// limit is doubled once when a pod switches to [`Watch::Close`].
 const PINGED_MAX: usize = 8;
-/// While no client waits, a pod takes this many beats to ping all its peers. That is well within [`FRESH`].
+/// While no client waits, a pod spreads the pings to its peers over this many heartbeat intervals. Each latency is then still
+/// measured again well before it expires ([`FRESH`]).
 const ROUTINE_BEATS: usize = 6;
 /// The interval of an idle pod's heartbeat timer. It must stay below `GAP_MIN` in `router::pauses`, or the pod would mistake its
 /// own sleep for a freeze of the process.
@@ -35,15 +36,17 @@ const SAMPLES_MAX: usize = 2 * PINGED_MAX;
 const ANSWERS: usize = 6;
 /// The latencies that a peer has reported expire after this time. A peer that sends no newer ones is down or unreachable.
 const FRESH: Span = Span::from_millis(1_000);
-/// In a large cluster, measurements last longer: for this many cycles of pinging all peers.
+/// Reported latencies stay valid for at least this many cycles of pinging all peers. In a large cluster, that is longer than
+/// [`FRESH`].
 const FRESH_TURNS: u64 = 3;
 /// A pod with a latency below this never counts as lagging. On a busy machine, a normal round with its fsync takes this long.
 const WAIT_MIN: Span = Span::from_millis(8);
 /// A pod lags if its latency is more than this many times the median of the other pods.
 const LAGS_TIMES: u64 = 4;
-/// A lagging pod recovers once its latency is below this many times the median of the other pods. The factor must stay close to
-/// [`LAGS_TIMES`], or a healthy pod might never recover: a pod whose clock runs at half speed measures all others as twice as
-/// fast as they are.
+/// A lagging pod recovers once its latency is below this many times the median of the other pods.
+///
+/// With a factor far below [`LAGS_TIMES`], a healthy pod might never recover. For example, a pod whose clock runs at half speed
+/// measures half the true latency for all others, and so always seems twice as slow as they are.
 const WELL_TIMES: u64 = 3;
 /// An extra factor on [`LAGS_TIMES`] when the load is uneven by design: while shards move to new pods, and for a pod that is
 /// configured to lead all shards.
@@ -64,10 +67,11 @@ const WELL_AFTER: Span = Span::from_millis(2_000);
 pub enum Watch {
     /// The pod is idle, and pings each peer about once a second.
     Resting,
-    /// All is well, and no client waits here. Each beat pings the pod with the next number, and a few others in turn. So the pods
-    /// form a ring, in which a pod that hangs is noticed by its predecessor.
+    /// All pods are healthy, and no client waits here. On each heartbeat, pod n pings pod n + 1, and a few others in turn. So the
+    /// pods form a ring, in which a pod that hangs is noticed by its predecessor.
     Routine,
-    /// Each beat pings [`PINGED_MAX`] peers. The first beat pings twice as many, to make up for the rare pings before it.
+    /// A client waits, or the cluster is not stable. Each heartbeat pings [`PINGED_MAX`] peers. The first one in this mode pings
+    /// twice as many, since the other modes leave most peers unchecked for longer.
     Close,
 }
 
@@ -101,8 +105,10 @@ pub struct Pace {
 
 #[derive(Debug, Default)]
 struct Peer {
-    /// When the unanswered ping was first sent. The ping is repeated at `again_at`. Two pods have one connection for each
-    /// direction, so the one that carries the answer may break without this pod noticing.
+    /// When the unanswered ping was first sent.
+    ///
+    /// The ping is repeated at `again_at`, in case its answer was lost. Answers come over a separate connection, which may break
+    /// without this pod noticing.
     asked: Option<Time>,
     /// When the latest ping was sent.
     asked_at: Time,

@@ -7,8 +7,9 @@
 //! A pod stays ready when a shard loses its leader. Otherwise all pods would become unready together, and a load balancer would
 //! have none left. A pod with a slow disk also stays ready. It turns clients away itself (`pace`), and nginx asks another pod.
 //!
-//! While a pod applies what it has missed, its rounds take several times as long. So it refuses clients then, and takes
-//! no leadership that is offered. It also refuses clients until it has heard what it has missed.
+//! While a restarted pod applies the log entries that it has missed, its rounds take several times as long. So it turns clients
+//! away then, and declines a healthy leader's offer to take over a shard. It also turns clients away just after its start, while
+//! it waits to hear how far behind it is.
 
 use crate::group::Lag;
 use crate::shards::Shards;
@@ -18,8 +19,8 @@ use kassa_protocols::ids::Shard;
 use kassa_protocols::time::{Span, Time};
 use std::collections::BTreeSet;
 
-/// How long a starting pod turns clients away while it waits to hear how far behind it is. After this time the pod may be cut off
-/// from the leaders, so it serves what it can.
+/// How long a starting pod turns clients away while it waits to hear how far behind it is. A pod that has not heard by then may
+/// be cut off from the leaders, so it stops waiting and serves what it can.
 const HEARS_WITHIN: Span = Span::from_millis(500);
 
 #[derive(Default)]

@@ -25,7 +25,7 @@ pub struct Rest {
     quiet_after: Span,
     /// When a client last waited here.
     asked_at: Time,
-    /// Whether the cluster was calm on the last beat, and the pods' health was stable.
+    /// Whether, at the last heartbeat, all peers answered their pings, no shard was moving, and the pods' health was stable.
     is_calm: bool,
     is_resting: bool,
     /// Rounds skip the shards until this time. It is set only while the pod rests, and any input that may concern a shard clears
@@ -42,8 +42,10 @@ impl Rest {
         self.is_resting
     }
 
-    /// How closely the pod must watch its peers. A pod with waiting clients watches closely: the leader of a quiet
-    /// shard may hang, and the other pods would notice that late if they are resting.
+    /// How often the pod must ping its peers.
+    ///
+    /// A pod with waiting clients pings most often, since a client may be waiting for a leader that hangs. The other pods would
+    /// notice that late: an idle shard has no heartbeats, and an idle pod pings rarely.
     pub fn watch(&self, has_clients: bool) -> Watch {
         let is_awaited = has_clients && !breaks::is("waiting-client-ignored");
         if self.is_resting {

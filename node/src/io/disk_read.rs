@@ -17,7 +17,7 @@ pub struct DiskRead {
 }
 
 impl DiskRead {
-    /// Reads the disk, and gives the node's next input.
+    /// Reads the pages from the disk. The caller must pass the returned input to the node, which then sends the response.
     #[must_use]
     pub fn run(self, disk: &dyn Disk) -> Input {
         let ((to, id, stamp), answer) = (self.call, Box::new(self.read.run(self.shard, disk)));

@@ -10,16 +10,16 @@ use kassa_protocols::ids::{PodId, ShardNo};
 use kassa_shop::checkout::Vote;
 use std::collections::{BTreeMap, VecDeque};
 
-/// A message is full once it has this many lines and transactions, which keeps it far smaller than a frame.
+/// A message is full once its order lines and transaction ids add up to this many. That keeps it far below a frame's size limit.
 const WEIGHT_FULL: usize = 256;
 
 /// A request or an answer.
 pub trait Batched: Sized {
-    /// The number of its lines or transactions.
+    /// How many order lines or transaction ids this request or answer carries, as a measure of its size.
     fn weight(&self) -> usize;
-    /// The message that has only this request or answer. `shard` is the stock shard.
+    /// Wraps this request or answer in a message of its own. `shard` is the stock shard that is asked, or that answers.
     fn alone(self, shard: ShardNo) -> Message;
-    /// The message that has a whole batch, from cluster level 3 on.
+    /// Wraps several requests or answers in one message. Such a message may be sent only from cluster level 3 on.
     fn together(batch: Vec<(ShardNo, Self)>) -> Message;
 }
 

@@ -3,10 +3,12 @@
 use super::message::{Ack, Message};
 use kassa_protocols::ids::PodId;
 
-/// A new list of acknowledgements has room for all shards that one of three pods leads.
+/// The initial capacity of a list of acknowledgements. A leader gets about one for each shard that it leads, and by default each
+/// of three pods leads 16 shards.
 const ACKS_EXPECTED: usize = 16;
 
-/// The frames, in the order of their receivers. A new frame has room for `MESSAGES_EXPECTED`, so that it rarely has to grow.
+/// One frame (a list of messages) for each receiving pod, sorted by pod. A new frame has the capacity `MESSAGES_EXPECTED`, so
+/// that it rarely has to grow.
 #[derive(Debug, Default)]
 pub struct FrameBuffer<const MESSAGES_EXPECTED: usize>(Vec<(PodId, Vec<Message>)>);
 
@@ -20,8 +22,9 @@ impl<const MESSAGES_EXPECTED: usize> FrameBuffer<MESSAGES_EXPECTED> {
         &mut self.0[at].1
     }
 
-    /// Adds an acknowledgement, which joins the acknowledgements just before it. It overtakes no other message, since Paxos
-    /// expects a replica's messages in order.
+    /// Appends a Paxos acknowledgement to the frame for `to`. Consecutive acknowledgements are merged into one message.
+    ///
+    /// They are never merged across another message, since Paxos expects a replica's messages in the order sent.
     pub fn push_ack(&mut self, to: PodId, ack: Ack) {
         let messages = self.to(to);
         if let Some(Message::Acks(acks)) = messages.last_mut() {

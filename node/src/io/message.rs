@@ -22,8 +22,8 @@ use serde::{Deserialize, Serialize};
 /// Everything that pods say to each other.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
-    /// A Paxos message. `replica` is the number of the sender's replica, which tells it from earlier replicas on the same pod.
-    /// The receiver ignores the message if it expects another number.
+    /// A Paxos message. Replicas are numbered, since a pod may drop a shard and get it again. `replica` is the sender's number,
+    /// and the receiver ignores the message if it expects another one.
     Paxos { shard: Shard, replica: u32, message: paxos::Message },
     /// A message of cart replication. Replicas are numbered, since a pod may drop a shard and get it again. `replica` is the
     /// sender's number, and `to` the receiver's. A message with an outdated number is ignored.
@@ -147,7 +147,8 @@ pub struct Ack {
     pub replica: u32,
     pub ballot: Ballot,
     pub accepted: u64,
-    /// How many of the accepted entries are not applied yet. This encodes shorter than the applied index.
+    /// How many of the accepted entries are not applied yet. It is sent instead of the last applied index, since a small number
+    /// takes fewer bytes.
     pub unapplied: u64,
 }
 
@@ -185,10 +186,10 @@ pub enum StockRequest {
 pub struct ReserveRequest {
     pub txn: TxnId,
     pub lines: Units,
-    /// Whether the checkout queues if the units are not free.
+    /// Whether the checkout waits in the stock shard's queue if other checkouts have reserved the units that it needs.
     pub wait: bool,
     pub watermark: TxnId,
-    /// `None` if the payment shard has no ledger.
+    /// The cart or order that the units are for, which stock names in its ledger. `None` if the payment shard has no ledger.
     pub purpose: Option<Purpose>,
 }
 
@@ -272,8 +273,8 @@ pub enum CallKind {
     Anywhere(Operation),
     /// Asks the cluster group to log this command.
     Cluster(cluster::Command),
-    /// Asks the cluster group for the newest batch of test data that contains the cart with this index. The answer follows a
-    /// read-index round.
+    /// Asks the cluster group for the newest batch of test data that contains the cart with this index. The leader answers once a
+    /// majority has confirmed that it still leads.
     OrderBatch(u64),
     /// Asks a shard to log this batch of test data, unless it has done so already.
     Log(BatchRecord),

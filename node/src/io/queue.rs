@@ -1,4 +1,5 @@
-//! Keeps the queues that every round fills and empties in the processor's cache.
+//! A helper for queues that are filled and emptied in every round. It makes them reuse the same memory, which then stays in the
+//! processor's cache.
 
 use std::collections::VecDeque;
 

@@ -99,7 +99,8 @@ impl RoundBuffer {
         }
         self.send_or_relay(to, message);
     }
-    /// Sends this round's requests to stock, and stock's answers. `may_batch` says whether they may share messages.
+    /// Sends the requests to stock shards, and the answers of stock shards, that this round has collected. With `may_batch`,
+    /// several of them for the same pod are combined into one message.
     pub fn send_batches(&mut self, may_batch: bool) {
         let (mut requests, mut answers) = (take(&mut self.stock_requests), take(&mut self.stock_answers));
         requests.send(may_batch, |to, message| self.send_or_relay(to, message));

@@ -15,8 +15,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// While a shard's leader is unknown, each replica is tried for this long before the next one.
 const GUESS_TURN: Span = Span::from_millis(250);
-/// How long this pod believes a hint that another pod leads a shard, while the link to that pod is down. A third pod may still
-/// relay messages to it. But a dead pod would never name its successor, so the hint must expire.
+/// How long a hint about a shard's leader stays valid if the link to that leader is down.
+///
+/// The leader may still be reachable through a third pod, so the hint is not dropped at once. But it must expire, since a dead
+/// leader would never redirect calls to its successor.
 const HINT_AT_ONE_DOWN: Span = Span::from_millis(500);
 
 #[derive(Debug, Default)]
@@ -122,7 +124,8 @@ impl Routes {
         if self.leader(shard).is_some_and(|known| known != by) {
             return;
         }
-        // Follow the redirect only if one of the two pods holds the shard. Former holders may name each other in a circle.
+        // Follow the redirect only if `by` or the suggested leader holds the shard. Pods that no longer hold it have outdated
+        // hints, and may redirect to each other for ever.
         let replicas = self.replicas(shard);
         match leader.filter(|leader| replicas.contains(leader) || replicas.contains(&by)) {
             leader if leader == self.leader(shard) => {}

@@ -15,7 +15,7 @@ pub const BYTES_MAX: usize = MARKS_MAX * size_of::<Mark>();
 
 #[derive(Clone, Copy, Debug)]
 pub struct Mark {
-    /// When the round began.
+    /// When the stage was reached. All marks of a round have the time at which that round began.
     pub at: Time,
     /// The id of a request, or of one of its [`Attempt`]s. Stock shards use the attempt's id, since they never see the request's.
     pub subject: u64,

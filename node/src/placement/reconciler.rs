@@ -126,7 +126,8 @@ impl Reconciler {
 }
 
 impl Replicas<'_> {
-    /// All shards of the plan, each with the number of the replica that this pod is to have.
+    /// All shards of the plan, each with its holders and the number that identifies this pod's replica. The number is `None` if
+    /// this pod should have no replica of the shard.
     fn wanted(&self) -> impl Iterator<Item = (Shard, &Holding, Option<u32>)> {
         let own = |holding| self.disks.own_replica(&self.shards.cluster().disks, holding);
         self.shards.plan().shards().iter().map(move |(&shard, holding)| (shard, holding, own(holding)))
@@ -188,7 +189,8 @@ impl Replicas<'_> {
             missing.map(|(shard, holding, _)| (shard, holding.clone())).collect::<Vec<_>>()
         {
             self.shards.begin(now, shard, holding, self.out);
-            // Without a checkpoint, a restart could take log records of an earlier replica for this one's.
+            // The pod's log may still have records from an earlier replica of this shard. The checkpoint marks where the new
+            // replica's records begin, so that a restart replays only those.
             self.wal.checkpoint_now(shard);
         }
     }

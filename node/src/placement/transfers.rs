@@ -17,9 +17,10 @@
 //! receiver's memory, or if the shard leaves the sender or changes faster than it is read. A transfer is never resumed: the
 //! receiver discards the chunks, and asks for a new snapshot.
 //!
-//! A replica that has a state keeps it until the last chunk, and then installs the difference as one batch. A replica that never
-//! applied anything writes each chunk as it comes, so that a shard may be larger than memory. It deletes such chunks before the next
-//! snapshot begins (`group/discard.rs`).
+//! A receiver that has applied log entries before keeps its own records until the last chunk. It collects the snapshot's
+//! differences in memory, and then installs them in one write. A receiver that never applied anything writes each chunk as it
+//! comes, so that a shard may be larger than memory. After an interruption, it deletes those chunks before the next snapshot
+//! begins (`group/discard.rs`).
 
 mod receiving;
 mod sending;

@@ -117,14 +117,17 @@ impl Node {
         round
     }
 
-    /// Whether all commits must be written before the node gets another input.
+    /// Whether the event loop must finish all of its pending disk writes before it gives the node another input.
     #[must_use]
     pub fn must_wait_for_disk(&self, now: Time) -> bool {
         self.wal.gate().must_wait(now)
     }
 
-    /// Returns the frames that may leave, given that all commits up to the position `written` are written. A commit is written
-    /// once its record is in the log, that record is synced if `sync` is set, and its tables are durable unless `in_background` is.
+    /// Returns the frames that were waiting for the disk and may now be sent. `written` is the log position up to which all
+    /// commits are written.
+    ///
+    /// A commit counts as written once its record is in the log. If the commit has `sync` set, the record must also be synced.
+    /// Unless it has `in_background` set, its table changes must also be durable.
     pub fn release(&mut self, now: Time, written: u64) -> Frames {
         let mut frames = self.wal.gate_mut().release(written);
         if self.is_replaced() {
@@ -134,7 +137,10 @@ impl Node {
         frames
     }
 
-    /// Ends the round for a caller that writes the commit before it sends `late`, and before it gives the node another input.
+    /// Combines [`Self::end_round`] and [`Self::release`], for an event loop that waits for each disk write.
+    ///
+    /// The caller must write the round's `commit` before it sends the frames in `late`, and before it gives the node another
+    /// input.
     pub fn flush(&mut self, now: Time) -> Round {
         let round = self.end_round(now);
         Round { late: self.release(now, u64::MAX), ..round }
@@ -279,8 +285,9 @@ impl Node {
                 out.send_after_sync(from, Pong(sent));
             }
             Pong(sent) => self.pace.handle_pong(now, from, sent),
-            // A peer reports that `pod` does not answer pings, so that idle shards here resume their heartbeats. Ignore the
-            // report if `pod` is not connected: the heartbeats run anyway then, and no ping could clear the suspicion.
+            // A peer reports that `pod` does not answer pings. Idle shards here must then resume their heartbeats, in case `pod`
+            // was their leader. Ignore the report if `pod` is not connected: the heartbeats run anyway then, and this pod could
+            // not ping `pod` to learn that it answers again.
             Silent(pod) if !out.is_up(pod) => {}
             Silent(pod) => self.pace.handle_silent(now, pod),
             Timelines(theirs) => {
@@ -302,9 +309,9 @@ impl Node {
     /// Passes a Paxos message to its shard. `replica` tells the sender's replica from earlier ones on the same pod. The message
     /// is dropped if this pod expects another number.
     fn handle_paxos(&mut self, now: Time, from: PodId, shard: Shard, replica: u32, message: paxos::Message) {
-        // Decline a healthy leader's offer of leadership if this pod would keep clients waiting. That leader sees only this
-        // shard's log. Other shards here may be far behind, and a new owner of carts answers nothing until it has fetched all of
-        // them.
+        // Decline a healthy leader's offer of leadership if this pod would keep clients waiting. The leader knows only that this
+        // pod has caught up on this shard's log. But the pod may still be busy catching up on other shards. Or it may lack some
+        // of this shard's carts, and as leader would answer nothing until it had fetched them.
         let would_hold_up =
             || self.shards.lacks_orders(shard) || self.readiness.applies_backlog(&self.shards);
         if matches!(message, paxos::Message::Offer(_)) && self.pace.unfitness(from) == 0 && would_hold_up() {

@@ -36,7 +36,7 @@ enum Phase {
     FindBatch(u64),
     /// Stock has to give the price of the item that the request adds to a cart.
     Price,
-    /// The cart's shard has to look up the cart, because the paying user lives in another shard.
+    /// The cart's shard has to look up the cart. The request then goes to the paying user's shard, which is a different one.
     Owner,
     /// The leader has to carry out the operation itself.
     Main,
@@ -89,7 +89,7 @@ pub(super) struct QuorumRead {
     pub(super) answers: BTreeMap<PodId, Shown>,
 }
 
-/// What the router must do for the ingress.
+/// A call or a reply that is ready, and that the router must send.
 #[derive(Debug)]
 pub enum Action {
     /// Send the call to its shard's leader, and then call [`Ingress::sent`].
@@ -267,8 +267,9 @@ impl Ingress {
         let op = &pending.request.op;
         let only_reads =
             op.is_read() || matches!(pending.phase, Phase::FindBatch(_) | Phase::Price | Phase::Owner);
-        // A write may take effect once it is sent. A cart edit sent to this pod itself counts only when the local replica accepts
-        // it, which `edited` reports.
+        // Record whether the request may now take effect, in which case a time-out must report an unknown outcome. That holds for
+        // any write that is sent, except a cart edit sent to this pod itself: `edited` records that one, if the local replica
+        // accepts it.
         pending.sent_on |= !(only_reads || op.is_edit() && to == me);
     }
 
@@ -353,7 +354,8 @@ impl Ingress {
             Response::Stale if !may_be_stamped(&self.clients, now, client) => {
                 return self.end(client, Outcome::Unknown);
             }
-            // Use a new call id, so that a late refusal of the old call cannot end a request that may now succeed.
+            // Send the call again with a fresh stamp, and under a new id. A refusal of the old call may still arrive. With the
+            // same id it would reach the client, although the new call may succeed.
             Response::Stale => {
                 self.next += 1;
                 let again = CallId(self.next);
@@ -371,7 +373,8 @@ impl Ingress {
                     None => self.end(client, Outcome::Unknown),
                 };
             }
-            // An earlier copy of the call may have been accepted, so the client must not be told that nothing happened.
+            // Retry later instead of passing `Overloaded` on. That outcome tells the client that nothing happened, but an earlier
+            // copy of the call may have been accepted.
             Response::Outcome(Outcome::Overloaded) if asked.attempts > 1 => {
                 asked.sent = None;
                 return;

@@ -22,8 +22,10 @@ use kassa_shop::cluster::Command;
 use kassa_shop::operations::Typed;
 use rustc_hash::FxHashMap;
 
-/// How long the stamp in a leader's response is reused for new calls. The stamp tells the leader how old a call may be. If the
-/// call seems older than the stored idempotency keys, its outcome is unknown. So this time is far shorter than the life of a key.
+/// How long the stamp from a leader's response is reused for new calls.
+///
+/// The leader judges a call's age by its stamp. If a write seems so old that its idempotency key may have expired, the leader
+/// answers that the outcome is unknown. So this time must be far shorter than the life of a key.
 const STAMP_KEPT: Span = Span::from_millis(60_000);
 /// A cart operation waits `anywhere_after` for the leader before any replica may serve it. If the leader is connected, that wait
 /// is multiplied by this factor.

@@ -9,9 +9,9 @@
 //! depends on edits is built at once, and *held* until those edits are durable. They must be on a majority of the replicas, or on
 //! this pod if no majority can be reached. If another pod owns the shard by then, the requester asks that pod instead.
 //!
-//! A charge need not be held. Its receipt names the lines and the edits that it covers, and is as durable as the payment. If a
-//! crash loses one of those edits, the cart still shows it, and the next owner answers a retry of the edit as done. A checkout's
-//! refusal is recorded nowhere, so it is held.
+//! The answer to a successful checkout need not be held. Payment's log has the checkout's *receipt*, which lists the cart's lines
+//! and the edits that led to them. If a crash loses one of those edits, the receipt still shows its effect, and the next owner
+//! answers a retry of the edit as done. A refused checkout leaves no such record, so its answer is held.
 
 use crate::config::Setup;
 use crate::group::{Coverage, META, Requester};
@@ -37,9 +37,11 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A cart may exceed the usual limit on edits by this factor while a replica is unreachable. Normally a cart's edits are replaced
-/// with the resulting lines at that limit, but that needs the edits of all replicas. Some limit must remain, because a cart is
-/// read and written as a whole.
+/// A cart may exceed the usual limit on edits by this factor while a replica is unreachable.
+///
+/// At the usual limit, the owner compacts the cart: it replaces the edits with the resulting lines. That needs the edits of all
+/// replicas, so it must wait for the unreachable one. The cart still must not grow without bound, because it is read and written
+/// as a whole.
 const UNFOLDED_TIMES: usize = 4;
 
 #[derive(Serialize, Deserialize)]
@@ -89,8 +91,10 @@ pub struct CartShard {
     pub(super) out: Effects,
     held: BTreeMap<u64, Vec<(Requester, HeldReply)>>,
     /// The carts whose edits are about to be replaced with the resulting lines (a fold). The owner announces a fold by sending
-    /// the whole cart to all replicas. Each value has the cart's incarnation and generation at that time, and the sequence number
-    /// of the announcement.
+    /// the whole cart to all replicas.
+    ///
+    /// Each value has the cart's incarnation and generation (its cycle of editing, paying and cancelling) at the time of the
+    /// announcement, and the announcement's sequence number.
     announced: BTreeMap<OrderId, (Incarnation, Generation, u64)>,
     passed: Vec<(Requester, HeldReply)>,
     void: Vec<Requester>,
@@ -361,8 +365,10 @@ impl CartShard {
     }
 
     /// Keeps carts out of the pod's log when many are fetched from a peer at once. They reach the disk with a later checkpoint
-    /// instead. That checkpoint is due at once if something relies on the carts being durable: this replica finishes catching up
-    /// with a peer, reports the carts as stored, or is their owner.
+    /// instead.
+    ///
+    /// This round must write that checkpoint if something relies on the carts being durable. That is so when this replica
+    /// finishes catching up with a peer, when it tells a peer that it has stored the carts, and whenever it is their owner.
     ///
     /// The owner cannot wait, because it may charge a fetched cart. If a restart then lost the cart, the owner could not refund
     /// the charge.
@@ -417,8 +423,8 @@ impl CartShard {
                     let held = self.held.remove(&ticket).into_iter().flatten();
                     self.void.extend(held.map(|(requester, _)| requester));
                 }
-                // These events need no action. The answer to an edit is released by `Passed` above, which never comes before
-                // them.
+                // These events need no action. Even when an edit becomes durable, its answer waits for the `Passed` event above,
+                // which never comes earlier.
                 eventual::Event::Durable { .. } | eventual::Event::Fenced { .. } => {}
                 eventual::Event::Owning { .. } | eventual::Event::Compared => {}
             }
@@ -433,7 +439,7 @@ impl CartShard {
     pub fn checkpoint(&mut self, position: u64) -> Vec<Change> {
         let mut changes = self.state.checkpoint();
         let (key, record) = meta(position, self.replica.member().disk, self.replica.durable());
-        // The list is full, and `push` alone would double and copy it.
+        // `changes` has no spare capacity, so `push` alone would double its allocation for one more element.
         changes.reserve_exact(1);
         changes.push((key, Some(record)));
         (self.coverage, self.is_due) = (Coverage::at(position), false);

@@ -9,7 +9,8 @@ use kassa_protocols::tables::{Change, State};
 use kassa_protocols::time::Time;
 
 impl Shards {
-    /// Each shard on this pod, including cart shards, with the part of the log that its checkpoint covers and with its records.
+    /// Lists each shard on this pod, including cart shards, as
+    /// `(shard, how much of the pod's log its checkpoint covers, records)`.
     pub fn coverage(&self) -> impl Iterator<Item = (Shard, Coverage, &State)> {
         let carts = self.payment.values().map(|it| (it.carts.shard(), it.carts.coverage, &it.carts.state));
         carts.chain(self.groups().map(|group| (group.shard(), group.coverage(), group.state())))

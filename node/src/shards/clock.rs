@@ -4,8 +4,9 @@
 //! peer has named. Each frame begins with the pod's wall clock and that latest time. So an effect is never stamped before its cause,
 //! whichever messages lay between them.
 //!
-//! The time in each frame also starts a stock shard's ledger before the shard confirms a charge that is in payment's ledger.
-//! Otherwise stock would record no entry for the sale, and after a restore the units would be sold again.
+//! A ledger time in a frame also tells the receiver that the cluster has begun to keep ledgers. So a stock shard starts its own
+//! ledger before it confirms a sale that is in payment's ledger. Otherwise stock would record no entry for the sale, and after a
+//! restore the units would be sold again.
 
 mod cluster;
 

@@ -130,15 +130,18 @@ impl Shards {
         records
     }
 
-    /// The first checkpoint record of a payment, stock or cluster shard, for a new cluster that begins with data. All
-    /// transactions in the data must have ballot rounds below `round`.
+    /// The first checkpoint record of a payment, stock or cluster shard, for a new cluster that begins with data.
+    ///
+    /// The shard's Paxos ballots start at the counter `round`. A transaction's id contains its leader's ballot, so `round` must
+    /// be above that of every transaction in the data. Otherwise ids could be used twice.
     #[must_use]
     pub fn first_checkpoint(&self, shard: Shard, time: ShardTime, round: u64) -> (Bytes, Bytes) {
         let plan = self.plan();
         let members =
             if shard == Shard::CLUSTER { Members::first(&plan.cluster_voters()) } else { plan.formed(shard) };
         let ballot = Ballot { round, ..Ballot::ZERO };
-        // Start at `applied: 1`, so that a replica added later gets a snapshot. The log alone lacks the initial data.
+        // Pretend that the first log entry is applied and gone. A replica that is added later then needs a snapshot. If it could
+        // replay the log from the start instead, it would miss the initial data, which is in no entry.
         let durable =
             paxos::Durable { promised: ballot, accepted: ballot, applied: 1, time, lead: ballot, members };
         let meta = Meta { position: POSITION, replica: 0, durable, expiry: Expiry::default() };

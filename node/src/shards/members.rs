@@ -18,9 +18,10 @@ use kassa_shop::plan::{Holding, Plan};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// A new replica gets each checkout's receipt twice: inside the cart, and in payment's records. It remembers the first copy to
-/// avoid writing the second. At most this many replicas do so, which bounds the memory of a pod that refills all of its shards at
-/// once.
+/// The most new replicas on a pod that remember which receipts (records of a checkout) they have fetched.
+///
+/// A new replica gets each receipt twice: inside the cart, and in payment's records. Remembering the first copy saves writing the
+/// second, but takes memory, which adds up when a pod refills all of its shards at once.
 const REMEMBERING_MAX: usize = 2;
 
 impl Shards {
@@ -30,7 +31,8 @@ impl Shards {
         let mut machine = Cluster::default();
         machine.plan.begin(&Vec::from_iter(BTreeSet::from_iter(pods.iter().copied())), routes.holdings());
         machine.plan.spread(*payment_pods, *stock_pods);
-        // Take the founding members before the stored plan is loaded. A replay of the log from its start must begin with them.
+        // Note the group's original members now, before `rebuild` replaces the initial plan with the stored one. A replica that
+        // replays the log from its first entry must begin with those members.
         let formed = Members::first(&machine.plan.cluster_voters());
         machine.rebuild(&State::new(Shard::CLUSTER, None, Arc::clone(setup.tables)));
         let group =

@@ -96,7 +96,8 @@ impl Shards {
             }
             Message::NotCoordinator { shard, payment, leader } => {
                 routes.redirect(now, Shard { module: Module::Stock, no: shard }, from, leader);
-                // Schedule a retry only if no other leader is named. A new leader makes the coordinator resend at once anyway.
+                // Schedule a retry only if the sender names no other pod as leader. If it does name one, the change of leader
+                // already makes the coordinator resend its messages.
                 if let Some(coordinating) =
                     self.payment.get_mut(payment).filter(|_| leader.is_none_or(|it| it == from))
                 {

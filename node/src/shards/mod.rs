@@ -52,8 +52,10 @@ pub struct Shards {
     backfill: BackfillPacer,
     /// The shards that have handled an input or a timer, and whose outputs [`Self::poll`] has yet to process.
     touched: ShardSet,
-    /// Once in each heartbeat interval, a round visits the parked shards too. They then notice what has changed outside them, such
-    /// as the cluster clock.
+    /// When a round next visits all shards.
+    ///
+    /// Most rounds skip the shards that have no work. Once in each heartbeat interval those are visited too, so that they notice
+    /// outside changes, such as a jump of the cluster clock.
     visit_all_at: Time,
 }
 
@@ -84,8 +86,8 @@ impl Shards {
     }
     fn tick_clock(&mut self, now: Time) {
         if self.keeps_ledger() {
-            // A pod that is a shard's only member need not wait long for its peers' clocks. Finding that out visits all shards,
-            // so skip it once the pod has a cluster time.
+            // `commits_alone` lets a pod that is some shard's only member stop waiting for its peers' clocks. Computing it visits
+            // all shards, so do that only while the pod is still waiting, that is, has no cluster time.
             let commits_alone = self.clock.cluster_time().is_none()
                 && self.led().any(|group| group.replica().members().len() == 1);
             self.clock.tick(now, &self.cluster.service.machine().plan, commits_alone);

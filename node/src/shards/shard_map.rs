@@ -1,8 +1,8 @@
 //! A map from shard numbers to shards. It is an array and not a tree, since one checkout makes dozens of lookups.
 //!
-//! A small round concerns few shards, so the map also tracks which shards the round must visit. A round *parks* each shard that it
-//! has finished, until the shard's next timer. A shard is *active* again once that timer is due, or once it is borrowed mutably. So
-//! code that gives a shard work cannot forget to make it active.
+//! Most rounds concern few shards, so the map also tracks which shards a round must visit. At its end, a round *parks* the shards
+//! that it has visited, and later rounds skip them. A shard is *active* again once its next timer is due, or once it is borrowed
+//! mutably. Giving a shard work takes such a borrow, so no caller can forget to make the shard active.
 
 use kassa_protocols::breaks;
 use kassa_protocols::ids::ShardNo;
@@ -36,7 +36,8 @@ impl<T> ShardMap<T> {
         let slot = self.0.get_mut(usize::from(no.0))?.as_mut()?;
         Some(if breaks::is("shard-stays-parked") { &mut slot.shard } else { slot.activate() })
     }
-    /// Like [`Self::get_mut`], but a parked shard stays parked. The caller must give the shard no work and no timer.
+    /// Like [`Self::get_mut`], but does not make the round visit the shard. So the caller must not give the shard work or set one
+    /// of its timers, which would be noticed late.
     pub fn get_mut_parked(&mut self, no: ShardNo) -> Option<&mut T> {
         Some(&mut self.0.get_mut(usize::from(no.0))?.as_mut()?.shard)
     }
@@ -58,7 +59,8 @@ impl<T> ShardMap<T> {
         (0..).zip(&mut self.0).filter_map(|(no, slot)| Some((ShardNo(no), slot.as_mut()?.activate())))
     }
 
-    /// Changes all shards, and leaves the parked ones parked. The change must give a shard no work and no timer.
+    /// Applies `change` to all shards, without making the round visit them. So `change` must not give a shard work or set one of
+    /// its timers, which would be noticed late.
     pub fn inform_all(&mut self, mut change: impl FnMut(&mut T)) {
         self.0.iter_mut().flatten().for_each(|slot| change(&mut slot.shard));
     }

@@ -1,11 +1,13 @@
-//! A set of shards, as one bit for each. Almost every message adds its shard to such a set.
+//! A set of shards, stored as bitmaps. It must be fast, since almost every message adds its shard to the set of shards to poll.
 
 use kassa_protocols::ids::{Shard, ShardNo};
 
 const WORD_BITS: u16 = 64;
 
-/// Each element is a shard, and a bitmap of the 64 shards that begin with it. The elements are in descending order, and
-/// no bitmap is zero.
+/// Each element `(first, bits)` covers 64 consecutive shard numbers of one module. Bit `i` says whether shard number
+/// `first.no + i` is in the set.
+///
+/// The elements are sorted by `first`, highest first. An element is removed when its last bit is cleared.
 #[derive(Default)]
 pub struct ShardSet(Vec<(Shard, u64)>);
 

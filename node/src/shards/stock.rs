@@ -1,5 +1,7 @@
 //! A stock shard on this pod. This file takes calls and deliveries, passes outcomes on, and asks payment about reservations that
-//! are held for long. `reserving` has the first phase of a checkout, and `resolving` the second.
+//! stay open for long.
+//!
+//! `reserving` sets units aside for a checkout, and `resolving` confirms or releases them.
 
 mod reserving;
 mod resolving;
@@ -45,7 +47,8 @@ type Answers = Batches<StockAnswer>;
 /// What waits for the outcome of a command, or for a read-index round.
 pub enum StockWait {
     Reserve(Reserving),
-    /// A request that will be refused after a read-index round, with the pod of its coordinator.
+    /// A request for units that will be refused once a majority confirms that this pod still leads. The `PodId` is the
+    /// coordinator's pod, which gets the refusal.
     Refuse(PodId, Box<ReserveRequest>),
     Resolve(Resolution),
     ConfirmAll(Vec<Resolution>),
@@ -67,7 +70,7 @@ pub struct StockShard {
     participant: Participant,
     under_way: UnderWay,
     gathered: Option<Gathered>,
-    /// The longest time for which confirmations are gathered.
+    /// The longest time for which the confirmations of reservations are delayed, so that many can share a log entry.
     confirm_after: Span,
     /// Stocktaking requests that wait until their items have no reservations.
     counts: Vec<Count>,
@@ -167,8 +170,10 @@ impl StockShard {
         self.service.out().send_or_relay(to, message);
     }
 
-    /// Logs the deliveries that are not applied yet. If earlier deliveries from that payment shard are still in progress, the
-    /// message is dropped. Payment sends the rest again once the earlier ones are acknowledged.
+    /// Logs those of the `deliveries` that are not applied yet.
+    ///
+    /// If earlier deliveries from the same payment shard are still being logged, the new ones are dropped. Payment sends them
+    /// again once the earlier ones are acknowledged.
     pub fn handle_deliver(&mut self, from: PodId, payment: ShardNo, mut deliveries: Vec<Delivery>) {
         if !self.service.is_leading() {
             return self.redirect(from, payment);
@@ -294,8 +299,10 @@ impl StockShard {
     }
 }
 
-/// A watermark tells stock that no transaction with a lower id can be charged any more. This returns the lowest id of the payment
-/// shard of `txn`, for commands that must not change the watermark.
+/// A watermark that has no effect: the lowest possible transaction id in the payment shard of `txn`.
+///
+/// Commands about reservations carry a watermark, and stock ends all reservations with lower ids. The leader uses this one when
+/// it has no new watermark from payment to pass on.
 const fn no_watermark(txn: TxnId) -> TxnId {
     TxnId { ballot: Ballot::ZERO, n: 0, ..txn }
 }

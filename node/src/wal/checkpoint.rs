@@ -65,7 +65,9 @@ impl Wal {
         for (shard, _) in records.iter().chain(&retained) {
             shards.coverage_mut(*shard).into_iter().for_each(|coverage| coverage.need(position));
         }
-        // The next round reads checkpointed records from the tables, which get them only after this record is synced.
+        // Decide whether the next round must wait until this log record is synced. It must after a checkpoint, which drops
+        // records from memory: the tables get them only after the sync, so an earlier read would find old values. `may_overlap`
+        // has the other cases.
         if !tables.is_empty() && !breaks::is("checkpoint-overlaps")
             || !records.iter().all(|(shard, record)| may_overlap(*shard, record, shards))
         {
@@ -99,9 +101,10 @@ impl Wal {
         Some(Commit { position, record, sync, tables, in_background, cut_below })
     }
 
-    /// The shards whose checkpoints would shorten the log or free memory. While an earlier checkpoint is being written, a new one
-    /// would block the round, so none is returned unless the log or the memory is over its limit. Blocking then slows the pod
-    /// down to the speed of its stores.
+    /// The shards whose checkpoints would shorten the log or free memory.
+    ///
+    /// While an earlier checkpoint is being written, a new one would block the round. So the list is empty then, unless the log
+    /// or the memory is over its limit. In that case blocking is intended: it slows the pod down to the speed of its disk.
     fn due_for_room(&mut self, shards: &Shards) -> Vec<Shard> {
         let limits = self.limits;
         let held = || shards.states().map(State::held_bytes).sum::<usize>();
@@ -119,8 +122,10 @@ impl Wal {
         worth_a_checkpoint(&limits, is_log_long, sizes)
     }
 
-    /// The shards that have left this pod, and whose records this round deletes. The deletion is postponed if it alone would make
-    /// the round wait for an earlier checkpoint.
+    /// The shards that have left this pod, and whose records this round deletes.
+    ///
+    /// Any write to the tables must wait for a checkpoint that is still being written. To spare the round that wait, the deletion
+    /// is postponed, unless the round has checkpoints `due` and waits anyway.
     ///
     /// The deletion also waits until the plan that takes the shard from this pod is on the disk. Otherwise the pod could delete a
     /// shard's carts and crash. It would restart with the old plan, and mistake the remaining payments for a complete replica.

@@ -1,9 +1,9 @@
 //! **Sync before you send.** Every message that depends on the pod's log waits here, both under the real event loop and in the
 //! simulator.
 //!
-//! A message depends on all that the pod has logged up to the end of its round, even if that round writes nothing. Later rounds
-//! may *overlap* a sync, that is, run before the sync has ended. The gate also decides when they may not.
-//! docs/internals/storage.md lists the executions that these rules forbid.
+//! A message may depend on anything that the pod has logged so far. So it waits until the log records of its own round and of all
+//! earlier rounds are synced, even if its own round logs nothing. Later rounds may *overlap* a sync, that is, run before the sync
+//! has ended. The gate also decides when they may not. docs/internals/storage.md shows what would go wrong without each rule.
 
 use crate::io::message::{Message, Record};
 use crate::shards::Shards;
@@ -13,10 +13,11 @@ use kassa_protocols::time::{Span, Time};
 use kassa_protocols::{breaks, eventual, paxos};
 use std::collections::VecDeque;
 
-/// Once a round has been held for this long, the pod waits for its disk. So a pod whose disk hangs falls silent, and its peers
-/// elect other leaders.
+/// Once a round's messages have waited this long for a sync, the pod runs no more rounds until the sync ends. So a pod whose disk
+/// hangs stops its heartbeats, and its peers elect other leaders.
 const HELD_FOR_MAX: Span = Span::from_millis(50);
-/// The pod also waits once it holds this many rounds, or this many bytes of their log records. Both limit its memory.
+/// The pod also stops running rounds once this many wait for a sync, or once their log records reach `HELD_BYTES_MAX`. Both
+/// limits bound its memory.
 const HELD_ROUNDS_MAX: usize = 64;
 const HELD_BYTES_MAX: usize = 4 << 20;
 
@@ -56,7 +57,7 @@ impl SyncGate {
         self.held.push_back(round);
     }
 
-    /// Lets no round overlap the sync of the commit at `position`.
+    /// Makes the next round wait until the commit at `position` is synced.
     pub(super) const fn wait_for(&mut self, position: u64) {
         self.awaited = position;
     }
@@ -108,10 +109,11 @@ pub(super) fn may_overlap(shard: Shard, record: &Record, shards: &Shards) -> boo
             matches!(entry.body, paxos::Body::Commands(_))
         }
         Record::Order(eventual::Record::Edited { .. }) | Record::Decided(_) => true,
-        // The owner may charge a cart that it has got from a peer, and must still have the cart after a restart.
+        // These are cart edits from a peer, and the carts' owner must wait for their sync. Otherwise it could charge such a cart,
+        // lose the cart in a crash, and then be unable to refund it.
         Record::Order(eventual::Record::Taken { .. }) => {
             let payment = shards.group(Shard { module: Module::Payment, ..shard });
-            // A pod that has just been elected does not serve yet, but may begin to serve before the sync ends.
+            // A pod that has just been elected counts as the owner too, since it may begin to serve before the sync ends.
             let may_own = payment.map(|group| group.replica()).is_some_and(|it| {
                 it.ballot().by == it.member() && (it.is_leading() || !breaks::is("elected-owner-overlaps"))
             });

@@ -11,11 +11,14 @@ use std::collections::VecDeque;
 
 /// The format version of a log record. A record of another version is refused without being decoded.
 const LOG_VERSION: u8 = 10;
-/// A generous estimate of the encoded size of a shard's record without its commands, and of the positions in a round's record.
+/// A generous estimate for sizing the buffer of a log record. It is counted once for the record's header, and once for each
+/// shard's record in it, on top of the size of the commands.
 const OVERHEAD_BYTES: usize = 64;
 
-/// The modules with a store of their own, in the order in which a round writes them. Carts come before payment. A restart marks
-/// carts as paid by replaying payment's log records, and skips the records that a payment checkpoint covers.
+/// The modules with a store of their own, in the order in which a round writes them.
+///
+/// Carts must come before payment. A restart marks carts as paid by replaying payment's log records, but skips those that a
+/// payment checkpoint covers. If payment were written first, a crash between the two writes would leave paid carts unpaid.
 pub const STORES: [Module; 3] = [Module::Order, Module::Payment, Module::Stock];
 
 /// The store that holds a module's shards: the cluster group lives with the payments.

@@ -146,10 +146,11 @@ impl RollbackCheck {
         out.send_after_sync(peer, Message::Timelines(Box::new(self.known.clone())));
     }
 
-    /// Records that this pod has synced its log up to `synced`, and adds that position to the frames of peers that do not know it.
+    /// Records that this pod has synced its log up to `synced`. Adds that position to each frame whose receiver has not been told
+    /// yet.
     ///
-    /// A record that only saves the peers' positions is not synced, and so not announced. Otherwise two idle pods would announce
-    /// and log each other's positions for ever.
+    /// The receiver saves the position in its own log. A log record that has nothing else is not synced, and so causes no
+    /// announcement in return. Otherwise two idle pods would announce and log each other's positions for ever.
     pub fn tell(&mut self, synced: u64, frames: &mut Frames) {
         let own = self.own();
         let (run, position) = (own.last(), own.end().max(synced));

@@ -19,8 +19,9 @@ use std::collections::BTreeMap;
 const READING_KEPT: Span = Span::from_millis(10_000);
 /// Clocks agree if they differ by no more than this. `kassa doctor` names a clock that is further off.
 const AGREE_WITHIN_MS: u64 = 5_000;
-/// How long a pod that is the only member of some shard waits for a peer's clock after its start, before it goes on without one.
-/// Links normally come up sooner.
+/// How long a starting pod waits to hear a peer's clock, before it goes on without one. Links normally come up sooner.
+///
+/// This applies only to a pod that is the sole member of some shard, and so can commit without peers. Other pods keep waiting.
 const PEERS_AWAITED: Span = Span::from_millis(2_000);
 
 type Times = SmallVec<[LedgerTime; 16]>;

@@ -1,4 +1,5 @@
-//! Proposes the commands that begin a payment shard's indexes, and that add the orders from before cluster level 3.
+//! Builds the search indexes of a payment shard's orders, which exist from cluster level 3 on. The command `Upgrade` starts the
+//! indexes, and each `Backfill` command adds some of the older orders.
 //!
 //! A shard without orders needs neither command until its first order, and so stays idle.
 
@@ -8,7 +9,7 @@ use kassa_contract::level::Level;
 use kassa_protocols::time::{Span, Time};
 use kassa_shop::payment::Command;
 
-/// The least time between two steps that a pod proposes. This leaves most of each replica's event loop to sales.
+/// The least time between two `Backfill` commands of one pod. The pause leaves most of each replica's time to sales.
 const STEP_EVERY: Span = Span::from_millis(10);
 
 /// Paces the backfill for all shards that this pod leads.
@@ -41,7 +42,8 @@ impl BackfillPacer {
 }
 
 impl PaymentShard {
-    /// Makes sure that the next command finds the shard upgraded, if the cluster has reached level 3.
+    /// Submits `Upgrade` if the cluster has reached level 3 and the shard has not logged that yet. Commands that are submitted
+    /// afterwards may then write the records of that level, such as index entries.
     pub(super) fn propose_upgrade(&mut self) {
         if !self.service.machine().is_upgraded() && self.may_index() {
             self.propose_indexing(Command::Upgrade);

@@ -57,8 +57,10 @@ impl PaymentShard {
         }
     }
 
-    /// Serves `pay`, `cancel` or `status` of a cart. `cancel` works even on a `removed` cart, since another user may have paid
-    /// for it. Other requests for a removed cart are refused, except that a retry gets its earlier answer.
+    /// Serves `pay`, `cancel` or `status` of a cart.
+    ///
+    /// `cancel` works even on a `removed` cart: a user other than the cart's own may have paid for it, and must be able to get
+    /// the money back. Other requests for a removed cart are refused, except that a retry gets its earlier answer.
     pub(super) fn serve_payer(
         &mut self,
         requester: Requester,
@@ -91,8 +93,9 @@ impl PaymentShard {
 
     /// Sends the refusal of an edit, now that a majority has confirmed that this pod still leads.
     ///
-    /// If the edit was refused because the cart was paid, and the payment has been cancelled since, the requester must retry. A
-    /// delayed attempt of the edit could now succeed, and make the refusal untrue. See [`CartPayments::may_edit`].
+    /// The edit may have been refused because the cart was paid. If that payment has been cancelled since, the cart is open
+    /// again, and a delayed copy of the edit could succeed after the client was told of the refusal. So the requester is told to
+    /// retry instead. See [`CartPayments::may_edit`].
     pub(super) fn refuse_edit(&mut self, requester: Requester, refusal: Refusal) {
         if matches!(&refusal, Refusal::OrderPaid(order) if !self.is_paid(order)) {
             return self.service.ask_again(requester);
@@ -193,7 +196,8 @@ impl PaymentShard {
             return self.service.ask_again(requester);
         };
         let Some(edit) = edit else { return self.hold_view(requester, &id) };
-        // An edit that the owner refused while the cart was paid must not take effect after a cancel has reopened the cart.
+        // This call may be a delayed copy of an edit that the owner refused while the cart was paid. It must not succeed just
+        // because a cancel has reopened the cart since. Unless `may_edit` rules that out, leave the edit to the owner.
         let open =
             self.carts.checkout_lines(&id, self.batch_of(&id).as_ref()).and_then(|lines| lines.generation);
         let shard_time = self.service.group().replica().time();
@@ -211,8 +215,9 @@ impl PaymentShard {
 
     /// Whether this replica has accepted a charge of the cart and does not know its outcome. Only the owner may answer then.
     ///
-    /// The charge may have been chosen, and its client told, just before the other replicas died. If this replica answered, it
-    /// would show a paid cart as unpaid, or acknowledge an edit that the receipt later wipes out.
+    /// The other replicas may have committed the charge and answered the client just before they died. If this replica answered,
+    /// it would show a paid cart as unpaid. Or it would acknowledge an edit that is lost later, when the cart is set to the lines
+    /// that were charged.
     fn has_accepted_charge(&mut self, id: &OrderId) -> bool {
         let charges_cart = |command: &Command| matches!(command, Command::Charge(charge) | Command::Prepare(charge) if charge.order.order == *id);
         self.service.group_mut().unapplied().any(charges_cart)

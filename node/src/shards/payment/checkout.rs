@@ -1,7 +1,8 @@
 //! Checkouts of one payment shard at its leader: carries out what the coordinator says.
 //!
-//! Messages for stock shards are collected and sent to their leaders. A charge is submitted to the shard's own log. A majority
-//! backs every answer: a success follows an applied charge, and a refusal that is not logged waits for a read-index round.
+//! Messages for stock shards are collected and sent to their leaders. A charge is submitted to the shard's own log. A deposed
+//! leader must not answer from outdated records. So a success is sent only after its charge is applied, and a refusal that is not
+//! logged waits until a majority confirms that this pod still leads (a read-index round).
 
 use super::{PaymentShard, PaymentWait};
 use crate::group::{Replicated, Requester};
@@ -247,7 +248,8 @@ impl PaymentShard {
 
     pub fn handle_resolved(&mut self, now: Time, shard: ShardNo, txns: &[TxnId], watermark: TxnId) {
         let Some(coordinator) = &self.coordinator else { return };
-        // Stock remembers these transactions until a later watermark passes them.
+        // Stock keeps a record of each sale until it gets a higher watermark, the id below which all transactions are over. These
+        // acknowledgements may raise the watermark, so schedule sending it.
         if !txns.is_empty() {
             self.outgoing.moved(shard);
         }

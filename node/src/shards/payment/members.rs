@@ -21,11 +21,14 @@ impl PaymentShard {
         self.carts.surround(now, replica.members(), replica.learners(), out);
     }
 
-    /// Makes a new replica fetch its carts before payment's records. Fetched carts include their receipts. In the other order,
-    /// each cart would be written twice: once for its receipt, and once for its edits.
+    /// Makes a new replica fetch its carts before the payment shard's records.
     ///
-    /// The wait is limited, to avoid a deadlock. This replica may be a member without knowing it yet. A new leader may then need
-    /// this replica to commit its first entry, and sends no carts before that.
+    /// Both contain the receipts of checkouts. If payment's records came first, each paid cart would be written twice: once to
+    /// add its receipt, and again when its edits arrive.
+    ///
+    /// The wait for carts is limited, to avoid a deadlock. A new leader sends no carts until it has committed its first entry.
+    /// That may need the vote of this replica, which can be a member without knowing it yet. But this replica cannot vote for the
+    /// entry until it has payment's records.
     pub fn fetch_carts_first(&mut self, now: Time) {
         let group = self.service.group_mut();
         if !group.takes_chunks() || group.replica().is_member() || self.carts.replica.has_caught_up() {

@@ -57,7 +57,7 @@ pub enum PaymentWait {
     Place(TxnId),
     /// A change of an order, such as a capture or a refund. The `Time` is the client's deadline.
     Decision(Requester, Time),
-    /// An `Upgrade` or a `Backfill` command.
+    /// A command that starts the shard's indexes of orders (`Upgrade`), or adds older orders to them (`Backfill`).
     Indexing,
     /// Nothing waits for the outcome. The command loads a batch of test data, or records that stock has acknowledged deliveries.
     Unattended,
@@ -167,9 +167,10 @@ impl PaymentShard {
         out.take(self.service.out());
     }
 
-    /// Returns the cart shard, after telling it the highest Paxos ballot that this pod has promised in the payment shard. Carts
-    /// have no election of their own: the payment leader owns them. So they need that ballot to tell the current owner from a
-    /// deposed one, whose answers must not be confirmed.
+    /// Returns the cart shard, after telling it the highest Paxos ballot that this pod has promised in the payment shard.
+    ///
+    /// Carts have no election of their own: the payment leader owns them. The ballot lets the cart shard recognize a deposed
+    /// owner, which must not get the acknowledgements that it needs to answer clients.
     pub fn carts_under_ballot(&mut self) -> &mut CartShard {
         self.carts.replica.follow(self.ballot());
         &mut self.carts
@@ -185,8 +186,8 @@ impl PaymentShard {
                 if (replica, to) == (carts.member_of(from).disk, carts.member().disk) =>
             {
                 if let eventual::Message::Ack { under, .. } = message {
-                    // `under` is the ballot that the peer has promised. If this pod leads with a lower one, its answers about
-                    // carts can no longer be confirmed, so it must be elected again.
+                    // `under` is the ballot that the peer has promised. If this pod leads with a lower one, the peer no longer
+                    // accepts it as the carts' owner. This pod must then be elected again, with a higher ballot.
                     self.service.group_mut().handle_promise(now, from, under);
                 }
                 self.carts_under_ballot().step(|it, store| it.handle(now, from, message, store));

@@ -73,8 +73,11 @@ impl PaymentShard {
         self.coordinate(now, |c| c.release(now, txn, Then::Respond(outcome)));
     }
 
-    /// Looks at a purchase again, now that a majority has confirmed that this pod still leads. A repeat gets its order. A new purchase
-    /// gets payment's refusal, or else the refusal `of_stock`. If there is neither, the purchase begins.
+    /// Checks a purchase again, now that a majority has confirmed that this pod still leads.
+    ///
+    /// If the order exists already, the request is answered as a repeat. Otherwise the purchase is refused if it breaks a rule of
+    /// the payment shard, such as a limit, or if `of_stock` has a stock shard's refusal. If nothing refuses it, the purchase
+    /// begins to reserve its units.
     pub(super) fn recheck_purchase(
         &mut self,
         now: Time,
@@ -92,7 +95,10 @@ impl PaymentShard {
         self.answer_purchase(&checkout, outcome);
     }
 
-    /// Answers a purchase. If the purchase names a hold to replace, the answer reveals how that hold has ended, and so waits for stock.
+    /// Answers a purchase.
+    ///
+    /// If the purchase replaces an earlier hold, the answer may tell the client that the hold has ended. So the answer waits
+    /// until stock has applied that end, or the client could still find the units held.
     pub(super) fn answer_purchase(&mut self, checkout: &Checkout<Requester>, outcome: Outcome) {
         if let Subject::Purchase(purchase) = &checkout.subject
             && let Some(hold) = purchase.replaced()
@@ -126,8 +132,10 @@ impl PaymentShard {
         self.submit(command, PaymentWait::Decision(requester, deadline));
     }
 
-    /// Answers a change of an order once stock has applied its deliveries. A repeated or declined request waits
-    /// for stock too, since its answer also reveals how the hold has ended.
+    /// Answers a change of an order, such as a capture or a refund, once the stock shards have moved the order's units.
+    ///
+    /// A repeated or declined request waits too. Its answer reveals an earlier change, such as the end of a hold, which the
+    /// client must then find in stock as well.
     pub(super) fn decision_applied(
         &mut self,
         requester: Requester,

@@ -1,6 +1,7 @@
 //! The first phase of a checkout at a stock shard's leader: reserves the units, queues the checkout, or refuses it.
 //!
-//! A refusal changes nothing, so it is served like a read: after a read-index round, and without a log entry.
+//! A refusal changes nothing, so it needs no log entry. Like a read, it only waits until a majority confirms that this pod still
+//! leads (a read-index round).
 
 use super::under_way::Work;
 use super::{Answers, StockShard, StockWait, no_watermark};
@@ -20,7 +21,8 @@ pub struct Reserving {
     /// The coordinator's pod.
     pub from: PodId,
     pub txn: TxnId,
-    /// A copy of the request, if the checkout is to queue in case its units are not free.
+    /// A copy of the request, to be queued if other checkouts turn out to have reserved the units. `None` if the checkout does
+    /// not want to wait.
     to_queue: Option<Box<ReserveRequest>>,
 }
 
@@ -59,10 +61,14 @@ impl StockShard {
         self.service.read(None, Waiter::Module(pending));
     }
 
-    /// Refuses a request, now that a majority has confirmed that this pod still leads.
+    /// Refuses a request for units, now that a majority has confirmed that this pod still leads.
     ///
-    /// If units have arrived meanwhile, the vote `Busy` makes the coordinator begin a new attempt. Reserving them now would be
-    /// wrong, since the transaction's release may already be in the log.
+    /// The item may have been restocked during the wait for that majority. The shard then answers `Busy`, which makes the
+    /// coordinator begin a new attempt.
+    ///
+    /// The shard must not simply reserve the new units. Another shard may have refused the same checkout meanwhile, and the
+    /// coordinator may already have had this shard release it. No second release would come, so the units would be off sale until
+    /// a later clean-up.
     pub(super) fn refuse(&mut self, from: PodId, request: &ReserveRequest, answers: &mut Answers) {
         let vote = self.refusal(request).map_or(Vote::Busy, Vote::Refused);
         self.vote(from, request.txn, vote, answers);
@@ -112,7 +118,10 @@ impl StockShard {
         self.vote(from, txn, vote, answers);
     }
 
-    /// Answers a request, and takes it out of the queue. The coordinator relies on an answered request never being tried again.
+    /// Answers a request for units, and removes it from the queue of waiting checkouts.
+    ///
+    /// The coordinator normally sends no release for a request that was turned down. If such a request stayed queued, it could
+    /// later reserve units for a checkout that has ended.
     fn vote(&mut self, to: PodId, txn: TxnId, vote: Vote, answers: &mut Answers) {
         self.participant.remove(txn);
         answers.push(to, self.no, StockAnswer::Vote { txn, vote });

@@ -1,8 +1,11 @@
-//! The second phase of a checkout at a stock shard's leader: confirmations, releases and watermarks.
+//! The second phase of a checkout at a stock shard's leader: a reservation is confirmed as sold, or released.
 //!
-//! A client waits for a release, so a release is logged at once. Confirmations and watermarks can usually be logged later
-//! without delaying a client. So from cluster level 3 on, the leader gathers them from all payment shards, and logs them as one
-//! command in its next entry.
+//! Payment also sends *watermarks*. A watermark is a transaction id below which all transactions are over, so that stock can
+//! clean up their reservations.
+//!
+//! A failed checkout is answered only after its units are released, so a release is logged at once. Confirmations and watermarks
+//! can usually be logged later without delaying a client. So from cluster level 3 on, the leader gathers them from all payment
+//! shards, and logs them as one command in its next entry.
 
 use super::under_way::{Resolution, Work};
 use super::{Answers, StockShard, StockWait, no_watermark};
@@ -26,7 +29,10 @@ pub struct Gathered {
 }
 
 impl StockShard {
-    /// Handles a coordinator's confirmations, and the transactions to `release`. If there are neither, logs only the watermark.
+    /// Handles a coordinator's message that confirms some reservations and releases others.
+    ///
+    /// The message also has a watermark, the id below which all transactions are over. If both lists are empty, only that is
+    /// logged.
     pub fn handle_resolve(
         &mut self,
         now: Time,

@@ -9,7 +9,8 @@ use kassa_protocols::ids::{PodId, ShardNo, TxnId};
 use kassa_shop::stock::Txns;
 use rustc_hash::FxHashSet;
 
-/// A request of a payment shard. It includes the pod that gets the answer, since a new payment leader needs its own answer.
+/// Identifies a payment shard's request, so that a repeat is recognized. The `PodId` is the sender: the same request from a new
+/// payment leader is no repeat, since that pod needs its own answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Work {
     Reserve(PodId, TxnId),
@@ -22,7 +23,8 @@ pub enum Work {
     Fate(TxnId),
 }
 
-/// The transactions that one coordinator confirms, or those that it releases, with its watermark.
+/// A list of reservations that one coordinator wants either all confirmed or all released. `watermark` is the id below which all
+/// of that coordinator's transactions are over.
 pub struct Resolution {
     /// The coordinator's pod, which gets the acknowledgement.
     pub from: PodId,
@@ -43,7 +45,7 @@ impl UnderWay {
         for_each_work(pending, |work| _ = self.0.insert(work));
     }
 
-    /// Records the work of a resolution whose command will be submitted later.
+    /// Records confirmations as in progress while they wait to be submitted together with others.
     pub fn begin_resolution(&mut self, resolution: &Resolution) {
         for_each_resolved(resolution, |work| _ = self.0.insert(work));
     }

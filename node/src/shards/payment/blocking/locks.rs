@@ -1,8 +1,8 @@
 //! The users that checkouts of the blocking commit have locked, each with a queue of the commands that wait for the user.
 //!
 //! The leader holds a command back until its user is unlocked, so a submitted command never fails on a lock. The locks themselves
-//! are replicated ([`kassa_shop::payment`]). A new leader loads them, and takes each new lock before it submits the vote. The
-//! queues exist only in the leader's memory.
+//! are replicated ([`kassa_shop::payment`]), and a new leader loads them. A leader counts a user as locked as soon as it submits
+//! a checkout's `Prepare` command, before that command is applied. The queues exist only in the leader's memory.
 
 use super::PaymentWait;
 use crate::group::Waiter;

@@ -209,8 +209,8 @@ impl PaymentShard {
     /// ask for them again.
     pub(super) fn forget_settled_decisions(&mut self) {
         let (Some(blocking), group) = (&mut self.blocking, self.service.group_mut()) else { return };
-        // Once a newer leader's first entry is applied, so are all `Prepare` commands of older ballots. If an older transaction
-        // has no prepared record then, it has ended.
+        // Once a newer leader's first entry is applied, no `Prepare` command of an older ballot can still be applied. `Prepare`
+        // leaves a record until its transaction ends. So an older transaction without that record has ended.
         while let Some(txn) = blocking.decisions.first().filter(|txn| txn.ballot < group.replica().lead())
             && group.state_mut().get(&prepared_key(txn)).is_none()
         {

@@ -11,7 +11,10 @@ pub const CURRENCIES_MAX: usize = 16;
 /// An amount for each named currency.
 pub type Amounts = BTreeMap<Currency, Money>;
 
-/// A code of ISO 4217. Only the pod that takes a request looks the code up, so no replicated rule depends on a table of currencies.
+/// A currency code of ISO 4217, such as `EUR`.
+///
+/// Only the pod that takes a request looks the code up in the table of currencies. Replicas therefore agree even if
+/// their builds have different tables.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Currency(pub [u8; 3]);
 

@@ -16,11 +16,14 @@
 use crate::ids::{ItemId, OrderId};
 use smol_str::SmolStr;
 
-/// Follows the escape id, and names the layout of the added fields. None of these bytes is a valid `Option` or variant, so an
-/// older build fails to decode an extended value, instead of misreading it.
+/// The bytes that mark a struct's encoding as having added fields, and name their layout. They follow [`Id::ESCAPE`].
+///
+/// None of these bytes is a valid tag of an `Option` or an enum. So an older build fails to decode such a struct,
+/// instead of misreading it.
 pub const TAG: [u8; 3] = *b"lv3";
 
-/// The type of an extensible struct's first field.
+/// The type of an extensible struct's first field. `ESCAPE` is a value that no real id has, and announces that the
+/// encoding includes the added fields.
 pub trait Id: Sized {
     const ESCAPE: Self;
 
@@ -87,7 +90,8 @@ macro_rules! extensible {
             const FIELDS: &[&str] = &[stringify!($id), $(stringify!($old)),+];
 
             impl $name {
-                /// Whether the value needs the extended encoding. Structs within the value are not looked at.
+                /// Whether the value needs the encoding of cluster level 3, which includes the added fields. Nested
+                /// structs are not checked.
                 #[must_use]
                 pub fn is_extended(&self) -> bool {
                     $(self.$new != <$new_type>::default())||+ || self.$id.is_escape()

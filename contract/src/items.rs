@@ -13,7 +13,8 @@ use std::collections::BTreeSet;
 
 /// The most named locations of an item.
 pub const LOCATIONS_MAX: usize = 64;
-/// Sorts before every character of an id, so that an item's locations follow the item in a list of accounts.
+/// Stands between the SKU and the location in an account's id. It sorts before every character that ids may contain, so
+/// an item's locations directly follow the item in a list of accounts.
 const SEPARATOR: char = '\u{1f}';
 
 /// The id of a location. The empty id means the unnamed location.
@@ -53,11 +54,13 @@ impl ItemId {
     }
 }
 
-/// What belongs to an item as a whole, apart from its price in the unnamed currency.
+/// The settings that all locations of an item share. `prices` has the prices in named currencies, such as EUR. The
+/// price without a currency is stored separately.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Listing {
     pub prices: Amounts,
-    /// The item was never given a price in the unnamed currency, so its `price` of zero must not be charged.
+    /// The item has no price for purchases that name no currency. Its `price` field is then zero, and must not be
+    /// charged.
     pub lacks_price: bool,
     /// The item refuses new purchases.
     pub off_sale: bool,

@@ -119,9 +119,10 @@ pub enum LedgerOp {
         after: SortKey,
         limit: u16,
     },
-    /// These orders, or as many of the first ones as fit into an answer.
+    /// Reads the listed orders one after another, until the answer is full.
     OrdersAt(Vec<Ref>),
-    /// The sums of sales between each of these midnights and the next, or those of as many days as fit into an answer.
+    /// Reads each day's sums of sales, until the answer is full. The list has the midnights at which the days begin and
+    /// end.
     Sales(Vec<LedgerTime>),
 }
 
@@ -256,7 +257,7 @@ extensible! {
 }
 
 impl Account {
-    /// An account without any of the fields of level 3.
+    /// An account without committed units, locations, named currencies or anything else that cluster level 3 added.
     #[must_use]
     pub fn new(id: AccountId, chain: Chain, balance: Balance, reserved: u64) -> Self {
         let (committed, listing, locations, balances) = Default::default();

@@ -208,7 +208,8 @@ impl fmt::Display for Money {
     /// Plain notation: no exponent, no trailing zeros, a whole amount without a fraction.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (mut whole, mut fraction) = (itoa::Buffer::new(), itoa::Buffer::new());
-        // The fraction gets a leading 1, which preserves its leading zeros. Cents need no slow division of 128 bits.
+        // The fraction is formatted with an extra 1 in front, so that it keeps its leading zeros: 5 cents become "105".
+        // Whole cents have their own case, which avoids a slow 128-bit division.
         let (whole, fraction) = match Stored::from(*self) {
             Stored::Cents(cents) => (whole.format(cents / 100), fraction.format(100 + cents % 100)),
             Stored::Fine(_) => (whole.format(self.0 / ONE), fraction.format(ONE + self.0 % ONE)),

@@ -66,7 +66,10 @@ extensible! {
         /// Whether paid units stay on hand until they are shipped.
         pub ship: bool,
         pub metadata: Metadata,
-        /// The part of an external order's total that the wallet pays. [`Self::wallet_amount`] also covers wallet orders.
+        /// The part of the total that the wallet pays, if an outside provider takes the rest.
+        ///
+        /// Zero for an order with [`Payment::Wallet`]. [`Self::wallet_amount`] gives the right amount for both kinds of
+        /// order.
         pub wallet_part: Money,
         /// When the hold was captured, if that happened at cluster level 3 or later.
         pub captured_at: Option<LedgerTime>,
@@ -140,7 +143,10 @@ extensible! {
     struct RefundAdded {
         /// The tax that `amount` contains.
         pub tax: Money,
-        /// The part of an external order's refund that went to the wallet. [`Order::refunded_to_wallet`] also covers wallet orders.
+        /// The part of the refund that went to the wallet, if the order was paid through an outside provider.
+        ///
+        /// Zero for an order with [`Payment::Wallet`]. [`Order::refunded_to_wallet`] gives the right amount for both
+        /// kinds of order.
         pub wallet_part: Money,
         /// Whether the refund cancels units that had not been shipped. Otherwise its units are returns.
         pub unshipped: bool,
@@ -152,7 +158,7 @@ pub struct Shipment {
     pub id: ShipmentId,
     pub reference: Option<String>,
     pub time: LedgerTime,
-    /// The order's version after the shipment, which places the shipment among the refunds.
+    /// The order's version after the shipment. The version shows which of the order's refunds came before the shipment.
     pub version: u64,
     /// The index of each shipped line, and its number of units.
     pub lines: Vec<(usize, u64)>,

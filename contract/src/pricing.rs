@@ -1,7 +1,9 @@
 //! The arithmetic of an order's money: its total, each line's part of that total, and what a refund is worth.
 //!
-//! An order with a currency is counted in whole coins, so its amounts can be divided. Each division rounds a running sum down,
-//! and gives each part the difference from the sum before. The parts therefore add up exactly: 100 in thirds is 33, 33 and 34.
+//! An order with a currency is counted in *coins*, the currency's smallest unit, such as cents. To split an amount into
+//! parts, the running sums of the parts are rounded down to a coin, and each part is the difference between two
+//! neighbouring sums. So the parts add up exactly: 100 in thirds has the running sums 33, 66 and 100, and the parts 33,
+//! 33 and 34.
 
 use crate::currency::Coin;
 use crate::money::Money;
@@ -21,13 +23,13 @@ impl Line {
 }
 
 impl Order {
-    /// The smallest coin of the order's currency. The unnamed currency has none.
+    /// The smallest coin of the order's currency. `None` if the order names no currency.
     #[must_use]
     pub fn coin(&self) -> Option<Coin> {
         self.currency.map(|_| Coin::new(self.decimals))
     }
 
-    /// The price of all lines, before discounts and added tax. `None` if money cannot hold it.
+    /// The price of all lines, before discounts and added tax. `None` if the sum overflows [`Money`].
     #[must_use]
     pub fn subtotal(&self) -> Option<Money> {
         let add = |sum: Money, line: &Line| sum.checked_add(line.unit_price.checked_mul(line.quantity)?);
@@ -88,7 +90,7 @@ impl Order {
     }
 
     /// # Errors
-    /// If the amount cannot be paid with coins of the order's currency. The text says what can.
+    /// If the amount is not a multiple of the smallest coin of the order's currency. The message names that coin.
     pub fn check_coins(&self, amount: Money) -> Result<(), String> {
         match self.currency.zip(self.coin()) {
             Some((currency, coin)) if !coin.divides(amount) => Err(format!(
@@ -99,7 +101,10 @@ impl Order {
         }
     }
 
-    /// Each line's part of the total. Without a currency, the order's discount cannot be shared, and is not subtracted.
+    /// Each line's part of the total. The order's discount is spread over the lines in proportion to their discounted
+    /// prices.
+    ///
+    /// An order without a currency has no coin to round the shares to, so its lines keep their full prices.
     #[must_use]
     pub fn line_totals(&self) -> Vec<Money> {
         let Some(coin) = self.coin() else { return self.lines.iter().map(Line::price).collect() };
@@ -190,7 +195,8 @@ impl Order {
         (amount.min(amount_left), tax.min(tax_left))
     }
 
-    /// The default tax of a refund that names its amount: the same share as in what is left to refund.
+    /// The tax that a refund of `amount` contains, if the request names none. The ratio of tax to amount is the same as
+    /// in the unrefunded rest of the order.
     #[must_use]
     pub fn tax_in(&self, amount: Money) -> Money {
         let (amount_left, tax_left) = self.unrefunded();

@@ -48,7 +48,7 @@ impl SalesSums {
         self.combine_amounts(other, MoneySum::plus);
     }
 
-    /// Subtracts sums that these sums include.
+    /// Subtracts `part`, whose sales and refunds must all have been counted in `self`.
     pub fn exclude(&mut self, part: &Self) {
         self.orders -= part.orders;
         self.combine_amounts(part, MoneySum::minus);

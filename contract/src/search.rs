@@ -59,8 +59,10 @@ impl Awaited {
     }
 }
 
-/// A sorted list of [`SortKey`]s in a payment shard. Ids and references are indexed by a hash, so their lists may contain other
-/// orders too.
+/// Selects one of a payment shard's sorted lists of orders.
+///
+/// Order ids and payment references are indexed by their hashes. If hashes collide, a list also has orders that do not
+/// match.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum OrderIndex {
     All,
@@ -87,7 +89,8 @@ impl SortKey {
         Self(bytes)
     }
 
-    /// The key after which all orders are older than `time`.
+    /// The highest key that an order created at `time` can have. Newer orders sort first, so all keys above this one
+    /// belong to older orders.
     #[must_use]
     pub fn last_at(time: LedgerTime) -> Self {
         Self::new(time, Self::MAX.order())

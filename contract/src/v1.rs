@@ -77,7 +77,8 @@ extensible! {
         pub adjustment: Option<StockAdjustment>,
     }
     struct ItemRowAdded {
-        /// The request has no price in the unnamed currency, so `price` is ignored.
+        /// The request does not set the item's price without a currency. That price stays as it is, and `price` is
+        /// ignored.
         pub keeps_price: bool,
         /// Replaces all prices in named currencies.
         pub prices: Option<Amounts>,
@@ -96,7 +97,7 @@ extensible! {
         pub if_version: Option<u64>,
     }
     struct StockAdjustmentAdded {
-        /// The location whose units change, and whose version `if_version` means.
+        /// The location whose units change. `if_version` is compared with this location's version.
         pub location: LocationId,
         /// Makes the adjustment a transfer: the added units are taken from this other location.
         pub from: Option<LocationId>,
@@ -140,7 +141,7 @@ extensible! {
         pub request: Fingerprint,
     }
     struct AdjustmentAdded {
-        /// The named currency of a wallet's adjustment. With one, `delta` changes the balance in that currency.
+        /// The currency, if a wallet's adjustment names one. `delta` then changes the balance in that currency.
         pub currency: Option<Currency>,
     }
 }
@@ -177,7 +178,7 @@ pub enum V1Answer {
 pub enum Declined {
     OrderNotFound,
     AdjustmentNotFound,
-    /// With the [stock account](crate::items), and its units that wait for a payment.
+    /// The [stock account](crate::items) `item` has too few units. `held` counts its units that wait for a payment.
     OutOfStock {
         item: ItemId,
         held: u64,
@@ -196,7 +197,8 @@ pub enum Declined {
     BadLine(String),
     RefundExceedsOrder(String),
     TooManyRefunds,
-    /// With the units that are held or committed.
+    /// A stocktake has counted fewer units than are held or committed. The value is the number of held and committed
+    /// units.
     CountBelowHeld(u64),
     ItemBusy,
     /// The outbox has no room for a stock shard of the order.
@@ -215,9 +217,10 @@ pub enum Declined {
     TooManyShipments,
     /// A hold was to be extended to more than a week from now.
     HoldTooLong,
-    /// With the id of the order that has taken the hold over.
+    /// The hold was replaced by the order with this id.
     OrderReplaced(OrderId),
-    /// With the units of the SKU that count towards the limit already.
+    /// The purchase would exceed the customer's `limit` for the SKU. `has` counts the units in the customer's other
+    /// orders.
     LimitExceeded {
         sku: ItemId,
         limit: u64,

@@ -43,7 +43,8 @@ impl Flavor for Append<'_> {
 
     #[inline]
     fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
-        // With a known length and enough room, a copy compiles to a few stores and calls nothing.
+        // A fast path for 1 to 3 bytes. In each of these arms, the compiler knows the length and that the buffer has
+        // room, so it writes the bytes without calling a function.
         let has_room = self.0.capacity() - self.0.len() >= 3;
         match *bytes {
             [a] if has_room => self.0.extend_from_slice(&[a]),
@@ -59,7 +60,8 @@ impl Flavor for Append<'_> {
     }
 }
 
-/// If this were inlined, the short copies would have to save and restore its registers too.
+/// The slow path of `try_extend`. If this were inlined, the fast path would also pay for saving the registers that only
+/// this code needs.
 #[inline(never)]
 fn extend(buffer: &mut Vec<u8>, bytes: &[u8]) {
     buffer.extend_from_slice(bytes);

@@ -80,8 +80,8 @@ pub enum Command {
         member: Member,
         plan: u32,
     },
-    /// Raises the cluster level, once every pod supports the level and has marked its disk with it. This command exists
-    /// from level 2 on.
+    /// Raises the cluster level. The command is logged once every pod supports the new level and has recorded that
+    /// level on its disk. The command exists from level 2 on.
     Level(Level),
     /// Records that a backup has all data up to this time. Only monitoring reads the time.
     BackedUp(LedgerTime),

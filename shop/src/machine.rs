@@ -153,8 +153,10 @@ pub enum Effect {
 
 /// A module whose records are spread over shards: items or users.
 pub trait Sharded: Machine {
-    /// How the unapplied `command` may affect the answer to `query`, given this replica's current state. A read that a
-    /// majority of replicas answers, in place of the leader, uses this to decide which commands to wait for.
+    /// How the unapplied `command` may affect the answer to `query`, given this replica's current state.
+    ///
+    /// Some reads are answered by a majority of the replicas instead of the leader. Such a read has to wait for the
+    /// commands that may affect its answer.
     fn effect(&self, command: &Self::Command, query: &Self::Query) -> Effect;
 
     /// The command that logs the batch of test data. `None` if this shard already has the batch, or a newer one that

@@ -31,7 +31,9 @@ pub fn key_in(table: u8, parts: &[&[u8]]) -> Key {
     key
 }
 
-/// Lends `work` the key of `id` in `table`. This is for the keys of every sale: returning a [`Key`] copies bytes that were just
+/// Builds the key of `id` in `table`, and calls `work` with it.
+///
+/// Code that runs for every sale uses this instead of [`key_in`]. Returning a [`Key`] copies bytes that were just
 /// written, which stalls the processor.
 #[inline]
 pub(super) fn with_key<R>(table: u8, id: &[u8], work: impl FnOnce(&[u8]) -> R) -> R {

@@ -151,7 +151,8 @@ impl Stock {
         self.items.current(&item.0, view.read(&item_key(item), |stored| decode_account(stored).0))
     }
 
-    /// Finds an item. The old routes take any text as an id, and must not reach a location through the id of its account.
+    /// Finds an item, but never one of its locations. Locations are stored like items, under ids of a special form. The
+    /// routes outside `/v1` accept any text as an id, and could otherwise reach them.
     fn existing(&self, view: &mut impl View, id: &ItemId) -> Result<Item, Refusal> {
         self.item(view, id).filter(|_| id.parent().is_none()).ok_or_else(|| Refusal::ItemNotFound(id.clone()))
     }
@@ -278,8 +279,8 @@ impl Stock {
         let (Some(item), before) = self.items.read(view, &id.0) else {
             return Err(self.unknown_account(view, id));
         };
-        // A line without units only asks for the price, because its purchase inherits the units from a hold. That is
-        // allowed even if the item is no longer for sale.
+        // A purchase asks for zero units if it takes them all over from a hold that it replaces, and needs only the
+        // price. That is allowed even if the item is no longer for sale.
         if units > 0 {
             self.check_for_sale(view, id, &item)?;
         }

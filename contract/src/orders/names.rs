@@ -11,7 +11,7 @@ use smol_str::SmolStr;
 use std::fmt;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
-/// A hash of a parsed request. It tells a repeat from another request under the same id.
+/// A hash of a parsed request. If two requests use the same id, their hashes show whether the second repeats the first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Fingerprint(pub [u8; 16]);
 
@@ -25,7 +25,7 @@ impl Fingerprint {
     }
 }
 
-/// What the shop calls an order. The id is unique for its customer.
+/// Identifies an order by its customer and the id that the shop chose. Different customers may use the same id.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct OrderName {
     pub customer: UserId,
@@ -41,8 +41,10 @@ impl Id for OrderName {
     }
 }
 
-/// An order's name in 24 bytes: the hash that places its customer, and 128 bits of SHA-256 over both ids. So any pod can route a
-/// ref without an index.
+/// A fixed-size id of an order: 8 bytes of a hash of the customer's id, and 16 bytes of SHA-256 over the customer's and
+/// the order's ids.
+///
+/// The first hash determines the customer's shard, so any pod can route a ref without an index.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Ref(pub [u8; 24]);
 
@@ -99,7 +101,7 @@ impl Locator {
         }
     }
 
-    /// The hash that places the order's customer.
+    /// The hash of the customer's id, which determines the order's payment shard.
     #[must_use]
     pub fn customer_hash(&self) -> u64 {
         match self {
@@ -108,7 +110,8 @@ impl Locator {
         }
     }
 
-    /// Whether the order may be of this customer. A ref tells only a hash.
+    /// Whether the order may belong to this customer. Only hashes are compared, since a [`Ref`] does not contain the
+    /// customer's id.
     #[must_use]
     pub fn may_be_of(&self, customer: &UserId) -> bool {
         self.customer_hash() == xxh3_64(customer.0.as_bytes())

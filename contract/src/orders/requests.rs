@@ -26,7 +26,7 @@ extensible! {
         /// Whether paid units stay on hand until they are shipped.
         pub ship: bool,
         pub metadata: Metadata,
-        /// The part of an external order's total that the wallet pays.
+        /// The part of the total that the wallet pays, if an outside provider takes the rest.
         pub wallet_part: Money,
         /// A hold of the same customer, whose units this purchase takes over.
         pub replaces: Option<OrderId>,
@@ -38,17 +38,19 @@ extensible! {
     pub struct PurchaseLine {
         pub sku: ItemId,
         pub quantity: u64,
-        /// Without one, the line gets the item's price when its units are reserved.
+        /// If `None`, the line gets the price that the item has when its units are reserved.
         pub unit_price: Option<Money>,
-        /// A line without stock, such as postage, needs no item.
+        /// Whether the line takes units from stock. If not, as for postage, its SKU need not exist.
         pub stock: bool,
     }
     struct PurchaseLineAdded {
-        /// Like `tax`, this is for the whole line, and needs a currency.
+        /// The discount on the whole line, not on each unit. The same goes for `tax`. Both are allowed only if the
+        /// purchase names a currency.
         pub discount: Money,
         pub tax: Money,
         pub location: LocationId,
-        /// The most units of the SKU that the customer may have in held and paid orders with a limit.
+        /// The most units of this SKU that the customer may buy. The customer's other held and paid orders count too,
+        /// if they also set a limit for the SKU.
         pub limit: Option<u64>,
     }
 }
@@ -60,20 +62,22 @@ pub enum Terms {
     Wallet,
     /// An outside provider has taken the money already.
     External { reference: Option<String> },
-    /// The units wait for an outside provider.
+    /// The units are held for `seconds`, while the customer pays through an outside provider.
     Hold { seconds: u32 },
 }
 
 impl Purchase {
-    /// The units that the purchase needs of each stock account, which may be on several lines.
+    /// The units that the purchase needs from each stock account. Lines with the same account are added up.
     #[must_use]
     pub fn units(&self) -> UnitsByAccount {
         let stocked = self.lines.iter().filter(|line| line.stock);
         sum_by_account(stocked.map(|line| (line.sku.at(&line.location), line.quantity)))
     }
 
-    /// The hash by which a repeat is recognized. The client did not send `decimals`, and a later table of currencies may
-    /// change them, so they do not count.
+    /// The hash by which a repeated request is recognized.
+    ///
+    /// The hash leaves out `decimals`, which comes from the pod's table of currencies and not from the client.
+    /// Otherwise a repeat would look like a different request after a release had changed that table.
     #[must_use]
     pub fn fingerprint(&self) -> Fingerprint {
         if self.decimals == 0 {
@@ -104,14 +108,14 @@ extensible! {
         pub tax: Option<Money>,
         /// Cancels units that have not been shipped. Without `lines`, all such units are cancelled.
         pub unshipped: bool,
-        /// Makes the whole refund store credit.
+        /// Pays the whole refund into the customer's wallet, even if the order was paid through an outside provider.
         pub to_wallet: bool,
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum LineName {
-    /// From 0.
+    /// The line's position in the order, counted from 0.
     Index(u64),
     /// The SKU must be on exactly one line.
     Sku(ItemId),

@@ -119,7 +119,8 @@ impl Records {
             if value_bytes <= old.value_bytes {
                 new.at = old.at;
             } else if old.both().end == self.buffer.len() {
-                // The last record can grow in place. Often it was looked up just now, and found not to exist.
+                // The last record in the buffer can grow in place. This case is common: a lookup has just cached the
+                // key as missing, and now the key gets its value.
                 self.buffer.truncate(old.at);
                 new.at = old.at;
             }
@@ -175,7 +176,7 @@ impl Records {
         changes.sort_unstable_by(|(x, a), (y, b)| x.cmp(y).then_with(|| old[a.key()].cmp(&old[b.key()])));
         let change =
             |(_, slot): &(_, Slot)| (old.slice(slot.key()), slot.value().map(|value| old.slice(value)));
-        // The caller adds a record that describes the checkpoint.
+        // Leave room for one more record, which the caller adds to describe the checkpoint.
         let mut sorted = Vec::with_capacity(changes.len() + 1);
         sorted.extend(changes.iter().map(change));
         sorted

@@ -43,7 +43,8 @@ use std::sync::Arc;
 /// The time after which an unanswered message to a stock shard is sent again. A broken link or a new leader causes a
 /// resend at once, so this timer only covers a leader that fails silently.
 pub const RESEND_AFTER: Span = Span::from_millis(300);
-/// A longer list of steps is freed instead of reused. Such lists are rare, and a resend can make a very long one.
+/// The largest capacity at which an emptied list of steps is kept for reuse. Larger lists are rarely needed, and are
+/// freed: resending many messages at once can make a very large one.
 const SPARE_STEPS_MAX: usize = 32;
 
 #[derive(Clone, Debug, Hash)]
@@ -213,7 +214,7 @@ impl<R> Coordinator<R> {
         txn
     }
 
-    /// Takes back a list of steps that were carried out, which saves the next list an allocation.
+    /// Takes back a list of steps that the caller has carried out. The next list reuses its memory.
     pub fn recycle(&mut self, mut steps: Vec<Step<R>>) {
         if (1..=SPARE_STEPS_MAX).contains(&steps.capacity()) {
             steps.clear();
@@ -247,7 +248,8 @@ impl<R> Coordinator<R> {
         self.begin_purchase_of(now, checkout, units, in_turn)
     }
 
-    /// Begins an attempt of a purchase that reserves only `units`, because it may take the others over from a hold.
+    /// Begins an attempt of a purchase, and reserves only `units`. A purchase that replaces a hold gets its remaining
+    /// units from that hold.
     pub fn begin_purchase_of(
         &mut self,
         now: Time,
@@ -325,7 +327,8 @@ impl<R> Coordinator<R> {
         let Phase::Reserving { in_turn, .. } = txn.phase else { return Vec::new() };
         let Some(leg) = txn.legs.at(shard) else { return Vec::new() };
         leg.sent = None;
-        // A link delivers a message at most once. So if stock has turned down the only `Reserve`, there is nothing to release.
+        // If the `Reserve` was sent only once and turned down, the shard has reserved nothing and needs no release:
+        // links never duplicate a message. If the `Reserve` was resent, the shard may grant the other copy.
         if matches!(vote, Vote::Busy | Vote::Refused(_)) {
             leg.touched = leg.is_resent && !breaks::is("resent-reserve-not-released");
         }

@@ -82,7 +82,8 @@ impl<A> Courier<A> {
             };
             let (mut deliveries, mut bytes) = (Vec::<Delivery>::new(), 0);
             for delivery in queue.iter().skip_while(is_skipped) {
-                // Never split a decision's deliveries. They share a number, so stock would take the second for a duplicate.
+                // Deliveries that come from one decision share a number, and must go in one message. Stock skips
+                // numbers that it has applied, so it would drop the rest of them if they came in a later message.
                 let continues = deliveries.last().is_some_and(|last| last.number == delivery.number);
                 if bytes >= self.message_bytes && (!continues || breaks::is("decision-split")) {
                     break;
@@ -123,7 +124,8 @@ impl<A> Courier<A> {
     /// Holds back an answer about an order until stock has applied all of the order's deliveries. Returns the answer if
     /// there is nothing to wait for.
     ///
-    /// Otherwise a release could be answered, and the next buyer still be told "out of stock".
+    /// Without the wait, a client could hear that its hold is released before stock has put the units back on sale. The
+    /// next buyer would then wrongly be told "out of stock".
     pub fn hold(&mut self, queues: &Queues, order: &OrderName, answer: A, deadline: Time) -> Option<A> {
         let mut deliveries = queues.of_order(order);
         deliveries.retain(|(shard, number)| self.marks.get(shard) < Some(number));

@@ -51,8 +51,8 @@ pub enum ToStock {
 struct Behind {
     /// The watermark that the shard has last acknowledged.
     acknowledged: Option<TxnId>,
-    /// The watermark that the shard has to reach, above all transactions that it has to forget. `None` until the
-    /// shard's next acknowledgement.
+    /// The shard is sent watermarks until it acknowledges this one or a higher one. `None` until the shard's next
+    /// acknowledgement, which sets the goal to the coordinator's next transaction id.
     goal: Option<TxnId>,
 }
 
@@ -112,8 +112,11 @@ impl Outgoing {
         self.behind.entry(shard).or_default().goal = None;
     }
 
-    /// Notes that a stock shard has logged `watermark`. The shard needs no further update once it has reached its goal.
-    /// The goal does not rise with later transactions, or a stream of refused checkouts would keep stock logging watermarks.
+    /// Notes that a stock shard has logged `watermark`. The shard needs no further update once it has reached its
+    /// `goal`.
+    ///
+    /// The goal is set once, to the coordinator's next transaction id. Even a refused checkout uses up an id. So if the
+    /// goal followed the ids, a stream of refusals would keep stock logging new watermarks.
     pub fn heard<R>(&mut self, coordinator: &Coordinator<R>, shard: ShardNo, watermark: TxnId) {
         let Some(behind) = self.behind.get_mut(&shard) else { return };
         behind.acknowledged = Some(watermark);

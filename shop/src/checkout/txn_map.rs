@@ -31,7 +31,8 @@ impl<T> TxnMap<T> {
         let Some(newer) = self.own.back().and_then(|(newest, _)| newest.checked_sub(n)) else {
             return Err(self.own.len());
         };
-        // The guess is right unless a newer transaction has ended.
+        // Count back from the newest transaction, as if the counters had no gaps. That guess is right unless a
+        // transaction after `n` has ended and left a gap.
         let guess = (self.own.len() - 1).saturating_sub(usize::try_from(newer).unwrap_or(usize::MAX));
         if self.own[guess].0 == n { Ok(guess) } else { self.own.binary_search_by_key(&n, |(n, _)| *n) }
     }

@@ -15,7 +15,8 @@ use serde::de::DeserializeOwned;
 /// followed by the [`Chain`], which points to the account's newest ledger entry, and by the newer fields
 /// ([`AccountRecord::Added`]).
 const CHAINED: u8 = 2;
-/// The version byte of a record that also ends with [`AccountRecord::Extension`]. Only an account that uses those fields has it.
+/// The version byte of an account's record that also has the fields of cluster level 3 ([`AccountRecord::Extension`]).
+/// An account that uses none of those fields keeps the version `CHAINED`.
 const EXTENDED: u8 = 3;
 
 /// The record of an item or a user. Serializing the record gives format version 1. The fields that were added later are
@@ -39,7 +40,7 @@ pub trait AccountRecord: Serialize + DeserializeOwned {
         0
     }
 
-    /// A wallet's balance in a named currency. Zero without such a currency.
+    /// A wallet's balance in the given currency. Zero if the currency is `None`, and for an item.
     fn currency_balance(&self, _currency: Option<Currency>) -> Money {
         Money::ZERO
     }
@@ -69,7 +70,7 @@ pub trait Accounts {
     /// Returns the account's balance and its reserved units. A wallet has no reserved units.
     fn balance(record: &Self::Record) -> (Balance, u64);
 
-    /// Fills in the account's fields of level 3 from its record.
+    /// Copies the fields that cluster level 3 added, such as committed units, from the record into the account.
     fn extend(_account: &mut Account, _record: Self::Record) {}
 
     /// Reads the units at an item's named locations into the item's account.
@@ -131,7 +132,8 @@ pub(super) fn save_account<T: AccountRecord>(state: &mut State, key: &[u8], reco
 }
 
 impl Posting {
-    /// The entry that follows an account's `chain`, without the fields of level 3.
+    /// Makes an account's next entry. `chain` has the version and the position of the account's newest entry so far.
+    /// `committed` and `currency_balance` are left at zero.
     #[must_use]
     pub fn after(account: &AccountId, chain: Chain, balance: Balance, change: Change) -> Self {
         let (account, version, previous) = (account.clone(), chain.version + 1, chain.last);
@@ -143,9 +145,10 @@ impl Ledger {
     /// Saves an account's new record, and appends an entry if there is a `change`. Reserving units makes no entry.
     /// Returns the account's chain, which has its version and the position of its newest entry.
     ///
-    /// If the ledger does not explain the account's previous balance yet, an `Opened` entry with that balance comes
-    /// first. The account's version keeps rising even after a batch of test data has overwritten the account. If the
-    /// version restarted, a client that mirrors the account would ignore later events as stale.
+    /// An account's entries must add up to its balance. So if the ledger has not recorded the previous balance yet, an
+    /// `Opened` entry with that balance comes first. The account's version keeps rising even after a batch of test data
+    /// has overwritten the account. If the version restarted, a client that mirrors the account would ignore later
+    /// events as stale.
     pub fn post<A: Accounts>(
         &mut self,
         state: &mut State,
@@ -158,7 +161,8 @@ impl Ledger {
         self.post_after::<A>(state, id, &before, after, change)
     }
 
-    /// Like [`Self::post`], for a rule that has read the account, and has not saved it since.
+    /// Like [`Self::post`], but does not read the account again. `before` must come from a read after the account was
+    /// last saved.
     #[inline]
     pub(crate) fn post_after<A: Accounts>(
         &mut self,
@@ -207,7 +211,11 @@ impl Ledger {
         self.save_record::<A>(state, account, after, chain)
     }
 
-    /// Appends an `Opened` entry, unless the ledger explains the account's previous balance. Returns the account's chain.
+    /// Records the account's balance before the change in an `Opened` entry, if the ledger needs one. Returns the
+    /// account's version and the position of its newest entry.
+    ///
+    /// The entry is needed if the account has no entries yet, if a batch of test data has overwritten the account, or
+    /// if `/v1` uses the account for the first time.
     fn open_account<A: Accounts>(
         &mut self,
         state: &mut State,
@@ -244,7 +252,8 @@ impl Ledger {
         Chain { version: posting.version, last: self.append(state, Body::Posting(posting)) }
     }
 
-    /// Returns the chain that is saved with the record. Until the ledger begins, records have none.
+    /// Saves an account's record with `chain`, the link to its newest ledger entry, and returns that link. If the shard
+    /// keeps no ledger yet, no link is saved, and an empty one is returned.
     fn save_record<A: Accounts>(
         &self,
         state: &mut State,

@@ -13,7 +13,8 @@ use kassa_protocols::tables::State;
 
 pub const ADJUSTMENTS: u8 = b'a';
 
-/// All locations of an item share the ids of its adjustments.
+/// The key of an adjustment's record. The key leaves out the location, so an id can be used only once across all
+/// locations of an item.
 fn key(account: &AccountId, id: &AdjustmentId) -> Key {
     let (account, _) = split_account(account);
     let length = u8::try_from(account.len()).expect("an id has at most 128 bytes");

@@ -71,7 +71,7 @@ extensible! {
     struct PostingAdded {
         /// An item's committed units after the change.
         pub committed: u64,
-        /// A wallet's balance after the change in the change's named currency, if the change has one.
+        /// If the change names a currency, the wallet's new balance in that currency.
         pub currency_balance: Money,
     }
 }
@@ -102,7 +102,8 @@ pub enum Change {
         units: u64,
         left: u64,
     },
-    /// An item's listing after a change. This variant and the next occur only from cluster level 3 on.
+    /// An item's prices in named currencies, its locations or its sale status have changed. This variant and the next
+    /// occur only from cluster level 3 on.
     Listed(Box<Listing>),
     /// A transfer has taken units from this location. The next entry is the `Adjusted` of the receiving location.
     Transferred(Adjustment),
@@ -181,7 +182,8 @@ impl Change {
         }
     }
 
-    /// By how much the account's [`Balance::value`] changes. A change in a named currency leaves that value alone.
+    /// By how much the account's [`Balance::value`] changes. For a wallet, that value is only the money without a
+    /// currency, so a change in a currency such as EUR gives 0.
     #[must_use]
     pub fn delta(&self) -> i128 {
         if self.currency().is_some() { 0 } else { self.delta_in_currency() }
@@ -232,8 +234,10 @@ impl Change {
         cart.receipt()
     }
 
-    /// The change's contribution to the day's sales and refunds. The sums are in the unnamed currency, so a change in a named
-    /// one adds only to the counts.
+    /// The change's contribution to the day's sales and refunds.
+    ///
+    /// Only amounts without a currency are summed. A sale or refund in a currency such as EUR is counted, but its
+    /// amount is left out.
     #[must_use]
     pub fn sales(&self) -> Sales {
         let sales = self.sales_in_currency();

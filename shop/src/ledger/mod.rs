@@ -139,8 +139,10 @@ impl Ledger {
         Some(position)
     }
 
-    /// Appends the entry that tells readers of a restore or a recovery. Call this only after the ledger has got its new
-    /// epoch, and only if the cluster is at [`Level::FORKS`](kassa_contract::level::Level::FORKS) or above.
+    /// Appends the entry that tells the ledger's readers that a restore or a recovery took place.
+    ///
+    /// Call this only after the ledger has got its new epoch, and only if the cluster is at
+    /// [`Level::FORKS`](kassa_contract::level::Level::FORKS) or above.
     pub fn mark(&mut self, state: &mut State, reason: ForkReason) {
         self.append(state, Body::Fork(Fork { epoch: self.head.epoch, reason }));
     }

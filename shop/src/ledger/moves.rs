@@ -3,7 +3,8 @@
 use kassa_contract::orders::{Order, OrderName, OrderState, RefundId, ShipmentId, UnitsByAccount};
 use serde::{Deserialize, Serialize};
 
-/// The moves that one decision asks for, each of another kind. A move may have no units.
+/// The moves that one decision about an order asks of stock. No two have the same [`MoveKind`]. A move may have no
+/// units.
 pub type Moves = Vec<(Move, UnitsByAccount)>;
 
 /// The cause of a change to an order's units in stock. `order` and `version` identify the decision of payment that
@@ -98,7 +99,8 @@ impl MoveKind {
         (-self.sign(Pool::Outside), self.sign(Pool::Held))
     }
 
-    /// Whether the move follows the payment for its units. A shipment is no sale.
+    /// Whether the move records that its units were paid for. A shipment does not count, since its units were paid for
+    /// earlier.
     #[must_use]
     pub const fn is_sale(&self) -> bool {
         matches!(self, Self::Sell | Self::Capture | Self::Commit | Self::CommitHeld)
@@ -112,8 +114,8 @@ impl Move {
         Self { order, version: 1, kind: MoveKind::of_reserved(is_hold, false) }
     }
 
-    /// The two moves of an order that has just been placed: that of its reserved units, and that of the units that it has
-    /// inherited from a replaced hold.
+    /// The two moves that stock makes for a new order. The first is for the units that the purchase reserved. The
+    /// second is for any units that the order took over from a hold that it replaces.
     #[must_use]
     pub fn of_placed(order: &Order) -> [(Self, UnitsByAccount); 2] {
         let is_hold = order.state == OrderState::Held;

@@ -14,7 +14,8 @@ use kassa_protocols::breaks;
 use serde::{Deserialize, Serialize};
 
 extensible! {
-    /// A change of an order. The order's lines are only in its first entry.
+    /// A change of an order, as the ledger records it. The order's lines are not repeated here: they are in the entry
+    /// that placed the order.
     #[derive(Clone, PartialEq, Eq)]
     pub struct Decision {
         pub order: OrderId,
@@ -25,11 +26,13 @@ extensible! {
         pub event: OrderEvent,
     }
     struct DecisionAdded {
-        /// Like `total`, the next three fields repeat the order's, so that a reader of the entry need not look the order up.
+        /// `currency`, `tax` and `wallet_part` are copied from the order, as `total` is, so that a reader of the entry
+        /// need not look the order up.
         pub currency: Option<Currency>,
         pub tax: Money,
         pub wallet_part: Money,
-        /// The time of a capture, if the order is to keep it.
+        /// When the hold was captured. `None` for other events, and for captures before cluster level 3, when orders
+        /// had no field for that time.
         pub captured_at: Option<LedgerTime>,
     }
 }
@@ -55,7 +58,7 @@ pub enum OrderEvent {
 }
 
 impl Decision {
-    /// The decision that `event` happens to `order` next.
+    /// Builds the decision that records `event` as the order's next change.
     #[must_use]
     pub fn about(order: &Order, event: OrderEvent) -> Self {
         let Order { total, payment, currency, wallet_part, .. } = *order;

@@ -8,8 +8,10 @@ use kassa_protocols::ids::OpId;
 
 /// The most distinct items in a cart. A cart is read and written whole, so this limit bounds the work of one request.
 pub const ITEMS_MAX: usize = 2_048;
-/// Once a cart has this many edits that no receipt includes, the leader of its payment shard replaces the edits with
-/// the resulting lines. Otherwise a cart that is never checked out could grow without limit.
+/// Once a cart has this many edits since it was last charged or compacted, the leader of its payment shard replaces the
+/// edits with the resulting lines.
+///
+/// Otherwise a cart that is never checked out could grow without limit.
 pub const EDITS_MAX: usize = 2_048;
 
 /// The operation that creates a cart. Returns `None` if the cart exists: its id is derived from the idempotency key, so

@@ -1,4 +1,5 @@
-//! What a customer's orders claim together: the units that count towards limits, and the wallet's money in open holds.
+//! Two sums over each customer's orders: the units that count towards an item's purchase limit, and the money that open
+//! holds have taken from the wallet.
 //!
 //! These sums follow from the orders' records, and are updated whenever such a record is saved. So no backup needs them.
 
@@ -19,7 +20,8 @@ const LIMITED_UNITS: u8 = b'q';
 /// The table of money that open holds have taken from wallets, by customer and currency.
 const HELD_MONEY: u8 = b'w';
 
-/// Refuses a purchase that would bring its customer above a limit. The units of a `replaced` hold do not count.
+/// Refuses a purchase that would give its customer more units of a SKU than a line's `limit` allows. The units of the
+/// hold that the purchase replaces do not count.
 pub(super) fn check_limits(
     view: &mut impl View,
     purchase: &Purchase,
@@ -67,7 +69,8 @@ pub(super) fn update(view: &mut State, before: Option<&Order>, after: &Order) {
     if old == new {
         return;
     }
-    // A restore loads orders that were copied at different moments, so a sum may be out of range until the restore ends.
+    // Subtract the order's old contributions, and add its new ones. The arithmetic wraps because of restores: a backup
+    // copies orders at different moments, so a sum may be out of range until all orders are up to date.
     for (key, delta) in old.into_iter().map(|(key, claim)| (key, claim.wrapping_neg())).chain(new) {
         match sum(view, &key).wrapping_add(delta) {
             0 => view.delete(key),
@@ -88,7 +91,8 @@ fn claims(order: &Order) -> Vec<(Key, u128)> {
     claims
 }
 
-/// The order's units of each SKU that has a limit on some line. Cancelled units do not count, but returned ones do.
+/// The order's units that count towards purchase limits, for each SKU with a `limit` on some line. Units that were
+/// cancelled before shipping do not count, but returned ones do.
 fn limited_units(order: &Order) -> BTreeMap<&ItemId, u128> {
     let counts = matches!(order.state, OrderState::Held | OrderState::Paid);
     let limited = order.lines.iter().filter(|line| counts && line.limit.is_some());

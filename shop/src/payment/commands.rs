@@ -99,8 +99,10 @@ pub enum Command {
     },
     /// Deletes some of the ledger's pages from before this time.
     Trim(LedgerTime),
-    /// Tells the shard that the cluster has reached level 3. From this place in the log on, released commands may also write
-    /// records of that level. This variant and all below it are logged only from level 3 on.
+    /// Tells the shard that the cluster has reached level 3. This variant and all below it are logged only from that
+    /// level on.
+    ///
+    /// After this command, even older commands such as `Capture` may write records in the formats of level 3.
     Upgrade,
     Ship {
         order: Locator,
@@ -112,14 +114,17 @@ pub enum Command {
         until: LedgerTime,
         now: LedgerTime,
     },
-    /// Does what `Upgrade` does, and then indexes up to so many of the orders from before the upgrade.
+    /// Does what `Upgrade` does, and then adds orders from before the upgrade to the search indexes. The value is the
+    /// most orders to add.
     Backfill(u16),
 }
 
 impl Command {
-    /// The user that the command changes. This has two uses. The command has to wait while the blocking two-phase
-    /// commit has locked that user. And a read of the user that a majority of replicas answers, in place of the leader,
-    /// has to wait until the command is applied.
+    /// The user that the command changes.
+    ///
+    /// This has two uses. While the blocking two-phase commit has locked that user, the command has to wait. And if a
+    /// majority of the replicas answers a read of that user instead of the leader, the read has to wait for the
+    /// command.
     #[must_use]
     pub fn user(&self) -> Option<&UserId> {
         match self {

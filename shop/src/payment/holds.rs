@@ -84,10 +84,11 @@ impl Expiries {
     }
 }
 
-/// The refusal of a request that needs this order to be an open hold.
+/// The refusal to give when a request needs an open hold, and this order is not one.
 ///
-/// A replaced hold has a refusal of its own. If a provider's late callback heard "released", the shop would refund a card that
-/// has paid for the new order.
+/// A hold that a new order has replaced is reported as replaced, although its state is `Released`. The shop may still
+/// try to capture the old hold when the card payment succeeds. If the answer were "released", the shop would refund
+/// that payment, although it now pays for the new order.
 pub(super) fn why_not_held(order: &Order) -> Declined {
     let replaced_by = order.replaced_by.clone().filter(|_| !breaks::is("replaced-looks-released"));
     replaced_by.map_or(Declined::OrderIs(order.state), Declined::OrderReplaced)
@@ -150,7 +151,8 @@ impl Payments {
         })
     }
 
-    /// Moves the end of a hold to `until`. An earlier time changes nothing, so a late copy of a request does no harm.
+    /// Moves the end of a hold to `until`. If the hold already lasts that long, nothing changes. So a delayed copy of
+    /// an older request cannot shorten the hold.
     pub(super) fn extend(
         &mut self,
         view: &mut State,
@@ -178,7 +180,8 @@ impl Payments {
             let Some(&(second, order)) = holds.peek().filter(|(second, _)| *second <= now.0 / 1_000) else {
                 break;
             };
-            // An extended hold has a later key too, and only that key ends the hold.
+            // Extending a hold adds an index key for the new time, and leaves the old key in place. Check the order's
+            // own expiry time, so that the old key does not end the hold early.
             let is_due = |it: &OrderRecord| match it.order.expires_at {
                 Some(end) => end.0.div_ceil(1_000) <= second || breaks::is("old-key-ends-hold"),
                 None => breaks::is("ended-hold-expires"),

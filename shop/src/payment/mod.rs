@@ -130,7 +130,7 @@ impl Outcome {
         order.is_newly_paid().then_some((order.currency, order.total))
     }
 
-    /// The revenue that this outcome adds in the unnamed currency.
+    /// The total of the order that was just paid, if that order names no currency. Otherwise zero.
     #[must_use]
     pub fn sold(&self) -> Money {
         if let Some((None, total)) = self.sale() { total } else { Money::ZERO }

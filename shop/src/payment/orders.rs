@@ -23,7 +23,8 @@ pub(super) const ORDERS: u8 = b's';
 /// loop. A scan of all orders reads sequentially, and so has the higher limit `SCANNED_MAX`.
 const CHAINED_MAX: usize = 32;
 const SCANNED_MAX: u16 = 1_024;
-/// An answer to a search ends at this size. The limit is low because all shards answer at once.
+/// A shard stops adding orders to its answer to a search at this size. The limit is low because a search gets answers
+/// from all shards at once.
 const FETCHED_BYTES_MAX: usize = 64 << 10;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -44,7 +45,8 @@ pub(super) fn find(view: &mut impl View, order: Ref) -> Option<OrderRecord> {
     with_key(ORDERS, &order.0, |key| view.record(key))
 }
 
-/// Like [`find`], but keeps nothing in memory. Otherwise the ids of many refused purchases would cause a checkpoint.
+/// Like [`find`], but does not cache the result. `find` caches even that an order is missing, so many refused purchases
+/// would fill memory with their ids, and force a checkpoint.
 pub(super) fn peek(view: &mut impl View, order: Ref) -> Option<OrderRecord> {
     with_key(ORDERS, &order.0, |key| view.peek(key)).map(|stored| decode(&stored))
 }
@@ -53,8 +55,11 @@ pub(super) fn existing(view: &mut impl View, order: &Locator) -> Result<OrderRec
     Ok(find(view, order.to_ref()).ok_or(Declined::OrderNotFound)?)
 }
 
-/// The outcome of a declined shipment or refund. An answer that says that units have left waits for stock, as the shipment's
-/// own answer does. Otherwise the client could count the shelf, and the late delivery would subtract the units again.
+/// The outcome of a declined shipment or refund.
+///
+/// Two refusals tell the client that units may have been shipped already. They become `Unchanged`, an outcome that is
+/// held back until stock has applied the order's shipments. Otherwise the client could count the shelf and set the
+/// stock to that count, and stock would then subtract the shipped units a second time.
 pub(super) fn declined(order: &Order, why: Declined) -> Outcome {
     if matches!(why, Declined::NothingToShip(_) | Declined::AlreadyShipped(_)) {
         Outcome::Unchanged(Box::new(order.clone()), Some(why))
@@ -71,8 +76,9 @@ impl Payments {
         Order { name: name.clone(), state: OrderState::Released, version: 1, created_at, ..Order::default() }
     }
 
-    /// Saves a new order under its ref `at`, with its ledger entry. `user` is the customer's record after any debit. Returns the order, and the
-    /// number for its deliveries.
+    /// Saves a new order under the key `at`, with its ledger entry. `user` is the customer's record after any debit.
+    ///
+    /// Returns the order, and the sequence number for any deliveries to stock that the caller queues.
     pub(super) fn add_order(
         &mut self,
         view: &mut State,
@@ -99,8 +105,8 @@ impl Payments {
         (order, self.delivery_number(chain))
     }
 
-    /// Lets `event` happen to an order: saves the order and its customer, and queues the deliveries to stock. Nothing changes
-    /// if one of their queues is full.
+    /// Applies `event` to an order: saves the order and its customer, and queues the deliveries to stock. Nothing
+    /// changes if the outbox is full for one of the stock shards concerned.
     pub(super) fn decide(&mut self, view: &mut State, before: &OrderRecord, event: OrderEvent) -> Outcome {
         let (txn, stock_shards) = before.reserved.expect("nothing is decided about a tombstone");
         let mut decision = Decision::about(&before.order, event);
@@ -125,8 +131,8 @@ impl Payments {
         Outcome::Decided(Box::new(record.order))
     }
 
-    /// Saves an order to which `decision` has been applied, with the ledger entry and any credit to the wallet. Returns the
-    /// number for the decision's deliveries.
+    /// Saves an order to which `decision` has been applied, with the ledger entry and any credit to the wallet. Returns
+    /// the sequence number for the decision's deliveries to stock.
     pub(super) fn save_decision(
         &mut self,
         view: &mut State,
@@ -144,7 +150,8 @@ impl Payments {
         self.delivery_number(chain)
     }
 
-    /// The number for the deliveries of an account's newest entry.
+    /// The sequence number for a decision's deliveries to stock. It is the position of the decision's ledger entry,
+    /// which `chain` points to, so later decisions get higher numbers.
     fn delivery_number(&self, chain: Chain) -> DeliveryNo {
         DeliveryNo { epoch: self.ledger.head().epoch, position: chain.last.unwrap_or_default() }
     }
@@ -168,7 +175,8 @@ impl Payments {
         self.has_orders = true;
     }
 
-    /// Queues a delivery. Stock will first confirm the transaction `txn`, unless that is finished.
+    /// Queues a delivery to a stock shard. `txn` is the transaction that reserved the order's units. If stock may not
+    /// have confirmed that reservation yet, the delivery tells stock to do so first.
     pub(super) fn queue(
         &mut self,
         shard: ShardNo,
@@ -212,7 +220,8 @@ pub(super) fn scan(view: &impl View, after: Option<Ref>, limit: u16) -> LedgerAn
     LedgerAnswer::Orders { orders, next: page.next.and_then(|key| key.last_chunk().copied().map(Ref)) }
 }
 
-/// Reads the first of these orders, as many as fit into one answer. An unknown order ends the answer.
+/// Reads the `wanted` orders one after another, and stops when the answer is full or an order does not exist. The
+/// answer's `next` is the first order that was not read.
 pub(super) fn fetch(view: &mut impl View, wanted: &[Ref]) -> LedgerAnswer {
     let (mut orders, mut bytes) = (Vec::new(), 0);
     for stored in wanted.iter().take(CHAINED_MAX).map_while(|at| view.peek(&key(*at))) {

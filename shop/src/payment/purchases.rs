@@ -35,8 +35,8 @@ pub struct ReservedPurchase {
     pub stock_shards: u16,
     /// The unit price of each line.
     pub prices: Vec<Money>,
-    /// The latest that the current time can be, by the leader's estimate. A hold's duration counts from this time, so
-    /// that the hold does not expire early.
+    /// The leader's upper bound on the current time, given that clocks are inexact. A hold's duration counts from this
+    /// time, so that the hold does not expire early.
     pub now: LedgerTime,
 }
 
@@ -53,11 +53,15 @@ fn repeat_of(order: Order, purchase: &Purchase) -> Result<Answer, Refusal> {
     }
 }
 
-/// The units that a purchase has to reserve. An account whose units are all inherited is listed with none, since stock still has
-/// to tell its price.
+/// The units that a purchase has to reserve: all that it needs, less those that it takes over from a hold that it
+/// replaces.
+///
+/// If the hold covers an item completely, the item stays in the list with zero units, so that stock still answers with
+/// its price.
 ///
 /// # Errors
-/// If the purchase is above a limit, or replaces something other than an open hold. Such a purchase should reserve nothing.
+/// If the purchase exceeds the customer's limit for an item, or replaces something other than an open hold. The caller
+/// should then refuse the purchase without reserving.
 pub fn units_to_reserve(view: &mut impl View, purchase: &Purchase) -> Result<UnitsByAccount, Refusal> {
     let hold = replaced_hold(view, purchase, true)?;
     claims::check_limits(view, purchase, hold.as_ref().map(|hold| &hold.order))?;
@@ -92,8 +96,9 @@ impl Payments {
         {
             return Ok(repeat_of(before.order, purchase).into());
         }
-        // The leader made these two checks before it reserved. Since then, the hold may have expired and given its units
-        // away, and another purchase may have used the limit up.
+        // Check the replaced hold and the customer's purchase limits again, although the leader did so before it
+        // reserved. Since then, the hold may have expired and given its units away, and another purchase may have used
+        // a limit up.
         let hold = replaced_hold(view, purchase, !breaks::is("ended-hold-replaced"))?;
         if !breaks::is("limit-checked-only-early") {
             claims::check_limits(view, purchase, hold.as_ref().map(|hold| &hold.order))?;
@@ -155,8 +160,11 @@ impl Payments {
             Some((place.txn, stock_shards)),
         );
 
-        // Each stock shard of the hold gets both deliveries, even without lines, and so confirms both transactions. Otherwise
-        // the hold's own `Confirm` could come after the new order's capture, and leave the units held for good.
+        // Send each stock shard of the old hold two deliveries, even if they are empty: one for the freed units, and
+        // one for the units that the new order takes over. The first also makes stock confirm the hold's reservation,
+        // and the second the new order's. Otherwise the new order's capture could reach stock before the old hold's
+        // `Confirm`. The capture would find no held units to sell, and the late `Confirm` would then hold them for
+        // good.
         let old_txn = if breaks::is("replaced-hold-unconfirmed") { place.txn } else { old_txn };
         for (txn, (cause, units)) in [(old_txn, freed), (place.txn, inherited)] {
             let mut lines = by_shard(units, stock_shards);

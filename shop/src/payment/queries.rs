@@ -80,7 +80,8 @@ impl Sharded for Payments {
         } else if let Command::Commit(txn) = command {
             self.prepared().get(txn).is_some_and(|prepared| prepared.user == *id)
         } else if let Command::Expire(_) = command {
-            // An expiry gives a hold's wallet part back, and the command does not say whose holds expire.
+            // An expiring hold gives back any money that it took from the wallet. The command does not say whose holds
+            // expire, so it may change any user's credit.
             !breaks::is("read-overtakes-expiry")
         } else {
             command.user() == Some(id) || command.order().is_some_and(|order| order.may_be_of(id))

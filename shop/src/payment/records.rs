@@ -27,7 +27,7 @@ pub struct User {
     /// The user's newest order of `/v1`. Each order links to the previous one.
     #[serde(skip)]
     pub newest_order: Option<Ref>,
-    /// The money in named currencies. `credit` has that in the unnamed one.
+    /// The balance in each named currency, such as EUR. Money without a currency is in `credit`.
     #[serde(skip)]
     pub balances: Amounts,
 }

@@ -1,4 +1,4 @@
-//! Refunds. One command updates the order, credits the wallet's part, and queues any moves of units.
+//! Refunds. One command updates the order, credits any money that goes to the wallet, and queues any changes to stock.
 //!
 //! A refund of units is either a *cancellation* of units that have not been shipped, or a *return* of units that have left.
 
@@ -35,8 +35,9 @@ impl Payments {
             }
             None => {}
         }
-        // A cancellation of all remaining units is exempt from the limits, or committed units could never be freed. An order has
-        // at most one such refund.
+        // An order may have only a limited number of refunds and refunded lines. Cancelling all unshipped units is
+        // allowed even beyond those limits, or the units could never be freed. That adds at most one refund, since it
+        // leaves nothing to cancel.
         let cancels_rest = asked.unshipped && asked.lines.is_empty();
         let lines_before: usize = order.refunds.iter().map(|refund| refund.lines.len()).sum();
         let is_full =
@@ -64,7 +65,8 @@ impl Payments {
     }
 }
 
-/// All committed units. If nothing has been shipped, also the lines without stock, such as postage.
+/// The lines of a refund that cancels the rest of an order: all units that wait to be shipped. If nothing has been
+/// shipped yet, lines without stock, such as postage, are refunded too.
 fn unshipped_lines(order: &Order) -> Result<Vec<(usize, Returned)>, Declined> {
     let rest = order.lines.iter().zip(order.progress()).map(|(line, progress)| {
         let is_unused_fee = !line.stock && order.shipments.is_empty();
@@ -134,7 +136,9 @@ fn amount_and_tax(
     Ok((amount, tax))
 }
 
-/// The part of an external order's refund that goes to the wallet. The provider pays back first, up to what it has taken.
+/// The part of a refund that goes to the wallet, for an order that was paid through an outside provider.
+///
+/// Unless `to_wallet` is set, the provider pays back as much as it has taken, and the wallet gets only the rest.
 fn wallet_part(order: &Order, amount: Money, to_wallet: bool) -> Money {
     if order.payment == Some(Payment::Wallet) {
         return Money::ZERO;

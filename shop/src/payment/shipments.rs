@@ -29,8 +29,9 @@ impl Payments {
             }
             None => {}
         }
-        // A shipment of all remaining units is exempt from the limits, or committed units could never leave. An order has at
-        // most one such shipment.
+        // An order may have only a limited number of shipments and shipped lines. Shipping all remaining units is
+        // allowed even beyond those limits, or the units could never leave. That adds at most one shipment, since it
+        // leaves nothing to ship.
         let lines_before: usize = order.shipments.iter().map(|shipment| shipment.lines.len()).sum();
         let is_full =
             order.shipments.len() >= SHIPMENTS_MAX || lines_before + asked.lines.len() > SHIPPED_LINES_MAX;

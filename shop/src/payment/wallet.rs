@@ -1,4 +1,5 @@
-//! A customer's money, in the unnamed currency and in named ones. Amounts of different currencies are never added.
+//! A customer's money: one balance without a currency, and one for each named currency, such as EUR. Amounts of
+//! different currencies are never added.
 
 use super::{User, claims};
 use kassa_contract::currency::{CURRENCIES_MAX, Currency};
@@ -7,7 +8,7 @@ use kassa_contract::request::{Refusal, UserId};
 use kassa_contract::v1::Declined;
 use kassa_protocols::tables::State;
 
-/// Why money comes into a wallet, for the message if the wallet is full.
+/// Why money comes into a wallet. This only selects the error message for a balance that would overflow.
 #[derive(Clone, Copy)]
 pub(super) enum Income {
     Deposit,
@@ -20,7 +21,8 @@ impl User {
         currency.map_or(self.credit, |currency| self.balances.get(&currency).copied().unwrap_or_default())
     }
 
-    /// A balance in a named currency begins with its first money, and is never removed.
+    /// Sets a balance. A currency is added to `balances` when the wallet first gets money in it, and stays there even
+    /// at zero.
     pub(super) fn set_balance(&mut self, currency: Option<Currency>, balance: Money) {
         match currency {
             None => self.credit = balance,
@@ -40,8 +42,10 @@ impl User {
         self.set_balance(currency, self.balance(currency).saturating_add(amount));
     }
 
-    /// Checks that the wallet can take `amount`. The money in the customer's open holds counts towards the wallet's bound,
-    /// because an expiry gives that money back and cannot be refused.
+    /// Checks that the wallet can take `amount` without overflowing, and without having too many currencies.
+    ///
+    /// Money that open holds have taken from the wallet counts as part of the balance. An expiry gives that money back
+    /// and cannot be refused, so there must be room for it.
     pub(super) fn check_room(
         &self,
         view: &mut State,

@@ -1,7 +1,8 @@
 //! Paces the moves of shards when the cluster changes its size.
 //!
-//! Customers notice the least if one shard moves at a time, with pauses between moves. So a pause is cut short, and more
-//! shards move, only while the change is behind its schedule. That spreads its moves evenly over the time that it should take.
+//! Customers notice the least if one shard moves at a time, with pauses between moves. But a resize also has a target
+//! duration, and its schedule spreads the moves evenly over that time. Only while the resize is behind schedule are
+//! pauses cut short and several shards moved at once.
 
 use super::Plan;
 use kassa_protocols::collect::CollectTree;

@@ -20,7 +20,8 @@ enum Checked {
 }
 
 impl Stock {
-    /// Creates or changes the item, and makes the row's adjustment. A refusal of either changes nothing.
+    /// Creates or changes the item, and adjusts its stock if `row` asks for that. If either step is refused, nothing
+    /// changes.
     pub(super) fn put(&mut self, cx: &mut Context, key: OpId, row: &ItemRow) -> Result<Answer, Refusal> {
         let ItemRow { sku, if_version, adjustment, .. } = row;
         let before = self.item(cx.records, sku);
@@ -43,7 +44,7 @@ impl Stock {
         })
     }
 
-    /// Saves an item with an entry for each kind of change, and opens the accounts of its new locations.
+    /// Saves an item with a ledger entry for each kind of change, and opens the accounts of its new locations.
     fn save_changed(&mut self, view: &mut State, sku: &ItemId, before: Option<Item>, item: &Item) {
         let is_repriced = before.as_ref().is_some_and(|before| before.price != item.price);
         self.save(view, sku, item, is_repriced.then_some(Change::Repriced));
@@ -122,7 +123,8 @@ impl Stock {
         }))
     }
 
-    /// The id and the record of one of the item's locations. `item` may name a location that is not saved yet.
+    /// The account id and the record of one of the item's locations. A location that the current request adds to `item`
+    /// is not stored yet, and gets an empty record.
     fn location(
         &self,
         view: &mut State,

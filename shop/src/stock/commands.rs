@@ -169,8 +169,8 @@ impl Command {
         if let Self::ConfirmAll { watermarks, .. } = self { watermarks } else { &[] }
     }
 
-    /// The item that a client's write changes. A read of that item that a majority of replicas answers, in place of the
-    /// leader, waits until the command is applied.
+    /// The item that a client's write changes. If a majority of the replicas answers a read of that item instead of the
+    /// leader, the read waits until this command is applied.
     pub fn item(&self) -> Option<&ItemId> {
         match self {
             Self::Create { item, .. } | Self::Add { item, .. } | Self::Subtract { item, .. } => Some(item),

@@ -16,8 +16,8 @@ pub struct Item {
     pub price: Money,
     pub available: u64,
     pub reserved: u64,
-    /// Units of orders that wait for an outside payment. Unlike reserved units, they count as gone: no checkout waits
-    /// for their release.
+    /// Units of orders that wait for an outside payment. A checkout may wait for reserved units to be released, but
+    /// never for held ones: it is told "out of stock".
     #[serde(skip)]
     pub held: u64,
     /// Whether `/v1` has used the item. If so, no batch of test data overwrites it.
@@ -26,7 +26,8 @@ pub struct Item {
     /// Units that are paid for, and wait to be shipped.
     #[serde(skip)]
     pub committed: u64,
-    /// `None` stands for the default listing, which most items and all locations have.
+    /// The item's prices in named currencies, its locations and its sale status. `None` stands for the defaults, which
+    /// most items and all records of locations have.
     #[serde(skip)]
     pub listing: Option<Box<Listing>>,
 }
@@ -90,8 +91,9 @@ impl Item {
         self.available >= units && !locked
     }
 
-    /// Moves units between two pools, and returns how many it has moved. That is fewer than `asked` if the first pool has too
-    /// few, or if the item would exceed [`UNITS_MAX`].
+    /// Moves units from one state to another, such as from available to held, and returns how many it has moved.
+    ///
+    /// That is fewer than `asked` if `from` has too few units, or if the item would exceed [`UNITS_MAX`].
     pub(super) fn shift(&mut self, asked: u64, (from, to): (Pool, Pool)) -> u64 {
         let room = self.room();
         let units = asked.min(self.pool(from).map_or(room, |units| *units));

@@ -38,11 +38,13 @@ impl Stock {
         item.held
     }
 
-    /// Sets the number of an account's committed units. Up to `lost` further units were paid for by orders that no longer
-    /// exist. Those are written off, so that they are not sold again.
+    /// Sets the number of an account's committed units to `committed`.
     ///
-    /// Returns how many of the committed units were not on hand. They are added, because otherwise their orders would ship or
-    /// cancel the units of other orders.
+    /// `lost` counts further units that were paid for, but whose orders are among the lost data. Those units are
+    /// written off as far as they are on hand, so that they are not sold again.
+    ///
+    /// If fewer than `committed` units are on hand, adds the missing units to the account, and returns their number.
+    /// Without them, shipping or cancelling one order would use up the committed units of another.
     pub fn set_committed(&mut self, state: &mut State, id: &ItemId, committed: u64, lost: u64) -> u64 {
         self.gather(state, id, Pool::Committed, committed.saturating_add(lost));
         let found = self.item(state, id).map_or(0, |item| item.committed);
@@ -54,8 +56,11 @@ impl Stock {
         missing
     }
 
-    /// Prepares an account so that [`Self::complete`] can apply the `owed` sale or shipment, although lost data has left the
-    /// account's counts wrong. Returns how many units have to leave the account, and are not on hand.
+    /// Prepares an account for a sale or shipment that payment has decided, and that [`Self::complete`] is about to
+    /// apply.
+    ///
+    /// After a loss of data, the units may be in the wrong state, such as available instead of held, so they are moved
+    /// first. If `owed` takes units out of the account, returns how many of them are not on hand. Otherwise returns 0.
     pub fn find_units_for(&mut self, state: &mut State, id: &ItemId, owed: &Owed) -> u64 {
         match owed {
             // A batch of test data has replaced the item, so the sale is void.
@@ -111,8 +116,10 @@ impl Stock {
         }
     }
 
-    /// Opens an account without units, if only a lost copy of stock had the account. A lost item gets no price. Returns whether
-    /// the account was missing. Needs cluster level 3.
+    /// Recreates an item or a location whose record was lost. Returns whether the record was missing. Needs cluster
+    /// level 3.
+    ///
+    /// The new account has no units, and a recreated item has no price.
     pub fn reopen(&mut self, state: &mut State, id: &ItemId) -> bool {
         if self.item(state, id).is_some() {
             return false;

@@ -29,7 +29,8 @@ pub enum Owed {
 }
 
 impl Owed {
-    /// The kind of an order's move. One decision can ask an account for two moves, which differ in their kinds.
+    /// The kind of move, or `None` for a cart's sale. One decision about an order can cause two moves in the same
+    /// account, and the kind tells them apart.
     #[must_use]
     pub const fn kind(&self) -> Option<&MoveKind> {
         if let Self::Move(cause, _) = self { Some(&cause.kind) } else { None }

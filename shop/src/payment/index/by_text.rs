@@ -8,7 +8,7 @@ use kassa_protocols::tables::State;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 pub const TABLE: u8 = b'j';
-/// The length of the table's letter and the hash.
+/// The length of a key's prefix: one byte for the table, and eight for the hash of the text.
 const PREFIX_BYTES: usize = 9;
 
 /// The indexed field. Its number seeds the hash.

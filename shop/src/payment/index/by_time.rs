@@ -1,8 +1,11 @@
 //! The index of all orders, newest first.
 //!
-//! New orders collect in memory, and are stored as a *run* of neighbouring keys in one record. So most purchases write nothing
-//! here. A record's key has the run's last [`SortKey`], and its value has the others. Runs never overlap, so a scan from any key
-//! finds all later keys in order. An order that could arrive between stored ones is therefore a run of its own.
+//! New orders collect in memory, and are then stored together as a *run*: one record with consecutive [`SortKey`]s. So
+//! most purchases write nothing here. The run's last sort key is in the record's key, and the others are in its value.
+//!
+//! The key ranges of runs must not overlap, or a scan would return orders out of sequence. So wherever another order
+//! may still be inserted, as among the old orders that are indexed after an upgrade, each order gets a record of its
+//! own.
 
 use super::{pack, scan, sort_key_in, unpack};
 use crate::context::View;
@@ -13,7 +16,7 @@ use kassa_protocols::tables::State;
 use serde::{Deserialize, Serialize};
 
 pub const TABLE: u8 = b't';
-/// The most keys of a run, which then takes 1 KiB.
+/// The most sort keys that are stored together in one record (a run). They take 1 KiB.
 const RUN_KEYS_MAX: usize = 32;
 /// The most runs that are read at a time.
 const SCANNED_MAX: usize = 32;
@@ -22,7 +25,8 @@ const SCANNED_MAX: usize = 32;
 pub struct TimeIndex {
     /// The orders that are not stored yet, in the order of their arrival. They are newer than all stored ones.
     newest: Vec<SortKey>,
-    /// An order that was created up to this time is stored at once, as a run of its own.
+    /// Orders created up to this time may be added out of sequence. So each is stored at once in its own record,
+    /// instead of waiting in `newest`.
     single_until: LedgerTime,
 }
 
@@ -40,7 +44,8 @@ impl TimeIndex {
         if self.newest.len() <= RUN_KEYS_MAX {
             return;
         }
-        // More orders may come in this millisecond, and would sort between its earlier ones.
+        // Only orders from before this millisecond may share a record. Orders of one millisecond sort by hash, so one
+        // that is still to come could fall inside the record's range of keys.
         let older = self.newest.partition_point(|key| key.created_at() < now);
         if older == 0 {
             self.single_until = now;

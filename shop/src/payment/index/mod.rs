@@ -1,8 +1,9 @@
 //! The indexes and sales sums of a shard's orders. The command that changes an order updates them too.
 //!
-//! They exist from [`Command::Upgrade`](super::Command::Upgrade) on. A *backfill* then adds the older orders, a few with each
-//! command, in the order of their refs. Changes of an older order are ignored until the backfill has passed that order, since the
-//! backfill adds the order as it is then. So each sale and each refund counts once.
+//! A shard starts its indexes and sums when it applies [`Command::Upgrade`](super::Command::Upgrade). A *backfill* then
+//! adds the existing orders, a few with each `Backfill` command, sorted by [`Ref`]. If an order changes before the
+//! backfill reaches it, the change is ignored here, since the backfill will add the order in its latest state. So each
+//! sale and each refund counts once.
 //!
 //! # Layout
 //! - `by_time` lists all orders, and `by_text` those with an id or a reference.
@@ -41,7 +42,7 @@ const KEYS_MAX: u16 = 256;
 /// The part of the indexes and sums that stays in memory.
 #[derive(Debug, Serialize, Deserialize)]
 pub struct Indexes {
-    /// `None` once all orders are indexed.
+    /// The progress of indexing the orders from before cluster level 3. `None` once all orders are indexed.
     backfill: Option<Backfill>,
     by_time: TimeIndex,
     sales: SalesTree,
@@ -53,7 +54,7 @@ pub struct Indexes {
 struct Backfill {
     /// The backfill covers the orders that were created up to this time.
     upgraded_at: LedgerTime,
-    /// The last order that the backfill has passed.
+    /// The last order that the backfill has visited. Orders are visited sorted by [`Ref`].
     passed: Option<Ref>,
 }
 
@@ -73,7 +74,8 @@ impl Indexes {
         }
     }
 
-    /// Whether indexing never reads or changes this record after writing it. A restore may store such a record later.
+    /// Whether indexing never reads or changes this record after writing it. A restore can therefore set such records
+    /// aside while it builds the indexes, and write them afterwards, sorted by key.
     #[must_use]
     pub const fn is_written_once(key: &[u8]) -> bool {
         matches!(key, [by_text::TABLE | by_time::TABLE, ..])
@@ -90,7 +92,7 @@ impl Indexes {
         records
     }
 
-    /// Follows a change of an order. `before` is `None` for a new order.
+    /// Updates the indexes and sums after an order has changed. `before` is `None` for a new order.
     pub(super) fn update(&mut self, state: &mut State, at: Ref, before: Option<&Order>, after: &Order) {
         let is_left_to_backfill = self.backfill.as_ref().is_some_and(|it| it.will_add(at, after));
         if !is_left_to_backfill || breaks::is("backfill-counts-twice") {
@@ -122,7 +124,8 @@ impl Indexes {
         self.sales.update(state, before, after);
     }
 
-    /// Lets the backfill pass up to `count` orders, or fewer if they are large.
+    /// Continues to index the orders from before cluster level 3. Visits the next `count` orders, or fewer if they are
+    /// large.
     pub(super) fn backfill(&mut self, state: &mut State, count: usize) {
         let Some(mut backfill) = self.backfill.take() else { return };
         let (after, mut bytes) = (backfill.passed.map(orders::key).unwrap_or_default(), 0);
@@ -164,7 +167,8 @@ impl Payments {
         self.indexes.get_or_insert_with(|| Indexes::new(upgraded_at, self.has_orders))
     }
 
-    /// Indexes one order of a restored shard, in place of a backfill. The caller must pass each order once, oldest first.
+    /// Indexes one order of a restored shard, which then needs no `Backfill` commands. The caller must pass each order
+    /// once, oldest first.
     pub fn index_restored(&mut self, state: &mut State, at: Ref, order: &Order) {
         let indexes = self.indexes.get_or_insert_with(|| Indexes::new(LedgerTime::default(), false));
         indexes.write(state, at, None, order);
@@ -199,8 +203,10 @@ impl Payments {
     }
 }
 
-/// All records under `prefix` with keys above `after`, which are read `page_records` at a time. Where a page ends depends on what a
-/// replica has in memory, but this sequence is the same on all replicas.
+/// Iterates over all records under `prefix` with keys above `after`, reading `page_records` at a time.
+///
+/// The result is the same on all replicas, so commands may depend on it. That is not true of a single page from
+/// [`View::list`], whose end depends on what the replica has in memory.
 pub(super) fn scan(
     view: &impl View,
     prefix: &[u8],

@@ -1,8 +1,9 @@
 //! The indexes of open orders: holds, and orders with units to ship.
 //!
-//! Nearly every order leaves these indexes again. With a record for each order, a scan would have to pass the store's tombstones of
-//! all orders since the oldest open one. So the keys are kept in sorted pages, and a directory in memory names the pages that
-//! exist, as in a B-tree of two levels. A list reads only those pages, and never scans the store.
+//! Nearly every order leaves these indexes again, and a deleted record leaves a tombstone in the store. With one record
+//! for each order, a scan would have to skip the tombstones of all orders since the oldest open one. So the keys are
+//! kept in sorted pages, and a directory in memory names the pages that exist, as in a B-tree of two levels. Listing
+//! the open orders reads only those pages, and never scans the store.
 
 use super::{pack, unpack};
 use crate::context::View;
@@ -15,15 +16,17 @@ use std::collections::BTreeSet;
 const PAGES: u8 = b'n';
 /// The table to which checkpoints save the directory.
 pub const DIRECTORY: u8 = b'm';
-/// A page with more keys is split. Each change copies a page, and each page takes room in the directory.
+/// The most keys in a page before it is split. Larger pages would slow each change, which copies a whole page. Smaller
+/// pages would enlarge the directory in memory.
 const PAGE_KEYS_MAX: usize = 64;
 
-/// A page's index, and the highest key that the page may hold.
+/// Identifies a page by the list that it belongs to (orders that await payment, or shipment), and the highest key that
+/// it may hold.
 type PageId = (Awaited, SortKey);
 
 #[derive(Debug, Default)]
 pub struct OpenOrders {
-    /// No page is empty.
+    /// The ids of all stored pages. A page is deleted when its last key is removed.
     directory: BTreeSet<PageId>,
 }
 
@@ -33,7 +36,8 @@ impl OpenOrders {
     }
 
     pub fn records(&self) -> Records {
-        // The oldest pages come first, so that a new page leaves most records unchanged.
+        // Save the directory with the pages of the oldest orders first. New pages are then added near the end, so most
+        // of the directory's records stay unchanged, and a checkpoint need not rewrite them.
         to_pages(DIRECTORY, self.directory.iter().rev())
     }
 

@@ -1,10 +1,13 @@
-//! The sums of sales and refunds, by currency and quarter of an hour. Midnight falls between two quarters in every time zone.
+//! The sums of sales and refunds, by currency and quarter of an hour. Every time zone differs from UTC by whole
+//! quarters, so the sums can be added up to the days of any zone.
 //!
-//! The newest quarter is summed in memory. The others are stored in one binary indexed tree (Fenwick 1994) for each day in UTC:
-//! node `n` sums the quarters before the day's quarter `n`, as many as the lowest set bit of `n` says. So the sum of a day up to any
-//! quarter takes at most six nodes instead of 96.
+//! The newest quarter is summed in memory. The others are stored in one binary indexed tree (Fenwick 1994) for each day
+//! in UTC. Node `n` sums the `k` quarters before quarter `n`, where `k` is the value of the lowest set bit of `n`. For
+//! example, node 12 sums quarters 8 to 11. So the sum of a day up to any quarter needs at most six nodes instead of 96
+//! quarters.
 //!
-//! A key has the node first and the day second. A report needs the same nodes of each day, and so reads a few short ranges.
+//! Records are sorted by node number first and by day second. A report needs the same node numbers for each of its
+//! days, and so reads a few short ranges of keys.
 
 use super::scan;
 use crate::context::View;
@@ -23,7 +26,10 @@ use std::iter::successors;
 const TABLE: u8 = b'y';
 const QUARTER_MS: u64 = 15 * 60 * 1_000;
 const QUARTERS_A_DAY: u8 = 96;
-/// A query begins no further day once it has read so many records of one node. With many currencies, a report takes several queries.
+/// Bounds the work of one query. Each tree node has a record for each day and currency.
+///
+/// After this many records of one node, a query leaves out the remaining days. So a report with many currencies takes
+/// several queries.
 const NODE_RECORDS_MAX: usize = 200;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -49,7 +55,7 @@ pub struct SalesTree {
 }
 
 impl SalesTree {
-    /// Counts the payment and the refunds that an order has gained.
+    /// Adds to the sums what has happened to an order between `before` and `after`: its payment, and any new refunds.
     pub fn update(&mut self, state: &mut State, before: Option<&Order>, after: &Order) {
         if after.state == OrderState::Paid && before.is_none_or(|before| before.state != OrderState::Paid) {
             let time = after.paid_at().unwrap_or(after.created_at);
@@ -81,8 +87,10 @@ impl SalesTree {
         add(self.open_sums.entry(currency).or_default());
     }
 
-    /// The sums between each of the `midnights` and the next. The result may end early, but has at least the first day unless the
-    /// times are not those of successive days.
+    /// The sums of each day, where a day runs from one of the `midnights` to the next.
+    ///
+    /// Later days are left out if there is too much to read. The first day is always included, provided that its two
+    /// times are successive midnights.
     pub fn days(&self, view: &impl View, midnights: &[LedgerTime]) -> Vec<SalesByCurrency> {
         let days = midnights.windows(2).map(|pair| (Quarter::of(pair[0]), Quarter::of(pair[1])));
         let is_day = |(start, end): &(Quarter, Quarter)| start <= end && end.day - start.day <= 2;
@@ -105,7 +113,7 @@ impl SalesTree {
     }
 }
 
-/// Changes all stored nodes that contain the quarter.
+/// Applies `add` to each stored node of the day's tree whose sum includes this quarter of an hour.
 fn store(state: &mut State, quarter: Quarter, currency: Option<Currency>, add: &dyn Fn(&mut SalesSums)) {
     let parent = |node: &u8| Some(node + (1 << node.trailing_zeros())).filter(|it| *it <= QUARTERS_A_DAY);
     let code: &[u8] = currency.as_ref().map_or(&[], |currency| &currency.0);
@@ -128,7 +136,8 @@ type CurrencySums = (Option<Currency>, SalesSums);
 struct Nodes(BTreeMap<(u8, u64), Vec<CurrencySums>>);
 
 impl Nodes {
-    /// Reads the nodes that `days` need. If those are too many, drops days from the end.
+    /// Reads the tree nodes that are needed to sum `days`. If there are too many records to read, removes days from the
+    /// end of `days`.
     fn read(view: &impl View, days: &mut Vec<(Quarter, Quarter)>) -> Self {
         let mut nodes = Self(BTreeMap::new());
         let Some(&(first_start, first_end)) = days.first() else { return nodes };
@@ -157,7 +166,7 @@ impl Nodes {
         nodes
     }
 
-    /// The parts that add up to the sums from the start of the quarter's day until the quarter begins.
+    /// The stored sums that together cover a day in UTC, from midnight to the start of the given quarter of an hour.
     fn before(&self, Quarter { day, number }: Quarter) -> impl Iterator<Item = &CurrencySums> {
         nodes_of_first(number).filter_map(move |node| self.0.get(&(node, day))).flatten()
     }

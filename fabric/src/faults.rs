@@ -20,12 +20,12 @@ pub struct LinkFault {
     pub cut_out: bool,
     /// Nothing from the peer is heard.
     pub cut_in: bool,
-    /// Sent data is delayed by this time, or by up to twice as much.
+    /// Sent data is delayed by between one and two times this duration.
     pub delay: Duration,
 }
 
 impl LinkFault {
-    /// Whether frames have to be queued instead of written at once.
+    /// Whether an injected fault cuts or delays outgoing data, which must then be queued instead of written at once.
     #[must_use]
     pub const fn holds_back(&self) -> bool {
         self.cut_out || !self.delay.is_zero()

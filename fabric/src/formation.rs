@@ -1,11 +1,12 @@
 //! How a cluster forms: each founding pod persists a random disk id, and then the pods exchange their ids.
 //!
-//! The cluster id is a hash of all disk ids ([`Formed`]), so no vote is needed. A pod that has formed sends the whole list of
-//! disks, so that a late pod forms too. Two lists can differ only if a disk was lost during formation. Each pod persists at most
-//! one list, so at most one of the two gets a majority.
+//! The cluster id is a hash of the list of all disk ids ([`Formed`]), so no vote is needed. A pod that has the complete list
+//! sends it to its peers, so that a slower pod can adopt it. Two pods can end up with different lists only if a disk was lost
+//! during formation. Each pod persists at most one list, so at most one list is held by a majority of the pods.
 //!
-//! An empty pod may learn that the cluster knows another disk under its number. The pod then must not form, since it may have
-//! voted before and forgotten its votes. It waits until the others have agreed that its disk replaces the lost one.
+//! A pod with an empty disk may learn that the cluster has another disk on record for that pod. The pod then must not join,
+//! since it may have voted with the old disk and forgotten those votes. It waits until the others have agreed that its new disk
+//! replaces the lost one.
 
 use super::formed::Formed;
 use super::hello::{Hello, Refusal};
@@ -25,7 +26,8 @@ pub struct Forming {
     formed: Option<Formed>,
     /// The disk that the cluster has on record for this pod's number, if that differs from this pod's actual disk.
     other_disk: Option<DiskId>,
-    /// How long an empty pod waits before it is refilled automatically. `None` if that is turned off.
+    /// How long a pod that has lost its disk waits before the other pods automatically copy its shards to the new, empty disk.
+    /// `None` if only an operator can start that.
     refilled_after: Option<Duration>,
 }
 

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use xxhash_rust::xxh3::xxh3_128;
 
-/// Names a cluster: the hash of its first pods' disk ids.
+/// Identifies a cluster. The id is the hash of the disk ids of the pods that founded the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ClusterId(pub u128);
 
@@ -16,8 +16,8 @@ pub struct Formed {
     pub cluster: ClusterId,
     /// The disks that formed the cluster. The cluster id is their hash.
     pub disks: BTreeMap<PodId, DiskId>,
-    /// The disks that have replaced lost ones, as far as this pod knows. The copy in a pod's file `identity` lists only the
-    /// replacements up to the moment when that pod's disk joined.
+    /// The disks that have replaced lost ones, as far as this pod knows. A pod saves this map in its file `identity` when
+    /// it joins the cluster, and does not add later replacements to that file.
     pub replaced: BTreeMap<PodId, Replacement>,
 }
 

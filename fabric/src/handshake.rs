@@ -16,8 +16,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-/// The connect time-out for one address. It is short, since the old address of a moved pod never answers, but longer than any
-/// round trip on earth.
+/// The connect time-out for one IP address. It is short, because a peer may have moved, and its old address never answers. It
+/// is still longer than any round trip on earth.
 const CONNECT_MAX: Duration = Duration::from_millis(500);
 
 /// Why a link could not be made, or has ended.
@@ -85,7 +85,7 @@ impl<T: AsyncRead + AsyncWrite + Unpin + Send> Duplex for T {}
 #[derive(Debug)]
 pub struct Dialed {
     pub stream: TcpStream,
-    /// Encrypts what is written to the stream, with TLS.
+    /// Encrypts the data for `stream`. `None` if TLS is off.
     pub sealer: Option<Sealer>,
     pub theirs: Hello,
 }
@@ -97,7 +97,8 @@ pub struct Dialed {
 /// The error of the address that failed last.
 pub async fn connect(address: &str, seen: Option<IpAddr>) -> io::Result<TcpStream> {
     let port = address.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
-    // A listener on `[::]` sees IPv4 peers at addresses such as `::ffff:10.0.0.1`, which not every system can dial.
+    // Convert an address such as `::ffff:10.0.0.1` to plain IPv4. A listener on `[::]` reports IPv4 peers in that form, but not
+    // every system can dial it.
     if let Some(seen) = seen.map(|seen| seen.to_canonical()).zip(port)
         && let Ok(stream) = kassa_net::connect_to_any(vec![seen.into()], CONNECT_MAX).await
     {

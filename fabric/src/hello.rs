@@ -1,4 +1,5 @@
-//! The hello, in which a pod names itself, its disk and its settings, and the rules for accepting a peer.
+//! The *hello* is the handshake message in which a pod names itself, its disk and its settings. This file also has the rules
+//! for accepting a peer.
 //!
 //! The dialer sends a [`Hello`]. The other pod answers with its own hello, or with a refusal. Any difference in settings is
 //! refused, since two pods that hash keys or count votes differently would corrupt each other's data.
@@ -30,7 +31,8 @@ pub struct Hello {
     pub disk: DiskId,
     /// A random id of the sending process, which changes at each restart.
     pub boot: u64,
-    /// Counts the dials of this process, so that a delayed connection cannot supersede a later one.
+    /// The number of this connection attempt within the sending process. The receiver compares these numbers, so that a
+    /// delayed older connection cannot replace a newer one.
     pub dial: u64,
     pub terms: Terms,
     /// The id and the disks of the sender's cluster. `None` until the sender has founded or joined a cluster.
@@ -208,7 +210,8 @@ impl Hello {
         let known = ours.disk_of(theirs.pod).ok_or(Refusal::UnknownPod { theirs: theirs.pod })?;
         let times = |of: &Formed, pod: PodId| of.times_replaced(pod);
         if let Some(other) = &theirs.formed {
-            // The side that knows more replacements of a pod's disk has the newer information.
+            // Each pod counts how often each pod's disk has been replaced. Where the two hellos disagree, the higher count
+            // is the more recent.
             if times(other, self.pod) > times(ours, self.pod) {
                 return Err(Refusal::Replaced { pod: self.pod, disk: self.disk });
             }

@@ -141,7 +141,7 @@ impl Identity {
     /// Records in the identity file that the directory needs a build that supports `level`. The recorded level never falls.
     ///
     /// # Errors
-    /// If the mark cannot be made durable.
+    /// If the file cannot be written and synced.
     pub fn mark(&mut self, directory: &Path, level: Level) -> Result<(), IdentityError> {
         if level > self.level {
             Self { level, ..self.clone() }.persist(directory)?;

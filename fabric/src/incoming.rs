@@ -31,7 +31,7 @@ use tracing::info;
 
 /// A peer that was heard within this time counts as alive. Busy pods send several frames in this time.
 const ALIVE: Duration = Duration::from_millis(300);
-/// Even an idle pod sends a message within this time.
+/// A peer that was silent for this long counts as dead, because even an idle pod sends messages more often.
 const ALIVE_AT_REST: Duration = Duration::from_millis(1_200);
 const ALIVE_POLL: Duration = Duration::from_millis(10);
 
@@ -274,7 +274,8 @@ impl Peer {
         latest.as_ref().filter(|latest| !latest.ends.is_closed()).map(|latest| latest.from)
     }
 
-    /// Makes the connection of `hello` the peer's current link, unless the same process has dialed a later one.
+    /// Makes the connection that sent `hello` the peer's current link, and ends the previous link. Does nothing and returns
+    /// `None` if a newer connection from the same process has already been accepted.
     fn supersede(
         &self,
         hello: &Hello,

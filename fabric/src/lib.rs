@@ -63,8 +63,8 @@ use tracing::error;
 /// A notification from the network tasks to the event loop.
 #[derive(Debug)]
 pub enum Event<M> {
-    /// A peer has sent a batch of messages. `room` counts the frame's bytes against [`Room::inbox_bytes_max`] until it is
-    /// dropped.
+    /// A peer has sent a batch of messages. As long as the permit `room` exists, the batch's bytes count against the inbox's
+    /// memory limit, [`Room::inbox_bytes_max`].
     Frame { from: PodId, link: LinkNo, messages: Vec<M>, room: OwnedSemaphorePermit },
     /// The outgoing link to a peer came up.
     Up { peer: PodId, link: LinkNo },
@@ -165,7 +165,7 @@ impl<M> Deref for Shared<M> {
 /// longer counts as waiting.
 const WAITS_FOR: Duration = Duration::from_secs(10);
 
-/// An empty pod that waits for the cluster to accept its disk.
+/// A pod with an empty disk, which waits to be let into the cluster.
 #[derive(Debug)]
 struct EmptyPod {
     disk: DiskId,
@@ -279,7 +279,7 @@ pub struct Network {
 /// Starts the links of the pod that introduces itself by `hello`, on the current tokio runtime.
 ///
 /// # Panics
-/// If `hello` names no formed cluster.
+/// If `hello.formed` is `None`, which means that the pod has not founded or joined a cluster yet.
 pub fn start<M>(
     listener: TcpListener,
     hello: Hello,
@@ -367,14 +367,15 @@ impl Links {
         }
     }
 
-    /// Records that `pod` has a new disk, and cuts the pod's links. Frames of the old disk that wait in the inbox are dropped.
+    /// Records that `pod` has a new disk, and cuts the links to and from that pod. Frames that the pod sent while it ran on the
+    /// old disk are dropped if they still wait in the event loop's inbox.
     pub fn replaced(&mut self, pod: PodId, replacement: Replacement) {
         let mut hello = self.common.hello.lock();
         if let Some(formed) = &mut hello.formed {
             formed.replaced.insert(pod, replacement);
         }
-        // Cut the link while holding the `hello` lock. New links are accepted under that lock, so the old disk cannot
-        // reconnect in between.
+        // Cut the link while holding the `hello` lock. New links are accepted under that lock too, so a process on the old disk
+        // cannot reconnect between the update and the cut.
         self.incoming.cut(pod);
         drop(hello);
         if let Some(link) = self.peers.get(&pod) {
@@ -427,8 +428,8 @@ impl Links {
         *terms = std::mem::take(terms).at(level);
     }
 
-    /// Sends `messages` to `peer` as one frame, in order, without waiting; they are lost if the link
-    /// is down. What does not fit one frame goes in several.
+    /// Sends `messages` to `peer` in order, without waiting. They travel in one frame, or in several if they are too large for
+    /// one. They are lost if the link is down.
     pub fn send<M: Serialize>(&mut self, peer: PodId, messages: &[M]) {
         let Some(Link { outgoing, up: Some(link), .. }) = self.peers.get(&peer) else { return };
         self.scratch.clear();

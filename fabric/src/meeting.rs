@@ -42,8 +42,9 @@ pub trait Meeting: Send + 'static {
     /// If the peer is refused.
     fn learn(&mut self, theirs: &Hello) -> Result<(), Refusal>;
 
-    /// Handles a refusal after the hellos were exchanged. Returns `true` if this pod must stop. The caller then logs
-    /// nothing, since the reason is reported when the pod stops.
+    /// Called when the exchange of hellos has shown that this pod and a peer must not be linked.
+    ///
+    /// Returns `true` if this pod must stop. The caller then logs nothing, since the reason is reported when the pod stops.
     fn refused(&mut self, _why: &Refusal) -> bool {
         false
     }
@@ -201,7 +202,8 @@ async fn answer<M: Meeting>(shared: Arc<Shared<M>>, stream: TcpStream, from: IpA
     };
     // If the reply is lost, the dialer notices and tries again.
     let _ = handshake::answer(&mut *stream, &reply, within).await;
-    // Handle the refusal only after the reply, since it may end this process at once.
+    // Record the refusal only after replying. Some refusals make this process exit at once, and the peer would then get no
+    // reply.
     if let Some(why) = refusal
         && !shared.refused(&why)
     {

@@ -163,7 +163,8 @@ impl Outgoing {
         let mut wait = timing.dial_min;
         loop {
             if !shared.is_known(self.peer) {
-                // The peer has not joined the cluster yet. Once it has, it dials first.
+                // The peer has not joined the cluster yet, so do not dial it. It will dial this pod once it has joined, which
+                // ends this wait.
                 self.seen.notified().await;
                 continue;
             }
@@ -245,8 +246,8 @@ impl Outgoing {
             wire.up = Some(Up { link, stream, sealer, boot, since });
             (wire.cut, wire.error) = (None, None);
         }
-        // Check the peer's hello again. Replacing a peer's disk cuts its link, but a replacement just after the handshake
-        // would have missed this link, which was not registered yet.
+        // Check again that the peer has the right disk. When the cluster replaces a peer's disk, this pod cuts the link in
+        // `wire.up`. If that happened just after the handshake, this link was not in `wire.up` yet, and so was not cut.
         if shared.hello.lock().check(&theirs).is_err() {
             self.reset(LinkError::Replaced);
         }

@@ -1,9 +1,9 @@
 //! The roll call: a starting pod asks its peers whether its disk still has everything that it once acknowledged. This
 //! detects a disk that was put back from an old copy.
 //!
-//! With three replicas per shard, pods 0 to 2 never leave the cluster, and likewise for other counts. Hearing a majority of
-//! those pods is enough to start, since any other pod may have left for good. But the disk's latest writes may be known only
-//! to the other pods, so the starting pod also waits a little for all of them.
+//! A pod cannot insist on hearing all peers, since some may have left the cluster for good. But with N replicas per shard,
+//! the N lowest-numbered pods never leave, so hearing a majority of those is enough to start. The pod still waits briefly
+//! for the remaining peers, because they may be the only ones that know of the disk's latest writes.
 
 use super::formed::Formed;
 use super::hello::{Hello, Refusal};
@@ -18,8 +18,10 @@ use std::time::{Duration, Instant};
 /// How long the roll call waits for all pods, before a majority is enough.
 const WAITS_FOR_ALL: Duration = Duration::from_secs(1);
 
-/// If an old copy of a disk was used, so that the disk has two conflicting histories, every pod must stop. The pod that
-/// finds out keeps telling the others for this long before it stops.
+/// How long a pod keeps exchanging hellos before it stops, once it has found that some disk has two conflicting histories.
+///
+/// That happens after a pod has run on an old copy of its disk. Every pod must then stop, and the others learn so from the
+/// hellos.
 const TELLS_FOR: Duration = Duration::from_millis(500);
 
 /// The result of a roll call: the facts that a starting pod has learned from its peers.
@@ -91,8 +93,9 @@ impl Meeting for RollCall {
         self.level = self.level.max(theirs.terms.level());
         let formed = self.hello.formed.as_ref();
         let is_known = |pod, disk| {
-            // Adopt only what the peer knows about the current disks of third pods. Its account of its own disk may include
-            // writes that are not on that disk yet.
+            // The peer reports how far each pod's disk has been written. Adopt that only for disks that are still in use,
+            // and that belong to neither this pod nor the peer. The peer's report about itself may include writes that are
+            // not on its disk yet.
             pod != me && pod != theirs.pod && formed.is_some_and(|formed| formed.disk_of(pod) == Some(disk))
         };
         self.hello.timelines.learn(&theirs.timelines, is_known);

@@ -3,8 +3,8 @@
 //! Both ends show a certificate that a CA of the cluster has signed for the name [`NAME`]. Addresses are not checked, since pods
 //! move. The hello that follows says which pod the peer is.
 //!
-//! The files are read again while the pod runs, and new certificates apply to new links in both directions. Sessions are never
-//! resumed, since that would admit a peer whose CA is no longer trusted.
+//! The certificate files are reloaded while the pod runs, and new certificates apply to new links in both directions. TLS
+//! sessions are never resumed, since resuming skips the certificate check, and would admit a peer whose CA is no longer trusted.
 
 mod settings;
 #[cfg(test)]
@@ -28,12 +28,13 @@ pub use settings::{TlsError, explain, provider};
 
 /// The name in every pod's certificate.
 pub const NAME: &str = "fabric.kassa";
-/// How often the files are read again.
+/// How often the certificate files are reloaded.
 const READ_AGAIN_AFTER: Duration = Duration::from_secs(10);
 /// The size of one read from the socket. rustls alone would read 4 KiB at a time.
 const READ_BYTES: usize = 64 << 10;
-/// How many bytes are still read from a refused peer, and for how long. Closing a connection with unread data resets it, and the
-/// peer would never see the reason for the refusal.
+/// After refusing a TLS handshake, this pod reads and discards the peer's data, up to this many bytes and for up to `LINGER`.
+///
+/// Closing a connection with unread data resets it, and the peer would never see the reason for the refusal.
 const LINGER_BYTES: u64 = 64 << 10;
 const LINGER: Duration = Duration::from_millis(200);
 /// The most capacity that the encryption buffer keeps from one frame to the next.
@@ -79,8 +80,8 @@ impl Files {
 }
 
 impl Tls {
-    /// Reads the files. A certificate that has expired or is not valid yet only causes a warning, so that the pod needs no
-    /// restart once it has a valid one.
+    /// Loads the certificate files. A certificate that has expired or is not valid yet only causes a warning. The pod then keeps
+    /// running, and picks up a valid certificate without a restart.
     ///
     /// # Errors
     /// If a file cannot be read or used.
@@ -106,8 +107,10 @@ impl Tls {
         self.read_again_at(seconds(SystemTime::now()));
     }
 
-    /// Switches to the files' contents if they are valid. Rejected files are checked again each time, since a certificate may
-    /// become valid later.
+    /// Reloads the certificate files, and uses them for new links if they are valid.
+    ///
+    /// Files that were rejected before are checked again even if unchanged, since a certificate's start date may have come
+    /// meanwhile.
     fn read_again_at(&self, now_s: u64) {
         let problem = self.take_files(now_s).err();
         let mut current = self.current.lock();

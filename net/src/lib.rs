@@ -20,8 +20,8 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream, lookup_host};
 use tokio::time::timeout;
 use tracing::info;
 
-/// How many connections the kernel queues until they are accepted. If the queue is full, a client tries again only after a
-/// second. This is Linux's default limit.
+/// How many connections the kernel queues until they are accepted. The value is the most that Linux allows by default, because a
+/// client that finds the queue full tries again only after a second.
 const BACKLOG: u32 = 4_096;
 /// How long a connection attempt runs before the next address is tried in parallel. This is the minimum that RFC 8305
 /// recommends.

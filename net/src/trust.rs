@@ -1,5 +1,5 @@
-//! Decides which TLS servers kassa trusts. This applies to S3, the Kubernetes API, and the event feed and the receiver that
-//! `kassa webhooks` calls.
+//! Decides which TLS servers kassa trusts. This applies to S3, to the Kubernetes API, and to the servers that `kassa webhooks`
+//! reads events from and sends them to.
 //!
 //! A user lists trusted certificates in a file. A server is accepted if its certificate is signed by a listed one, or is itself
 //! listed. The second rule is for self-signed certificates from `openssl req -x509`. rustls alone would refuse those, because

@@ -8,12 +8,13 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 
 /// Turns readings of the monotonic clock into [`Time`]; clones agree with each other.
 ///
-/// Tests can skew the clock, so that it runs at another rate or jumps ahead. They check that this only makes the pod early or
-/// late, and never wrong.
+/// Tests can skew the clock, so that it runs at another rate or jumps ahead. They check that a skewed clock only changes when the
+/// pod acts, and never makes an answer wrong.
 #[derive(Clone, Debug)]
 pub struct Clock(Arc<RwLock<Skew>>);
 
-/// The clock showed `shown` at the instant `real`, and has run at `percent` of the true rate since.
+/// Maps real time to a clock that a test may have skewed. At the instant `real`, the clock's reading was `shown`. Since then, the
+/// clock has run at `percent` of normal speed.
 #[derive(Clone, Copy, Debug)]
 struct Skew {
     real: Instant,
@@ -85,7 +86,8 @@ fn scaled(duration: Duration, times: u64, over: u64) -> Duration {
     Duration::from_micros(u64::try_from(micros).unwrap_or(u64::MAX)).min(FAR)
 }
 
-/// The wall clock, in milliseconds since 1970. The pods' wall clocks together stamp ledger entries, and decide when holds expire.
+/// This pod's wall clock, in milliseconds since 1970. The pods derive a common time from their wall clocks, which stamps ledger
+/// entries and decides when holds expire.
 #[must_use]
 pub fn wall() -> LedgerTime {
     LedgerTime(wall_us() / 1_000)

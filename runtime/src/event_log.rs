@@ -25,7 +25,8 @@ pub struct RoundTimes {
 pub struct EventLog {
     me: PodId,
     leads: BTreeMap<String, BTreeSet<u16>>,
-    /// The empty pods that are due for an automatic refill, each with what blocks the refill, if anything does.
+    /// The pods that have lost their disk, and whose new disk will be refilled automatically from the other pods. Each value
+    /// says what blocks that refill, if anything does.
     waiting: BTreeMap<u8, Option<String>>,
     not_ready: Option<Vec<String>>,
     too_wide: Option<String>,

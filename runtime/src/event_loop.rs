@@ -38,16 +38,20 @@ use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, oneshot};
 use tracing::info;
 
-/// The most inputs in one round. A round of this size already costs far more than its fsync, so more would only add latency.
+/// The most inputs in one round. The inputs of a round share one fsync. Processing this many already takes far longer than the
+/// fsync, so a larger round would only add latency.
 const INPUTS_MAX: usize = 4_096;
 /// After a round without inputs, the loop sleeps at least this long, even if the node's next timer is due. Otherwise the loop
 /// could spin.
 const SLEEP_MIN: Span = Span(200);
-/// While the log is being synced, input collects for this long between two rounds, as it does during the sync of a fast disk.
-/// Otherwise nearly every request would get a round, log entries and frames of its own.
+/// How long the loop pauses between two rounds while another thread syncs the log.
+///
+/// The pause lets requests collect into a batch, as they do when the loop waits for a sync itself. Otherwise nearly every request
+/// would get its own round, log entries and network writes.
 const COLLECT_FOR: Duration = Duration::from_micros(500);
 
-/// Says how often this process has allocated memory. The program sets it if its allocator counts.
+/// A function that returns how often this process has allocated memory. It is set only in builds whose allocator counts
+/// allocations.
 pub static ALLOCATIONS: OnceLock<fn() -> u64> = OnceLock::new();
 
 /// The pod's data directory, apart from the stores in it.
@@ -118,7 +122,7 @@ struct EventLoop {
     clients: FxHashMap<ClientId, oneshot::Sender<Reply>>,
     /// Carries replies to `deliver_replies`. The channel can be unbounded, since the node limits the number of open requests.
     replies: mpsc::UnboundedSender<(Instant, Replies)>,
-    /// The frames that the node has sent to itself, for the next round.
+    /// The batches of messages that the node has sent to itself. The next round delivers them.
     own_frames: VecDeque<Vec<Message>>,
     event_log: EventLog,
     published_at: Option<Time>,
@@ -126,7 +130,7 @@ struct EventLoop {
     /// Notified once this pod has handed over all shards that it leads.
     leaving: Option<oneshot::Sender<()>>,
     busy: Duration,
-    /// When and why other pods have stopped themselves.
+    /// The peers that have exited after a disk failure, each with the time and the text of its report.
     failures: BTreeMap<PodId, (Instant, String)>,
 }
 
@@ -139,8 +143,8 @@ impl EventLoop {
         loop {
             self.wait(&mut events, idle);
             let began = Instant::now();
-            // Read the clock after draining the inbox. Inputs that arrived while the process was paused must not get a time from
-            // before the pause.
+            // Read the clock only after taking the inputs from the inbox. In the other order, the process could be paused between
+            // the two steps, and inputs that arrived during the pause would get a time from before their arrival.
             let now = self.clock.now();
             idle = self.own_frames.is_empty() && events.is_empty();
             if !self.handle_events(now, events.drain(..)) {
@@ -188,7 +192,7 @@ impl EventLoop {
         self.writer.close();
     }
 
-    /// Waits for an event, a timer or a frame to this pod itself, and then takes up to [`INPUTS_MAX`] events from the inbox.
+    /// Waits for an event, a timer, or a message from the node to itself. Then takes up to [`INPUTS_MAX`] events from the inbox.
     fn wait(&mut self, events: &mut Vec<Event>, idle: bool) {
         let is_ready = !self.inbox.is_empty() && !self.writer.is_logging();
         if self.own_frames.is_empty() && !is_ready {
@@ -202,8 +206,9 @@ impl EventLoop {
         events.extend(self.inbox.try_iter().take(INPUTS_MAX - events.len()));
     }
 
-    /// Sleeps until the node has something to do, and returns the event that ended the sleep, if any. Whenever a sync ends
-    /// meanwhile, sends the messages that waited for it.
+    /// Sleeps until the node has something to do, and returns the event that ended the sleep, if any.
+    ///
+    /// Whenever a background sync of the log finishes meanwhile, sends the messages that were held back for that sync.
     fn sleep(&mut self, timer: Instant) -> Option<Event> {
         if self.writer.is_logging() {
             self.sleep_once(false, timer.min(Instant::now() + COLLECT_FOR));
@@ -235,8 +240,10 @@ impl EventLoop {
         self.follow_disks();
     }
 
-    /// Cuts the links to replaced disks. Ends the process if this pod's own disk was replaced, or if pods know contradicting
-    /// histories of some disk, as after it was copied or rolled back.
+    /// Cuts the links to pods whose disks the cluster has replaced.
+    ///
+    /// Ends the process if this pod's own disk was replaced. Also ends it if pods disagree about what was written to some disk,
+    /// as happens after that disk was copied or rolled back.
     fn follow_disks(&mut self) {
         for (pod, replacement) in self.node.take_replaced() {
             if pod == self.me {
@@ -250,7 +257,8 @@ impl EventLoop {
         }
     }
 
-    /// Marks the disk with `level`. Builds that do not support the level can then neither use the disk nor connect to this pod.
+    /// Records the cluster level `level` in the identity file and in future handshakes. Builds that do not support the level can
+    /// then neither use the disk nor connect to this pod.
     fn mark(&mut self, level: Level) {
         if level <= self.identity.level {
             return;
@@ -262,8 +270,11 @@ impl EventLoop {
         info!(%level, "the disk is marked with a new cluster level: older builds cannot use it any more");
     }
 
-    /// Ends the process, because the cluster has refused this pod. If the reason is a copied or rolled-back disk (`Forked`), the
-    /// peers are first sent the `known` disk histories, so that they see the contradiction and stop too.
+    /// Ends the process, because the cluster has refused this pod.
+    ///
+    /// `known` records how far each pod's disk has been written. `Forked` means that pods have contradicting records, because a
+    /// disk was copied or rolled back. In that case the peers are first sent `known`, so that they see the contradiction and stop
+    /// too.
     fn end(&mut self, why: &refusal::Refusal, known: Timelines) -> ! {
         if matches!(why, refusal::Refusal::Forked { .. }) {
             let known = [Message::Timelines(Box::new(known))];

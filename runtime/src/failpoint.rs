@@ -54,8 +54,8 @@ pub const SITES: [&str; 36] = [
     "close.after",
 ];
 
-/// The crash sites in the conversion of an old release's data. Every conversion passes the first three, `kassa convert` the
-/// fourth, and `kassa up` the rest.
+/// The crash sites in the conversion of an old release's data. Every conversion passes the first three. Only `kassa convert`
+/// passes the fourth, and only a conversion by `kassa up` passes the rest.
 pub const OF_CONVERT: [&str; 9] = [
     "convert.begun",
     "convert.shard-written",
@@ -72,7 +72,8 @@ pub const OF_CONVERT: [&str; 9] = [
 pub const OF_BACKUP: [&str; 4] =
     ["backup.file-written", "backup.before-manifest", "backup.after-manifest", "backup.file-deleted"];
 
-/// The site of `kassa restore --pod`, after each part of the pod has been moved into its directory.
+/// The crash site of `kassa restore --pod`. It is passed each time a restored file or store has been moved into the pod's
+/// directory.
 pub const OF_RESTORE: &str = "restore.moved";
 
 /// The crash site requested in the environment, if its name is unknown. `None` if the name is valid, or no site is requested.

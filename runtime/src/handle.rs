@@ -61,7 +61,7 @@ pub enum Event {
     Inspect(Inspection),
     /// The result of a disk read on the reader thread.
     Read(Input),
-    /// A message from this pod's HTTP server for operators to that of the pod `to`.
+    /// Sends `body` to the pod `to`. The pods' HTTP servers for operators use this to ask each other for reports and traces.
     Mail {
         to: PodId,
         body: Bytes,
@@ -148,7 +148,8 @@ impl Handle {
         self.readiness.open.load(Ordering::Acquire) && self.offer(event).is_ok()
     }
 
-    /// Hands over the event that `with_reply` makes, and waits for the reply. `None` if the loop does not run or has no room.
+    /// Sends an event to the loop, and waits for the reply. `with_reply` builds the event around the reply channel. Returns
+    /// `None` if the loop is not running or its inbox is full.
     pub async fn exchange<R>(&self, with_reply: impl FnOnce(oneshot::Sender<R>) -> Event) -> Option<R> {
         let (reply, answer) = oneshot::channel();
         self.tell(with_reply(reply));
@@ -219,8 +220,8 @@ impl Handle {
 
     /// Starts the pod's links, which deliver to this inbox: see [`kassa_fabric::start`].
     ///
-    /// The links' tasks and the decoding of messages are generic, so they are compiled in the crate that starts them. This
-    /// wrapper puts them in this crate, which is optimized more than the caller's.
+    /// This wrapper exists for speed. The code of the links is generic over the message type, so it is compiled in the crate that
+    /// calls `start`. This crate is built with more optimization than the crate `server`, which would otherwise make that call.
     #[inline(never)]
     pub fn start_links(&self, port: TcpListener, hello: Hello, peers: Network, faults: Arc<Faults>) -> Links {
         let handle = self.clone();
@@ -254,7 +255,7 @@ impl Handle {
         let _ = handed_over.await;
     }
 
-    /// Whether the pod is to stop.
+    /// Whether the pod has begun an orderly stop.
     #[must_use]
     pub fn is_stopping(&self) -> bool {
         self.readiness.stopping.load(Ordering::Acquire)
@@ -314,7 +315,7 @@ pub struct Readiness {
 }
 
 impl Readiness {
-    /// Starts accepting requests. The reader of the inbox calls this.
+    /// Starts accepting requests. The event loop calls this when it begins to run.
     pub fn open(&self) {
         self.open.store(true, Ordering::Release);
     }
@@ -335,7 +336,8 @@ impl Readiness {
         *self.reasons.lock() = reasons;
     }
 
-    /// Sets whether this pod rejects requests, so that the proxy sends them to a much faster pod.
+    /// Sets whether this pod rejects all requests of clients. A pod does so while it lags far behind the others, so that nginx
+    /// retries the requests at a faster pod.
     pub fn stand_aside(&self, aside: bool) {
         self.aside.store(aside, Ordering::Release);
     }

@@ -1,7 +1,8 @@
-//! Makes a round's commit durable. A running pod writes its stores only here.
+//! Writes a *commit* to the disk: the log record of one round of the event loop, and any changes to the tables. A running pod
+//! writes its stores only here.
 //!
-//! On a fast disk the event loop writes the log record itself. On a slower one, the log's thread does that while the loop goes on.
-//! Another thread writes the tables, one store after the other.
+//! On a fast disk, the event loop writes the log record itself. On a slower disk, a background thread (the log's thread) writes
+//! the record while the loop goes on. A second background thread writes the tables, one store after the other.
 
 mod log;
 
@@ -29,18 +30,19 @@ type Written = Result<Vec<(&'static str, Duration)>, CommitError>;
 pub(crate) enum Woken<T> {
     Deadline,
     Log,
-    /// `None` if all senders are gone.
+    /// An event has arrived in the inbox. `None` if the inbox was closed instead.
     Inbox(Option<T>),
 }
 
 pub struct Writer {
     log: LogWriter,
-    /// The positions of the newest record that was handed to the log's thread, and of the newest that is known to be written.
+    /// `queued` is the position of the newest log record that was handed to the background thread. `logged` is the position of
+    /// the newest record that is known to be written.
     queued: u64,
     logged: u64,
     recent_syncs: RecentSyncs,
     tables: Arc<Tables>,
-    /// The position of the commit whose tables are being written.
+    /// The log position of the commit whose changes are being written to the tables, if any.
     writing: Option<u64>,
     begin: Sender<()>,
     ended: Receiver<Written>,
@@ -76,7 +78,8 @@ impl Writer {
         })
     }
 
-    /// Writes the commit after all earlier ones. Waits for their log records, and for the tables unless `in_background` is set.
+    /// Writes a round's changes, and waits until its log record and all earlier ones are written. Also waits for its changes to
+    /// the tables, unless `commit.in_background` is set.
     ///
     /// # Errors
     /// If the disk fails. The caller stops the process at once.
@@ -110,12 +113,14 @@ impl Writer {
         Ok(())
     }
 
-    /// Whether recent syncs took long enough, but not too long, for [`Self::begin`] to be better than [`Self::persist`].
+    /// Whether the log should be synced in the background ([`Self::begin`]) instead of blocking the event loop
+    /// ([`Self::persist`]). That pays off if recent syncs were neither very fast nor very slow.
     pub(crate) fn is_worth_overlapping(&self) -> bool {
         self.recent_syncs.are_worth_overlapping()
     }
 
-    /// Hands a commit without tables to the log's thread. [`Self::poll_log`] says when the commit is written.
+    /// Starts writing the commit's log record in the background. The commit must have no changes to the tables.
+    /// [`Self::poll_log`] says when the record is written.
     pub(crate) fn begin(&mut self, commit: Commit) {
         self.count(&commit);
         let Commit { position, record, sync, tables, cut_below, .. } = commit;
@@ -128,7 +133,7 @@ impl Writer {
         self.log.enqueue(record);
     }
 
-    /// Whether the log's thread has records whose results were not collected yet.
+    /// Whether any log record was handed to the background thread, and is not yet known to be written.
     pub(crate) const fn is_logging(&self) -> bool {
         self.queued > self.logged
     }
@@ -182,7 +187,8 @@ impl Writer {
         }
     }
 
-    /// The position of a commit whose tables have reached the disk in the background.
+    /// Checks, without waiting, whether a background write to the tables has finished. If so, returns the log position of the
+    /// commit that it wrote.
     ///
     /// # Errors
     /// If the disk has failed. The caller stops the process at once.
@@ -243,8 +249,9 @@ fn write_pending(tables: &Tables, disk: &SlowDisk) -> Written {
         let changes = changes.iter().filter(|(_, change)| *change != CLEAR);
         let changes = changes.map(|(shard, (key, value))| (number(*shard), &key[..], value.as_deref()));
         tables.of(*module).commit(changes, true)?;
-        // Delete shards only after the write above has advanced the store's log position. If a copy of this store is later
-        // combined with an older log that still needs those shards, the start then detects the mismatch.
+        // Delete the `cleared` shards only now, after the write above has recorded a newer log position in the store. Somebody
+        // may later combine a copy of this store with an older log that still needs those shards. The newer position then lets
+        // the starting pod detect the mismatch.
         if !cleared.is_empty() {
             tables.of(*module).clear(&cleared)?;
         }

@@ -8,8 +8,8 @@ use std::io;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-/// The most reads in the queue. Further reads are dropped, and their callers retry. This leaves room for several polls of the
-/// ledger feed, each of which makes one read per shard.
+/// The most reads in the queue. Further reads are dropped, and their callers retry. A client that polls for new ledger
+/// entries causes one read per shard, and the queue has room for several such polls.
 const QUEUED_MAX: usize = 256;
 
 pub struct Reader {

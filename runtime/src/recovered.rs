@@ -68,21 +68,22 @@ impl Recovered {
         self.node
     }
 
-    /// How far each pod's disk got in each run of its process, as this disk has recorded it. Pods compare these histories to
-    /// detect a disk that was copied or rolled back.
+    /// The history of each pod's disk, as recorded on this pod: how far that pod wrote its log between one restart and the next.
+    /// Pods compare these histories to detect a disk that was copied or rolled back.
     #[must_use]
     pub fn timelines(&self) -> Timelines {
         self.node.timelines().clone()
     }
 
-    /// The other pods, as far as the disk knows.
+    /// The other pods of the cluster, according to the data on this pod's disk.
     #[must_use]
     pub fn peers(&self) -> Vec<PodId> {
         self.node.peers()
     }
 
-    /// Records this start in the disk's history, which serves to detect a rollback. Also merges the disk histories `heard` from
-    /// the peers, and returns all histories. Call this once the peers have accepted this disk.
+    /// Adds this start to the history of this pod's disk, merges the histories `heard` from the peers, and returns the result.
+    ///
+    /// Pods compare these histories to detect a disk that was rolled back. Call this once the peers have accepted this disk.
     pub fn take_part(&mut self, now: Time, heard: &Timelines) -> Timelines {
         self.node.take_part(now, heard);
         self.node.timelines().clone()

@@ -12,7 +12,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The cluster group's shard number in the payment store. No payment shard has this number, and the store reserves `u16::MAX`.
+/// The cluster group has no store of its own, and is kept in the payment store under this shard number. No payment shard has so
+/// high a number, and the store itself uses `u16::MAX`.
 const CLUSTER_SHARD_NO: u16 = u16::MAX - 1;
 /// The most shards that a module may have. This keeps all shard numbers below `CLUSTER_SHARD_NO`.
 pub const SHARDS_MAX: u16 = 1024;
@@ -53,7 +54,8 @@ pub struct OpenFiles {
 }
 
 impl OpenFiles {
-    /// Files reserved for journals, links, the operators' port, and connections that are being turned away.
+    /// The file descriptors that are set aside for everything else: journal files, links between pods, the operators' port, and
+    /// client connections that are being turned away.
     const OTHERS: usize = 256;
 
     /// Reads the process's current limit on open files, and divides it between stores and connections.
@@ -105,8 +107,10 @@ impl Stores {
         InspectedStores::of(NAMES.map(|name| pod_directory.join(name)), options)
     }
 
-    /// Copies a pod's stores to the first of the `places` that can hold them, and opens the copies. Keep the returned copies
-    /// until the stores are closed. In each store, about `checked_bytes` of table files are first compared with their checksums.
+    /// Copies a pod's stores to the first directory in `places` that can hold them, and opens the copies.
+    ///
+    /// Dropping a returned [`PrivateCopy`] deletes its files, so keep those values until the stores are closed. In each store,
+    /// about `checked_bytes` of table files are first compared with their checksums.
     ///
     /// # Errors
     /// If a store is damaged, missing or in use, or if no place can hold the copies.

@@ -359,8 +359,8 @@ impl Config {
 /// Validates one value, regardless of other keys. Returns the error message, if any.
 fn wrong(setting: &Setting) -> Option<String> {
     let error = Config::try_parse_from([setting.as_flag()]).err()?;
-    // Only this one key was parsed, so clap also fails when the value is valid, because required keys are missing. Only the error
-    // for an invalid value has a source, which is the value parser's message.
+    // Only this one key was parsed, so clap fails even for a valid value, because required keys are missing. `source()` tells the
+    // two cases apart: it is `None` for missing keys, and has the value parser's message for an invalid value.
     error.source().map(ToString::to_string)
 }
 

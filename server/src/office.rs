@@ -12,8 +12,9 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 const HTML: &str = "text/html; charset=utf-8";
 
 pub fn routes<S: Clone + Send + Sync + 'static>() -> Router<S> {
-    // The page's links are relative, so they differ behind a final slash. A redirect to `/office` could loop, because nginx
-    // redirects the other way if it has a `location /office/`.
+    // Serve the page both with and without a final slash. Its links are relative, so at `/office/` they must lose their prefix
+    // `office/`. Redirecting `/office/` to `/office` instead could loop, because an nginx with a `location /office/` redirects
+    // back.
     let page = Router::new()
         .route("/office", file(HTML, OFFICE_PAGE.into()))
         .route("/office/", file(HTML, OFFICE_PAGE.replace("=\"office/", "=\"").into()));

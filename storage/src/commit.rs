@@ -14,7 +14,8 @@ pub type Change<'a> = (u16, &'a [u8], Option<&'a [u8]>);
 
 /// fjall stores the length of a key in 16 bits.
 const KEY_BYTES_MAX: usize = u16::MAX as usize - PREFIX_BYTES;
-/// Limits the room that a batch reserves, because an iterator's upper bound may be far above its length.
+/// The most changes for which a write batch allocates memory in advance. The expected number is the upper bound of an
+/// iterator's size hint, which may be far too high.
 const RESERVED_CHANGES_MAX: usize = 64 << 10;
 
 impl Store {

@@ -21,8 +21,9 @@ pub struct PrivateCopy {
     _lock: File,
 }
 
-/// The directories of this process's copies, for a program that deletes them when a signal ends it. No copy is begun while the list
-/// is held.
+/// Locks and returns the set of directories that hold this process's copies of stores.
+///
+/// A command uses the set to delete the copies when it exits on a signal. No new copy can be started while the lock is held.
 pub fn copies_in_use() -> MutexGuard<'static, BTreeSet<PathBuf>> {
     static IN_USE: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
     IN_USE.lock().unwrap_or_else(PoisonError::into_inner)

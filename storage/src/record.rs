@@ -59,7 +59,8 @@ pub struct Prefix {
 }
 
 pub const PREFIX_BYTES: usize = 6;
-/// Enough for all full keys but those with long ids.
+/// The size of the stack buffer in which a key is joined with its shard's prefix. Only keys with long ids do not fit,
+/// and go on the heap.
 const STACK_KEY_BYTES: usize = 96;
 
 impl Prefix {

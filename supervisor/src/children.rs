@@ -1,8 +1,10 @@
 //! Starts child processes, restarts them when they end, and stops them when this process stops.
 //!
 //! Each child has its own process group. So Ctrl-C in a terminal reaches only `kassa up`, and one signal reaches a child and all
-//! its descendants. Children are spawned only on the main thread, because the kernel signals a child when the thread that spawned
-//! it ends.
+//! its descendants.
+//!
+//! Each child asks the kernel for a signal when its parent ends. The kernel sends that signal as soon as the *thread* that
+//! spawned the child ends, so children are spawned only on the main thread.
 
 use crate::files::write_whole;
 use anyhow::Context;
@@ -49,7 +51,7 @@ pub struct Spec {
     /// Where the child's process id is written. `None` if the child writes such a file itself.
     pub pid_file: Option<PathBuf>,
     pub restart: bool,
-    /// Whether restarts end if the child fails several times without ever having started successfully.
+    /// Whether to stop restarting a child that fails several times without ever having started successfully.
     pub must_start: bool,
     /// Whether the child's standard input is a pipe, for [`Remote::tell`].
     pub hears: bool,
@@ -94,7 +96,8 @@ impl Remote {
     }
 }
 
-/// Runs and restarts the child. Gives its last exit status if the child is given up, or `None` if `stop` became true.
+/// Runs the child, and restarts it when it ends. Returns the last exit status once the child will not be restarted again, or
+/// `None` if `stop` became true.
 ///
 /// # Errors
 /// If the child cannot be started the first time, or its log cannot be written.

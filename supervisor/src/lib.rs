@@ -1,7 +1,7 @@
 //! Starts, watches and stops child processes.
 //!
-//! `kassa up` and the laboratory run each pod, and nginx, as a child process. This crate restarts a child that dies, and makes sure
-//! that no child outlives its parent.
+//! `kassa up` and test commands such as `kassa torture` run each pod, and nginx, as a child process. This crate restarts a child
+//! that dies, and makes sure that no child outlives its parent.
 //!
 //! # Layout
 //! | module | job |

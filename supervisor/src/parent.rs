@@ -1,7 +1,7 @@
 //! Processes that must not outlive the one that started them.
 //!
-//! The kernel signals a child when the *thread* that started the child ends. So `kassa up` starts all its children on its main
-//! thread.
+//! Such a process asks the kernel for a signal when its parent ends. The kernel sends that signal as soon as the *thread* that
+//! started the process ends. So `kassa up` starts all its children on its main thread.
 
 use anyhow::{Context, bail};
 use clap::Args;

@@ -1,5 +1,5 @@
-//! How `kassa compare` and `kassa torture` ask for a new cluster. The command line gives them a [`Prepare`] function, which runs
-//! the code of `kassa up`.
+//! The types with which `kassa compare` and `kassa torture` ask for a new local cluster. The root crate passes these commands a
+//! [`Prepare`] function, which sets the cluster up as `kassa up` does.
 
 use crate::children::Spec;
 use std::fs::File;

@@ -51,8 +51,8 @@ impl Contents {
         Self { ca: ca.into(), cert: cert.into(), key: key.into() }
     }
 
-    /// Reads the files until two readings agree. Kubernetes may replace them in the middle of a reading, and the key must match
-    /// the certificate.
+    /// Reads the files until two readings in a row agree. Kubernetes may replace the files in the middle of a reading, which
+    /// could pair an old certificate with a new key.
     pub fn read(files: &Files) -> Result<Self, TlsError> {
         let mut contents = Self::read_once(files)?;
         loop {
@@ -77,7 +77,7 @@ pub struct Settings {
     pub validity: Validity,
 }
 
-/// When peers accept a certificate, in seconds since 1970.
+/// The period in which peers accept a certificate. Times are in seconds since 1970.
 ///
 /// The dates of intermediate CAs also limit this period. The dates of the root CAs in `ca.crt` do not, since rustls trusts
 /// those for as long as they are listed.
@@ -107,8 +107,8 @@ impl Validity {
             };
         }
         verify(accepted_at_s)?;
-        // Find the expiry by bisection. An error's date is not enough: a file may offer several chains, and the longest-lived one
-        // counts.
+        // Find the last valid second by binary search. The date in an "expired" error cannot be used instead: the certificate may
+        // have several chains to a trusted CA, and stays valid until the last of those chains expires.
         let (mut expires_at_s, mut refused_at_s) = (accepted_at_s, END_OF_TIME_S + 1);
         while expires_at_s + 1 < refused_at_s {
             let middle = expires_at_s.midpoint(refused_at_s);

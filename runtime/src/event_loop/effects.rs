@@ -12,8 +12,9 @@ use std::time::Instant;
 use tokio::sync::{mpsc, oneshot};
 
 impl EventLoop {
-    /// Sends the round's `early` messages and its replies, which do not depend on this pod's disk, and then writes its commit.
-    /// The node holds all other messages back until [`Self::send_released`].
+    /// Sends the round's replies and its `early` messages, none of which have to wait for this pod's disk.
+    ///
+    /// Then writes the round's changes (`commit`). The node holds all other messages back until [`Self::send_released`].
     pub(super) fn carry_out(&mut self, now: Time, round: Round) {
         let Round { early, commit, replies, reads, .. } = round;
         reads.into_iter().for_each(|read| self.reader.read(read));
@@ -26,7 +27,8 @@ impl EventLoop {
         self.reply(replies);
         hit_if(answers, "replies.after");
         if self.writer.is_logging() {
-            // A sync may have ended during the round. Its messages need not wait for this round's write.
+            // The background sync of an earlier round may have finished by now. Send the messages that were held back for that
+            // sync, so that they do not also wait for this round's write.
             self.send_released();
         }
         let copied = failpoint::ENABLED && self.node.held_messages().any(acknowledges_chunk);
@@ -36,7 +38,8 @@ impl EventLoop {
         self.send_released();
     }
 
-    /// Begins to write the commit. With `waits`, returns only when this commit and all earlier ones are written.
+    /// Starts writing a round's changes (`commit`) to the disk. If `waits` is true, returns only when this commit and all earlier
+    /// ones are written.
     pub(super) fn write(&mut self, commit: Option<Commit>, waits: bool) {
         let written = match (commit, waits) {
             (Some(commit), true) => self.writer.persist(commit),
@@ -57,8 +60,8 @@ impl EventLoop {
         hit_if(leaves_late, "late.after");
     }
 
-    /// Whether sending these frames passes a failpoint, at which a test can crash the process. That needs a build with
-    /// failpoints, and a frame for another pod.
+    /// Whether any of `frames` goes to another pod. The result only decides whether a test may crash the process around the send,
+    /// so it is always `false` in a build without such crash sites (failpoints).
     fn leaves(&self, frames: &Frames) -> bool {
         failpoint::ENABLED && frames.iter().any(|(to, _)| *to != self.me)
     }

@@ -11,9 +11,9 @@ use kassa_protocols::time::Time;
 use std::time::Instant;
 
 impl EventLoop {
-    /// Steps the node through a round's inputs; `false` if the loop is to end.
+    /// Passes a round's inputs to the node. Returns `false` if the event loop has been told to stop.
     pub(super) fn handle_events(&mut self, now: Time, events: impl Iterator<Item = Event>) -> bool {
-        // Disconnects come first, so that no call is retried for a client that has gone.
+        // Tell the node about disconnected clients first, so that the other inputs do not make it retry those clients' requests.
         for client in self.handle.take_gone() {
             if self.clients.remove(&client).is_some() {
                 self.node.step(now, Input::Gone { client });
@@ -108,8 +108,8 @@ impl EventLoop {
                 }
                 Some(Input::Link { peer, up })
             }
-            // The cluster has refused this pod. Stop at once, or peers could mistake its messages for those of the pod's valid
-            // disk.
+            // A handshake has shown that this process must stop, for example because its disk was replaced. Stop at once, or
+            // peers could mistake its messages for those of the process that rightly has this pod's number.
             Admitted::Refused(ended) => self.end(&ended.why, ended.known),
         }
     }

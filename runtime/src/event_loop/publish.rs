@@ -25,7 +25,8 @@ impl EventLoop {
         self.published_at.map_or(Time(0), |at| at + every)
     }
 
-    /// Publishes the pod's readiness and metrics, and brings the links and the disk's level up to date.
+    /// Publishes the pod's readiness and metrics. Also passes the node's knowledge of peers and their disks to the links, and
+    /// records the cluster level on the disk.
     pub(super) fn publish(&mut self, now: Time) {
         self.published_at = Some(now);
         self.links.remember(self.node.timelines().clone());

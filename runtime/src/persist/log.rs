@@ -1,8 +1,9 @@
 //! Appends records to the pod's log, either on the caller's thread or on the log's own thread.
 //!
-//! The log's thread takes all records that wait, appends them, and syncs once. Only one thread uses the log at a time, and nothing
-//! is appended during a sync. So each record says exactly which records were synced before it, which a start needs in order to
-//! tell a torn end from damage.
+//! The log's thread takes all waiting records, appends them, and syncs once. Only one thread uses the log at a time, and nothing
+//! is appended during a sync. So each record can state exactly which earlier records were already synced. A starting pod needs
+//! that to judge an unreadable record: a crash may leave an unsynced record incomplete, but an unreadable synced record means
+//! damage.
 
 use crate::failpoint::hit;
 use crate::faults::SlowDisk;
@@ -16,10 +17,13 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// The event loop runs further rounds during a sync only if syncs take this long. A faster sync is not worth waking two
-/// threads. During a slower sync the loop would soon be too far ahead of the disk, and have to wait for two syncs.
+/// The range of sync durations for which the log is synced in the background, while the event loop runs further rounds.
+///
+/// A faster sync is not worth waking two threads. During a slower sync, the loop would reach its limit of unsynced rounds. It
+/// would then have to wait for two syncs: the running one, and the next one for those rounds.
 const WORTH_OVERLAPPING: Range<Duration> = Duration::from_micros(750)..Duration::from_millis(20);
-/// The disk is judged by the fastest of this many syncs. On a busy machine, most syncs include a wait for a processor.
+/// The disk's speed is estimated from the fastest of this many recent syncs. The fastest is used because on a busy machine, most
+/// measurements also include a wait for a processor.
 const SYNCS_JUDGED: usize = 32;
 
 /// The arguments of [`Log::append`].
@@ -41,7 +45,8 @@ pub struct Appended {
 pub struct LogWriter {
     log: Arc<Mutex<Log>>,
     disk: SlowDisk,
-    /// The channel can be unbounded, since the node limits how far its rounds get ahead of the disk.
+    /// Carries records to the log's thread. The channel can be unbounded, since the node limits how many rounds may wait for the
+    /// disk.
     queue: Sender<Append>,
     /// The results of the log's thread, in order.
     pub results: Receiver<Result<Appended, CommitError>>,
@@ -126,7 +131,9 @@ impl RecentSyncs {
     }
 
     pub fn are_worth_overlapping(&self) -> bool {
-        // On a disk that has just become very slow, an overlapping loop would fall silent for two syncs in a row.
+        // Check the latest sync too, since the fastest does not show that the disk has just become very slow. Syncing such a disk
+        // in the background would stall the event loop for two syncs in a row: the running one, and one for the records queued
+        // meanwhile.
         self.0.back().is_some_and(|latest| *latest < WORTH_OVERLAPPING.end)
             && self.0.iter().min().is_some_and(|fastest| WORTH_OVERLAPPING.contains(fastest))
     }

@@ -28,10 +28,13 @@ use std::time::Duration;
 
 /// How long to wait for an answer from this pod's own event loop.
 const OWN_WAIT: Duration = Duration::from_millis(1_200);
-/// How long to wait for an answer on the direct link, before the question is also sent through two other pods.
+/// How long to wait for another pod's answer. After this time the question is also relayed through two other pods, in case the
+/// direct link is broken.
 const DIRECT_WAIT: Duration = Duration::from_millis(200);
-/// Replaces [`DIRECT_WAIT`] for trace events. They are mostly gathered while pods are overloaded and answer late, and such a pod
-/// should not have to search for them three times.
+/// Replaces [`DIRECT_WAIT`] when a pod is asked for its trace events (marks).
+///
+/// That mostly happens while pods are overloaded and answer late. Relaying the question early would make such a pod run the same
+/// search three times.
 const MARKS_DIRECT_WAIT: Duration = Duration::from_millis(900);
 const INSPECT_PAUSE: Duration = Duration::from_millis(10);
 const GATHER_EVERY: Duration = Duration::from_millis(250);

@@ -67,7 +67,7 @@ fn event(data: &Value) -> Bytes {
 
 impl Feed {
     async fn run(self: Arc<Self>, source: Arc<impl Source>) {
-        // For each pod, the second up to which its history of sales is complete.
+        // For each pod, the second up to which this task has fetched all of that pod's sales figures.
         let mut known: BTreeMap<u8, u64> = BTreeMap::new();
         let mut known_until = 0;
         loop {

@@ -75,8 +75,10 @@ async fn note_backup(
     }
 }
 
-/// Runs one operation on a shard's ledger. `question` is the shard and a [`LedgerOp`], encoded with postcard and then in
-/// hexadecimal. `Advance` is refused, because no caller may set a ledger's time.
+/// Runs one operation on a shard's ledger.
+///
+/// `question` is the shard and a [`LedgerOp`], encoded with postcard and then in hexadecimal. The operation `Advance`, which
+/// moves a ledger's time forward, is not allowed through this route.
 async fn ask(State(handle): State<Handle>, Path(question): Path<String>) -> Result<Vec<u8>, Problem> {
     let pod = Pod::new(&handle, REQUEST_WAIT)?;
     let question =

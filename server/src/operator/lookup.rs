@@ -89,7 +89,8 @@ async fn find(all: &Cluster, entity: Entity) -> Found {
         Entity::Item(id) => Op::FindItem(id),
     };
     let Reply { outcome: read, is_stale } = ask(all, op).await;
-    // The old routes refuse to show an item that has prices only in named currencies.
+    // A `V1` refusal also means that the item exists. `FindItem` serves the routes that predate `/v1` and know no currencies, so
+    // it refuses an item whose prices all name a currency.
     let exists = matches!(read, Outcome::Done(_) | Outcome::Refused(Refusal::V1(_)));
     let (state, problem) = if exists && let Some(account) = extended_account(all, &entity).await {
         (account_state(account), None)
@@ -113,7 +114,8 @@ async fn find(all: &Cluster, entity: Entity) -> Found {
     Found { state, problem, located: all.locate(entity).await }
 }
 
-/// The account of a user or an item, if the account has more than the old routes can show.
+/// Reads the account of a user or an item. Returns it only if it has data that the routes before `/v1` cannot show, such as
+/// currencies or locations.
 async fn extended_account(all: &Cluster, entity: &Entity) -> Option<ItemOrCustomer> {
     let (module, id) = match entity {
         Entity::Item(ItemId(id)) => (Module::Stock, id),
@@ -212,8 +214,10 @@ fn state(order: Order) -> Value {
     state
 }
 
-/// Lists the order's creation, capture, shipments and refunds, oldest first. A release, an expiry, and a capture below cluster
-/// level 3 are left out, because only the ledger has their times.
+/// Lists the order's creation, capture, shipments and refunds, oldest first.
+///
+/// The release or expiry of a hold is left out, because only the ledger records its time. The same goes for a capture that was
+/// made before the cluster reached level 3.
 fn history(order: &Order) -> Vec<String> {
     let mut events = vec![(order.created_at, "created".to_owned())];
     events.extend(order.captured_at.map(|time| (time, "captured".to_owned())));

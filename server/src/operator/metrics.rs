@@ -30,7 +30,7 @@ pub struct Sources {
     pub(super) shop: Arc<Shop>,
     /// The pod's directory.
     pub(super) data: Arc<Path>,
-    /// The StatefulSet that sets the number of pods, if any.
+    /// The name of the Kubernetes StatefulSet whose size decides the number of pods, if any.
     pub(super) statefulset: Option<String>,
     started: SystemTime,
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-/// How long to wait for an answer, whichever way it comes.
+/// How long to wait in total for another pod's answer, whether it comes directly or is relayed by a third pod.
 const ANSWER_WAIT: Duration = Duration::from_millis(1_200);
 
 pub type Json = Box<RawValue>;
@@ -79,7 +79,8 @@ impl Peers {
         timeout(ANSWER_WAIT.saturating_sub(direct_wait), answer).await.ok()?.ok()
     }
 
-    /// Handles a message from the link to pod `by`: forwards it, delivers an answer, or returns a question for this pod.
+    /// Handles a message that has arrived from the pod `by`. A message for another pod is forwarded, an answer goes to the caller
+    /// that waits for it, and a question for this pod is returned.
     pub fn receive(&self, by: PodId, bytes: &[u8]) -> Option<ReceivedQuestion> {
         let letter: Letter = serde_json::from_slice(bytes).ok()?;
         if letter.to != self.me {

@@ -112,9 +112,11 @@ pub fn planner<'a>(statuses: &[&'a Status]) -> Option<&'a Status> {
     statuses.iter().find(|status| status.leads_cluster()).or(statuses.first()).copied()
 }
 
-/// `kassa backup` tells the cluster the latest time that the backup covers. After finding damaged files, it sends this value
-/// instead, until the backup can be restored again. Zero is used because the alerts of every release already read zero as "no
-/// backup".
+/// The backup time that means "the backup is damaged".
+///
+/// `kassa backup` normally tells the cluster the latest time that the backup covers. After finding damaged files, it sends this
+/// value instead, until the backup can be restored again. The value is zero because the alerts of every release already read zero
+/// as "no backup".
 pub const BACKUP_DAMAGED_MS: u64 = 0;
 
 /// A sentence for operators about the last backup. Returns `None` if the cluster keeps no ledger, which `kassa backup` needs to

@@ -1,5 +1,7 @@
-//! Raises the cluster level. The steps travel between pods as the JSON questions that also fetch reports and traces, because an
-//! older build safely ignores a question that it does not know.
+//! Raises the cluster level.
+//!
+//! The steps travel between pods as JSON, in the same way as requests for reports and traces. That is safe with mixed builds,
+//! because a pod ignores a JSON request that it does not know.
 //!
 //! 1. Every pod reports the highest level that it supports. A pod that does not answer blocks the upgrade.
 //! 2. Every pod marks its disk with the new level. An older build neither opens a marked disk nor connects to a marked pod.

@@ -67,8 +67,9 @@ impl Vitals {
     /// After each full second, records that second's sales and checks for a clock jump. Runs for ever.
     pub async fn follow(&self) {
         let clock = self.sources.handle.clock();
-        // Measures the offset between the wall clock and the monotonic clock, and the error of that measurement. The thread may
-        // be preempted, so the error is the time between two readings of the monotonic clock.
+        // Returns the offset between the wall clock and the monotonic clock, and the uncertainty of that offset. The thread may
+        // be preempted between two readings. So the monotonic clock is read before and after the wall clock, and the gap is the
+        // uncertainty.
         let offset = || {
             let (before, wall, after) = (clock.now(), wall_us(), clock.now());
             (wall.wrapping_sub(before.0), after.since(before).0)

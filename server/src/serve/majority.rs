@@ -1,8 +1,9 @@
 //! Decides whether a shard would lose its majority if this pod stopped now.
 //!
-//! Kubernetes' disruption budgets delay only evictions. A rollout, a deletion or a person may stop a second pod of a shard while
-//! the first is down, so the second pod must check for itself. A pod announces its stop before it checks. Pods that are stopped
-//! together therefore know of each other, and the one with the highest number goes first.
+//! Kubernetes' disruption budgets do not prevent that loss, since they delay only evictions. A rollout, a deletion or a person
+//! may stop a second pod of a shard while the first is down, so the second pod must check for itself. A pod announces its stop
+//! before it checks. Pods that are stopped together therefore know of each other, and the one with the highest number goes
+//! first.
 //!
 //! A pod does not wait if all other pods are stopping or down, since the whole cluster is then stopping. Nor does a pod wait
 //! for a shard that has already lost its majority, or that has too few replicas to survive any loss.

@@ -19,9 +19,10 @@ const PROCESS_BYTES: u64 = 24 * MIB;
 /// The memory of one store: its block cache, memtables that wait to be written, and a compaction.
 const STORE_BYTES: u64 = 26 * MIB;
 const STORES: u64 = kassa_node::log::STORES.len() as u64;
-/// The memory of a connection that is reading the largest possible head, including its task and the kernel's buffers.
+/// The memory of a connection that is reading the largest allowed HTTP headers, including its task and the kernel's buffers.
 const CONNECTION_BYTES: u64 = 64 * KIB;
-/// The memory of a request, including its state in the node. A checkout holds several copies of its lines.
+/// The memory of a request, including its state in the node. The value allows for a checkout, which holds several copies of its
+/// list of items.
 const REQUEST_BYTES: u64 = 8 * KIB;
 /// The memory of one cart edit that a shard keeps in order to send it later to an unreachable replica.
 const JOURNAL_ENTRY_BYTES: u64 = 100;
@@ -133,9 +134,9 @@ impl Limits {
             part(&mut api.connections_max, CONNECTION_BYTES, 384),
             part(&mut node.requests_max, REQUEST_BYTES, 512),
             part(&mut node.records_bytes_max, 1, 16 * MIB),
-            // `history_bytes_max` limits the log entries that each shard keeps for lagging replicas. The factor 2 is for the
-            // modules payment and stock. Entries newer than the last checkpoint are already counted in `log_bytes_max`. The older
-            // ones may fill only a quarter of the limit, hence the division by 4.
+            // `history_bytes_max` limits the log entries that each shard keeps for lagging replicas. The pod has `2 * shards`
+            // logs, for payment and stock. Only entries from before the last checkpoint count here, since `log_bytes_max` covers
+            // the newer ones. A shard lets those older entries fill only a quarter of `history_bytes_max`, hence the 4.
             part(&mut node.history_bytes_max, (2 * shards).div_ceil(4), MIB),
             part(&mut node.journal_entries_max, shards * JOURNAL_ENTRY_BYTES, 1_024),
             part(&mut node.copies_bytes_max, COPIED_TIMES, 4 * MIB),

@@ -1,12 +1,12 @@
-//! On Kubernetes, the `replicas` of the pods' StatefulSet say how many pods are to hold data.
+//! Scales the cluster with its Kubernetes StatefulSet. The StatefulSet's field `replicas` says how many pods should hold data.
 //!
 //! Kubernetes does not tell a pod why it is stopped. So each pod polls `replicas`, also after TERM. A pod that is no longer
 //! wanted keeps serving until its shards have moved to other pods. If `replicas` is below the number of copies of each shard, the
 //! cluster is being paused, and nothing moves.
 //!
-//! While the API server does not answer, a pod uses the last `replicas` that it read, and the number of pods that the cluster
-//! itself has recorded. If either number excludes the pod, Kubernetes will not start the pod again. So the pod waits for its
-//! shards to move, for as long as its grace period allows.
+//! While the API server does not answer, a stopping pod looks at two counts: the last `replicas` that it read, and the number of
+//! pods that the cluster itself has recorded. If either count is too low to include this pod, Kubernetes will not start the pod
+//! again. So the pod waits for its shards to move, for as long as its grace period allows.
 
 use crate::config::Config;
 use anyhow::{Context, anyhow};

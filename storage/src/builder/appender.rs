@@ -6,7 +6,8 @@ use std::io;
 use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::JoinHandle;
 
-/// A thread that writes one batch while the caller prepares the next. No read sees the records before [`Self::close`].
+/// Writes records with ascending keys straight to table files. A background thread writes one batch while the caller
+/// prepares the next. No read sees the records before [`Self::close`].
 pub struct Appender {
     /// `None` once the appender is closed.
     batches: Option<SyncSender<Vec<Change>>>,
@@ -19,7 +20,8 @@ impl Appender {
         let thread = std::thread::Builder::new().name("store-append".into()).spawn(move || {
             let mut ingestion = tree.ingestion()?;
             for (key, value) in received.into_iter().flatten() {
-                // The key is new, so a deletion has nothing to delete.
+                // Skip deletions. An appender gets only keys that the store has never held, so there is nothing to
+                // delete.
                 if let Some(value) = value {
                     ingestion.write(full_key(shard, &key), &value[..])?;
                 }
@@ -31,11 +33,11 @@ impl Appender {
 
     pub fn append(&mut self, changes: Vec<Change>) -> fjall::Result<()> {
         let is_sent = self.batches.as_ref().is_some_and(|batches| batches.send(changes).is_ok());
-        // The thread stops receiving only after an error.
+        // A failed send means that the thread has ended with an error. `close` returns that error.
         if is_sent { Ok(()) } else { self.close() }
     }
 
-    /// Syncs the files, and adds them to level 0.
+    /// Syncs the written files, and adds them to level 0 of the store's LSM tree, which makes their records readable.
     pub fn close(&mut self) -> fjall::Result<()> {
         self.batches = None;
         let ended = self.thread.take().and_then(|thread| thread.join().ok());

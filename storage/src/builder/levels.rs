@@ -1,7 +1,12 @@
-//! The levels of a store that is being built. Merges run on the writer's thread, so they never fall behind.
+//! Manages the levels of the LSM tree of a store that is being built. Files are merged on the thread that writes the records, so
+//! merging never falls behind writing.
 //!
-//! Each flush adds a run to level 1. A level that has received [`TIER_RUNS`] runs is merged into one run, which moves to the next
-//! level. The last level is kept for appended files. Level 0 is empty between calls, because fjall can only move a whole level.
+//! A *run* is a set of files whose keys do not overlap. Each flush of the memtable adds a run to level 1. A level that has
+//! received [`TIER_RUNS`] runs is merged into one run, which moves to the next level. The last level is reserved for the files of
+//! an [`Appender`], which bypass the memtable.
+//!
+//! fjall puts all new files into level 0, and can only move a level as a whole. So each call empties level 0 again, to keep the
+//! two kinds of files apart.
 
 use super::appender::Appender;
 use crate::store::Store;
@@ -9,7 +14,8 @@ use lsm_tree::compaction::{CompactionStrategy, MoveDown, PullDown};
 use lsm_tree::{AbstractTree, AnyTree, SeqNo, SequenceNumberCounter};
 use std::sync::Arc;
 
-/// With more runs in a level, records are rewritten less often, and a lookup asks more files.
+/// How many sorted runs of files a level collects before they are merged. With a higher number, records are rewritten less often,
+/// but a lookup has to search more files.
 const TIER_RUNS: u64 = 6;
 pub const APPENDED_LEVEL: u8 = 6;
 
@@ -52,13 +58,15 @@ impl Levels {
     }
 
     pub fn add_appended(&mut self, mut appender: Appender) -> fjall::Result<()> {
-        // Closing would flush the memtable to level 0, from where its file would move with the appended ones.
+        // Flush the memtable first. Otherwise closing the appender would flush it to level 0, and the move below would take the
+        // memtable's file to the last level, which is only for the files of appenders.
         self.flush()?;
         appender.close()?;
         self.compact(MoveDown(0, APPENDED_LEVEL))
     }
 
-    /// Leaves at most one run in each level, as a pod's compaction expects.
+    /// Flushes the memtable, and merges each level until no two of its files overlap. The compaction of a running pod expects
+    /// that layout.
     pub fn finish(&mut self) -> fjall::Result<()> {
         self.flush()?;
         assert!(self.runs(APPENDED_LEVEL) <= 1, "appended files do not overlap");
@@ -70,7 +78,10 @@ impl Levels {
         self.tree.current_version().level(level.into()).map_or(0, |level| level.run_count())
     }
 
-    /// Nobody reads a snapshot, so replaced values, files and memtables are dropped at once.
+    /// Merges or moves files as `strategy` says.
+    ///
+    /// `SeqNo::MAX` lets the tree drop replaced values, files and memtables at once. That is safe because nobody reads an older
+    /// snapshot of a store that is being built.
     fn compact(&self, strategy: impl CompactionStrategy + 'static) -> fjall::Result<()> {
         Ok(self.tree.compact(Arc::new(strategy), SeqNo::MAX)?)
     }

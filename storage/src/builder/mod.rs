@@ -1,14 +1,16 @@
 //! Fills a new store in bounded memory, for a restore, a recovery or a conversion.
 //!
-//! An unfinished store is thrown away after a crash, so a [`Builder`] writes no journal. Records take one of two paths:
+//! An unfinished store is thrown away after a crash, so a [`Builder`] writes no journal. Records reach the store's LSM tree on
+//! one of two paths:
 //!
 //! - A large table whose keys arrive in ascending order goes straight into files of the last level (`appender`). Those files are
 //!   written once. Each holds one table of one shard, so no two of them overlap.
 //! - All other changes go through the memtable into the levels above, which are merged in tiers (`levels`).
 //!
-//! A key is appended only when it is first written. So the last level has the oldest value of each key, as lookups expect.
+//! A lookup searches the levels from the top, so the last level must hold the oldest value of each key. It does, because only the
+//! first write of a key can go straight into that level.
 //!
-//! The finished store has no saved filter of keys. Its pod makes one after the first start.
+//! The builder does not save a Bloom filter of the store's keys. The pod builds that filter after its first start.
 
 mod appender;
 mod levels;
@@ -28,15 +30,17 @@ use std::ops::Bound;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
-/// The memory that an open appender may take, for the index and the filter of its file.
+/// The memory that an open [`Appender`] may take, for the index and the Bloom filter of the file that it is writing.
 const APPENDER_BYTES: usize = 4 << 20;
-/// The most appenders in a builder's life. Each ends with a file that may be small, and fjall's work for each new file grows with
+/// The most [`Appender`]s that one builder starts.
+///
+/// This limits the number of small files, since each appender's last file may be small. fjall's work for each new file grows with
 /// the square of the number of files.
 const APPENDERS_MAX: usize = 512;
 
 /// A key, and its value or `None` to delete it.
 type Change = (Bytes, Option<Bytes>);
-/// A shard, and the first byte of the table's keys.
+/// Identifies one table of one shard: the shard's number, and the byte with which all keys of the table begin.
 type TableId = (u16, Option<u8>);
 
 /// A new store that is being filled. Reads see all earlier writes. After any error, the store's directory must be deleted.
@@ -57,7 +61,8 @@ struct Writer {
 #[derive(Default)]
 struct Table {
     highest_key: Option<Vec<u8>>,
-    /// Whether a key has arrived out of order. Nothing more is appended to such a table.
+    /// Whether a key has arrived out of ascending order. From then on, the table's changes go through the memtable instead of
+    /// straight into files.
     is_unordered: bool,
 }
 
@@ -135,12 +140,15 @@ impl Builder {
     pub fn finish(self) -> Result<(), CommitError> {
         self.with_writer(|writer| {
             writer.close_appenders(|_| true)?;
-            // The header makes the newest run overlap all later flushes, so fjall's worker moves none of them.
+            // Write the store's header record, which every later commit also writes. Each file that is flushed later then
+            // overlaps an existing file. That matters because fjall's background worker moves a file to another level if it
+            // overlaps no other file.
             writer.levels.put(&HEADER_KEY, Some(&Header::default().encode()))?;
             writer.levels.finish()
         })?;
-        // Opening a store expects a batch in the journal that is newer than all files, so commit an empty one. Sync it
-        // separately, because a synced commit would also save the store's Bloom filter, which has none of the keys.
+        // Commit an empty batch, because `Store::open` expects a batch in the journal that is newer than all files. Sync in a
+        // separate step: a synced commit would also save the store's Bloom filter, to which the builder has added none of its
+        // keys.
         self.store.commit([], false)?;
         self.store.db.persist(fjall::PersistMode::SyncAll).map_err(|source| self.failure(source))
     }
@@ -162,7 +170,8 @@ impl Writer {
         let table = self.tables.entry(id).or_default();
         table.record_keys(changes);
         if table.is_unordered {
-            // Appended records get their sequence number when their appender closes, and must be older than these changes.
+            // These changes may overwrite records in the table's open appender, so close the appender first. Its records get
+            // their sequence number only when it closes. If it closed later, they would count as newer than these changes.
             self.close_appenders(|open| open == id)?;
         } else if let Some(appender) = self.appender_for(id, changes)? {
             return appender.append(changes.to_vec());
@@ -186,7 +195,7 @@ impl Writer {
         Ok(self.appenders.iter_mut().find(|(open, _)| *open == id).map(|(_, appender)| appender))
     }
 
-    /// Makes the appended records of the chosen tables readable.
+    /// Closes the appenders of the tables that satisfy `is_chosen`. Reads see an appender's records only after it is closed.
     fn close_appenders(&mut self, is_chosen: impl Fn(TableId) -> bool) -> fjall::Result<()> {
         let mut chosen = self.appenders.extract_if(.., |(id, _)| is_chosen(*id));
         chosen.try_for_each(|(_, appender)| self.levels.add_appended(appender))

@@ -31,22 +31,28 @@ const PAGE_KEYS: usize = 1_024;
 /// processor. It is in less of a hurry while an older filter answers.
 const REST_TIMES_FIRST: u32 = 12;
 const REST_TIMES_LATER: u32 = 48;
-/// A busy store overfills a small filter within seconds. A slow thread would also have to read the keys that arrive meanwhile.
+/// The thread rests much less while it replaces a small filter, because a busy store overfills such a filter within seconds.
+///
+/// A slow rebuild would also be more work, since the thread has to read the keys that are written meanwhile.
 const REST_TIMES_SMALL: u32 = 2;
 const REST_MAX: Duration = Duration::from_millis(100);
 
-/// In this table, keys with the same first `GROUP_BYTES` form a *group*, and the filter knows groups instead of keys. A scan of a
-/// group that does not exist then reads no file. Payment's index of orders by id has this table.
+/// The letter of the table that holds payment's index of orders by id and by payment reference.
+///
+/// In this table, keys with the same first `GROUP_BYTES` bytes form a *group*, and the Bloom filter stores groups instead of
+/// keys. A scan of a group that does not exist then reads no file.
 const GROUPED_TABLE: u8 = b'j';
-/// The length of the shard's prefix, the table's letter and a hash.
+/// How many leading bytes the keys of a group share: the shard's prefix, the table's letter, and an 8-byte hash.
 const GROUP_BYTES: usize = PREFIX_BYTES + 1 + 8;
 
-/// The group of a full key, or of all keys that begin with these bytes.
+/// Returns the first `GROUP_BYTES` of a key or key prefix, which identify its group. Returns `None` if `key` is shorter, or is
+/// not in `GROUPED_TABLE`.
 pub fn group_of(key: &[u8]) -> Option<&[u8]> {
     key.get(..GROUP_BYTES).filter(|group| group[PREFIX_BYTES] == GROUPED_TABLE)
 }
 
-/// The hash by which the filter knows a full key.
+/// The hash that the Bloom filter stores for `key`, which must include its shard's prefix. All keys of a group have the same
+/// hash.
 pub fn key_hash(key: &[u8]) -> u64 {
     xxh3_64(group_of(key).unwrap_or(key))
 }

@@ -17,8 +17,8 @@ const LEDGER_AHEAD_MAX_S: u64 = 60;
 /// A disk sync that takes longer than this is reported to operators as a slow disk. Disks in data centres take 0.1 to 5 ms, and
 /// spinning disks 10 to 20 ms.
 const SYNC_MAX_US: u64 = 40_000;
-/// A disk counts as nearly full if its free space is below this, or below a tenth of the pod's data. The storage engine needs
-/// that space for new journal files and for compaction.
+/// A disk counts as nearly full if its free space is below this, or below a tenth of the size of the pod's data. The storage
+/// engine needs that space for new journal files and for compaction.
 const FREE_MIN_BYTES: u64 = 256 * MIB;
 const ROUND_TRIP_MAX_MS: u64 = 100;
 /// Operators are warned if a pod's clock differs from the median of all pods by more than this. The margin is wide because the

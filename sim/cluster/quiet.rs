@@ -16,6 +16,7 @@ use kassa_protocols::placement::shard_of;
 use kassa_protocols::time::Span;
 use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
+use std::collections::BTreeSet;
 
 const BUYER: u64 = 1 << 59;
 const SHARDS: u16 = 12;
@@ -215,16 +216,18 @@ fn a_hung_leader_is_replaced_though_nobody_asks() {
 #[test]
 fn a_follower_that_wakes_keeps_its_leader() {
     let mut world = idle(3, 1, Level::HIGHEST);
-    let led_by_0 = |world: &World| {
-        world.pods[1].status().expect("it runs").shards.iter().filter(|shard| shard.leader == Some(0)).count()
+    let led_by_0 = |world: &World| -> BTreeSet<_> {
+        let shards = world.pods[1].status().expect("it runs").shards.into_iter();
+        shards.filter(|shard| shard.leader == Some(0)).map(|shard| (shard.module, shard.shard)).collect()
     };
     let (before, until_us) = (led_by_0(&world), world.now_us + 2 * SECOND_US);
     // Pod 1 stays awake for as long as the link is down.
     world.net.cut(Pair { from: 1, to: 2 });
     world.reset(Pair { from: 1, to: 2 }, 0);
-    assert!(before > 0, "pod 0 leads its share");
+    assert!(!before.is_empty(), "pod 0 leads its share");
     while world.step(until_us) {
-        assert!(led_by_0(&world) >= before, "pod 1 has given up a leader that is well");
+        // A count would not do, since pod 0 also takes over shards of pod 2.
+        assert!(led_by_0(&world).is_superset(&before), "pod 1 has given up a leader that is well");
     }
 }
 

@@ -90,9 +90,7 @@ fn named_lines(order: &Order, asked: &RefundRequest) -> Result<Vec<(usize, Retur
         let (line, progress, quantity) = (&order.lines[index], &mut progress[index], *quantity);
         let left = line.quantity.saturating_sub(progress.refunded);
         if quantity > left {
-            let why = format!(
-                "line {index} has {left} units that are not refunded, and the refund is of {quantity}"
-            );
+            let why = format!("cannot refund {quantity} of line {index}: it has {left} left to refund");
             return Err(Declined::RefundExceedsOrder(why));
         }
         let (committed, with_customer) = (progress.committed, left.saturating_sub(progress.committed));
@@ -123,7 +121,7 @@ fn amount_and_tax(
     order.check_coins(amount).map_err(|why| bad_amount("/amount", why))?;
     let (left, tax_left) = order.unrefunded();
     if amount > left && !breaks::is("refund-exceeds-total") {
-        let why = format!("{left} of the order's total is not refunded, and the refund is of {amount}");
+        let why = format!("cannot refund {amount}: only {left} is left");
         return Err(Declined::RefundExceedsOrder(why).into());
     }
     let Some(tax) = asked.tax else { return Ok((amount, order.tax_in(amount))) };

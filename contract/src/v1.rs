@@ -219,8 +219,9 @@ pub enum Declined {
     HoldTooLong,
     /// The hold was replaced by the order with this id.
     OrderReplaced(OrderId),
-    /// The purchase would exceed the customer's `limit` for the SKU. `has` counts the units in the customer's other
-    /// orders.
+    /// The purchase would exceed the customer's `limit` for the SKU. `has` is the number of units that already count
+    /// towards the limit: those in held and paid orders that also set a limit for the SKU, except cancelled units and
+    /// those of a hold that the purchase replaces.
     LimitExceeded {
         sku: ItemId,
         limit: u64,

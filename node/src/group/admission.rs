@@ -4,7 +4,7 @@
 //! the recent ones in memory. Each call carries a [`Stamp`] with the count that the calling pod last heard.
 //!
 //! A call is *stale* if the leader cannot rule out that it is a copy of a refused request. That is so if the call was stamped
-//! before a refusal of its key, before a refusal that the leader has forgotten, or under another leader's ballot. A stale call is
+//! before a refusal of its key, before a refusal that the leader has forgotten, or under a different ballot. A stale call is
 //! sent back, and its pod stamps it again only if the client is still connected. A call that is older than the oldest stored
 //! idempotency key may have taken effect already, so its outcome is unknown.
 //!

@@ -115,8 +115,9 @@ impl Outgoing {
     /// Notes that a stock shard has logged `watermark`. The shard needs no further update once it has reached its
     /// `goal`.
     ///
-    /// The goal is set once, to the coordinator's next transaction id. Even a refused checkout uses up an id. So if the
-    /// goal followed the ids, a stream of refusals would keep stock logging new watermarks.
+    /// The goal is set to the coordinator's next transaction id, and stays there until [`Self::moved`] clears it. Even
+    /// a refused checkout uses up an id. So if the goal followed the ids, a stream of refusals would keep stock logging
+    /// new watermarks.
     pub fn heard<R>(&mut self, coordinator: &Coordinator<R>, shard: ShardNo, watermark: TxnId) {
         let Some(behind) = self.behind.get_mut(&shard) else { return };
         behind.acknowledged = Some(watermark);

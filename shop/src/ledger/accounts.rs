@@ -215,7 +215,7 @@ impl Ledger {
     /// account's version and the position of its newest entry.
     ///
     /// The entry is needed if the account has no entries yet, if a batch of test data has overwritten the account, or
-    /// if `/v1` uses the account for the first time.
+    /// if `/v1` writes to the account for the first time.
     fn open_account<A: Accounts>(
         &mut self,
         state: &mut State,

@@ -23,7 +23,7 @@ const WAITING_MAX: usize = 256;
 /// time.
 const SAMPLE: usize = 32;
 const SAMPLE_EVERY: Duration = Duration::from_secs(2);
-/// In a cluster of up to this many pods, each pod may trace slow requests at the full rate that [`SAMPLE`] sets. In larger
+/// With fewer than twice this many pods, each pod may trace slow requests at the full rate that [`SAMPLE`] sets. In larger
 /// clusters each pod's rate is lowered to keep the total about the same, because collecting one trace makes work for every pod.
 const FULL_QUOTA_PODS: usize = 3;
 /// The most characters of a request's path that its trace keeps. The path of a bulk checkout, which lists many order ids, can be

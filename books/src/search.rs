@@ -13,8 +13,8 @@ use kassa_contract::search::{OrderFilter, SortKey};
 use kassa_protocols::ids::{Module, Shard};
 use std::collections::VecDeque;
 
-/// Each shard is first asked for `2 * limit / shards` index keys, plus this many. That nearly always fills a page of
-/// `limit` orders without a second request.
+/// Each shard is first asked for `2 * limit / shards` index keys, plus this many, but at most `limit + 1`. That nearly
+/// always fills a page of `limit` orders without a second request.
 const SPARE_KEYS: usize = 8;
 /// The most items that one page of [`low_stock`] looks at.
 const ITEMS_SCANNED_MAX: u16 = 8_192;

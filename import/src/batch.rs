@@ -6,7 +6,8 @@
 //! not do as the id: it would change when somebody corrects one row, and the rerun would then apply all other rows again.
 //!
 //! An item needs a different adjustment id for each of its locations, and a customer for each currency. So if a row names a
-//! location or a currency, that name is appended to the id, as in `opening@EUR`.
+//! location or a currency, that name is appended to the id, as in `opening@EUR`. If the result is not a valid id, the id
+//! is made from its hash.
 
 use super::client::Refusal;
 use super::fault::{Fault, quote};

@@ -320,8 +320,8 @@ impl<'a> Candidate<'a> {
         let scope_columns = [&scope.currency, &scope.location].into_iter().flatten().count();
         // `kassa export` writes the columns `id_check` and `version`. Look for them whatever format was detected, since an
         // edited export may no longer be recognized as one. But in a user's own table, "ID check" or "version" may mean
-        // something else. So there `id_check` needs its exact spelling, and `version` counts only beside `id_check` or
-        // `on_hand`.
+        // something else. So there `id_check` may differ only in letter case, and `version` counts only beside
+        // `id_check` or `on_hand`.
         let id_check = find_column(&columns, &[csv::ID_CHECK])
             .filter(|column| format == Format::Kassa || column.name.eq_ignore_ascii_case(csv::ID_CHECK));
         let version = find_column(&columns, &["version"]).filter(|_| id_check.is_some() || has(&"on_hand"));

@@ -12,7 +12,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// Counts how often payment decided one move of an item's units (such as a sale, a hold or a shipment), and how often stock
-/// carried it out. In correct books, both counts are 1.
+/// carried it out.
+///
+/// In correct books, both counts are 1, unless one of the two entries is trimmed or predates the ledger.
 #[derive(Serialize, Deserialize)]
 pub struct Tally {
     pub item: AccountId,

@@ -84,7 +84,9 @@ while read -r name where bound; do
     if BREAK=$name CONFIG=$config SEEDS=$bound "$sim" --exact seeds::seeds_hold --nocapture >"$logs/out" 2>&1; then
       printf '%s s  ' $((SECONDS - began))
       grep -A1 ': noticed after' "$logs/out" | cut -c1-200
-      continue
+      seed=$(sed -n "s/.*: noticed after [0-9]* seeds, by seed \([0-9]*\):.*/\1/p" "$logs/out")
+      CONFIG=$config SEED=${seed:?} "$sim" --exact seeds::seeds_hold >"$logs/out" 2>&1 && continue
+      echo "seed $seed of $config fails though nothing is broken"
     fi
   elif ! BREAK=$name tests_of "$where" </dev/null >"$logs/out" 2>&1; then
     echo "$((SECONDS - began)) s  $name: noticed by $where: $(grep -m1 -A1 'panicked at' "$logs/out" | tail -1 | cut -c1-160)"

@@ -83,7 +83,8 @@ pub struct OrderLine {
     pub discount: Decimal,
     #[schema(value_type = String, required = false)]
     pub tax: Decimal,
-    /// The line's part of the order's total. Without a currency, the order's discount is not subtracted.
+    /// What the line costs, after its share of the order's discount. An order without a currency does not divide its
+    /// discount among its lines, so their totals can add up to more than the order's total.
     #[schema(value_type = String, required = false)]
     pub total: Decimal,
     /// Where the units were taken, or `null` for the unnamed location.

@@ -79,8 +79,8 @@ async fn repeats_units(
     let is_worth_asking = is_first_batch || !item.locations.contains(location);
     let has_unnamed_count = item.on_hand > 0
         || (is_worth_asking && client.adjustment(items::PATH, &row.id, &import.name).await?.is_some());
-    // There is no conflict if an earlier run has already set this count at the named location, since a repeat changes
-    // nothing.
+    // Units at the unnamed location would be counted twice if the row added them to a named location too. But if an
+    // earlier run has already imported the row at the named location, importing the row again adds nothing.
     Ok(has_unnamed_count
         && client.adjustment(items::PATH, &row.id, &import.adjustment_id(row)).await?.is_none())
 }

@@ -142,8 +142,8 @@ impl RoundBuffer {
         self.records.retain(|(logged, _)| *logged != shard);
     }
     /// Removes and returns what this round must write to the pod's log, as `(new records, retained records, needs a sync)`.
-    /// Retained records are copies of older ones, such as Paxos promises and unapplied entries. They are written again because a
-    /// checkpoint does not replace them, but lets the old part of the log be deleted.
+    /// Retained records are copies of older ones, such as Paxos promises and unapplied entries. A checkpoint does not contain
+    /// them, so they must be logged again before the old part of the log is deleted.
     pub fn take_logged(&mut self) -> (Records, Records, bool) {
         (take_with_room(&mut self.records), take(&mut self.retained), take(&mut self.needs_sync))
     }

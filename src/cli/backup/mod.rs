@@ -33,7 +33,7 @@ pub struct BackupArgs {
     /// Scan all records again. That makes later restores faster, and their unpaid carts newer
     #[arg(long)]
     full: bool,
-    /// Drop what no restore to a time in this period needs, such as 90d, 12h, 6mo or 10y
+    /// Keep the last PERIOD restorable, such as 90d, 12h, 6mo or 10y, and drop the files that only older restores need
     #[arg(long, value_name = "PERIOD", value_parser = parse_period_ms, allow_hyphen_values = true)]
     keep: Option<u64>,
     /// Let --keep also drop entries that the cluster has trimmed. The backup may have their only copy

@@ -48,7 +48,8 @@ tests_of() {
     ) ;;
     # These tests share clusters and take turns, so they stay in one process.
     http) "$(program processes)" contract::currencies:: contract::locations:: released::level_3:: ;;
-    import | backup) "$(program processes)" "operators::$1::" ;;
+    import) "$(program processes)" operators::import:: ;;
+    backup) "$(program processes)" backup::a_cluster_that_has_lost_entries backup::a_trim_drops_only ;;
     modules) (unit=$(program kassa_shop) && cd shop && until_failure "$unit") ;;
     checkout) (unit=$(program kassa_shop) && cd shop && "$unit" checkout::) && "$(program kassa_node)" checkout:: ;;
     orders) (unit=$(program orders) && cd shop && until_failure "$unit") ;;

@@ -28,6 +28,7 @@ ORDERS_A_DAY = 20_000
 ORDERS_A_CUSTOMER = 5
 MEMORY_BYTES = 256 << 20
 DAY_RUNS = 5
+MIDNIGHT_PAUSE_SECONDS = 0.3
 ONE_SHARD = {"KASSA_CLUSTER_SHARDS": "1"}
 
 
@@ -41,14 +42,17 @@ def order(n: int) -> Json:
 
 def load(arguments: argparse.Namespace, folder: Path, orders: range) -> None:
     def set_clock_for(n: int) -> None:
-        set_clock(folder, (arguments.large - n) / ORDERS_A_DAY)
+        days_ago = (arguments.large - n) / ORDERS_A_DAY
+        # The clock jumps by minutes, and a trim refuses a midnight at which stock was a minute behind payment.
+        # So stock gets time to catch up before that jump, and the pod gets time to read the clock before the next order.
+        before, after = (datetime.now(UTC) - timedelta(days_ago + back) for back in (LOADERS * ROWS / ORDERS_A_DAY, 0))
+        pause = MIDNIGHT_PAUSE_SECONDS if before.date() != after.date() else 0
+        time.sleep(pause)
+        set_clock(folder, days_ago)
+        time.sleep(pause)
 
-    def place(loader: int) -> None:
-        client = Client(arguments.port)
-        for first in orders[loader * ROWS :: LOADERS * ROWS]:
-            if loader == 0:
-                set_clock_for(first)
-            client.send("POST", "orders", {"orders": [order(n) for n in range(first, first + ROWS)]})
+    def place(client: Client, first: int) -> None:
+        client.send("POST", "orders", {"orders": [order(n) for n in range(first, first + ROWS)]})
 
     set_clock_for(orders.start)
     with pod(arguments.kassa, folder, arguments.port, ONE_SHARD | fake_clock(arguments.faketime, folder)):
@@ -56,8 +60,11 @@ def load(arguments: argparse.Namespace, folder: Path, orders: range) -> None:
             stock = {"id": "1", "delta": 10**9, "reason": "delivery"}
             items = [{"sku": f"SKU-{n}", "price": f"{1 + n % 90}.95", "adjustment": stock} for n in range(first, first + ROWS)]
             Client(arguments.port).send("POST", "items", {"rows": items})
+        clients = [Client(arguments.port) for _ in range(LOADERS)]
         with ThreadPoolExecutor(LOADERS) as pool:
-            list(pool.map(place, range(LOADERS)))
+            for first in orders[:: LOADERS * ROWS]:
+                set_clock_for(first)
+                list(pool.map(place, clients, range(first, orders.stop, ROWS)))
 
 
 @dataclass(order=True)

@@ -15,8 +15,9 @@ from cluster import PODS, Cluster, ask, start
 from interval import ratio
 
 PORT = 26100
-PAIRS = 10
+ROUNDS = 10
 ITEM = "/v1/items/MUG"
+READS = (ITEM, "/stock/find/MUG")
 PURCHASE = {"lines": [{"sku": "MUG", "quantity": 1}], "payment": "external"}
 # wrk's script, in which each request comes from another customer.
 BUYERS = """
@@ -35,10 +36,10 @@ def work_so_far(cluster: Cluster) -> tuple[float, int]:
     return sum(int(thread.read_text().split()[0]) for thread in threads) / 1000, sum(status["cost"]["written_bytes"] for status in statuses)
 
 
-def measure(cluster: Cluster, buyers: Path | None) -> tuple[float, float]:
-    """The µs and bytes of one request. Without `buyers`, the requests read the item."""
+def measure(cluster: Cluster, path: str, buyers: Path | None = None) -> tuple[float, float]:
+    """The µs and bytes of one request. Without `buyers`, the requests read `path`."""
     before = work_so_far(cluster)
-    command = ["wrk", "-t1", "-c256", "-d2", *(["-s", str(buyers)] if buyers else []), f"http://127.0.0.1:{PORT - 100}{ITEM}"]
+    command = ["wrk", "-t1", "-c256", "-d2", *(["-s", str(buyers)] if buyers else []), f"http://127.0.0.1:{PORT - 100}{path}"]
     report = subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout
     after = work_so_far(cluster)
     requests = int(re.findall(r"(\d+) requests in", report)[0])
@@ -56,11 +57,13 @@ def main(kassa: str) -> None:
             sys.exit(f"the item is not sold out: {refusal}")
         buyers = cluster.data.parent / "buyers.lua"
         buyers.write_text(BUYERS % json.dumps(PURCHASE))
-        reads, refusals = zip(*[(measure(cluster, None), measure(cluster, buyers)) for _ in range(PAIRS)])
-    for name, runs in (("a read", reads), ("a refusal", refusals)):
+        rounds = [[measure(cluster, ITEM, buyers), *(measure(cluster, path) for path in READS)] for _ in range(ROUNDS)]
+    refusals, *reads = zip(*rounds)
+    for name, runs in [("a refusal", refusals), *zip(READS, reads)]:
         time_us, written = map(statistics.median, zip(*runs))
         print(f"{name}: {time_us:.0f} µs, {written:.2f} bytes written")
-    print("refusal / read:", ratio([run[0] for run in reads], [run[0] for run in refusals]))
+    for path, runs in zip(READS, reads):
+        print(f"a refusal ÷ {path}:", ratio([run[0] for run in runs], [run[0] for run in refusals]))
 
 
 if __name__ == "__main__":

@@ -36,11 +36,15 @@ def prepare(operation):
     ask("POST", "/v1/items", items)
     ask("POST", "/v1/customers", customers)
     purchase = {"lines": [{"sku": sku, "quantity": 1}], "payment": "external"}
-    if operation.startswith("ship"):
+    if "ship" in operation:
         purchase["ship"] = True
-    elif not operation.startswith("refund"):
+    elif "refund" not in operation:
         purchase["hold_seconds"] = 60
     order = ask("PUT", f"/v1/customers/{customer}/orders/1", purchase)
+    if "shipment" in operation:
+        ask("PUT", f"/v1/orders/{order['ref']}/shipments/1", {})
+    if operation.startswith("void_refund"):
+        ask("PUT", f"/v1/orders/{order['ref']}/refunds/1", {"amount": "1", "reason": "test"})
     cart = ask("POST", f"/orders/create/{customer}")["order_id"]
     ask("POST", f"/orders/addItem/{cart}/{sku}")
     if operation.startswith("payment_cancel"):
@@ -75,6 +79,9 @@ def prepare(operation):
         "capture_order": {"reference": "pay-1"},
         "extend_order": {"expires_at": order["expires_at"]},
         "refund_order": {"amount": "1", "reason": "test"},
+        "void_refund": {"reason": "test"},
+        "void_shipment": {"reason": "test"},
+        "track_shipment": {"reference": "parcel-1"},
     }
     return values, bodies.get(operation.removesuffix("_by_ref"), {})
 
@@ -105,6 +112,8 @@ def call(path, described, optional):
     elif optional:
         parameter = {"from": "from_", "type": "type_"}.get(optional, optional.lower().replace("-", "_"))
         arguments[parameter] = example(class_of(function, parameter)) or values[optional]
+    if optional == "sku":
+        arguments["state"] = class_of(function, "state")("held")
     answer = function(*in_path, client=client, **arguments)
     assert answer.status_code == 200 and answer.parsed, (name, arguments, answer.content)
     if selects_accounts:

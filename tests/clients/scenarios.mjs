@@ -50,7 +50,7 @@ export const SCENARIOS = {
       return result;
     }
     const reason = "test";
-    await call("put_item", id, { prices: { EUR: "0.1" }, locations: ["north"] });
+    await call("put_item", id, { name: "Mug", prices: { EUR: "0.1" }, locations: ["north"] });
     await call("put_items", [{ sku: id, for_sale: true, adjustment: { id: "a", count: 20, reason } }]);
     await call("adjust_stock", id, "b", { delta: 1, from: "", location: "north", reason });
     await call("get_stock_adjustment", id, "b");
@@ -64,7 +64,12 @@ export const SCENARIOS = {
       const order = nameOf(await call("place_order", id, `a${by}`, hold));
       await call(`extend_order${by}`, ...order, { expires_at: new Date(Date.now() + 3_600_000).toISOString() });
       await call(`capture_order${by}`, ...order, { reference: id });
+      await call(`ship_order${by}`, ...order, "wrong");
+      await call(`void_shipment${by}`, ...order, "wrong", { reason });
       await call(`ship_order${by}`, ...order, id);
+      await call(`track_shipment${by}`, ...order, id, { reference: id });
+      await call(`refund_order${by}`, ...order, "dispute", { settled: true, amount: "0.3", reference: id, reason });
+      await call(`void_refund${by}`, ...order, "dispute", { reason });
       await call(`refund_order${by}`, ...order, id, { lines: [{ line: 0, quantity: 2, restock: true }], reason });
       const { customer, total, refunded } = await call(`get_order${by}`, ...order);
       assert.deepEqual([customer, total, refunded], [id, "0.3", "0.2"]);
@@ -84,6 +89,49 @@ export const SCENARIOS = {
       path.startsWith("/v1/") ? Object.values(methods) : [],
     );
     assert.deepEqual(called, new Set(operations.map(({ operationId }) => operationId)));
+  },
+
+  async "corrections have their refusals and events, and take effect once"({ id, direct, through }) {
+    const reason = "test";
+    const codeOf = async (call) => (await failureOf(call)).code;
+    await stock(direct, id, 1);
+    const { ref, version, created_at } = await direct.place_order(id, "1", { ...purchase(id), ship: true });
+    assert.equal(await codeOf(direct.void_refund_by_ref(ref, "a", { reason })), "refund_not_found");
+    assert.equal(await codeOf(direct.void_shipment_by_ref(ref, "a", { reason })), "shipment_not_found");
+    await direct.ship_order_by_ref(ref, "a", { if_version: version });
+    assert.equal(
+      await codeOf(direct.void_shipment_by_ref(ref, "a", { reason, if_version: version })),
+      "version_mismatch",
+    );
+    const { kassa } = await through([loseAnswer]);
+    const { voided_shipments } = await kassa.void_shipment_by_ref(ref, "a", { reason, if_version: version + 1 });
+    assert.equal(voided_shipments[0].voided.reason, reason);
+    assert.equal(await codeOf(direct.ship_order_by_ref(ref, "a")), "shipment_voided");
+    await direct.ship_order_by_ref(ref, "b");
+    await direct.track_shipment_by_ref(ref, "b", { reference: "parcel" });
+    const chargeback = { settled: true, amount: "0.5", lines: [{ line: 0, quantity: 1 }], reason };
+    assert.equal((await direct.refund_order_by_ref(ref, "a", chargeback)).refunds[0].settled_amount, "0.5");
+    assert.equal(await codeOf(direct.void_shipment_by_ref(ref, "b", { reason })), "already_returned");
+    assert.equal((await direct.void_refund_by_ref(ref, "a", { reason })).refunds[0].voided.amount, "0.5");
+
+    const type = [
+      "order.refund_settled",
+      "order.refund_voided",
+      "order.shipment_tracked",
+      "order.shipment_voided",
+      "stock.unshipped",
+    ];
+    const events = await direct.list_events({ from: created_at, type });
+    const kinds = events.filter(({ data }) => data.order.ref === ref).map(({ data }) => data.kind);
+    assert.deepEqual(kinds.sort(), type);
+  },
+
+  async "an item's open orders come oldest first, page after page"({ id, direct }) {
+    await stock(direct, id, 3);
+    for (const order of ["1", "2", "3"]) await direct.place_order(id, order, { ...purchase(id), ship: true });
+    const find = (order) => direct.find_orders({ fulfilment: "open", sku: id, order, limit: 1 });
+    const [oldest, newest] = await Promise.all([find("oldest"), find("newest")]);
+    assert.deepEqual([oldest.length, oldest], [3, newest.reverse()]);
   },
 
   async "a refusal has its code and fields, and is not repeated"({ id, direct, through }) {

@@ -91,7 +91,7 @@ export class Operations extends Transport {
     return this.request("POST", path`/v1/customers/${customer}/orders/${id}/extend`, { ...options, body });
   }
 
-  /** Refund lines or an amount, or cancel units that have not been shipped. */
+  /** Refund lines or an amount, cancel units that have not been shipped, or record a chargeback. */
   async refundOrder(
     customer: string,
     id: string,
@@ -100,6 +100,23 @@ export class Operations extends Transport {
     options?: RequestOptions,
   ): Promise<types.Order> {
     return this.request("PUT", path`/v1/customers/${customer}/orders/${id}/refunds/${refund}`, { ...options, body });
+  }
+
+  /**
+   * Take back a refund's money. This recalls nothing from the provider, so wait until the provider has finally
+   * failed or reversed its part.
+   */
+  async voidRefund(
+    customer: string,
+    id: string,
+    refund: string,
+    body: types.NewVoid,
+    options?: RequestOptions,
+  ): Promise<types.Order> {
+    return this.request("POST", path`/v1/customers/${customer}/orders/${id}/refunds/${refund}/void`, {
+      ...options,
+      body,
+    });
   }
 
   /** End a hold, and make sure that the order is never paid. */
@@ -116,6 +133,34 @@ export class Operations extends Transport {
     options?: RequestOptions,
   ): Promise<types.Order> {
     return this.request("PUT", path`/v1/customers/${customer}/orders/${id}/shipments/${shipment}`, {
+      ...options,
+      body,
+    });
+  }
+
+  /** Give a tracking number to a shipment that has none. */
+  async trackShipment(
+    customer: string,
+    id: string,
+    shipment: string,
+    body: types.Tracking,
+    options?: RequestOptions,
+  ): Promise<types.Order> {
+    return this.request("PUT", path`/v1/customers/${customer}/orders/${id}/shipments/${shipment}/reference`, {
+      ...options,
+      body,
+    });
+  }
+
+  /** Take back a shipment whose parcel never left. */
+  async voidShipment(
+    customer: string,
+    id: string,
+    shipment: string,
+    body: types.NewVoid,
+    options?: RequestOptions,
+  ): Promise<types.Order> {
+    return this.request("POST", path`/v1/customers/${customer}/orders/${id}/shipments/${shipment}/void`, {
       ...options,
       body,
     });
@@ -144,7 +189,7 @@ export class Operations extends Transport {
     return this.request("GET", path`/v1/items/${sku}`, options);
   }
 
-  /** Create an item, or set its prices, its locations and whether it is for sale. */
+  /** Create an item, or set its name, its prices, its locations and whether it is for sale. */
   async putItem(sku: string, body?: types.ItemSettings, options?: RequestOptions): Promise<types.Item> {
     return this.request("PUT", path`/v1/items/${sku}`, { ...options, body });
   }
@@ -169,7 +214,7 @@ export class Operations extends Transport {
     return new List(this, path`/v1/items/${sku}/entries`, query, options);
   }
 
-  /** Find orders of all customers, newest first. */
+  /** Find orders of all customers, by default newest first. */
   findOrders(query?: types.FindOrdersQuery, options?: RequestOptions): List<types.Order> {
     return new List(this, "/v1/orders", query, options);
   }
@@ -200,7 +245,7 @@ export class Operations extends Transport {
     return this.request("POST", path`/v1/orders/${ref}/extend`, { ...options, body });
   }
 
-  /** Refund lines or an amount, or cancel units that have not been shipped. */
+  /** Refund lines or an amount, cancel units that have not been shipped, or record a chargeback. */
   async refundOrderByRef(
     ref: string,
     refund: string,
@@ -208,6 +253,19 @@ export class Operations extends Transport {
     options?: RequestOptions,
   ): Promise<types.Order> {
     return this.request("PUT", path`/v1/orders/${ref}/refunds/${refund}`, { ...options, body });
+  }
+
+  /**
+   * Take back a refund's money. This recalls nothing from the provider, so wait until the provider has finally
+   * failed or reversed its part.
+   */
+  async voidRefundByRef(
+    ref: string,
+    refund: string,
+    body: types.NewVoid,
+    options?: RequestOptions,
+  ): Promise<types.Order> {
+    return this.request("POST", path`/v1/orders/${ref}/refunds/${refund}/void`, { ...options, body });
   }
 
   /** End a hold, and make sure that the order is never paid. */
@@ -223,6 +281,26 @@ export class Operations extends Transport {
     options?: RequestOptions,
   ): Promise<types.Order> {
     return this.request("PUT", path`/v1/orders/${ref}/shipments/${shipment}`, { ...options, body });
+  }
+
+  /** Give a tracking number to a shipment that has none. */
+  async trackShipmentByRef(
+    ref: string,
+    shipment: string,
+    body: types.Tracking,
+    options?: RequestOptions,
+  ): Promise<types.Order> {
+    return this.request("PUT", path`/v1/orders/${ref}/shipments/${shipment}/reference`, { ...options, body });
+  }
+
+  /** Take back a shipment whose parcel never left. */
+  async voidShipmentByRef(
+    ref: string,
+    shipment: string,
+    body: types.NewVoid,
+    options?: RequestOptions,
+  ): Promise<types.Order> {
+    return this.request("POST", path`/v1/orders/${ref}/shipments/${shipment}/void`, { ...options, body });
   }
 
   /** Sum sales and refunds by day and currency. */

@@ -6,6 +6,7 @@ export type Decimal = string;
 /** The kind of a problem. Later releases may add codes. */
 export type Code =
   | "adjustment_not_found"
+  | "already_returned"
   | "already_shipped"
   | "bad_amount"
   | "bad_body"
@@ -42,7 +43,10 @@ export type Code =
   | "outcome_unknown"
   | "overloaded"
   | "refund_exceeds_order"
+  | "refund_not_found"
   | "request_timeout"
+  | "shipment_not_found"
+  | "shipment_voided"
   | "too_many_currencies"
   | "too_many_locations"
   | "total_mismatch"
@@ -87,9 +91,11 @@ export type Entry = {
    * are `version`, `delta` and `balance`.
    */
   account: AccountName | null;
+  /** The name of the token that made a refund, a shipment, a correction, an adjustment or a change of an item. */
+  actor: string | null;
   /** The id of an adjustment. */
   adjustment: string | null;
-  /** The total of the order or cart, or the sum refunded. Only a customer's entry has an amount. */
+  /** The total of the order or cart, or the sum refunded or voided. Only a customer's entry has an amount. */
   amount: Decimal | null;
   /** The item's units on hand, or the money in the customer's wallet, after the change. */
   balance: Decimal | null;
@@ -124,17 +130,26 @@ export type Entry = {
   /** The price in the unnamed currency. Only an item's entry has a price. */
   price: Decimal | null;
   /**
-   * For an adjustment or a refund, this is the reason that the client gave. For a newly opened account, it says
-   * why: `created`, `upgrade`, `batch` or `kept`. For `batch.loaded`, it says which test data was loaded: `items`,
-   * `customers` or `carts`. For `history.forked`, it is `restore` or `recovery`.
+   * For an adjustment, a refund or a void, this is the reason that the client gave. For a newly opened account, it
+   * says why: `created`, `upgrade`, `batch` or `kept`. For `batch.loaded`, it says which test data was loaded:
+   * `items`, `customers` or `carts`. For `history.forked`, it is `restore` or `recovery`.
    */
   reason: string | null;
   /** The id of a refund. */
   refund: string | null;
+  /** For a settled refund and its void: the provider's id of the refund or of the dispute. */
+  refund_reference: string | null;
   /** For `order.released`: the id of the order that has taken the hold over, if any. */
   replaced_by: string | null;
+  /**
+   * The part of a refund that the provider had already given back, in the order's currency. It is not in
+   * `external_amount`.
+   */
+  settled_amount: Decimal | null;
   /** The id of a shipment. */
   shipment: string | null;
+  /** For `order.shipment_tracked`: the tracking number. */
+  shipment_reference: string | null;
   time: string;
   /** The account's version after this entry, which is one more than in the account's previous entry. */
   version: number | null;
@@ -187,6 +202,10 @@ export type FindOrdersQuery = {
   from?: string | null;
   /** Only orders that were created before this time. */
   to?: string | null;
+  /** Only orders that hold units of this item, or have some left to ship. It needs `state` or `fulfilment`. */
+  sku?: string | null;
+  /** Which orders come first. The default is `newest`. */
+  order?: "newest" | "oldest" | null;
 };
 
 /** An item. Its own numbers of units are those of its unnamed location, and do not include `locations`. */
@@ -203,6 +222,8 @@ export type Item = {
   held: number;
   /** The units at each named location. */
   locations: Record<string, Location>;
+  /** A name for people to read. */
+  name: string | null;
   /** The sum of `available`, `reserved`, `held` and `committed`. */
   on_hand: number;
   /** The price in the unnamed currency. */
@@ -229,6 +250,8 @@ export type ItemRow = {
   if_version?: number | null;
   /** The ids of locations to add, unless the item has them. A location is never removed, and an item takes 64. */
   locations?: string[] | null;
+  /** A name for people to read, of up to 256 bytes. The empty text removes the name. */
+  name?: string | null;
   /** The price in the unnamed currency. */
   price?: Decimal | null;
   /** Up to 16 prices, by codes of ISO 4217. The object replaces all of the item's prices in named currencies. */
@@ -236,8 +259,8 @@ export type ItemRow = {
 };
 
 /**
- * An item's new settings. Send at least one of `price`, `prices`, `for_sale` and `locations`. The others stay as
- * they are.
+ * An item's new settings. Send at least one of `price`, `prices`, `for_sale`, `locations` and `name`. The others
+ * stay as they are.
  */
 export type ItemSettings = {
   /** `false` refuses new purchases and checkouts, while holds and shipments go on. A new item is for sale. */
@@ -249,6 +272,8 @@ export type ItemSettings = {
   if_version?: number | null;
   /** The ids of locations to add, unless the item has them. A location is never removed, and an item takes 64. */
   locations?: string[] | null;
+  /** A name for people to read, of up to 256 bytes. The empty text removes the name. */
+  name?: string | null;
   /** The price in the unnamed currency. */
   price?: Decimal | null;
   /** Up to 16 prices, by codes of ISO 4217. The object replaces all of the item's prices in named currencies. */
@@ -323,6 +348,7 @@ export type Listing = {
   has_price: boolean;
   /** The ids of the item's named locations. */
   locations: string[];
+  name: string | null;
   prices: Record<string, Decimal>;
 };
 
@@ -346,7 +372,16 @@ export type NewRefund = {
    * currency. The default is at most the part of the order's total that is not yet refunded.
    */
   amount?: Decimal | null;
+  /** The request is refused unless the order's current `version` equals this number. A repeat ignores this field. */
+  if_version?: number | null;
   lines?: RefundLine[] | null;
+  /** With `settled`: the provider's id of the refund or of the dispute. */
+  reference?: string | null;
+  /**
+   * Records money that the provider has already given back, as for a chargeback. It needs `amount`, and cannot go
+   * with `to`.
+   */
+  settled?: boolean | null;
   /**
    * The tax that `amount` contains. Allowed only with `amount`. By default, the amount has the tax rate of the
    * refunded lines. Without lines, and below cluster level 4, the amount has the tax rate of the rest of the
@@ -367,10 +402,19 @@ export type NewRefund = {
 
 /** Committed units that leave the warehouse. */
 export type NewShipment = {
+  /** The request is refused unless the order's current `version` equals this number. A repeat ignores this field. */
+  if_version?: number | null;
   /** The default is all units that are left to ship. */
   lines?: ShipmentLine[] | null;
   /** The carrier's tracking number, for example. */
   reference?: string | null;
+};
+
+export type NewVoid = {
+  /** Why, for people. */
+  reason: string;
+  /** The request is refused unless the order's current `version` equals this number. A repeat ignores this field. */
+  if_version?: number | null;
 };
 
 export type Order = {
@@ -399,7 +443,7 @@ export type Order = {
   ref: string;
   /** The provider's id of the payment. */
   reference: string | null;
-  /** The sum of the refunds. */
+  /** The sum of the refunds that are not voided. */
   refunded: Decimal;
   refunds: Refund[];
   /** The id of the order that has taken this hold over. */
@@ -418,6 +462,8 @@ export type Order = {
   total: Decimal;
   /** The order's version, which grows by one with each change. */
   version: number;
+  /** The shipments whose parcels never left. They are not in `shipments`. */
+  voided_shipments: VoidedShipment[];
   /** The part of the total that the wallet pays. */
   wallet_amount: Decimal;
 };
@@ -594,11 +640,16 @@ export type Refund = {
   id: string;
   lines: RefundedLine[];
   reason: string;
+  /** The provider's id of a settled refund or of its dispute. */
+  reference: string | null;
+  /** The part of `amount` that the provider had already given back, as for a chargeback. Do not pay it again. */
+  settled_amount: Decimal;
   /** The tax that `amount` contains. */
   tax: Decimal;
   time: string;
   /** Whether the refund has cancelled units before they were shipped. */
   unshipped: boolean;
+  voided: RefundVoid | null;
   /** The part of `amount` that went to the wallet. */
   wallet_amount: Decimal;
 };
@@ -612,6 +663,16 @@ export type RefundLine = {
   restock?: boolean | null;
   /** The SKU of the line to refund. The order must have exactly one line with this SKU. */
   sku?: string | null;
+};
+
+/** The void of a refund. The refund itself then shows amounts of 0, and its units stay refunded. */
+export type RefundVoid = {
+  /** The refund's former amount, which can be refunded again. */
+  amount: Decimal;
+  reason: string;
+  /** The tax that `amount` contains. */
+  tax: Decimal;
+  time: string;
 };
 
 export type RefundedLine = {
@@ -650,7 +711,7 @@ export type ReportSalesQuery = {
 };
 
 export type SalesReport = {
-  /** Sorted by day and currency. A day has rows only for the currencies with a sale or a refund. */
+  /** Sorted by day and currency. A day has rows only for the currencies with a sale, a refund or a void. */
   data: SalesRow[];
   /** Whether orders from before cluster level 3 are missing, because they are still being indexed. */
   truncated: boolean;
@@ -662,7 +723,7 @@ export type SalesRow = {
   day: string;
   /** The discounts of those orders and of their lines. */
   discounts: Decimal;
-  /** The part of `refunds` that payment providers have to pay. */
+  /** The part of `refunds` that payment providers have to pay, or have settled. */
   external_refunds: Decimal;
   /** The part of `sales` that payment providers took. */
   external_sales: Decimal;
@@ -676,6 +737,14 @@ export type SalesRow = {
   sales: Decimal;
   /** The tax that `sales` contains. */
   tax: Decimal;
+  /** The part of `voided_refunds` that payment providers have failed to pay, or have reversed. */
+  voided_external_refunds: Decimal;
+  /** The refunds of any day that were voided on this day. Subtract this amount from `refunds`. */
+  voided_refunds: Decimal;
+  /** The tax that `voided_refunds` contains. */
+  voided_tax: Decimal;
+  /** The part of `voided_refunds` that was taken back from wallets. */
+  voided_wallet_refunds: Decimal;
   /** The part of `refunds` that went to wallets. */
   wallet_refunds: Decimal;
   /** The part of `sales` that wallets paid. */
@@ -696,6 +765,11 @@ export type ShipmentLine = {
   line?: number | null;
   /** The SKU of the line to ship. The order must have exactly one line with this SKU. */
   sku?: string | null;
+};
+
+export type ShipmentVoid = {
+  reason: string;
+  time: string;
 };
 
 export type ShippedLine = {
@@ -741,6 +815,19 @@ export type StockAdjustmentWithId = {
   if_version?: number | null;
   /** The location whose units change. The default is the unnamed location. */
   location?: string | null;
+};
+
+export type Tracking = {
+  /** The carrier's tracking number. It cannot be changed afterwards. */
+  reference: string;
+};
+
+export type VoidedShipment = {
+  id: string;
+  lines: ShippedLine[];
+  reference: string | null;
+  time: string;
+  voided: ShipmentVoid;
 };
 
 export type WalletAdjustment = {

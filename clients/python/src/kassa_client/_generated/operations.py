@@ -203,19 +203,27 @@ class Operations(Transport):
         *,
         reason: str,
         amount: Decimal | str | None = None,
+        if_version: int | None = None,
         lines: Sequence[types.RefundLine] | None = None,
+        reference: str | None = None,
+        settled: bool | None = None,
         tax: Decimal | str | None = None,
         to: str | None = None,
         unshipped: bool | None = None,
         idempotency_key: str | None = None,
     ) -> types.Order:
-        """Refund lines or an amount, or cancel units that have not been shipped.
+        """Refund lines or an amount, cancel units that have not been shipped, or record a chargeback.
 
         Args:
             reason: Why, for people.
             amount: The money to refund. The default is the units' part of their lines' totals, or their price if
                 the order has no currency. The default is at most the part of the order's total that is not yet
                 refunded.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+            reference: With `settled`: the provider's id of the refund or of the dispute.
+            settled: Records money that the provider has already given back, as for a chargeback. It needs `amount`,
+                and cannot go with `to`.
             tax: The tax that `amount` contains. Allowed only with `amount`. By default, the amount has the tax rate
                 of the refunded lines. Without lines, and below cluster level 4, the amount has the tax rate of the
                 rest of the order.
@@ -229,7 +237,45 @@ class Operations(Transport):
             self.request(
                 "PUT",
                 path("/v1/customers/{}/orders/{}/refunds/{}", customer, id, refund),
-                body={"reason": reason, "amount": amount, "lines": lines, "tax": tax, "to": to, "unshipped": unshipped},
+                body={
+                    "reason": reason,
+                    "amount": amount,
+                    "if_version": if_version,
+                    "lines": lines,
+                    "reference": reference,
+                    "settled": settled,
+                    "tax": tax,
+                    "to": to,
+                    "unshipped": unshipped,
+                },
+                idempotency_key=idempotency_key,
+            ),
+        )
+
+    def void_refund(
+        self,
+        customer: str,
+        id: str,
+        refund: str,
+        *,
+        reason: str,
+        if_version: int | None = None,
+        idempotency_key: str | None = None,
+    ) -> types.Order:
+        """Take back a refund's money. This recalls nothing from the provider, so wait until the provider has finally
+        failed or reversed its part.
+
+        Args:
+            reason: Why, for people.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+        """
+        return decode(
+            types.Order,
+            self.request(
+                "POST",
+                path("/v1/customers/{}/orders/{}/refunds/{}/void", customer, id, refund),
+                body={"reason": reason, "if_version": if_version},
                 idempotency_key=idempotency_key,
             ),
         )
@@ -249,6 +295,7 @@ class Operations(Transport):
         id: str,
         shipment: str,
         *,
+        if_version: int | None = None,
         lines: Sequence[types.ShipmentLine] | None = None,
         reference: str | None = None,
         idempotency_key: str | None = None,
@@ -256,6 +303,8 @@ class Operations(Transport):
         """Ship committed units.
 
         Args:
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
             lines: The default is all units that are left to ship.
             reference: The carrier's tracking number, for example.
         """
@@ -264,7 +313,52 @@ class Operations(Transport):
             self.request(
                 "PUT",
                 path("/v1/customers/{}/orders/{}/shipments/{}", customer, id, shipment),
-                body={"lines": lines, "reference": reference},
+                body={"if_version": if_version, "lines": lines, "reference": reference},
+                idempotency_key=idempotency_key,
+            ),
+        )
+
+    def track_shipment(
+        self, customer: str, id: str, shipment: str, *, reference: str, idempotency_key: str | None = None
+    ) -> types.Order:
+        """Give a tracking number to a shipment that has none.
+
+        Args:
+            reference: The carrier's tracking number. It cannot be changed afterwards.
+        """
+        return decode(
+            types.Order,
+            self.request(
+                "PUT",
+                path("/v1/customers/{}/orders/{}/shipments/{}/reference", customer, id, shipment),
+                body={"reference": reference},
+                idempotency_key=idempotency_key,
+            ),
+        )
+
+    def void_shipment(
+        self,
+        customer: str,
+        id: str,
+        shipment: str,
+        *,
+        reason: str,
+        if_version: int | None = None,
+        idempotency_key: str | None = None,
+    ) -> types.Order:
+        """Take back a shipment whose parcel never left.
+
+        Args:
+            reason: Why, for people.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+        """
+        return decode(
+            types.Order,
+            self.request(
+                "POST",
+                path("/v1/customers/{}/orders/{}/shipments/{}/void", customer, id, shipment),
+                body={"reason": reason, "if_version": if_version},
                 idempotency_key=idempotency_key,
             ),
         )
@@ -337,11 +431,12 @@ class Operations(Transport):
         for_sale: bool | None = None,
         if_version: int | None = None,
         locations: Sequence[str] | None = None,
+        name: str | None = None,
         price: Decimal | str | None = None,
         prices: Mapping[str, Decimal | str] | None = None,
         idempotency_key: str | None = None,
     ) -> types.Item:
-        """Create an item, or set its prices, its locations and whether it is for sale.
+        """Create an item, or set its name, its prices, its locations and whether it is for sale.
 
         Args:
             for_sale: `false` refuses new purchases and checkouts, while holds and shipments go on. A new item is
@@ -350,6 +445,7 @@ class Operations(Transport):
                 does not exist has version 0.
             locations: The ids of locations to add, unless the item has them. A location is never removed, and an
                 item takes 64.
+            name: A name for people to read, of up to 256 bytes. The empty text removes the name.
             price: The price in the unnamed currency.
             prices: Up to 16 prices, by codes of ISO 4217. The object replaces all of the item's prices in named
                 currencies.
@@ -363,6 +459,7 @@ class Operations(Transport):
                     "for_sale": for_sale,
                     "if_version": if_version,
                     "locations": locations,
+                    "name": name,
                     "price": price,
                     "prices": prices,
                 },
@@ -445,8 +542,10 @@ class Operations(Transport):
         fulfilment: Literal["open"] | None = None,
         from_: datetime | str | None = None,
         to: datetime | str | None = None,
+        sku: str | None = None,
+        order: Literal["newest", "oldest"] | None = None,
     ) -> List[types.Order]:
-        """Find orders of all customers, newest first.
+        """Find orders of all customers, by default newest first.
 
         Args:
             limit: The most elements of the page.
@@ -457,6 +556,9 @@ class Operations(Transport):
             fulfilment: Only orders with units to ship, partly shipped ones too.
             from_: Only orders that were created at or after this time.
             to: Only orders that were created before this time.
+            sku: Only orders that hold units of this item, or have some left to ship. It needs `state` or
+                `fulfilment`.
+            order: Which orders come first. The default is `newest`.
         """
         return List(
             self,
@@ -471,6 +573,8 @@ class Operations(Transport):
                 "fulfilment": fulfilment,
                 "from": from_,
                 "to": to,
+                "sku": sku,
+                "order": order,
             },
         )
 
@@ -524,19 +628,27 @@ class Operations(Transport):
         *,
         reason: str,
         amount: Decimal | str | None = None,
+        if_version: int | None = None,
         lines: Sequence[types.RefundLine] | None = None,
+        reference: str | None = None,
+        settled: bool | None = None,
         tax: Decimal | str | None = None,
         to: str | None = None,
         unshipped: bool | None = None,
         idempotency_key: str | None = None,
     ) -> types.Order:
-        """Refund lines or an amount, or cancel units that have not been shipped.
+        """Refund lines or an amount, cancel units that have not been shipped, or record a chargeback.
 
         Args:
             reason: Why, for people.
             amount: The money to refund. The default is the units' part of their lines' totals, or their price if
                 the order has no currency. The default is at most the part of the order's total that is not yet
                 refunded.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+            reference: With `settled`: the provider's id of the refund or of the dispute.
+            settled: Records money that the provider has already given back, as for a chargeback. It needs `amount`,
+                and cannot go with `to`.
             tax: The tax that `amount` contains. Allowed only with `amount`. By default, the amount has the tax rate
                 of the refunded lines. Without lines, and below cluster level 4, the amount has the tax rate of the
                 rest of the order.
@@ -550,7 +662,38 @@ class Operations(Transport):
             self.request(
                 "PUT",
                 path("/v1/orders/{}/refunds/{}", ref, refund),
-                body={"reason": reason, "amount": amount, "lines": lines, "tax": tax, "to": to, "unshipped": unshipped},
+                body={
+                    "reason": reason,
+                    "amount": amount,
+                    "if_version": if_version,
+                    "lines": lines,
+                    "reference": reference,
+                    "settled": settled,
+                    "tax": tax,
+                    "to": to,
+                    "unshipped": unshipped,
+                },
+                idempotency_key=idempotency_key,
+            ),
+        )
+
+    def void_refund_by_ref(
+        self, ref: str, refund: str, *, reason: str, if_version: int | None = None, idempotency_key: str | None = None
+    ) -> types.Order:
+        """Take back a refund's money. This recalls nothing from the provider, so wait until the provider has finally
+        failed or reversed its part.
+
+        Args:
+            reason: Why, for people.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+        """
+        return decode(
+            types.Order,
+            self.request(
+                "POST",
+                path("/v1/orders/{}/refunds/{}/void", ref, refund),
+                body={"reason": reason, "if_version": if_version},
                 idempotency_key=idempotency_key,
             ),
         )
@@ -566,6 +709,7 @@ class Operations(Transport):
         ref: str,
         shipment: str,
         *,
+        if_version: int | None = None,
         lines: Sequence[types.ShipmentLine] | None = None,
         reference: str | None = None,
         idempotency_key: str | None = None,
@@ -573,6 +717,8 @@ class Operations(Transport):
         """Ship committed units.
 
         Args:
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
             lines: The default is all units that are left to ship.
             reference: The carrier's tracking number, for example.
         """
@@ -581,7 +727,45 @@ class Operations(Transport):
             self.request(
                 "PUT",
                 path("/v1/orders/{}/shipments/{}", ref, shipment),
-                body={"lines": lines, "reference": reference},
+                body={"if_version": if_version, "lines": lines, "reference": reference},
+                idempotency_key=idempotency_key,
+            ),
+        )
+
+    def track_shipment_by_ref(
+        self, ref: str, shipment: str, *, reference: str, idempotency_key: str | None = None
+    ) -> types.Order:
+        """Give a tracking number to a shipment that has none.
+
+        Args:
+            reference: The carrier's tracking number. It cannot be changed afterwards.
+        """
+        return decode(
+            types.Order,
+            self.request(
+                "PUT",
+                path("/v1/orders/{}/shipments/{}/reference", ref, shipment),
+                body={"reference": reference},
+                idempotency_key=idempotency_key,
+            ),
+        )
+
+    def void_shipment_by_ref(
+        self, ref: str, shipment: str, *, reason: str, if_version: int | None = None, idempotency_key: str | None = None
+    ) -> types.Order:
+        """Take back a shipment whose parcel never left.
+
+        Args:
+            reason: Why, for people.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+        """
+        return decode(
+            types.Order,
+            self.request(
+                "POST",
+                path("/v1/orders/{}/shipments/{}/void", ref, shipment),
+                body={"reason": reason, "if_version": if_version},
                 idempotency_key=idempotency_key,
             ),
         )
@@ -801,19 +985,27 @@ class AsyncOperations(AsyncTransport):
         *,
         reason: str,
         amount: Decimal | str | None = None,
+        if_version: int | None = None,
         lines: Sequence[types.RefundLine] | None = None,
+        reference: str | None = None,
+        settled: bool | None = None,
         tax: Decimal | str | None = None,
         to: str | None = None,
         unshipped: bool | None = None,
         idempotency_key: str | None = None,
     ) -> types.Order:
-        """Refund lines or an amount, or cancel units that have not been shipped.
+        """Refund lines or an amount, cancel units that have not been shipped, or record a chargeback.
 
         Args:
             reason: Why, for people.
             amount: The money to refund. The default is the units' part of their lines' totals, or their price if
                 the order has no currency. The default is at most the part of the order's total that is not yet
                 refunded.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+            reference: With `settled`: the provider's id of the refund or of the dispute.
+            settled: Records money that the provider has already given back, as for a chargeback. It needs `amount`,
+                and cannot go with `to`.
             tax: The tax that `amount` contains. Allowed only with `amount`. By default, the amount has the tax rate
                 of the refunded lines. Without lines, and below cluster level 4, the amount has the tax rate of the
                 rest of the order.
@@ -827,7 +1019,45 @@ class AsyncOperations(AsyncTransport):
             await self.request(
                 "PUT",
                 path("/v1/customers/{}/orders/{}/refunds/{}", customer, id, refund),
-                body={"reason": reason, "amount": amount, "lines": lines, "tax": tax, "to": to, "unshipped": unshipped},
+                body={
+                    "reason": reason,
+                    "amount": amount,
+                    "if_version": if_version,
+                    "lines": lines,
+                    "reference": reference,
+                    "settled": settled,
+                    "tax": tax,
+                    "to": to,
+                    "unshipped": unshipped,
+                },
+                idempotency_key=idempotency_key,
+            ),
+        )
+
+    async def void_refund(
+        self,
+        customer: str,
+        id: str,
+        refund: str,
+        *,
+        reason: str,
+        if_version: int | None = None,
+        idempotency_key: str | None = None,
+    ) -> types.Order:
+        """Take back a refund's money. This recalls nothing from the provider, so wait until the provider has finally
+        failed or reversed its part.
+
+        Args:
+            reason: Why, for people.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+        """
+        return decode(
+            types.Order,
+            await self.request(
+                "POST",
+                path("/v1/customers/{}/orders/{}/refunds/{}/void", customer, id, refund),
+                body={"reason": reason, "if_version": if_version},
                 idempotency_key=idempotency_key,
             ),
         )
@@ -847,6 +1077,7 @@ class AsyncOperations(AsyncTransport):
         id: str,
         shipment: str,
         *,
+        if_version: int | None = None,
         lines: Sequence[types.ShipmentLine] | None = None,
         reference: str | None = None,
         idempotency_key: str | None = None,
@@ -854,6 +1085,8 @@ class AsyncOperations(AsyncTransport):
         """Ship committed units.
 
         Args:
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
             lines: The default is all units that are left to ship.
             reference: The carrier's tracking number, for example.
         """
@@ -862,7 +1095,52 @@ class AsyncOperations(AsyncTransport):
             await self.request(
                 "PUT",
                 path("/v1/customers/{}/orders/{}/shipments/{}", customer, id, shipment),
-                body={"lines": lines, "reference": reference},
+                body={"if_version": if_version, "lines": lines, "reference": reference},
+                idempotency_key=idempotency_key,
+            ),
+        )
+
+    async def track_shipment(
+        self, customer: str, id: str, shipment: str, *, reference: str, idempotency_key: str | None = None
+    ) -> types.Order:
+        """Give a tracking number to a shipment that has none.
+
+        Args:
+            reference: The carrier's tracking number. It cannot be changed afterwards.
+        """
+        return decode(
+            types.Order,
+            await self.request(
+                "PUT",
+                path("/v1/customers/{}/orders/{}/shipments/{}/reference", customer, id, shipment),
+                body={"reference": reference},
+                idempotency_key=idempotency_key,
+            ),
+        )
+
+    async def void_shipment(
+        self,
+        customer: str,
+        id: str,
+        shipment: str,
+        *,
+        reason: str,
+        if_version: int | None = None,
+        idempotency_key: str | None = None,
+    ) -> types.Order:
+        """Take back a shipment whose parcel never left.
+
+        Args:
+            reason: Why, for people.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+        """
+        return decode(
+            types.Order,
+            await self.request(
+                "POST",
+                path("/v1/customers/{}/orders/{}/shipments/{}/void", customer, id, shipment),
+                body={"reason": reason, "if_version": if_version},
                 idempotency_key=idempotency_key,
             ),
         )
@@ -935,11 +1213,12 @@ class AsyncOperations(AsyncTransport):
         for_sale: bool | None = None,
         if_version: int | None = None,
         locations: Sequence[str] | None = None,
+        name: str | None = None,
         price: Decimal | str | None = None,
         prices: Mapping[str, Decimal | str] | None = None,
         idempotency_key: str | None = None,
     ) -> types.Item:
-        """Create an item, or set its prices, its locations and whether it is for sale.
+        """Create an item, or set its name, its prices, its locations and whether it is for sale.
 
         Args:
             for_sale: `false` refuses new purchases and checkouts, while holds and shipments go on. A new item is
@@ -948,6 +1227,7 @@ class AsyncOperations(AsyncTransport):
                 does not exist has version 0.
             locations: The ids of locations to add, unless the item has them. A location is never removed, and an
                 item takes 64.
+            name: A name for people to read, of up to 256 bytes. The empty text removes the name.
             price: The price in the unnamed currency.
             prices: Up to 16 prices, by codes of ISO 4217. The object replaces all of the item's prices in named
                 currencies.
@@ -961,6 +1241,7 @@ class AsyncOperations(AsyncTransport):
                     "for_sale": for_sale,
                     "if_version": if_version,
                     "locations": locations,
+                    "name": name,
                     "price": price,
                     "prices": prices,
                 },
@@ -1043,8 +1324,10 @@ class AsyncOperations(AsyncTransport):
         fulfilment: Literal["open"] | None = None,
         from_: datetime | str | None = None,
         to: datetime | str | None = None,
+        sku: str | None = None,
+        order: Literal["newest", "oldest"] | None = None,
     ) -> AsyncList[types.Order]:
-        """Find orders of all customers, newest first.
+        """Find orders of all customers, by default newest first.
 
         Args:
             limit: The most elements of the page.
@@ -1055,6 +1338,9 @@ class AsyncOperations(AsyncTransport):
             fulfilment: Only orders with units to ship, partly shipped ones too.
             from_: Only orders that were created at or after this time.
             to: Only orders that were created before this time.
+            sku: Only orders that hold units of this item, or have some left to ship. It needs `state` or
+                `fulfilment`.
+            order: Which orders come first. The default is `newest`.
         """
         return AsyncList(
             self,
@@ -1069,6 +1355,8 @@ class AsyncOperations(AsyncTransport):
                 "fulfilment": fulfilment,
                 "from": from_,
                 "to": to,
+                "sku": sku,
+                "order": order,
             },
         )
 
@@ -1124,19 +1412,27 @@ class AsyncOperations(AsyncTransport):
         *,
         reason: str,
         amount: Decimal | str | None = None,
+        if_version: int | None = None,
         lines: Sequence[types.RefundLine] | None = None,
+        reference: str | None = None,
+        settled: bool | None = None,
         tax: Decimal | str | None = None,
         to: str | None = None,
         unshipped: bool | None = None,
         idempotency_key: str | None = None,
     ) -> types.Order:
-        """Refund lines or an amount, or cancel units that have not been shipped.
+        """Refund lines or an amount, cancel units that have not been shipped, or record a chargeback.
 
         Args:
             reason: Why, for people.
             amount: The money to refund. The default is the units' part of their lines' totals, or their price if
                 the order has no currency. The default is at most the part of the order's total that is not yet
                 refunded.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+            reference: With `settled`: the provider's id of the refund or of the dispute.
+            settled: Records money that the provider has already given back, as for a chargeback. It needs `amount`,
+                and cannot go with `to`.
             tax: The tax that `amount` contains. Allowed only with `amount`. By default, the amount has the tax rate
                 of the refunded lines. Without lines, and below cluster level 4, the amount has the tax rate of the
                 rest of the order.
@@ -1150,7 +1446,38 @@ class AsyncOperations(AsyncTransport):
             await self.request(
                 "PUT",
                 path("/v1/orders/{}/refunds/{}", ref, refund),
-                body={"reason": reason, "amount": amount, "lines": lines, "tax": tax, "to": to, "unshipped": unshipped},
+                body={
+                    "reason": reason,
+                    "amount": amount,
+                    "if_version": if_version,
+                    "lines": lines,
+                    "reference": reference,
+                    "settled": settled,
+                    "tax": tax,
+                    "to": to,
+                    "unshipped": unshipped,
+                },
+                idempotency_key=idempotency_key,
+            ),
+        )
+
+    async def void_refund_by_ref(
+        self, ref: str, refund: str, *, reason: str, if_version: int | None = None, idempotency_key: str | None = None
+    ) -> types.Order:
+        """Take back a refund's money. This recalls nothing from the provider, so wait until the provider has finally
+        failed or reversed its part.
+
+        Args:
+            reason: Why, for people.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+        """
+        return decode(
+            types.Order,
+            await self.request(
+                "POST",
+                path("/v1/orders/{}/refunds/{}/void", ref, refund),
+                body={"reason": reason, "if_version": if_version},
                 idempotency_key=idempotency_key,
             ),
         )
@@ -1166,6 +1493,7 @@ class AsyncOperations(AsyncTransport):
         ref: str,
         shipment: str,
         *,
+        if_version: int | None = None,
         lines: Sequence[types.ShipmentLine] | None = None,
         reference: str | None = None,
         idempotency_key: str | None = None,
@@ -1173,6 +1501,8 @@ class AsyncOperations(AsyncTransport):
         """Ship committed units.
 
         Args:
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
             lines: The default is all units that are left to ship.
             reference: The carrier's tracking number, for example.
         """
@@ -1181,7 +1511,45 @@ class AsyncOperations(AsyncTransport):
             await self.request(
                 "PUT",
                 path("/v1/orders/{}/shipments/{}", ref, shipment),
-                body={"lines": lines, "reference": reference},
+                body={"if_version": if_version, "lines": lines, "reference": reference},
+                idempotency_key=idempotency_key,
+            ),
+        )
+
+    async def track_shipment_by_ref(
+        self, ref: str, shipment: str, *, reference: str, idempotency_key: str | None = None
+    ) -> types.Order:
+        """Give a tracking number to a shipment that has none.
+
+        Args:
+            reference: The carrier's tracking number. It cannot be changed afterwards.
+        """
+        return decode(
+            types.Order,
+            await self.request(
+                "PUT",
+                path("/v1/orders/{}/shipments/{}/reference", ref, shipment),
+                body={"reference": reference},
+                idempotency_key=idempotency_key,
+            ),
+        )
+
+    async def void_shipment_by_ref(
+        self, ref: str, shipment: str, *, reason: str, if_version: int | None = None, idempotency_key: str | None = None
+    ) -> types.Order:
+        """Take back a shipment whose parcel never left.
+
+        Args:
+            reason: Why, for people.
+            if_version: The request is refused unless the order's current `version` equals this number. A repeat
+                ignores this field.
+        """
+        return decode(
+            types.Order,
+            await self.request(
+                "POST",
+                path("/v1/orders/{}/shipments/{}/void", ref, shipment),
+                body={"reason": reason, "if_version": if_version},
                 idempotency_key=idempotency_key,
             ),
         )

@@ -28,6 +28,7 @@ __all__ = [
     "PurchaseRow",
     "Refund",
     "RefundLine",
+    "RefundVoid",
     "RefundedLine",
     "RefusedCustomer",
     "RefusedItem",
@@ -36,8 +37,10 @@ __all__ = [
     "SalesRow",
     "Shipment",
     "ShipmentLine",
+    "ShipmentVoid",
     "ShippedLine",
     "StockAdjustmentWithId",
+    "VoidedShipment",
     "WalletAdjustmentWithId",
 ]
 
@@ -71,10 +74,12 @@ class Entry:
     account: AccountName | None
     """The item, location or customer that has changed. For `batch.loaded` and `history.forked` it is `null`, and
     so are `version`, `delta` and `balance`. """
+    actor: str | None
+    """The name of the token that made a refund, a shipment, a correction, an adjustment or a change of an item. """
     adjustment: str | None
     """The id of an adjustment. """
     amount: Decimal | None
-    """The total of the order or cart, or the sum refunded. Only a customer's entry has an amount. """
+    """The total of the order or cart, or the sum refunded or voided. Only a customer's entry has an amount. """
     balance: Decimal | None
     """The item's units on hand, or the money in the customer's wallet, after the change. """
     cart: str | None
@@ -106,15 +111,22 @@ class Entry:
     price: Decimal | None
     """The price in the unnamed currency. Only an item's entry has a price. """
     reason: str | None
-    """For an adjustment or a refund, this is the reason that the client gave. For a newly opened account, it says
-    why: `created`, `upgrade`, `batch` or `kept`. For `batch.loaded`, it says which test data was loaded:
-    `items`, `customers` or `carts`. For `history.forked`, it is `restore` or `recovery`. """
+    """For an adjustment, a refund or a void, this is the reason that the client gave. For a newly opened account,
+    it says why: `created`, `upgrade`, `batch` or `kept`. For `batch.loaded`, it says which test data was
+    loaded: `items`, `customers` or `carts`. For `history.forked`, it is `restore` or `recovery`. """
     refund: str | None
     """The id of a refund. """
+    refund_reference: str | None
+    """For a settled refund and its void: the provider's id of the refund or of the dispute. """
     replaced_by: str | None
     """For `order.released`: the id of the order that has taken the hold over, if any. """
+    settled_amount: Decimal | None
+    """The part of a refund that the provider had already given back, in the order's currency. It is not in
+    `external_amount`. """
     shipment: str | None
     """The id of a shipment. """
+    shipment_reference: str | None
+    """For `order.shipment_tracked`: the tracking number. """
     time: datetime
     version: int | None
     """The account's version after this entry, which is one more than in the account's previous entry. """
@@ -159,6 +171,8 @@ class Item:
     """Units that wait for a payment. """
     locations: dict[str, Location]
     """The units at each named location. """
+    name: str | None
+    """A name for people to read. """
     on_hand: int
     """The sum of `available`, `reserved`, `held` and `committed`. """
     price: Decimal
@@ -184,6 +198,8 @@ class ItemRow(TypedDict):
     has version 0. """
     locations: NotRequired[Sequence[str] | None]
     """The ids of locations to add, unless the item has them. A location is never removed, and an item takes 64. """
+    name: NotRequired[str | None]
+    """A name for people to read, of up to 256 bytes. The empty text removes the name. """
     price: NotRequired[Decimal | str | None]
     """The price in the unnamed currency. """
     prices: NotRequired[Mapping[str, Decimal | str] | None]
@@ -198,6 +214,7 @@ class Listing:
     has_price: bool
     locations: list[str]
     """The ids of the item's named locations. """
+    name: str | None
     prices: dict[str, Decimal]
 
 
@@ -240,7 +257,7 @@ class Order:
     reference: str | None
     """The provider's id of the payment. """
     refunded: Decimal
-    """The sum of the refunds. """
+    """The sum of the refunds that are not voided. """
     refunds: list[Refund]
     replaced_by: str | None
     """The id of the order that has taken this hold over. """
@@ -258,6 +275,8 @@ class Order:
     """The sum of the lines, less all discounts, plus the tax unless `tax_included`. """
     version: int
     """The order's version, which grows by one with each change. """
+    voided_shipments: list[VoidedShipment]
+    """The shipments whose parcels never left. They are not in `shipments`. """
     wallet_amount: Decimal
     """The part of the total that the wallet pays. """
 
@@ -382,11 +401,16 @@ class Refund:
     id: str
     lines: list[RefundedLine]
     reason: str
+    reference: str | None
+    """The provider's id of a settled refund or of its dispute. """
+    settled_amount: Decimal
+    """The part of `amount` that the provider had already given back, as for a chargeback. Do not pay it again. """
     tax: Decimal
     """The tax that `amount` contains. """
     time: datetime
     unshipped: bool
     """Whether the refund has cancelled units before they were shipped. """
+    voided: RefundVoid | None
     wallet_amount: Decimal
     """The part of `amount` that went to the wallet. """
 
@@ -401,6 +425,18 @@ class RefundLine(TypedDict):
     """Whether the units are for sale again. By default only `unshipped` units are. """
     sku: NotRequired[str | None]
     """The SKU of the line to refund. The order must have exactly one line with this SKU. """
+
+
+@dataclass(frozen=True, kw_only=True)
+class RefundVoid:
+    """The void of a refund. The refund itself then shows amounts of 0, and its units stay refunded."""
+
+    amount: Decimal
+    """The refund's former amount, which can be refunded again. """
+    reason: str
+    tax: Decimal
+    """The tax that `amount` contains. """
+    time: datetime
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -439,7 +475,7 @@ class RefusedPurchase:
 @dataclass(frozen=True, kw_only=True)
 class SalesReport:
     data: list[SalesRow]
-    """Sorted by day and currency. A day has rows only for the currencies with a sale or a refund. """
+    """Sorted by day and currency. A day has rows only for the currencies with a sale, a refund or a void. """
     truncated: bool
     """Whether orders from before cluster level 3 are missing, because they are still being indexed. """
 
@@ -452,7 +488,7 @@ class SalesRow:
     discounts: Decimal
     """The discounts of those orders and of their lines. """
     external_refunds: Decimal
-    """The part of `refunds` that payment providers have to pay. """
+    """The part of `refunds` that payment providers have to pay, or have settled. """
     external_sales: Decimal
     """The part of `sales` that payment providers took. """
     orders: int
@@ -465,6 +501,14 @@ class SalesRow:
     """The totals of those orders: after discounts, with tax, and before refunds. """
     tax: Decimal
     """The tax that `sales` contains. """
+    voided_external_refunds: Decimal
+    """The part of `voided_refunds` that payment providers have failed to pay, or have reversed. """
+    voided_refunds: Decimal
+    """The refunds of any day that were voided on this day. Subtract this amount from `refunds`. """
+    voided_tax: Decimal
+    """The tax that `voided_refunds` contains. """
+    voided_wallet_refunds: Decimal
+    """The part of `voided_refunds` that was taken back from wallets. """
     wallet_refunds: Decimal
     """The part of `refunds` that went to wallets. """
     wallet_sales: Decimal
@@ -490,6 +534,12 @@ class ShipmentLine(TypedDict):
 
 
 @dataclass(frozen=True, kw_only=True)
+class ShipmentVoid:
+    reason: str
+    time: datetime
+
+
+@dataclass(frozen=True, kw_only=True)
 class ShippedLine:
     line: int
     """The index of the order's line, from 0. """
@@ -508,6 +558,15 @@ StockAdjustmentWithId = TypedDict(
         "location": NotRequired[str | None],
     },
 )
+
+
+@dataclass(frozen=True, kw_only=True)
+class VoidedShipment:
+    id: str
+    lines: list[ShippedLine]
+    reference: str | None
+    time: datetime
+    voided: ShipmentVoid
 
 
 class WalletAdjustmentWithId(TypedDict):

@@ -19,4 +19,6 @@ export function decimalsOf(currency: string | null): { inKassa: number; atStripe
 /** Never rounds, since kassa keeps the amounts of an order to whole minor units. */
 export const toStripeAmount = (amount: string, currency: string | null) => Big(amount).times(10 ** decimalsOf(currency).atStripe).toNumber();
 
-export const formatStripeAmount = (amount: number, currency: string | null) => `${Big(amount).div(10 ** decimalsOf(currency).atStripe)} ${currency}`;
+export const fromStripeAmount = (amount: number, currency: string | null) => Big(amount).div(10 ** decimalsOf(currency).atStripe).toFixed();
+
+export const formatStripeAmount = (amount: number, currency: string | null) => `${fromStripeAmount(amount, currency)} ${currency}`;

@@ -3,6 +3,7 @@
 
 import { isRefused, type Order } from "kassa-client";
 import Stripe from "stripe";
+import { correctOrder } from "./corrections.js";
 import { toStripeAmount } from "./currencies.js";
 import { kassa } from "./kassa.js";
 import { payRefunds, undoSale } from "./refunds.js";
@@ -49,7 +50,8 @@ export async function settle(id: string): Promise<void> {
   if (order.reference !== id) {
     if (payment.status === "succeeded") alertStaff(id, `the card was charged, but order ${ref} does not name this payment`);
   } else if (payment.status === "succeeded") {
-    await payRefunds(order, id);
+    const corrected = await correctOrder(order, id);
+    await payRefunds(corrected.order, id, corrected.refunds);
   } else if (payment.status === "canceled") {
     await undoSale(order, id);
   } else {

@@ -16,8 +16,11 @@ import { EVENT_TYPES, isRefusedByStripe, paymentOf, stripe } from "./stripe.js";
 const { STATE_DIR = "state", RECONCILE_SECONDS = "2", STRIPE_POLL_SECONDS = "600" } = process.env;
 if (!(Number(RECONCILE_SECONDS) > 0 && Number(STRIPE_POLL_SECONDS) > 0)) throw new Error("RECONCILE_SECONDS and STRIPE_POLL_SECONDS must be positive numbers.");
 const FILE = `${STATE_DIR}/reconciler.json`;
-/** A refund with a wallet's part is `order.credited`, and may have a card's part too. */
-const ORDER_EVENTS = ["kassa.order.paid", "kassa.order.refunded", "kassa.order.credited"];
+/**
+ * A refund with a wallet's part is `order.credited`, and may have a card's part too.
+ * A correction is checked again, since Stripe may have changed while the correction was on its way.
+ */
+const ORDER_EVENTS = ["kassa.order.paid", "kassa.order.refunded", "kassa.order.credited", "kassa.order.refund_settled", "kassa.order.refund_voided"];
 /** An event may show up in Stripe's list after a newer one, so each reading starts this much before the newest known event. */
 const OVERLAP_SECONDS = 300;
 /** `has_more` stays true while a shard of kassa is down, so even the next page waits a moment. */

@@ -7,26 +7,25 @@ import { formatStripeAmount, toStripeAmount } from "./currencies.js";
 import { kassa } from "./kassa.js";
 import { CARD_FAILED } from "./shop.js";
 import { alertStaff } from "./staff.js";
-import { hasFailed, isRefusedByStripe, stripe } from "./stripe.js";
+import { hasFailed, isRefusedByStripe, kassaIdOf, stripe } from "./stripe.js";
 
 /** Pays those of the order's refunds that Stripe does not have yet. kassa itself has paid each refund's `wallet_amount`. */
-export async function payRefunds(order: Order, payment: string): Promise<void> {
+export async function payRefunds(order: Order, payment: string, atStripe: Stripe.Refund[]): Promise<void> {
   // An idempotency key stops a repeat that comes at the same moment. Stripe may forget a key after a day, so this list stops later repeats.
-  const atStripe = await stripe.refunds.list({ payment_intent: payment, limit: 100 }).autoPagingToArray({ limit: 1000 });
   const sent = atStripe.filter(kassaIdOf);
   // Another call may have paid a refund that is newer than `order`.
   if (sent.some((refund) => !findInOrder(order, refund))) order = await kassa.getOrderByRef(order.ref);
   let surplus = reportSurplus(order, payment, sent);
   for (const { id, external_amount } of order.refunds) {
-    const earlier = sent.find((refund) => kassaIdOf(refund) === id);
+    if (sent.some((refund) => kassaIdOf(refund) === id)) continue;
     const due = toStripeAmount(external_amount, order.currency);
     // The oldest unpaid refunds use up the surplus, so that calls at the same moment compute the same amounts.
-    const covered = earlier ? 0 : Math.min(surplus, due);
+    const covered = Math.min(surplus, due);
     surplus -= covered;
     const amount = due - covered;
     if (amount === 0) continue;
     try {
-      if (hasFailed(earlier ?? (await refundCard(payment, id, amount)))) alertStaff(payment, `refund ${id} has not reached the card`);
+      await refundCard(payment, id, amount);
     } catch (error) {
       if (!isRefusedByStripe(error)) throw error;
       alertStaff(payment, `Stripe refuses refund ${id}: ${error.message}`);
@@ -34,7 +33,6 @@ export async function payRefunds(order: Order, payment: string): Promise<void> {
   }
 }
 
-const kassaIdOf = (refund: Stripe.Refund) => refund.metadata?.kassa_refund;
 const findInOrder = (order: Order, refund: Stripe.Refund) => order.refunds.find(({ id }) => id === kassaIdOf(refund));
 
 /**
@@ -59,7 +57,6 @@ async function refundCard(payment: string, id: string, amount: number) {
   const idempotencyKey = `${payment}-${createHash("sha256").update(id).digest("hex")}`;
   const refund = await stripe.refunds.create({ payment_intent: payment, amount, metadata: { kassa_refund: id } }, { idempotencyKey });
   console.log(`Stripe pays ${formatStripeAmount(amount, refund.currency.toUpperCase())} of payment ${payment} back, as ${refund.id}`);
-  return refund;
 }
 
 /** The order is paid in kassa, but its card can never be captured. Puts the units on sale again, and gives the wallet its part back. */

@@ -13,6 +13,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
+import disputes
 from aiohttp import web
 from localstripe.errors import UserError
 from localstripe.resources import Event, PaymentIntent, PaymentMethod, Refund, Store, store
@@ -60,8 +61,11 @@ async def follow_stripes_rules(request: web.Request, handler: Handler) -> web.Re
             return answer
         case ["POST", "refunds"]:
             form = await request.post()
-            charge = intent_with_status(str(form.get("payment_intent")), "succeeded").latest_charge
-            if int(str(form.get("amount", charge.amount))) > charge.amount - charge.amount_refunded:
+            intent = intent_with_status(str(form.get("payment_intent")), "succeeded")
+            if not all(dispute.is_charge_refundable for dispute in disputes.of_payment(intent.id)):
+                raise UserError(400, "The charge has been charged back.", {"code": "charge_disputed"})
+            refunded = sum(it.amount for it in intent.latest_charge.refunds._list if it.status == "succeeded")
+            if int(str(form.get("amount", intent.amount))) > intent.amount - refunded:
                 raise UserError(400, "The refund is more than what is left of the charge.")
     return await handler(request)
 
@@ -84,6 +88,14 @@ def patch_localstripe() -> None:
 
     Event._api_list_all = staticmethod(list_events_of_types)
     app.router.add_post("/_config/refunds/{id}/{status}", end_refund)
+    app.router.add_routes(disputes.ROUTES)
+
+    def refund_and_report(**fields: object) -> Any:
+        refund = Refund(**fields)
+        schedule_webhook(Event("refund.created", refund))
+        return refund
+
+    Refund._api_create = staticmethod(refund_and_report)
     create = PaymentIntent._api_create
 
     def create_and_report(allowed_payment_method_types: object = None, **fields: object) -> Any:

@@ -39,9 +39,9 @@ export async function eventually<T>(check: () => Promise<T>, pauseMs = 100): Pro
   }
 }
 
-export async function startShop(variables: Record<string, string>) {
+export async function startShop(variables: Record<string, string>, cwd = ".") {
   const env = { ...process.env, PORT: "0", HOLD_SECONDS: "3600", RECONCILE_SECONDS: "0.5", STRIPE_POLL_SECONDS: "1", STATE_DIR: `${scratch}/${randomUUID()}`, ...variables };
-  const child = spawn(process.execPath, ["dist/src/main.js"], { env, stdio: ["ignore", "pipe", "pipe"] });
+  const child = spawn(process.execPath, ["dist/src/main.js"], { cwd, env, stdio: ["ignore", "pipe", "pipe"] });
   const [log, ended] = [text(child.stderr), once(child, "exit")];
   /** Returns what the shop has logged. */
   async function kill() {

@@ -7,6 +7,7 @@ import Stripe from "stripe";
 import type { Order } from "kassa-client";
 import { kassa } from "../src/kassa.js";
 import { walletPartOf } from "../src/money.js";
+import { advanceDispute, chargeBack, failRefund, inquire } from "./bank.js";
 import { addItem, cardRefunds, eventually, scratch, ship, standIn, startShop, stripe } from "./setup.js";
 
 // These files read the environment when they are imported.
@@ -20,6 +21,7 @@ const { webhook } = await import("../src/webhook.js");
 
 const pay = async (order: Order, attempt: string = randomUUID()) => (await authorize(order, attempt, "pm_card_visa"))!;
 const statusOf = async (payment: string) => (await stripe.paymentIntents.retrieve(payment)).status;
+const refundsAtStripe = async (payment_intent: string) => (await stripe.refunds.list({ payment_intent })).data;
 const capture = ({ ref }: Order, reference?: string) => kassa.captureOrderByRef(ref, { reference });
 
 /** A held order of two units for €10, of which the wallet pays €2, and an authorization of the rest. */
@@ -29,6 +31,17 @@ async function hold() {
   const checkout = { basket: new Map([[sku, 2]]), total: "10", walletAmount: "2" };
   const order = await shop.placeOrder(customer, "1", checkout);
   return { sku, customer, checkout, order, payment: await pay(order, "first") };
+}
+
+/** A paid order. `books` settles its payment twice at once, and gives each refund's settled amount, or "voided". */
+async function sell() {
+  const sale = await hold();
+  await settle(sale.payment);
+  async function books() {
+    await Promise.all([settle(sale.payment), settle(sale.payment)]);
+    return (await kassa.getOrderByRef(sale.order.ref)).refunds.map(({ settled_amount, voided }) => (voided ? "voided" : settled_amount));
+  }
+  return { ...sale, books };
 }
 
 async function alertsOfSettling(t: TestContext, payment: string) {
@@ -116,7 +129,7 @@ test("a refund that is newer than the order in hand causes no alert", async (t) 
   await shop.refund(order.ref, "first", 0, true);
   await settle(payment);
   const { mock } = t.mock.method(console, "error", () => {});
-  await payRefunds(order, payment);
+  await payRefunds(order, payment, await refundsAtStripe(payment));
   assert.equal(mock.callCount(), 0);
 });
 
@@ -128,7 +141,7 @@ test("staff hear of a refund that Stripe refuses", async (t) => {
   assert.match(await alertsOfSettling(t, payment), /Stripe refuses refund first/);
 });
 
-test("staff hear of a failed or cancelled refund whose webhook is lost", async (t) => {
+test("a failed or cancelled refund whose webhook is lost is voided, and staff hear of it", async (t) => {
   const { mock } = t.mock.method(console, "error", () => {});
   const [progress, { order, payment }] = [noProgress(), await hold()];
   await settle(payment);
@@ -141,10 +154,75 @@ test("staff hear of a failed or cancelled refund whose webhook is lost", async (
     await shop.refund(order.ref, status, 0, true);
     await settle(payment);
     assert.equal(await isReported(status), false);
-    const { id } = (await stripe.refunds.list({ payment_intent: payment })).data.find(({ metadata }) => metadata?.kassa_refund === status)!;
-    await fetch(`${standIn.env.STRIPE_URL}/_config/refunds/${id}/${status}`, { method: "POST" });
+    await failRefund((await refundsAtStripe(payment)).find(({ metadata }) => metadata?.kassa_refund === status)!, status);
     assert.equal(await isReported(status), true);
+    assert.equal((await kassa.getOrderByRef(order.ref)).refunded, "0");
   }
+});
+
+test("a failed refund whose wallet part is spent stays, and staff hear of it", async (t) => {
+  const { customer, order, payment, books } = await sell();
+  await kassa.refundOrderByRef(order.ref, "all", { unshipped: true, reason: "test" });
+  await settle(payment);
+  await kassa.adjustWallet(customer, "spent", { delta: "-5", currency: "EUR", reason: "test" });
+  await failRefund((await refundsAtStripe(payment))[0]!);
+  assert.match(await alertsOfSettling(t, payment), /has not reached the card.*kassa cannot correct/);
+  assert.deepEqual([await books(), await cardRefunds(payment)], [["0"], [800]]);
+});
+
+test("a refund in Stripe's dashboard is recorded once, is not paid again, and is voided if it fails", async () => {
+  const { payment, books } = await sell();
+  const refund = await stripe.refunds.create({ payment_intent: payment, amount: 250 });
+  assert.deepEqual(await books(), ["2.5"]);
+  await failRefund(refund);
+  assert.deepEqual([await books(), await cardRefunds(payment)], [["voided"], [250]]);
+});
+
+test("the order follows a dispute's money, from an inquiry to a late win", async () => {
+  const { payment, books } = await sell();
+  const dispute = await inquire(payment, 800);
+  for (const [status, amount, expected] of [
+    ["warning_under_review", undefined, []],
+    ["needs_response", -800, ["8"]],
+    ["under_review", undefined, ["8"]],
+    ["lost", 300, ["voided", "5"]],
+    ["won", 500, ["voided", "voided"]],
+  ] as const) {
+    await advanceDispute(dispute, status, amount);
+    assert.deepEqual(await books(), expected, status);
+  }
+  assert.deepEqual(await cardRefunds(payment), []);
+});
+
+test("a dispute is recorded in the order's currency, whatever the account's", async () => {
+  const { payment, books } = await sell();
+  const dispute = await inquire(payment, 800);
+  await advanceDispute(dispute, "needs_response", -690, "gbp");
+  assert.deepEqual(await books(), ["8"]);
+  await advanceDispute(dispute, "won", 680, "gbp");
+  assert.deepEqual(await books(), ["voided"]);
+});
+
+test("a dispute of refunded money is recorded as far as it fits, and in full once that refund fails", async (t) => {
+  const { order, payment, books } = await sell();
+  await shop.refund(order.ref, "first", 0, true);
+  await settle(payment);
+  await chargeBack(payment, 800);
+  assert.match(await alertsOfSettling(t, payment), /has taken 5 EUR more than is left/);
+  assert.deepEqual(await books(), ["0", "3"]);
+  await failRefund((await refundsAtStripe(payment))[0]!);
+  assert.deepEqual(await books(), ["voided", "3", "5"]);
+});
+
+test("a dispute that staff record while the shop is about to do so counts once", async (t) => {
+  const { order, payment, books } = await sell();
+  const reference = await chargeBack(payment, 300);
+  const refund = kassa.refundOrderByRef.bind(kassa);
+  t.mock.method(kassa, "refundOrderByRef", async (...request: Parameters<typeof refund>) => {
+    await refund(order.ref, "office", { settled: true, amount: "3", reference, reason: "test" });
+    return refund(...request);
+  });
+  assert.deepEqual(await books(), ["3"]);
 });
 
 test("a month without sales, with one stuck payment, stays within Stripe's allowance for reads", async (t) => {

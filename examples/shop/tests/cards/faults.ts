@@ -13,10 +13,12 @@ export const failingCaptures = new Map<string, "expired" | "declined">();
 
 /** Each webhook is delivered once for each delay of its fate, in ms. Later webhooks overtake a late one. */
 const FATES = Object.entries({ prompt: [0], lost: [], doubled: [0, 0], late: [5000], "doubled and late": [700, 3000] });
+const DISPUTE_LISTS_PER_KILL = 150;
 const deliveries: Promise<unknown>[] = [];
 const requests: Promise<unknown>[] = [];
 const writesByKind = new Map<string, number>();
 let webhooks = 0;
+let disputeLists = 0;
 let isCalm = false;
 let generation = 0;
 let restarting: Promise<void> | undefined;
@@ -31,6 +33,7 @@ async function disturbWebhook({ forward }: Intercepted): Promise<Response> {
 
 async function disturbRequest({ method, path, headers, forward }: Intercepted): Promise<Response> {
   if (restarting) throw new Error("the shop is dead");
+  if (path.startsWith("/v1/disputes") && !isCalm && ++disputeLists % DISPUTE_LISTS_PER_KILL === 0) killShop("while it looks for disputes");
   if (method === "GET") return forward(standIn.env.STRIPE_URL);
   // Stripe forgets all keys whenever the shop is killed, as if each outage lasted for a day.
   headers["idempotency-key"] += `-${generation}`;

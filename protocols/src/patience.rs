@@ -5,6 +5,8 @@
 //! again after each calm period. Growing timeouts let an election finish whenever delays have *some* bound, even an
 //! unknown one (Dwork, Lynch and Stockmeyer 1988, §4; Chandra and Toueg 1996, figure 10).
 //!
+//! Each expiry costs a leader. So a pod that knows of slow disks also sets a minimum, which applies before any expiry.
+//!
 //! A leader whose link goes down is still suspected at once. Safety does not depend on any timeout.
 
 use crate::breaks;
@@ -24,6 +26,8 @@ pub struct Patience {
     lost_at: Time,
     /// The number of doublings at `lost_at`, plus one. 0 if the timeout has never expired.
     losses: u64,
+    /// The shortest timeout that suits the disks' current speed.
+    pub(crate) wait_min: Span,
 }
 
 impl Patience {
@@ -39,7 +43,7 @@ impl Patience {
         if breaks::is("impatient") {
             return timeout;
         }
-        Span(timeout.0 << self.remembered(now, timeout).saturating_sub(1))
+        Span(timeout.0 << self.remembered(now, timeout).saturating_sub(1)).max(self.wait_min)
     }
 
     fn remembered(&self, now: Time, timeout: Span) -> u64 {

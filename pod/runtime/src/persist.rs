@@ -114,7 +114,7 @@ impl Writer {
     }
 
     /// Whether the log should be synced in the background ([`Self::begin`]) instead of blocking the event loop
-    /// ([`Self::persist`]). That pays off if recent syncs were neither very fast nor very slow.
+    /// ([`Self::persist`]). That pays off unless recent syncs were very fast.
     pub(crate) fn is_worth_overlapping(&self) -> bool {
         self.recent_syncs.are_worth_overlapping()
     }

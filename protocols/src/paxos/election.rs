@@ -86,6 +86,20 @@ impl Replica {
         self.patience.wait(now, self.config.timing.election_timeout)
     }
 
+    /// Sets a lower bound for the election timeout, for as long as disks are slow. The bound also applies to a timer
+    /// that is already running, since a pod learns that a sync was slow only when the sync has ended.
+    pub fn set_election_timeout_min(&mut self, now: Time, timeout_min: Span) {
+        let before = self.election_timeout(now);
+        self.patience.wait_min = timeout_min;
+        let after = self.election_timeout(now);
+        let expires_at = match &mut self.role {
+            Role::Follower if !self.suspect => &mut self.stand_at,
+            Role::Candidate(candidate) => &mut candidate.gives_up_at,
+            Role::Follower | Role::PreVote { .. } | Role::Leader(_) => return,
+        };
+        *expires_at = *expires_at + after - before;
+    }
+
     /// An extra election delay that grows with this replica's position in the member list, so that candidates rarely
     /// collide.
     fn stagger(&self) -> Span {

@@ -47,7 +47,7 @@ impl Replica {
                 self.step_down(now);
                 self.leader = None;
                 self.heard(now);
-            } else if now.since(since) >= timing.election_timeout {
+            } else if now.since(since) >= self.acknowledgement_timeout() {
                 self.keep_leadership();
             }
             return;
@@ -95,7 +95,7 @@ impl Replica {
     /// Whether `pod` is up to date, lagging or unreachable, as this leader sees it.
     #[must_use]
     pub fn presence(&self, now: Time, pod: PodId) -> Presence {
-        let timeout = self.config.timing.election_timeout;
+        let timeout = self.acknowledgement_timeout();
         let is_silent = |peer: &Peer| peer.id == pod && self.silence(now, peer) >= timeout;
         if self.keeps_up(now, pod) {
             Presence::KeepsUp
@@ -104,6 +104,11 @@ impl Replica {
         } else {
             Presence::Lags
         }
+    }
+
+    /// How long a working peer may take to acknowledge an entry.
+    fn acknowledgement_timeout(&self) -> Span {
+        self.config.timing.election_timeout.max(self.patience.wait_min)
     }
 
     fn keep_leadership(&mut self) {

@@ -16,10 +16,10 @@
 //! - The [`world`] is the event queue. It drives the [`pod`]s, the [`net`] and the [`clients`].
 //! - A pod has a node that [`adapter`] builds, a [`disk`] with its [`writer`], and a [`wall`] clock.
 //! - [`faults`] schedules the failures. An operator replaces [`lost`] disks, changes [`sizes`], and runs an
-//!   [`upgrade`].
+//!   [`upgrade`]. Pods may be in [`zones`].
 //! - [`replicas`] compares the copies of each shard during the run.
 //! - [`readers`] check the [`ledger`], and take a [`backup`] that must restore the [`expected`] state.
-//! - [`finding`] checks the indexes of orders and the sums of sales.
+//! - [`finding`] checks the indexes of orders and the sums of sales, and [`actors`] whom the entries name.
 //! - [`steps`] runs pods in lockstep under a test's control, without randomness. [`scripted`] uses it for
 //!   golden scripts.
 //!
@@ -28,6 +28,7 @@
 #![allow(clippy::wildcard_enum_match_arm, reason = "tests look for a few of many messages and answers")]
 
 mod absent;
+mod actors;
 mod adapter;
 mod backup;
 mod batched;
@@ -74,6 +75,7 @@ mod scripted;
 mod seeds;
 mod setting;
 mod sizes;
+mod slow_disks;
 mod sluggish;
 mod sold_out;
 mod steps;
@@ -85,6 +87,7 @@ mod wall;
 mod wide;
 mod world;
 mod writer;
+mod zones;
 
 // The product's allocator.
 use kassa_allocator as _;

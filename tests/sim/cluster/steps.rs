@@ -271,6 +271,7 @@ impl Steps {
             self.disks[n].apply(&commit);
             self.written[n] = commit.position;
         }
+        self.arriving[n].extend(self.disks[n].finish_tables().map(Input::Written));
     }
 
     pub fn run(&mut self, ms: u64) {

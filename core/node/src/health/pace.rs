@@ -267,6 +267,11 @@ impl Pace {
         self.peers.iter().filter_map(|(&pod, peer)| Some((pod, median(peer.answers.iter().copied())?)))
     }
 
+    /// The longest recent latency of each connected peer.
+    pub fn slowest_answers(&self) -> impl Iterator<Item = (PodId, Span)> {
+        self.peers.iter().filter_map(|(&pod, peer)| Some((pod, *peer.answers.iter().max()?)))
+    }
+
     /// The `replicas` that are fitter to lead than this pod. There are none while this pod is healthy.
     pub fn successors<'a>(&'a self, replicas: &'a [PodId]) -> impl Iterator<Item = PodId> + 'a {
         let own = self.unfitness(self.me);

@@ -6,7 +6,7 @@ mod start;
 use crate::config::Config;
 use crate::disks::{DiskRegistry, Refills};
 use crate::health::handover::prefer_leaders;
-use crate::health::{Pace, Readiness, Rest};
+use crate::health::{Pace, Readiness, Rest, Timeouts};
 use crate::io::RoundBuffer;
 use crate::io::message::{Duty, Message};
 use crate::placement::{Receiving, Reconciler, Replicas, Sending};
@@ -32,6 +32,7 @@ pub struct Node {
     rollback: RollbackCheck,
     pace: Pace,
     rest: Rest,
+    timeouts: Timeouts,
     readiness: Readiness,
     disks: DiskRegistry,
     refills: Refills,
@@ -129,7 +130,7 @@ impl Node {
     /// A commit counts as written once its record is in the log. If the commit has `sync` set, the record must also be synced.
     /// Unless it has `in_background` set, its table changes must also be durable.
     pub fn release(&mut self, now: Time, written: u64) -> Frames {
-        let mut frames = self.wal.gate_mut().release(written);
+        let mut frames = self.wal.gate_mut().release(now, written);
         if self.is_replaced() {
             frames.clear();
         }
@@ -175,6 +176,15 @@ impl Node {
     fn wake(&mut self, now: Time) -> bool {
         self.router.runs(now);
         self.out.set_time(now);
+        if self.timeouts.are_due(now) {
+            self.timeouts.adjust(
+                now,
+                &self.config.timing,
+                self.wal.gate().delays(),
+                &self.pace,
+                &mut self.shards,
+            );
+        }
         !self.is_replaced()
     }
 
@@ -311,9 +321,14 @@ impl Node {
     fn handle_paxos(&mut self, now: Time, from: PodId, shard: Shard, replica: u32, message: paxos::Message) {
         // Decline a healthy leader's offer of leadership if this pod would keep clients waiting. The leader knows only that this
         // pod has caught up on this shard's log. But the pod may still be busy catching up on other shards. Or it may lack some
-        // of this shard's carts, and as leader would answer nothing until it had fetched them.
-        let would_hold_up =
-            || self.shards.lacks_orders(shard) || self.readiness.applies_backlog(&self.shards);
+        // of this shard's carts, and as leader would answer nothing until it had fetched them. On slow disks the election
+        // itself keeps clients waiting, which is worth it only if the shard must leave the leader's pod.
+        let may_stay = || self.shards.group(shard).is_some_and(|it| it.holding().wanted.contains(&from));
+        let would_hold_up = || {
+            self.shards.lacks_orders(shard)
+                || self.readiness.applies_backlog(&self.shards)
+                || self.timeouts.are_elections_slow() && may_stay()
+        };
         if matches!(message, paxos::Message::Offer(_)) && self.pace.unfitness(from) == 0 && would_hold_up() {
             return;
         }

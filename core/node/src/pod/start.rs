@@ -2,10 +2,11 @@
 
 use super::{
     DiskRegistry, Node, Pace, Readiness, Receiving, Reconciler, Refills, Rest, RollbackCheck, RoundBuffer,
-    Router, Sending, Shards, Wal,
+    Router, Sending, Shards, Timeouts, Wal,
 };
 use crate::config::{Config, Setup};
 use crate::wal::log::LogError;
+use kassa_contract::zone::Zone;
 use kassa_protocols::breaks;
 use kassa_protocols::paxos::Replica;
 use kassa_protocols::tables::Disk;
@@ -27,6 +28,7 @@ impl Node {
             rollback: RollbackCheck::new(me, disks.of(me), tables.as_ref()),
             pace: Pace::new(me, &config.pods, config.timing.heartbeat, config.gathered, now),
             rest: Rest::new(config.timing.quiet_after, now),
+            timeouts: Timeouts::default(),
             readiness: Readiness::default(),
             refills: Refills::new(&disks, now),
             disks,
@@ -40,6 +42,11 @@ impl Node {
         node.readiness.start(now);
         node.readiness.fall_behind(&node.shards);
         node
+    }
+
+    /// Sets the zone in which this pod runs. Call this before the first round.
+    pub fn set_zone(&mut self, zone: Option<Zone>) {
+        self.reconciler.set_zone(zone);
     }
 
     /// Whether the tables match a log that ends with this record. They may not if log and tables were copied at different times.

@@ -119,7 +119,13 @@ impl Wal {
         let sizes = shards.coverage().map(|(shard, coverage, state)| {
             (shard, coverage.oldest_needed, Footprint { records: state.held(), bytes: state.held_bytes() })
         });
-        worth_a_checkpoint(&limits, is_log_long, sizes)
+        let mut due = worth_a_checkpoint(&limits, is_log_long, sizes);
+        // The pod stands still while a checkpoint's log record is synced. On a slow disk, all shards share one such wait.
+        if is_log_long && self.gate.delays().is_disk_slow() && !breaks::is("slow-checkpoints-apart") {
+            let in_log = shards.coverage().filter(|(_, coverage, _)| coverage.oldest_needed.is_some());
+            due.extend(in_log.map(|(shard, ..)| shard));
+        }
+        due
     }
 
     /// The shards that have left this pod, and whose records this round deletes.

@@ -5,6 +5,7 @@
 //! earlier rounds are synced, even if its own round logs nothing. Later rounds may *overlap* a sync, that is, run before the sync
 //! has ended. The gate also decides when they may not. docs/internals/storage.md shows what would go wrong without each rule.
 
+use super::delays::{SyncDelays, timeout_for};
 use crate::io::message::{Message, Record};
 use crate::shards::Shards;
 use crate::{Commit, Frames};
@@ -15,10 +16,13 @@ use std::collections::VecDeque;
 
 /// Once a round's messages have waited this long for a sync, the pod runs no more rounds until the sync ends. So a pod whose disk
 /// hangs stops its heartbeats, and its peers elect other leaders.
+///
+/// On a disk whose syncs are slow but do end, this limit and `HELD_ROUNDS_MAX` grow. If the pod stood still during each sync,
+/// every message of a purchase would wait for one.
 const HELD_FOR_MAX: Span = Span::from_millis(50);
 /// The pod also stops running rounds once this many wait for a sync, or once their log records reach `HELD_BYTES_MAX`. Both
 /// limits bound its memory.
-const HELD_ROUNDS_MAX: usize = 64;
+const HELD_ROUNDS_MAX: u64 = 64;
 const HELD_BYTES_MAX: usize = 4 << 20;
 
 #[derive(Default)]
@@ -31,6 +35,9 @@ pub struct SyncGate {
     synced: u64,
     /// No further round may begin before the commit at this position is synced.
     awaited: u64,
+    /// The total size of the log records of `held`.
+    held_bytes: usize,
+    delays: SyncDelays,
 }
 
 struct HeldRound {
@@ -54,6 +61,7 @@ impl SyncGate {
         if commit.is_none() && breaks::is("idle-round-not-held") {
             return self.held.push_front(HeldRound { position: self.synced, ..round });
         }
+        self.held_bytes += record_bytes;
         self.held.push_back(round);
     }
 
@@ -64,19 +72,26 @@ impl SyncGate {
 
     /// Whether all commits must be written before the next round begins.
     pub fn must_wait(&self, now: Time) -> bool {
-        let is_far_ahead = self.held.front().is_some_and(|oldest| now.since(oldest.since) >= HELD_FOR_MAX)
-            || self.held.len() >= HELD_ROUNDS_MAX
-            || self.held.iter().map(|round| round.record_bytes).sum::<usize>() >= HELD_BYTES_MAX;
+        let usual_delay = if breaks::is("slow-disk-blocks") { Span(0) } else { self.delays.longest(now) };
+        let held_for_max = timeout_for(usual_delay).max(HELD_FOR_MAX);
+        let is_far_ahead = self.held.front().is_some_and(|oldest| now.since(oldest.since) >= held_for_max)
+            || self.held.len() as u64 >= HELD_ROUNDS_MAX * held_for_max.0 / HELD_FOR_MAX.0
+            || self.held_bytes >= HELD_BYTES_MAX;
         self.awaited > self.synced || is_far_ahead && !breaks::is("overlap-unbounded")
     }
 
     /// Returns the messages that may leave now that all commits up to `written` are written. Each pod gets one frame, which has
     /// its messages in the order of their rounds.
-    pub fn release(&mut self, written: u64) -> Frames {
+    pub fn release(&mut self, now: Time, written: u64) -> Frames {
+        let oldest_unsynced = self.held.iter().find(|round| round.position > self.synced);
+        if let Some(round) = oldest_unsynced.filter(|round| round.position <= written) {
+            self.delays.record(now, round.since);
+        }
         let covers_all = written > self.synced && breaks::is("sync-covers-later-rounds");
         let mut released = Frames::new();
         while let Some(round) = self.held.pop_front_if(|round| round.position <= written || covers_all) {
             self.synced = round.position;
+            self.held_bytes -= round.record_bytes;
             if released.is_empty() {
                 released = round.frames;
                 continue;
@@ -89,6 +104,10 @@ impl SyncGate {
             }
         }
         released
+    }
+
+    pub const fn delays(&self) -> &SyncDelays {
+        &self.delays
     }
 
     pub fn messages(&self) -> impl Iterator<Item = &Message> {
@@ -145,22 +164,37 @@ mod tests {
         gate.hold(Time(0), None, frame(&[2]));
         gate.hold(Time(0), Some(&commit(8, 1)), frame(&[3]));
         gate.hold(Time(0), Some(&Commit { sync: false, ..commit(9, 1) }), frame(&[4]));
-        assert_eq!((gate.release(6), gate.synced()), (Vec::new(), 0));
-        assert_eq!((gate.release(7), gate.synced()), (frame(&[1, 2]), 7));
-        assert_eq!((gate.release(9), gate.synced()), (frame(&[3, 4]), 8));
+        assert_eq!((gate.release(Time(0), 6), gate.synced()), (Vec::new(), 0));
+        assert_eq!((gate.release(Time(0), 7), gate.synced()), (frame(&[1, 2]), 7));
+        assert_eq!((gate.release(Time(0), 9), gate.synced()), (frame(&[3, 4]), 8));
     }
 
     #[test]
     fn the_rounds_and_bytes_that_wait_are_bounded() {
-        for (bytes, rounds) in [(1, HELD_ROUNDS_MAX as u64), (HELD_BYTES_MAX / 2, 2)] {
+        for (bytes, rounds) in [(1, HELD_ROUNDS_MAX), (HELD_BYTES_MAX / 2, 2)] {
             let mut gate = SyncGate::default();
             for position in 1..=rounds {
                 assert!(!gate.must_wait(Time(0)));
                 gate.hold(Time(0), Some(&commit(position, bytes)), Vec::new());
             }
             assert!(gate.must_wait(Time(0)));
-            gate.release(1);
+            gate.release(Time(0), 1);
             assert!(!gate.must_wait(Time(0)));
         }
+    }
+
+    #[test]
+    fn rounds_overlap_slow_syncs_until_the_disk_hangs_or_recovers() {
+        let at = |millis| Time(0) + Span::from_millis(millis);
+        let mut gate = SyncGate::default();
+        gate.hold(at(0), Some(&commit(1, 1)), Vec::new());
+        assert!(gate.must_wait(at(50)));
+        gate.release(at(500), 1);
+        (2..200).for_each(|position| gate.hold(at(500), Some(&commit(position, 1)), Vec::new()));
+        assert!(!gate.must_wait(at(1_999)));
+        assert!(gate.must_wait(at(2_000)));
+        (196..200).for_each(|position| drop(gate.release(at(501), position)));
+        gate.hold(at(600), Some(&commit(200, 1)), Vec::new());
+        assert!(gate.must_wait(at(650)));
     }
 }

@@ -3,10 +3,12 @@
 //! This file replays the log at a start. `checkpoint` decides what each round writes, and `gate` what waits for a sync.
 
 mod checkpoint;
+mod delays;
 mod gate;
 pub mod log;
 pub mod timelines;
 
+pub(super) use delays::{SyncDelays, timeout_for};
 pub(super) use timelines::RollbackCheck;
 
 use crate::config::Limits;

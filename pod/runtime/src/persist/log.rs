@@ -12,16 +12,15 @@ use crossbeam_channel::{Receiver, Sender, unbounded};
 use kassa_storage::{CommitError, Log};
 use parking_lot::Mutex;
 use std::collections::VecDeque;
-use std::ops::Range;
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// The range of sync durations for which the log is synced in the background, while the event loop runs further rounds.
-///
-/// A faster sync is not worth waking two threads. During a slower sync, the loop would reach its limit of unsynced rounds. It
-/// would then have to wait for two syncs: the running one, and the next one for those rounds.
-const WORTH_OVERLAPPING: Range<Duration> = Duration::from_micros(750)..Duration::from_millis(20);
+/// If syncs take at least this long, the log is synced in the background, while the event loop runs further rounds. A faster sync
+/// is not worth waking two threads.
+const WORTH_OVERLAPPING: Duration = Duration::from_micros(750);
+/// One sync of this duration is enough to move the next one to the background, since the disk may have just become slow.
+const SLOW_SYNC: Duration = Duration::from_millis(20);
 /// The disk's speed is estimated from the fastest of this many recent syncs. The fastest is used because on a busy machine, most
 /// measurements also include a wait for a processor.
 const SYNCS_JUDGED: usize = 32;
@@ -131,11 +130,8 @@ impl RecentSyncs {
     }
 
     pub fn are_worth_overlapping(&self) -> bool {
-        // Check the latest sync too, since the fastest does not show that the disk has just become very slow. Syncing such a disk
-        // in the background would stall the event loop for two syncs in a row: the running one, and one for the records queued
-        // meanwhile.
-        self.0.back().is_some_and(|latest| *latest < WORTH_OVERLAPPING.end)
-            && self.0.iter().min().is_some_and(|fastest| WORTH_OVERLAPPING.contains(fastest))
+        self.0.back().is_some_and(|latest| *latest >= SLOW_SYNC)
+            || self.0.iter().min().is_some_and(|fastest| *fastest >= WORTH_OVERLAPPING)
     }
 }
 
@@ -153,7 +149,8 @@ mod tests {
         assert!(!after(1, 200));
         assert!(!after(SYNCS_JUDGED - 1, 2_000), "a fast disk on a busy machine");
         assert!(after(1, 2_000));
-        assert!(!after(1, 100_000));
-        assert!(after(1, 2_000));
+        assert!(!after(1, 200));
+        assert!(after(1, 100_000), "a disk that has just become slow");
+        assert!(!after(1, 200));
     }
 }

@@ -1,0 +1,77 @@
+//! Stretches time-outs while disks are slow, so that shards keep their leaders.
+//!
+//! An election helps only if a majority with fast disks can take over. So a replica's election time-out grows if its own disk is
+//! slow, or if its shard has no majority without a slow peer. A fast majority keeps the configured time-out, and replaces a slow
+//! or hung leader as soon as ever.
+//!
+//! Only syncs that have ended and pings that were answered count. Otherwise a disk that hangs would extend its own time-out.
+
+use super::pace::Pace;
+use crate::config::Timing;
+use crate::shards::Shards;
+use crate::wal::{SyncDelays, timeout_for};
+use kassa_protocols::breaks;
+use kassa_protocols::paxos::Replica;
+use kassa_protocols::time::{Span, Time};
+use smallvec::SmallVec;
+
+/// With a delay of this length, an election takes so long that purchases fail.
+const ELECTIONS_SLOW_FROM: Span = Span::from_millis(400);
+
+#[derive(Default)]
+pub struct Timeouts {
+    adjust_at: Time,
+    /// Whether any replica may have more than the configured time-out.
+    are_stretched: bool,
+    are_elections_slow: bool,
+}
+
+impl Timeouts {
+    /// Check this before each input. The time that the pod has just waited for its disk then never counts against a peer.
+    pub fn are_due(&self, now: Time) -> bool {
+        now >= self.adjust_at
+    }
+
+    /// Whether leaders should stay where they are, even if the load is uneven.
+    pub fn are_elections_slow(&self) -> bool {
+        self.are_elections_slow && !breaks::is("slow-leaders-rebalanced")
+    }
+
+    /// Fits each replica's election time-out to the current speed of the disks.
+    pub fn adjust(
+        &mut self,
+        now: Time,
+        timing: &Timing,
+        syncs: &SyncDelays,
+        pace: &Pace,
+        shards: &mut Shards,
+    ) {
+        self.adjust_at = now + timing.heartbeat;
+        let own = if breaks::is("own-slow-disk-ignored") { Span(0) } else { syncs.longest(now) };
+        let longest = pace.slowest_answers().map(|(_, answer)| answer).fold(own, Span::max);
+        let were_stretched =
+            std::mem::replace(&mut self.are_stretched, timeout_for(longest) > timing.election);
+        self.are_elections_slow = false;
+        if !were_stretched && !self.are_stretched {
+            return;
+        }
+        for replica in shards.groups_mut().map(|group| group.replica_mut()) {
+            let delay = majority_delay(replica, pace).filter(|_| !breaks::is("slow-majority-ignored"));
+            let delay = delay.unwrap_or_default().max(own);
+            replica.set_election_timeout_min(now, timeout_for(delay));
+            self.are_elections_slow |= delay >= ELECTIONS_SLOW_FROM;
+        }
+    }
+}
+
+/// How long the fastest peers take to answer that form a majority with `replica`. `None` if the replica needs no peer, or if too
+/// few are connected.
+fn majority_delay(replica: &Replica, pace: &Pace) -> Option<Span> {
+    let members = replica.members();
+    let of_members =
+        pace.slowest_answers().filter(|(pod, _)| members.iter().any(|member| member.pod == *pod));
+    let mut delays: SmallVec<[Span; 8]> = of_members.map(|(_, answer)| answer).collect();
+    delays.sort_unstable();
+    let peers_needed = members.majority() - 1;
+    delays.get(peers_needed.checked_sub(1)?).copied()
+}
